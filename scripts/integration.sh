@@ -74,6 +74,10 @@ scripts/pg-clients.sh
 step "logins: OpenLDAP, certificates, tokens"
 scripts/identity-check.sh "$work/identity"
 
+step "encryption at rest with KMS and S3 of moto; known weaknesses of dependencies"
+scripts/encryption.sh
+scripts/vulncheck.sh --change
+
 step "the HTTP API against its own document"
 scripts/openapi-check.sh "$work/openapi"
 

@@ -42,7 +42,7 @@ run "encryption at rest: KMS of moto, Vault, kill -9, a restore" scripts/encrypt
 run "pages of the console with 10,000 tables and a million segments" bin/alluvium bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
 run "logins at Keycloak, in a browser" scripts/keycloak-check.sh "$(mktemp -d)"
 run "TLS turned on in a running cluster" scripts/tls-check.sh "$(mktemp -d)"
-run "known weaknesses of dependencies" scripts/vulncheck.sh
+run "known weaknesses of dependencies and of Go, as of today" scripts/vulncheck.sh
 run "a release, and the same bytes again" scripts/release-check.sh
 run "make integration" make integration
 BENCH_KAFKA=1 scripts/bench.sh > docs/nightly-bench.md || failed=1

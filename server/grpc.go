@@ -58,15 +58,15 @@ func (g grpcServer) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[p
 		}
 		return out.Send(&pb.QueryChunk{Batch: raw})
 	})
+	raw, bad := json.Marshal(&st)
+	if bad != nil {
+		return status.Error(codes.Internal, bad.Error())
+	}
 	if err != nil {
 		if cause := sqlerr.Cause(err); cause != "" {
 			g.s.log.Error("internal error", "query", r.QueryId, "err", err, "cause", cause)
 		}
-		return out.Send(&pb.QueryChunk{Error: queryError(err)})
-	}
-	raw, err := json.Marshal(&st)
-	if err != nil {
-		return status.Error(codes.Internal, err.Error())
+		return out.Send(&pb.QueryChunk{Error: queryError(err), Stats: raw}) // work that has failed is charged too
 	}
 	return out.Send(&pb.QueryChunk{Stats: raw})
 }

@@ -127,28 +127,41 @@ func (e *missingError) Behind() string {
 
 // Execute implements Server.
 func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
-	var st stats.Leaf
+	req, err := r.request(queryID, f)
+	if err != nil {
+		return stats.Leaf{}, err
+	}
+	return r.receive(ctx, req, emit)
+}
+
+// request returns a fragment as this server reads it.
+func (r *remote) request(queryID string, f *plan.Fragment) (*pb.QueryRequest, error) {
 	own := *f
 	own.Version = plan.CommonFragment(r.inst.FragmentVersion)
 	raw, err := plan.EncodeFragment(&own)
 	if errors.Is(err, plan.ErrFragment) {
-		return st, r.refused(err.Error())
+		return nil, r.refused(err.Error())
 	}
 	if err != nil {
-		return st, err
+		return nil, err
 	}
 	var sides [][]byte
 	if f.EncodeSides != nil {
 		if sides, err = f.EncodeSides(api.MaxMessageBytes - len(raw) - 1<<10); err != nil {
-			return st, err
+			return nil, err
 		}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	stream, err := r.c.Execute(ctx, &pb.QueryRequest{
+	return &pb.QueryRequest{
 		ProtocolVersion: api.ProtocolVersion, QueryId: queryID, Fragment: raw, Sides: sides, PlanIndex: f.Fence.Index, DeadIndex: f.Fence.Dead, ClusterId: f.Fence.Cluster,
 		Private: privateBlocks(f), Dead: privateDead(f),
-	})
+	}, nil
+}
+
+// receive sends a request and reads its answer.
+func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*column.Batch) error) (st stats.Leaf, _ error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := r.c.Execute(ctx, req)
 	if err != nil {
 		return st, api.Plain(err)
 	}
@@ -162,9 +175,11 @@ func (r *remote) Execute(ctx context.Context, queryID string, f *plan.Fragment, 
 		}
 		switch {
 		case chunk.Error != nil:
+			json.Unmarshal(chunk.Stats, &st) // servers of older releases tell no cost with an error
 			return st, reported(chunk.Error)
 		case chunk.Stats != nil:
-			return st, json.Unmarshal(chunk.Stats, &st)
+			err := json.Unmarshal(chunk.Stats, &st)
+			return st, err
 		}
 		b, err := batchcodec.Decode(chunk.Batch)
 		if err != nil {

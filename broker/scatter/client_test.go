@@ -28,6 +28,14 @@ import (
 type wire struct {
 	pb.UnimplementedServerServer
 	answer func(*pb.QueryRequest, grpc.ServerStreamingServer[pb.QueryChunk]) error
+	cancel func(id string) (found bool)
+}
+
+func (w *wire) Cancel(ctx context.Context, r *pb.CancelRequest) (*pb.CancelResponse, error) {
+	if w.cancel == nil {
+		return w.UnimplementedServerServer.Cancel(ctx, r)
+	}
+	return &pb.CancelResponse{Found: w.cancel(r.QueryId)}, nil
 }
 
 func (w *wire) Execute(r *pb.QueryRequest, out grpc.ServerStreamingServer[pb.QueryChunk]) error {

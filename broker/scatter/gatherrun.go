@@ -235,7 +235,7 @@ func (x *gatherRun) execute(instance string, f *plan.Fragment, emit func(*column
 	peer.Begin()
 	srv, err := x.r.s.servers.Server(x.st, instance)
 	if err == nil {
-		st, err = srv.Execute(x.ctx, x.r.opt.QueryID, f, emit)
+		st, err = x.r.execute(x.ctx, srv, f, emit)
 	}
 	about := broken(err)
 	if err != nil && x.ctx.Err() == nil && !about {

@@ -38,7 +38,7 @@ type Server interface {
 	// Execute runs a fragment and hands every batch, which is the receiver's
 	// to keep, to emit, never concurrently. A server that lacks segments
 	// returns an error with a MissingSegments method before anything was
-	// emitted.
+	// emitted. With an error the figures are those of the work until then.
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	// SystemTable returns the server's rows of a system table.
 	SystemTable(ctx context.Context, name string) (*column.Batch, error)
@@ -237,14 +237,7 @@ func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 }
 
 // run runs a leaf; one over a hybrid table runs as its halves.
-func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) (err error) {
-	if r.opt.Tab != nil {
-		defer func(begun time.Time) {
-			if err != nil {
-				r.opt.Tab.BrokenOff(metering.PlaceOf(leaf.Table), time.Since(begun))
-			}
-		}(time.Now())
-	}
+func (r *runner) run(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	if sidesSent(leaf) {
 		return r.runJoined(ctx, leaf, want, emit)
 	}
@@ -335,8 +328,6 @@ func final(err error) error {
 
 // count adds what an attempt at a leaf, or at a half of it, cost.
 func (r *runner) count(of, leaf *plan.Leaf, t *tally) {
-	r.opt.Tab.Charge(metering.PlaceOf(leaf.Table), resource.Cost{resource.CPU: t.stats.Work.Seconds(),
-		resource.Values: float64(t.stats.EntriesScannedInFilter + t.stats.EntriesScannedPostFilter), resource.Answered: float64(t.stats.AnswerBytes)})
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.pruned += t.pruned

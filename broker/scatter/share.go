@@ -183,7 +183,7 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 	f.Seen, shared = l.marks(p)
 	var cost stats.Leaf
 	if err == nil {
-		cost, err = srv.Execute(ctx, l.r.opt.QueryID, f, func(b *column.Batch) error {
+		cost, err = l.r.execute(ctx, srv, f, func(b *column.Batch) error {
 			refused = o.put(b, want != nil)
 			return refused
 		})

@@ -235,7 +235,6 @@ func (s *Session) record(r *Result) {
 	m, log := s.eng.metrics, s.eng.cfg.Logger
 	if r.failed != nil {
 		m.failed(r.failed)
-		r.tab.Fail(r.failed)
 	}
 	if r.query == nil {
 		return

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"testing"
 )
 
@@ -43,4 +44,44 @@ func TestQuotas(t *testing.T) {
 	within(t, "the table is full", func() bool { return answer(admin, "INSERT INTO big VALUES (0, '')") == "ERROR 53400" })
 	script(t, admin, "INSERT INTO small VALUES (2)", "TRUNCATE big")
 	within(t, "there is room again", func() bool { return answer(admin, "INSERT INTO big VALUES (0, '')") == "INSERT 0 1" })
+}
+
+// Work is charged however it ends, whether the server is in the broker's process or in another one.
+func TestQuotasChargeWhatEndsEarly(t *testing.T) {
+	t.Run("standalone", func(t *testing.T) {
+		n := guarded(t, nil)
+		chargedEarly(t, n, n)
+	})
+	t.Run("apart", func(t *testing.T) {
+		nodes := rolesApart(t, func(*Config) {})
+		chargedEarly(t, nodes["controller"], nodes["broker"])
+	})
+}
+
+func chargedEarly(t *testing.T, controller, broker *Node) {
+	conn := login(t, broker, "admin")
+	within(t, "a server takes the table", func() bool { return answer(conn, "CREATE TABLE IF NOT EXISTS big (n int, s text)") == "CREATE TABLE" })
+	run(t, conn, "INSERT INTO big SELECT i, md5(i::text) FROM generate_series(1, 50000) i")
+	for i, c := range []struct{ how, sql string }{
+		{"an error", "SELECT sum(1 / (n - 49999)) FROM big"},
+		{"a timeout", "BEGIN; SET LOCAL statement_timeout = '50ms'; SELECT count(*) FROM big WHERE n > 0 AND md5(repeat(s || n, 300)) = ''"},
+		{"a cursor that is closed", "BEGIN; DECLARE c CURSOR FOR SELECT repeat(s, 8) FROM big; FETCH 1 FROM c; COMMIT"},
+		{"a LIMIT at the broker", "SELECT repeat(s, 8), generate_series(1, n) FROM big LIMIT 1"},
+	} {
+		quota := fmt.Sprintf("user=admin; cpu=1ns/%dd", 365+i) // one that is changed begins anew
+		awaitText(t, "200", func() string {
+			return httpSay(t, tlsWeb(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
+		})
+		within(t, "the broker knows the quota", func() bool {
+			return answer(conn, "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.quota.q'") == quota
+		})
+		within(t, "work is charged that ends by "+c.how, func() bool { // a timeout may come before any
+			answer(conn, c.sql)
+			answer(conn, "ROLLBACK")
+			return answer(conn, "SELECT count(*) FROM system.quotas WHERE measure = 'cpu' AND remaining < 0") == "1"
+		})
+		if got := answer(conn, "SELECT count(*) FROM big"); got != "ERROR 53400" {
+			t.Errorf("after %s: %s", c.how, got)
+		}
+	}
 }

@@ -46,3 +46,21 @@ func TestUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageOfFailedQueries(t *testing.T) {
+	cfg := testConfig(t.TempDir())
+	cfg.DemoStream.Kind = NoStream
+	n := start(t, cfg)
+	defer func() { n.Close() }()
+	conn := connect(t, n)
+	script(t, conn, "CREATE TABLE a (n int)", "INSERT INTO a SELECT generate_series(1, 5000)")
+	if got := answer(conn, "SELECT sum(1 / (n - 5000)) FROM a WHERE n % 2 = 0"); got != "ERROR 22012" {
+		t.Fatal(got)
+	}
+	conn.Close(t.Context())
+	n = restart(t, n, &cfg)
+	const used = "SELECT sum(queries), sum(query_cpu_seconds) > 0, sum(values_read) > 0 FROM system.usage WHERE user_name = 'admin'"
+	if got := answer(connect(t, n), used); got != "1|t|t" {
+		t.Error(got)
+	}
+}

@@ -101,13 +101,6 @@ type Tab struct {
 	payer  Payer
 	quotas []*Quota
 	in     []account // that have let the statement in
-	broken []brokenOff
-}
-
-// brokenOff is work on a table whose cost no server has told.
-type brokenOff struct {
-	at   Place
-	took time.Duration
 }
 
 // Open returns the tab of a statement, nil where no quota is about its user.
@@ -196,31 +189,6 @@ func (t *Tab) Charge(at Place, c Cost) {
 		if q.covers(at) {
 			t.b.balanceOf(q, q.holder(t.payer, at)).add(c)
 		}
-	}
-}
-
-// BrokenOff notes how long a table was read before an error.
-func (t *Tab) BrokenOff(at Place, took time.Duration) {
-	if t == nil {
-		return
-	}
-	t.b.mu.Lock()
-	defer t.b.mu.Unlock()
-	t.broken = append(t.broken, brokenOff{at, took})
-}
-
-// Fail is called when the statement has ended with an error. Servers tell nothing of work that they break off, and
-// it must not be free: where the statement is to blame, the time that it took counts as that of one core.
-func (t *Tab) Fail(err error) {
-	if code := sqlerr.Code(err); t == nil || code != sqlerr.QueryCanceled && code != sqlerr.OutOfMemory && code[:2] != "22" {
-		return
-	}
-	t.b.mu.Lock()
-	broken := t.broken
-	t.broken = nil
-	t.b.mu.Unlock()
-	for _, x := range broken {
-		t.Charge(x.at, Cost{CPU: x.took.Seconds()})
 	}
 }
 

@@ -80,14 +80,6 @@ func TestBudgets(t *testing.T) {
 
 	f(root, Cost{Answered: 2000}, "", big)
 	f(bob, Cost{}, "bytes=2KB/1h", plain, Place{"big2", "x"})
-
-	for _, code := range []string{sqlerr.IOError, sqlerr.QueryCanceled} {
-		f(ann, Cost{}, "", plain)
-		tab := b.Open(rules, ann)
-		tab.BrokenOff(plain, time.Minute)
-		tab.Fail(sqlerr.New(code, "failed"))
-	}
-	f(ann, Cost{}, "cpu=", plain)
 }
 
 func TestMemoryOfQuotas(t *testing.T) {

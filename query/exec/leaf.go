@@ -3,6 +3,7 @@ package exec
 import (
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -88,18 +89,17 @@ func (q *query) run(segs []segment.Segment, parts []*cacheEntry, emit func(*colu
 			return q.aggregateInWaves(segs, parts, emit)
 		}
 	}
-	if err := q.read(segs, parts); err != nil {
-		for _, sp := range q.segs { // what is cancelled has often cost the most
-			q.stats.Work += time.Duration(sp.nanos.Load())
-		}
+	err := q.read(segs, parts)
+	workers := slices.DeleteFunc(q.workers, func(w *worker) bool { return w == nil })
+	if err != nil {
+		q.collect(workers) // what is cancelled has often cost the most
 		return err
 	}
-	workers := slices.DeleteFunc(q.workers, func(w *worker) bool { return w == nil })
 	sinks := make([]scan.Sink, len(workers))
 	for i, w := range workers {
 		sinks[i] = w.sink
 	}
-	err := q.op.Finish(sinks, emit)
+	err = q.op.Finish(sinks, emit)
 	if op, ok := q.op.(*group.Operator); ok {
 		q.cost.groups = op.Found
 	}
@@ -168,7 +168,11 @@ func (q *query) newOperator(emit func(*column.Batch) error) operator {
 // planSegments prunes and plans, in parallel when there is much to do.
 func (q *query) planSegments(segs []segment.Segment) error {
 	start := time.Now()
-	defer func() { q.cost.reading += time.Since(start) }()
+	var planning atomic.Int64 // trying a condition on a dictionary may be most of the work
+	defer func() {
+		q.cost.reading += time.Since(start)
+		q.stats.Work += time.Duration(planning.Load())
+	}()
 	plans, bloomed := make([]*segPlan, len(segs)), make([]bool, len(segs))
 	var docs int64
 	for _, s := range segs {
@@ -194,7 +198,9 @@ func (q *query) planSegments(segs []segment.Segment) error {
 				return err
 			}
 		}
+		begun := time.Now()
 		p, err := newSegPlan(q, segs[i])
+		planning.Add(int64(time.Since(begun)))
 		plans[i] = p
 		return err
 	}

@@ -158,6 +158,7 @@ func setBase(b *stats.Leaf, o *stats.Leaf, segs []segment.Segment) {
 // addBuilt adds what was read to build parts of this leaf. Their segments are
 // counted already, but as cached.
 func addBuilt(s *stats.Leaf, o *stats.Leaf) {
+	s.Work += o.Work
 	s.DocsScanned += o.DocsScanned
 	s.EntriesScannedInFilter += o.EntriesScannedInFilter
 	s.EntriesScannedPostFilter += o.EntriesScannedPostFilter
@@ -207,6 +208,7 @@ func (b *builder) part(parts []*cacheEntry, segs []segment.Segment) (*cacheEntry
 		return nil
 	})
 	if err != nil {
+		b.read(&st, parts)
 		return nil, err
 	}
 	e := &cacheEntry{part: newStatePart(r.partLeaf, r.sealed[0].Metadata().TableID, batches), scan: cost.reading}
@@ -238,6 +240,7 @@ func (b *builder) read(st *stats.Leaf, parts []*cacheEntry) {
 		}
 	}
 	s := &b.stats
+	s.Work += st.Work
 	s.DocsScanned += st.DocsScanned
 	s.EntriesScannedInFilter += st.EntriesScannedInFilter
 	s.EntriesScannedPostFilter += st.EntriesScannedPostFilter

@@ -191,9 +191,18 @@ func (c *Controller) followKeys(ctx context.Context) (err error) {
 		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", c.cfg.ID)
 	}
 	st, tables := c.surveyKeys(ctx, 0)
+	if len(tables) == 0 {
+		return nil
+	}
+	views := c.viewSources(st)
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		tab := st.Table(id)
-		if lock := c.lockOf(tab, tables[id]); lock != nil {
+		tab, needed := st.Table(id), tables[id].needs(c.cfg.Keys.ClusterKey())
+		for _, source := range views[id] {
+			if keys := tables[source.Id]; keys != nil {
+				needed = append(needed, keys.needs("")...)
+			}
+		}
+		if lock := c.lockOf(tab, needed); lock != nil {
 			_, failed := c.propose(ctx, &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}})
 			if err = errors.Join(err, failed); failed == nil && lock.Disabled {
 				c.log.Error("a table is locked until its key can be used", "table", tab.Name, "why", lock.Reason)
@@ -205,16 +214,15 @@ func (c *Controller) followKeys(ctx context.Context) (err error) {
 			err = errors.Join(err, failed)
 		}
 	}
-	return err
+	return errors.Join(err, c.followSources(ctx, views))
 }
 
-// lockOf returns the command that locks a table or brings it back, nil where it is as its keys say.
-func (c *Controller) lockOf(tab *pb.Table, keys *keysOfTable) *pb.DisableTable {
+// lockOf returns the command that locks a table or brings it back, nil where it is as the keys say that it needs.
+func (c *Controller) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
 	was := tab.Disabled
 	if was != nil && was.Code != api.TableLocked {
 		return nil
 	}
-	needed := keys.needs(c.cfg.Keys.ClusterKey())
 	for _, key := range needed {
 		switch s := c.keys.status(key); {
 		case s.State.Locks() && key == was.GetKey() && string(s.State) == was.KeyState:

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"maps"
 	"net/http"
@@ -119,21 +120,27 @@ func (c *Controller) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	if err := dashboard.Decode(body, &e); err != nil {
 		return nil, invalid("%v", err)
 	}
-	config, err := withEncryption(tab.ConfigJson, e)
-	if err != nil {
+	if err := c.changeKey(r.Context(), tab, e, requester(r)); err != nil {
 		return nil, err
-	}
-	d, err := c.readTable(config, tab.SchemaJson)
-	if err != nil {
-		return nil, err
-	}
-	if d.config.Encryption != api.Encryption(tab.ConfigJson) {
-		if err := c.updateTable(r.Context(), tab, d); err != nil {
-			return nil, err
-		}
-		c.log.Info("key of a table changed", "table", tab.Name, "by", requester(r))
 	}
 	return changed("New segments of table "+typedName(tab)+" get the key; "+c.beginReencrypt(r, tab.Id), nil), nil
+}
+
+// changeKey changes the encryptionConfig of a table, unless it is so already.
+func (c *Controller) changeKey(ctx context.Context, tab *pb.Table, e keyChange, by string) error {
+	config, err := withEncryption(tab.ConfigJson, e)
+	if err != nil {
+		return err
+	}
+	d, err := c.readTable(config, tab.SchemaJson)
+	if err != nil || d.config.Encryption == api.Encryption(tab.ConfigJson) {
+		return err
+	}
+	if err := c.updateTable(ctx, tab, d); err != nil {
+		return err
+	}
+	c.log.Info("key of a table changed", "table", tab.Name, "by", by)
+	return nil
 }
 
 // withEncryption returns a table config with a change of its encryptionConfig.

@@ -62,6 +62,15 @@ func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 // loadView fills a view anew unless what it reads is as it was. It returns the load, nil if none was begun.
 func (c *Controller) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := viewQuery(def.Config)
+	if err := c.inheritKey(ctx, tab, c.sourcesOfQuery(c.State(), tab, text)); err != nil {
+		return nil, err
+	}
+	if now := c.State().Table(tab.Id); now.GetVersion() > tab.Version {
+		if def = loadsFiles(now); def == nil {
+			return nil, nil
+		}
+		return c.loadBatch(ctx, now, def)
+	}
 	marks := c.sourceMarks(tab, text)
 	if marks != nil && hasJust(c.State(), c.State().LoadedFiles(tab.Id, marks)) {
 		return nil, nil

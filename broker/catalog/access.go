@@ -137,13 +137,9 @@ func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation
 	if e == nil || e.store == nil {
 		return nil, nil, nil
 	}
-	ids := slices.Clone(e.view.Uses)
-	for i := 0; i < len(ids); i++ {
-		if o, ok := s.byOID[tableOID(ids[i])].protected(); ok {
+	for _, id := range s.withUsed(e.view.Uses) {
+		if o, ok := s.byOID[tableOID(id)].protected(); ok {
 			from = append(from, o)
-		}
-		if o := s.objects[ids[i]]; o != nil {
-			ids = append(ids, slices.DeleteFunc(slices.Clone(o.Uses), func(id uint32) bool { return slices.Contains(ids, id) })...)
 		}
 	}
 	query, err = c.queryOf(e)

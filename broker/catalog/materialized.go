@@ -1,6 +1,9 @@
 package catalog
 
 import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -39,4 +42,31 @@ func (c *Catalog) Rollups(table uint32) (out []*Defined) {
 		}
 	}
 	return out
+}
+
+// withUsed returns the ids of some tables and objects, and of all that these use.
+func (s *snapshot) withUsed(ids []uint32) []uint32 {
+	ids = slices.Clone(ids)
+	for i := 0; i < len(ids); i++ {
+		if o := s.objects[ids[i]]; o != nil {
+			ids = append(ids, slices.DeleteFunc(slices.Clone(o.Uses), func(id uint32) bool { return slices.Contains(ids, id) })...)
+		}
+	}
+	return ids
+}
+
+// KeyedBelow returns the first table with a key of its own among some relations and all that these use, nil for none.
+func (c *Catalog) KeyedBelow(ids []uint32) *schema.Table {
+	for _, id := range c.snapshot().withUsed(ids) {
+		k := c.ByID(id)
+		if k == nil {
+			continue
+		}
+		for _, t := range []*schema.Table{k.Table, k.Offline, k.Store} {
+			if t != nil && t.Config != nil && t.Config.Encryption != (schema.Encryption{}) {
+				return t
+			}
+		}
+	}
+	return nil
 }

@@ -272,6 +272,19 @@ func (t *Table) setKey(key string) error {
 	return nil
 }
 
+// InheritKey has a table encrypted as another one is, unless it was told how. from may be nil.
+func (t *Table) InheritKey(from *schema.Table) error {
+	const name = "encryptionConfig"
+	if from == nil || t.config[name] != nil {
+		return nil
+	}
+	other, err := Open(from)
+	if err == nil {
+		t.config[name] = other.section(name)
+	}
+	return err
+}
+
 // setEncryptionPart sets a part of encryptionConfig, or takes it out for "".
 func (t *Table) setEncryptionPart(name, value string) {
 	e := t.section("encryptionConfig")

@@ -1,6 +1,8 @@
 package scatter
 
 import (
+	"strings"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -12,7 +14,8 @@ func (r *runner) inService(t *schema.Table) error {
 	if tab == nil || tab.Disabled() == nil {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", api.Paused(t.Name, tab.Disabled())).
+	name, _, _ := strings.Cut(t.Name, "~") // the table with the rows of a view is called after it
+	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", api.Paused(name, tab.Disabled())).
 		WithHint("An administrator can enable it: PUT /tables/%s/state?state=enable at a controller.", t.Name)
 	if tab.Disabled().Code == api.TableLocked {
 		err = err.WithHint("No row is lost: the table comes back by itself when the key can be used again. See system.keys.")

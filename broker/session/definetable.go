@@ -129,14 +129,21 @@ func (r *Result) tell(t *ddl.Table) {
 // makeTable makes a table. In a block it is there at once, since rows may be written to it,
 // but under a name that nobody asks for: the end of the transaction gives it its own.
 func (s *Session) makeTable(ctx context.Context, r *Result, t *ddl.Table, at place) error {
-	r.tell(t)
-	if !s.gathers() {
-		tab, err := tableOf(t)
-		if err != nil {
-			return err
-		}
-		return s.define(ctx, r, sqlerr.DuplicateTable, createCommand(tab))
+	if s.gathers() {
+		return s.makePending(ctx, r, t, at, nil)
 	}
+	r.tell(t)
+	tab, err := tableOf(t)
+	if err != nil {
+		return err
+	}
+	return s.define(ctx, r, sqlerr.DuplicateTable, createCommand(tab))
+}
+
+// makePending is makeTable in a transaction. keyed, if not nil, is a table that the rows are made of: the new one gets
+// its key unless it names another, whether or not the session may give keys.
+func (s *Session) makePending(ctx context.Context, r *Result, t *ddl.Table, at place, keyed *schema.Table) error {
+	r.tell(t)
 	hidden := at.raw + "~" + randomText()
 	if err := t.Rename(hidden); err != nil {
 		return err
@@ -148,6 +155,12 @@ func (s *Session) makeTable(ctx context.Context, r *Result, t *ddl.Table, at pla
 	tab.Pending = &pb.PendingTable{Broker: s.eng.cfg.Definer.Broker(), TimeMicros: time.Now().UnixMicro()}
 	create := createCommand(tab)
 	if err := s.mayDefine(create); err != nil {
+		return err
+	}
+	if err := t.InheritKey(keyed); err != nil {
+		return err
+	}
+	if _, tab.ConfigJson, err = t.Documents(); err != nil {
 		return err
 	}
 	res, err := s.eng.cfg.Definer.Define(ctx, &pb.DefineRequest{User: s.opt.User, Key: s.newID() + "-" + randomText(), Commands: []*pb.Command{create}})

@@ -65,6 +65,7 @@ type Privileges interface {
 	Allowed(*access.Rights, fn.PrivilegeQuestion) (allowed, known bool)
 	SeesFigures(rights *access.Rights, oid uint32) bool
 	MadeOf(oid uint32) ([]access.Object, *plan.Relation, error)
+	KeyedBelow(ids []uint32) *schema.Table
 	Policy(id uint32) (*pb.SQLObject, *catalog.PolicyDefinition, error)
 	Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error)
 }

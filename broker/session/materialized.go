@@ -133,7 +133,7 @@ func (s *Session) createStored(ctx context.Context, r *Result, at place, v *view
 		return "", err
 	}
 	err = s.asOne(ctx, func() error {
-		if err := s.makeTable(ctx, r, t, own); err != nil {
+		if err := s.makePending(ctx, r, t, own, s.catalog().KeyedBelow(uses(v.def.Refs))); err != nil {
 			return err
 		}
 		k, err := s.catalog().Find(ctx, nil, own.space, own.name)

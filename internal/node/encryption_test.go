@@ -185,6 +185,62 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 	}
 }
 
+// No view and no clone outlasts the key of a table, and views follow it to another one.
+func TestEncryptionOfViews(t *testing.T) {
+	fake := keyfake.Start(t, "cluster", "first", "second", "other", "chosen")
+	c := &s3Cluster{batchCluster: newBatchClusterWith(t, func(cfg *Config) {
+		cfg.Encryption.Config = keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL, CheckEvery: 50 * time.Millisecond}
+	})}
+	c.conn = c.connect()
+	c.exec(`CREATE TABLE pay (n bigint) WITH (encryption_key = 'aws-kms:first'); INSERT INTO pay VALUES (1), (2);
+		CREATE TABLE fee (n bigint) WITH (encryption_key = 'aws-kms:other'); INSERT INTO fee VALUES (1)`)
+	c.exec(`CREATE VIEW plain AS SELECT n FROM pay; CREATE ROLE analyst; GRANT SELECT ON plain TO analyst; GRANT CREATE ON SCHEMA public TO analyst`)
+	runScript(t, c.conn, `
+SET SESSION AUTHORIZATION analyst
+> SET
+
+CREATE MATERIALIZED VIEW mine WITH (refresh = manual, encryption_key = 'aws-kms:chosen') AS SELECT n FROM plain
+> ERROR 42501
+
+CREATE MATERIALIZED VIEW stored WITH (refresh = manual) AS SELECT n FROM plain
+> SELECT 2
+
+RESET SESSION AUTHORIZATION
+> RESET
+`)
+	c.exec(`CREATE MATERIALIZED VIEW nested WITH (refresh = manual) AS SELECT n FROM stored`)
+	c.exec(`CREATE MATERIALIZED VIEW joined AS SELECT n FROM fee JOIN pay USING (n)`)
+	c.exec(`CREATE MATERIALIZED VIEW chosen WITH (encryption_key = 'aws-kms:chosen') AS SELECT n FROM pay`)
+	c.exec(`CREATE MATERIALIZED VIEW rollup WITH (refresh = live) AS SELECT n, count(*) FROM pay GROUP BY n`)
+	c.exec(`CREATE TABLE copied AS SELECT n FROM pay`)
+	c.post("/v1/tables/pay/clone", `{"name":"cloned"}`)
+	c.post("/schemas", `{"schemaName":"pinot","dimensionFieldSpecs":[{"name":"n","dataType":"LONG"}]}`)
+	c.post("/tables", `{"tableName":"pinot_OFFLINE","isMaterializedView":true,"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":"SELECT n FROM pay"}}}}`)
+	c.eventually("SELECT count(*) FROM pinot", 2)
+	const having = `SELECT string_agg(name, ' ' ORDER BY name) FROM (
+		SELECT regexp_replace(table_name, '[~_].*', '') AS name FROM system.keys WHERE key = 'aws-kms:%s' AND (is_current OR segments > 0)) k`
+	awaitAnswer(t, c.conn, fmt.Sprintf(having, "first"), "cloned nested pay pinot stored")
+	awaitAnswer(t, c.conn, fmt.Sprintf(having, "other"), "fee joined")
+	c.is("SELECT count(*) FROM system.table_versions WHERE table_name LIKE 'stored%' AND version > 2", 0)
+
+	following := []string{"stored", "nested", "joined", "chosen", "rollup", "cloned", "pinot"}
+	fake.Set("first", keyfake.Disabled)
+	for _, name := range following {
+		awaitAnswer(t, c.conn, "SELECT count(*) FROM "+name, "ERROR 55000")
+	}
+	c.is("SELECT count(*) FROM copied JOIN fee USING (n)", 1)
+	fake.Set("first", keyfake.Enabled)
+	for _, name := range append(following, "pay") {
+		c.eventually("SELECT min(n) FROM "+name, 1)
+	}
+
+	c.exec(`DROP TABLE cloned; ALTER TABLE pay SET (encryption_key = 'aws-kms:second'); ALTER TABLE fee SET (encryption_key = '')`)
+	awaitAnswer(t, c.conn, fmt.Sprintf(having, "second"), "joined nested pay pinot stored")
+	awaitAnswer(t, c.conn, fmt.Sprintf(having, "chosen"), "chosen")
+	c.exec(`ALTER TABLE pay SET (encryption_key = '')`)
+	c.eventually("SELECT count(*) FROM system.keys WHERE is_current AND key NOT IN ('aws-kms:cluster', 'aws-kms:chosen')", 0)
+}
+
 // Without a key the same search finds rows, and no table gets one.
 func TestNoEncryption(t *testing.T) {
 	c := &s3Cluster{batchCluster: newBatchCluster(t)}

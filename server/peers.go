@@ -148,11 +148,13 @@ func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 			servers = append(servers, in)
 		}
 	}
+	rows, _ := h.consumingRows()
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Probe: true}
-	err := s.fromPeers(ctx, r, servers, func(r *copyReader) error {
-		_, err := r.next()
-		return err
-	})
+	ask := func() error { return s.fromPeers(ctx, r, servers, func(r *copyReader) error { return r.reaches(rows) }) }
+	err := ask()
+	if errors.Is(err, errFewerRows) && sleep(ctx, replicaLag) {
+		err = ask()
+	}
 	if err == nil {
 		h.left.Store(true)
 		return nil
@@ -161,6 +163,39 @@ func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 		return s.upload(ctx, t, seg)
 	}
 	return failed(stepLeave, err)
+}
+
+// rowsFile is the part of the answer to a probe that has the number of rows of a copy that
+// consumes. Others lack it, as do the answers of releases before.
+const rowsFile = "rows"
+
+// replicaLag is how far a healthy replica may be behind another.
+const replicaLag = 500 * time.Millisecond
+
+var errFewerRows = errors.New("its copy has fewer rows")
+
+// reaches reads the answer to a probe, and fails if the copy there consumes and lacks some of
+// so many rows. To answer queries says nothing of that: a server that has lost its disk does.
+func (r *copyReader) reaches(rows uint32) error {
+	name, err := r.next()
+	if err != nil {
+		return err
+	}
+	for name != rowsFile {
+		if name, err = r.next(); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+	var there uint32
+	if _, err := fmt.Fscan(r, &there); err != nil {
+		return err
+	}
+	if there < rows {
+		return fmt.Errorf("%w: %d of %d", errFewerRows, there, rows)
+	}
+	return nil
 }
 
 // copyReader reads the files that a server sends.
@@ -223,6 +258,9 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 	dir := s.journalDir(c.seg.TableId, c.seg.Name)
 	tmp := dir + ".peer"
 	err := s.fetchRows(ctx, c.seg, tmp)
+	if err != nil && !errors.Is(err, errNoPeer) && sleep(ctx, replicaLag) { // files of rows give way to others while they are sent
+		err = s.fetchRows(ctx, c.seg, tmp)
+	}
 	if err == nil {
 		err = c.further(tmp)
 	}
@@ -319,14 +357,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 		return api.Errorf(http.StatusNotFound, "segment %s is not known here", r.Segment)
 	}
 	if r.Probe {
-		if can, _ := s.answers(seg); !can {
-			return api.Errorf(http.StatusNotFound, "segment %s is not served here", r.Segment)
-		}
-		raw, err := json.Marshal(s.hot.of(r.TableId))
-		if err != nil {
-			return err
-		}
-		return send(&pb.CopySegmentChunk{File: hotFile, Data: raw})
+		return s.answerProbe(seg, send)
 	}
 	release, err := slot(ctx, s.peerSlots)
 	if err != nil {
@@ -356,6 +387,23 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 		}
 	}
 	return nil
+}
+
+// answerProbe tells that queries get the rows of a segment here, which columns they use, and how
+// far a copy is that consumes.
+func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
+	h := s.set.get(seg.Name)
+	if can, _ := s.answers(seg); !can || h == nil {
+		return api.Errorf(http.StatusNotFound, "segment %s is not served here", seg.Name)
+	}
+	raw, err := json.Marshal(s.hot.of(seg.TableId))
+	if err == nil {
+		err = send(&pb.CopySegmentChunk{File: hotFile, Data: raw})
+	}
+	if rows, ok := h.consumingRows(); ok && err == nil {
+		err = send(&pb.CopySegmentChunk{File: rowsFile, Data: fmt.Append(nil, rows)})
+	}
+	return err
 }
 
 func (s *Server) sendFile(path, name string, send func(*pb.CopySegmentChunk) error) error {

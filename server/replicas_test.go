@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -388,6 +389,36 @@ func TestMoveWithoutDeepStore(t *testing.T) {
 	b.holds(150)
 }
 
+// A server that has lost its disk is still known to serve. The copy that leaves does not
+// take its word for it: the stream may have forgotten the rows.
+func TestLeavingCopyWaitsForRows(t *testing.T) {
+	r := newReplicas(t, 2, 1, 1000, "")
+	a, b := r[0], r[1]
+	a.add(0, 0, 50)
+	a.holds(50)
+	b.holds(50)
+	b.srv.Close()
+	mustRemove(t, b.data)
+	b.feed.held.Store(true)
+	b.start()
+	seg := a.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]
+	eventually(t, "the empty copy answers", func() bool {
+		can, _ := b.srv.answers(seg)
+		return can && a.srv.View().State().Instances[b.id].GrpcAddr == b.srv.cfg.Instance.GrpcAddr
+	})
+	seg = proto.CloneOf(seg)
+	seg.Serving = []string{b.id}
+	h := a.srv.set.get(seg.Name)
+	if err := a.srv.leave(t.Context(), nil, seg, h); err == nil || h.left.Load() {
+		t.Fatalf("the only copy with rows may go: %v", err)
+	}
+	b.feed.held.Store(false)
+	b.holds(50)
+	if err := a.srv.leave(t.Context(), nil, seg, h); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Whatever step a replica dies at, before it or after it, the others go on and it
 // comes to the same segments.
 func TestReplicaDiesAtEveryStep(t *testing.T) {
@@ -425,6 +456,10 @@ func TestNoCountGoesBackOverReplicas(t *testing.T) {
 	shown := map[uint32]uint64{0: 0, 1: 0}
 	for _, c := range r {
 		c.shown = shown
+		eventually(t, "both partitions are known", func() bool { // or a state without them would be asked for no rows
+			t := c.srv.View().State().TableByName("events")
+			return t != nil && len(t.Sorted()) >= 2
+		})
 	}
 	rng, rows, last, answers, refusals := rand.New(rand.NewPCG(5, 5)), 0, int64(0), 0, 0
 	for i := range 150 {

@@ -124,6 +124,16 @@ func (h *holder) take() (seg segment.Segment, live, ok bool) {
 	return nil, false, false
 }
 
+// consumingRows returns the number of rows so far; ok is false when no more come.
+func (h *holder) consumingRows() (rows uint32, ok bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.live == nil {
+		return 0, false
+	}
+	return h.live.Rows(), true
+}
+
 // seal fixes the rows of a consuming segment to view. next names the segment that
 // takes the rows behind them, "" if it is not here.
 func (h *holder) seal(view segment.Segment, next string) {

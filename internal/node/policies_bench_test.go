@@ -2,13 +2,14 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 )
 
 // BenchmarkPolicies asks in turns under a policy, and with its condition written out; and has new statements planned for a user
-// among 1,000 roles with 10,000 grants, and for an administrator.
+// among 1,000 roles with 10,000 grants, and for an administrator. The figures are medians.
 func BenchmarkPolicies(b *testing.B) {
 	n := guarded(b, nil)
 	admin := login(b, n, "admin")
@@ -19,22 +20,30 @@ func BenchmarkPolicies(b *testing.B) {
 	ann := login(b, n, "ann")
 	run(b, ann, "SET result_cache = off")
 	turns := func(b *testing.B, text func(i int) (guarded, plain string)) {
-		var took [2]time.Duration
+		var took [2][]time.Duration
 		for i := 0; b.Loop(); i++ {
 			guarded, plain := text(i)
-			begun := time.Now()
-			run(b, ann, guarded)
-			between := time.Now()
-			run(b, admin, plain)
-			took[0], took[1] = took[0]+between.Sub(begun), took[1]+time.Since(between)
+			for turn := range 2 {
+				who, begun := (i+turn)%2, time.Now() // each goes first as often
+				if who == 0 {
+					run(b, ann, guarded)
+				} else {
+					run(b, admin, plain)
+				}
+				took[who] = append(took[who], time.Since(begun))
+			}
 		}
-		b.ReportMetric(float64(took[0].Microseconds())/float64(b.N), "µs/guarded")
-		b.ReportMetric(float64(took[1].Microseconds())/float64(b.N), "µs/plain")
+		for who, unit := range []string{"µs/guarded", "µs/plain"} {
+			slices.Sort(took[who])
+			b.ReportMetric(float64(took[who][b.N/2].Microseconds()), unit)
+		}
 	}
 	for _, c := range []struct{ name, policy, written, where string }{
 		{"attribute", "tenant = user_attribute('tenant')", "tenant = 'tenant 1'", "v < 50"},
 		{"attribute and a division", "tenant = user_attribute('tenant')", "tenant = 'tenant 1'", "v / 2 < 25"},
+		{"attribute and two columns that may overflow", "tenant = user_attribute('tenant')", "tenant = 'tenant 1'", "v + k < 500"},
 		{"subquery", "tenant IN (SELECT tenant FROM members WHERE who = current_user)", "tenant IN (SELECT tenant FROM members WHERE who = 'ann')", "v < 50"},
+		{"subquery and a division", "tenant IN (SELECT tenant FROM members WHERE who = current_user)", "tenant IN (SELECT tenant FROM members WHERE who = 'ann')", "v / 2 < 25"},
 	} {
 		run(b, admin, "ALTER POLICY own ON t USING ("+c.policy+")")
 		b.Run(c.name, func(b *testing.B) {

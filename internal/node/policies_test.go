@@ -56,6 +56,38 @@ func TestPoliciesHold(t *testing.T) {
 	}
 }
 
+// Under policies that look a column up, conditions that can fail stay on the servers, and meet no hidden row there.
+func TestPoliciesOfMembers(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	admin := login(t, n, "admin")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'",
+		"CREATE TABLE members AS SELECT who, desk::varchar(9), k::bigint FROM (VALUES ('ann', 'd1', 1), ('ann', NULL, NULL), ('bob', 'd2', 2)) v (who, desk, k)",
+		"CREATE TABLE t AS SELECT desk::varchar(9), k, n FROM (VALUES ('d1', 1, 1), ('d1', 1, 2), ('d2', 2, 0), (NULL, NULL, 0), ('d3', 3, 1)) v (desk, k, n)",
+		"GRANT SELECT ON members, t TO ann", "ALTER TABLE t ENABLE ROW LEVEL SECURITY", "ALTER TABLE members ENABLE ROW LEVEL SECURITY",
+		"CREATE POLICY own ON members USING (who = current_user)", "CREATE POLICY own ON t USING (true)")
+	ann := login(t, n, "ann")
+	const sql = "SELECT count(*) FROM t WHERE 2 / n > 0 AND k / n >= 0"
+	for policy, want := range map[string]int{
+		"desk IN (SELECT desk FROM members)":                                  2,
+		"EXISTS (SELECT FROM members m WHERE m.k = t.k)":                      2,
+		"k = 3 OR k IN (SELECT k FROM members)":                               3,
+		"k IN (SELECT k FROM members WHERE who = 'bob')":                      0,
+		"k IN (SELECT k FROM members) AND desk IN (SELECT desk FROM members)": 2,
+	} {
+		run(t, admin, "ALTER POLICY own ON t USING ("+policy+")")
+		for _, joins := range []string{"on", "off"} {
+			run(t, ann, "SET subquery_joins = "+joins)
+			if got := one[int](t, ann, sql); got != want {
+				t.Errorf("%s: %d rows, want %d", policy, got, want)
+			}
+			if shown := answer(ann, "EXPLAIN "+sql); strings.Contains(shown, "Limit") || !strings.Contains(shown, "CASE WHEN") {
+				t.Errorf("%s: the division is not in the leaf:\n%s", policy, shown)
+			}
+		}
+	}
+}
+
 // makeGuarded makes a table of which ann sees the desk d1, with masked words; a view and a materialized view of it; and, once, seen.t.
 // In her rows n is not 0, and digits are digits. One segment has hidden rows alone.
 func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {

@@ -189,8 +189,14 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 		if err != nil {
 			return err
 		}
+		plain := b.plainPolicy(cond)
+		if !plain && leaky {
+			if sets := withSets(cond, inner); b.plainPolicy(withoutSets(sets)) {
+				cond, plain = sets, true
+			}
+		}
 		body.from.where, inner.shielded = conjuncts(cond), true
-		if !b.plainPolicy(cond) {
+		if !plain {
 			b.ahead, b.passing = append(b.ahead, b.passing...), nil
 			sub.barrier, sub.fenced = true, leaky
 		}

@@ -39,6 +39,8 @@ type subExpr struct {
 	// same surroundings means the same.
 	syntax *pg.SubLink
 	scope  *scope
+	// fetched tells that it is a set of a policy, which must be a constant in the filter of its leaf: see withSets.
+	fetched bool
 }
 
 func (e *subExpr) equal(o *subExpr) bool {

@@ -8,16 +8,13 @@ import (
 // constants, as x > (SELECT avg(x) FROM t): they run before the leaf, which then sends
 // only the rows that pass.
 func (p *planner) settles(c Expr) bool {
-	if p.keepSubqueries {
-		return false
-	}
 	found, constant := false, true
 	e := rewrite(c, func(x Expr) Expr {
 		s, ok := x.(*subExpr)
 		if !ok {
 			return x
 		}
-		found, constant = true, constant && s.arg == nil && isClosed(s.query) && !isVolatile(s.query)
+		found, constant = true, constant && (s.fetched || !p.keepSubqueries && s.arg == nil && isClosed(s.query) && !isVolatile(s.query))
 		return &Const{Value: column.NullValue(s.typ)}
 	})
 	return found && constant && leafSafe(e, p.dialect)

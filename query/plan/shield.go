@@ -13,6 +13,7 @@ import (
 //
 //   - A plain policy compares columns with constants. It becomes a part of the leaf's filter, where each condition that can fail is put
 //     behind all that cannot: CASE WHEN these THEN that END. Joins, groups and outputs only meet rows that passed.
+//   - One that looks a column up in another table is made plain where the statement has conditions that can fail (shieldsets.go).
 //   - Any other one stays in a subquery that is a barrier: only conditions that cannot fail are moved into it. Where the statement has
 //     conditions that can, a fence keeps its joins out of the subquery's leaf as well.
 //

@@ -144,7 +144,7 @@ func (j *subJoins) subquery(s *subExpr) Expr {
 		}
 	}
 	by := Expr(s)
-	if !isVolatile(s.query) && readsStored(s.query) {
+	if !s.fetched && !isVolatile(s.query) && readsStored(s.query) {
 		switch s.kind {
 		case SubqueryScalar:
 			by = j.scalar(s)

@@ -104,6 +104,40 @@ func (w *ways) ids(t *testing.T, where, want, method string) {
 	}
 }
 
+// What stands behind CASE WHEN uses dictionaries and indexes, and fails for no row that is not let there.
+func TestConditionsBehindCase(t *testing.T) {
+	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "desk", Type: schema.Text}, {ID: 3, Name: "n", Type: schema.Int32},
+		{ID: 4, Name: "word", Type: schema.Text}, {ID: 5, Name: "same", Type: schema.Text}}
+	rows := [][]string{{"0", "mine", "1", "7", "x"}, {"1", "mine", "2", "8", "x"}, {"2", "mine", Null, Null, "x"}, {"3", Null, "0", "no", "x"}}
+	for i := range 200 {
+		rows = append(rows, []string{fmt.Sprint(10 + i), "theirs", fmt.Sprint(i % 3), "no", "x"})
+	}
+	w := newWays(t, fields, schema.IndexingConfig{NoDictionary: []string{"id"}}, rows...)
+	delete(w.sessions, "pinot")
+	for _, c := range []struct{ then, want, method string }{
+		{"n / 2 = 1", "1", "((n / 2) = 1) by id"},
+		{"2 / n = 1", "1", ""},
+		{"word::int = 7", "0", ""},
+		{"word::int + 2 / n = 9", "0 1", ""},
+		{"n = 1 OR word::int / n = 4", "0 1", ""},
+		{"NOT (2 / n = 1 AND word::int = 8)", "0", ""},
+		{"CASE WHEN n = 2 THEN word::int / (n - 1) = 8 ELSE false END", "1", ""},
+		{"1 / (id - 3) < 1 AND n / 2 = 0", "0", ""},
+	} {
+		behind := "CASE WHEN desk = 'mine' THEN " + c.then + " ELSE false END"
+		w.ids(t, behind, c.want, c.method)
+		w.ids(t, "desk = 'mine' AND "+behind, c.want, c.method)
+		w.ids(t, "id < 10 AND (id = 2 OR "+behind+")", c.want+" 2", "")
+	}
+	w.ids(t, "id < 10 AND NOT CASE WHEN desk = 'mine' THEN 2 / n = 1 ELSE false END", "0 3", "")
+	w.ids(t, "CASE WHEN desk = 'mine' AND n = 0 THEN same::int = 1 ELSE false END", "", "")
+	for _, table := range wayNames {
+		if _, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE CASE WHEN desk = 'mine' THEN same::int = 1 ELSE false END"); err == nil {
+			t.Errorf("%s: a row that is let there does not fail", table)
+		}
+	}
+}
+
 func TestJSONIndexBySQL(t *testing.T) {
 	fields := []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "doc", Type: schema.JSON}}
 	docs := []string{

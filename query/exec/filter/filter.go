@@ -146,6 +146,9 @@ func (b *filterBuilder) build(p predicate, rows float64) (filterNode, error) {
 	case *predKept:
 		return &bitmapNode{pred: &IDs{Col: p.col}, share: p.share, dense: p.docs}, nil
 	case *predExpr:
+		if len(p.guards) > 0 {
+			return b.buildGuarded(p, rows)
+		}
 		return b.buildExpr(p), nil
 	case And:
 		return b.buildAnd(p, rows)

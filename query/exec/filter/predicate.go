@@ -62,6 +62,8 @@ type (
 		x   *scan.Expr
 		src plan.Expr
 		neg bool
+		// guards must be TRUE as well, and are applied before x; see onlyIf.
+		guards []predicate
 	}
 	And    []predicate
 	predOr []predicate
@@ -109,8 +111,11 @@ func truthCompared(e *plan.Call) (cond plan.Expr, is, ok bool) {
 // over the same column.
 func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (predicate, error) {
 	var out []predicate
-	hint := sp.rowsHint
-	defer func() { sp.rowsHint = hint }()
+	hint, given := sp.rowsHint, sp.given
+	defer func() { sp.rowsHint, sp.given = hint, given }()
+	if and && !neg {
+		sp.given = args
+	}
 	for _, a := range cheapFirst(args) {
 		p, err := sp.predicates(ctx, a, neg)
 		if err != nil {
@@ -127,16 +132,20 @@ func (sp *Filter) combine(ctx *fn.Context, args []plan.Expr, neg, and bool) (pre
 		}
 		out = addPredicate(out, p, and)
 	}
-	out = dropSettled(out, and)
-	switch {
-	case len(out) == 1:
-		return out[0], nil
-	case len(out) == 0:
-		return predConst(and), nil
+	return connect(out, and), nil
+}
+
+// connect returns the conjunction or disjunction of predicates.
+func connect(args []predicate, and bool) predicate {
+	switch args = dropSettled(args, and); {
+	case len(args) == 1:
+		return args[0]
+	case len(args) == 0:
+		return predConst(and)
 	case and:
-		return simplifyAnd(out), nil
+		return simplifyAnd(args)
 	}
-	return predOr(out), nil
+	return predOr(args)
 }
 
 // cheapFirst puts the conditions that look values up before those that may have
@@ -305,6 +314,9 @@ func (sp *Filter) leafPredicate(ctx *fn.Context, e plan.Expr, neg bool) (predica
 			return p, err
 		}
 		return sp.columnPredicate(ctx, e, neg, x), nil
+	}
+	if first, then, ok := onlyIf(e); ok && !neg {
+		return sp.onlyIfPredicate(ctx, first, then)
 	}
 	return &predExpr{x: x, src: e, neg: neg}, nil
 }

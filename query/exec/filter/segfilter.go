@@ -24,7 +24,9 @@ type Filter struct {
 	// share is the estimated share of rows that pass, rowsHint the rows that
 	// conditions planned so far let through.
 	share, rowsHint float64
-	vectors         *plan.Vectors
+	// given are conditions that rows are held to beside the one that is being planned.
+	given   []plan.Expr
+	vectors *plan.Vectors
 	// applied describes the predicates among whose rows the nearest were chosen.
 	applied []stats.Filter
 }

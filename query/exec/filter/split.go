@@ -39,7 +39,7 @@ func readsOnly(p predicate, need func(cols []int) bool) bool {
 	case *IDs:
 		return need([]int{p.Col})
 	case *predExpr:
-		return !p.x.Volatile && need(p.x.Cols)
+		return !p.x.Volatile && need(p.x.Cols) && !slices.ContainsFunc(p.guards, other)
 	case And:
 		return !slices.ContainsFunc(p, other)
 	case predOr:

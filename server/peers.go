@@ -150,7 +150,9 @@ func (s *Server) leave(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	rows, _ := h.consumingRows()
 	r := &pb.CopySegmentRequest{TableId: seg.TableId, Segment: seg.Name, Probe: true}
-	ask := func() error { return s.fromPeers(ctx, r, servers, func(r *copyReader) error { return r.reaches(rows) }) }
+	ask := func() error {
+		return s.fromPeers(ctx, r, servers, func(r *copyReader) error { return r.reaches(rows) })
+	}
 	err := ask()
 	if errors.Is(err, errFewerRows) && sleep(ctx, replicaLag) {
 		err = ask()

@@ -73,7 +73,7 @@ type looker struct {
 
 // lookerOf returns what a join looks up. Of a leaf that reads one state of the table, known is -1.
 func (t *temporalTable) lookerOf(leaf *plan.Leaf, join int) looker {
-	out, conds := looker{at: -1, known: -1}, conjuncts(leaf.Joins[join].Residual)
+	out, conds := looker{at: -1, known: -1}, plan.Conjuncts(leaf.Joins[join].Residual)
 	pairs := make([]timeCond, len(conds))
 	for i, e := range conds {
 		pairs[i] = t.timeCond(leaf, join, e)
@@ -94,16 +94,6 @@ func (t *temporalTable) lookerOf(leaf *plan.Leaf, join int) looker {
 		}
 	}
 	return out
-}
-
-func conjuncts(e plan.Expr) []plan.Expr {
-	if and, ok := e.(*plan.And); ok {
-		return and.Args
-	}
-	if e == nil {
-		return nil
-	}
-	return []plan.Expr{e}
 }
 
 // timeCond is a condition that column col of a join's other side is not before the beginning, or is before the end, of one

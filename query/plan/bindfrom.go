@@ -486,7 +486,7 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		item.on = conjuncts(cond)
+		item.on = Conjuncts(cond)
 	}
 	if item.asof {
 		if err := b.nearestWithin(item); err != nil {

@@ -48,7 +48,7 @@ func (c *comparedRows) output(e Expr) *query {
 // exist tells whether there are rows with all conditions.
 func (c *comparedRows) exist(where ...Expr) Expr {
 	for _, e := range where {
-		c.body.from.where = append(c.body.from.where, conjuncts(e)...)
+		c.body.from.where = append(c.body.from.where, Conjuncts(e)...)
 	}
 	return &subExpr{kind: SubqueryExists, query: c.output(&Const{Value: column.IntValue(schema.Int32, 1)}), typ: schema.Bool}
 }

@@ -195,7 +195,7 @@ func (sb *selectBinder) where() error {
 	if err != nil {
 		return err
 	}
-	sb.body.from.where = append(sb.body.from.where, conjuncts(e)...)
+	sb.body.from.where = append(sb.body.from.where, Conjuncts(e)...)
 	return nil
 }
 

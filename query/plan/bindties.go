@@ -32,6 +32,6 @@ func (b *binder) withTies(q *query) error {
 	if err != nil {
 		return err
 	}
-	body.qualify, q.limit = conjoin(append(conjuncts(body.qualify), within)), nil
+	body.qualify, q.limit = conjoin(append(Conjuncts(body.qualify), within)), nil
 	return nil
 }

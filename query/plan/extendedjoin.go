@@ -130,7 +130,7 @@ func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Nod
 // nearest takes, of the conditions of a join beside its keys, the first inequality as the one by which an ASOF
 // JOIN chooses. The others say which rows it may choose among.
 func (j *Join) nearest() error {
-	conds := conjuncts(j.Residual)
+	conds := Conjuncts(j.Residual)
 	for i, c := range conds {
 		if x, ok := j.inequality(c); ok {
 			j.Asof, j.Residual = &x, conjoin(append(conds[:i:i], conds[i+1:]...))

@@ -77,7 +77,7 @@ func (p *planner) reads(n Node) float64 {
 	switch n := n.(type) {
 	case *VirtualScan:
 		all, least := p.est.virtual(n.Rel), 1.0
-		for _, c := range conjuncts(n.Filter) {
+		for _, c := range Conjuncts(n.Filter) {
 			if picksKeys(n.Rel, c) {
 				least = min(least, p.est.share(all, c))
 			}

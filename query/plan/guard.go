@@ -195,7 +195,7 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 				cond, plain = sets, true
 			}
 		}
-		body.from.where, inner.shielded = conjuncts(cond), true
+		body.from.where, inner.shielded = Conjuncts(cond), true
 		if !plain {
 			b.ahead, b.passing = append(b.ahead, b.passing...), nil
 			sub.barrier, sub.fenced = true, leaky

@@ -13,7 +13,7 @@ type Inequality struct {
 // ordered for the other. They stay part of Residual.
 func (j *Join) Inequalities() []Inequality {
 	var out []Inequality
-	for _, c := range conjuncts(j.Residual) {
+	for _, c := range Conjuncts(j.Residual) {
 		if x, ok := j.inequality(c); ok {
 			out = append(out, x)
 		}
@@ -105,7 +105,7 @@ func (j *Join) PairwiseNotIn() *Join {
 	}
 	out := *j
 	out.NullAware, out.LeftKeys, out.RightKeys = false, nil, nil
-	out.Residual = conjoin(append(conjuncts(j.Residual), conds...))
+	out.Residual = conjoin(append(Conjuncts(j.Residual), conds...))
 	return &out
 }
 

@@ -89,15 +89,15 @@ func recordType(row schema.Type) schema.Type {
 	return row
 }
 
-// conjuncts splits a condition at its ANDs.
-func conjuncts(e Expr) []Expr {
+// Conjuncts splits a condition at its ANDs, also at those inside others. Of nil there are none.
+func Conjuncts(e Expr) []Expr {
 	if e == nil {
 		return nil
 	}
 	if a, ok := e.(*And); ok {
 		var out []Expr
 		for _, x := range a.Args {
-			out = append(out, conjuncts(x)...)
+			out = append(out, Conjuncts(x)...)
 		}
 		return out
 	}

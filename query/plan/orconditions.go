@@ -36,9 +36,9 @@ func commonConditions(c Expr) []Expr {
 	if !ok || len(or.Args) > maxOrArms || contains(c, computedOnce) {
 		return nil
 	}
-	common := conjuncts(or.Args[0])
+	common := Conjuncts(or.Args[0])
 	for _, a := range or.Args[1:] {
-		arm := conjuncts(a)
+		arm := Conjuncts(a)
 		common = slices.DeleteFunc(slices.Clone(common), func(e Expr) bool {
 			return !slices.ContainsFunc(arm, func(o Expr) bool { return equal(e, o) })
 		})
@@ -57,7 +57,7 @@ func computedOnce(e Expr) bool {
 func withoutCommon(or *Or, common []Expr) Expr {
 	var arms []Expr
 	for _, a := range or.Args {
-		rest := slices.DeleteFunc(conjuncts(a), func(e Expr) bool {
+		rest := slices.DeleteFunc(Conjuncts(a), func(e Expr) bool {
 			return slices.ContainsFunc(common, func(o Expr) bool { return equal(e, o) })
 		})
 		if len(rest) == 0 {
@@ -99,7 +99,7 @@ func (j *joiner) onlyOf(e Expr, r relSet) bool {
 func impliedFor(or *Or, is func(Expr) bool) Expr {
 	var arms []Expr
 	for _, a := range or.Args {
-		own := slices.DeleteFunc(conjuncts(a), func(e Expr) bool { return !is(e) })
+		own := slices.DeleteFunc(Conjuncts(a), func(e Expr) bool { return !is(e) })
 		if len(own) == 0 {
 			return nil
 		}

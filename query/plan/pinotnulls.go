@@ -163,7 +163,7 @@ func (z *normalizer) plainConditions(l *Leaf) {
 	if l.Filter == nil || z.dialect != fn.Pinot || !contains(l.Filter, isFilled) {
 		return
 	}
-	parts := slices.Clone(conjuncts(l.Filter))
+	parts := slices.Clone(Conjuncts(l.Filter))
 	var sifted []int
 	for _, c := range parts {
 		if ref, passes, ok := z.passesNull(c); ok && !passes {
@@ -185,7 +185,7 @@ func (z *normalizer) plainConditions(l *Leaf) {
 func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
 	ref, passes, ok := z.passesNull(e)
 	if !ok {
-		args, or := conjuncts(e), false
+		args, or := Conjuncts(e), false
 		if x, isOr := e.(*Or); isOr {
 			args, or = x.Args, true
 		}

@@ -53,7 +53,7 @@ func (x *exprBinder) thetaOfSets(f *pg.FuncCall, raw bool) (Expr, error) {
 			if err != nil {
 				return nil, err
 			}
-			call.Filter = conjoin(append(conjuncts(all.Filter), cond))
+			call.Filter = conjoin(append(Conjuncts(all.Filter), cond))
 		}
 		if sketches[i], err = x.settleAggregate(&aggExpr{call: call, typ: t, loc: loc}); err != nil {
 			return nil, err

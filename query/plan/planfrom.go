@@ -273,7 +273,7 @@ func (j *joiner) add(n Node, l *layout, i int, have relSet, first bool) (Node, *
 // keysToResidual makes a lateral join check its conditions row by row.
 func (j *Join) keysToResidual() {
 	if conds, ok := j.keyConditions(); ok {
-		j.Residual = conjoin(append(conjuncts(j.Residual), conds...))
+		j.Residual = conjoin(append(Conjuncts(j.Residual), conds...))
 		j.LeftKeys, j.RightKeys = nil, nil
 	}
 }

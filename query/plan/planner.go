@@ -132,7 +132,7 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 		}
 	}
 	if b.having != nil {
-		if n, err = p.filter(n, l, conjuncts(b.having)); err != nil {
+		if n, err = p.filter(n, l, Conjuncts(b.having)); err != nil {
 			return nil, err
 		}
 	}
@@ -143,7 +143,7 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 		return nil, err
 	}
 	if b.qualify != nil {
-		if n, err = p.filter(n, l, conjuncts(b.qualify)); err != nil {
+		if n, err = p.filter(n, l, Conjuncts(b.qualify)); err != nil {
 			return nil, err
 		}
 	}

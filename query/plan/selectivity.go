@@ -27,7 +27,7 @@ func (e *estimator) filter(p *profile, cond Expr) *profile {
 		}
 		cond = e.z.expr(cond)
 	}
-	for _, c := range conjuncts(cond) {
+	for _, c := range Conjuncts(cond) {
 		share := e.share(p, c)
 		narrowColumn(p, c, share)
 		p.keep(share)

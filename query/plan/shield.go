@@ -80,7 +80,7 @@ func (b *binder) plainPolicy(cond Expr) bool {
 		call, ok := c.(*Call)
 		return ok && call.Fn.Name == "=" && !foldsAtBind(call.Args[0]) && !foldsAtBind(call.Args[1])
 	}
-	return leafSafe(cond, b.opt.Dialect) && !slices.ContainsFunc(conjuncts(cond), joinable) && leakproof(cond, b.constantAtBind)
+	return leafSafe(cond, b.opt.Dialect) && !slices.ContainsFunc(Conjuncts(cond), joinable) && leakproof(cond, b.constantAtBind)
 }
 
 // leakyConditions tells whether a statement has something that can fail beside what it computes of the rows
@@ -144,7 +144,7 @@ func (f *finisher) computeAhead(list []Expr) error {
 // shield puts the conditions of a leaf that can fail behind the others, among which the policy is.
 func (f *finisher) shield(l *Leaf) {
 	var safe, leaky, last []Expr
-	for _, c := range conjuncts(l.Filter) {
+	for _, c := range Conjuncts(l.Filter) {
 		switch {
 		case soundSimilarity(c): // servers look among the rows that pass all else
 			last = append(last, c)

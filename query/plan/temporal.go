@@ -124,7 +124,7 @@ func (l *Leaf) ForPruning() *Leaf {
 		})
 	}
 	var keep []Expr
-	for _, c := range conjuncts(l.Filter) {
+	for _, c := range Conjuncts(l.Filter) {
 		if key(c) {
 			keep = append(keep, c)
 		}
@@ -141,10 +141,10 @@ func (l *Leaf) Demands(of *Leaf) bool {
 		return false
 	}
 	own := map[string]bool{}
-	for _, c := range conjuncts(l.Filter) {
+	for _, c := range Conjuncts(l.Filter) {
 		own[ExprString(c)] = true
 	}
-	return !slices.ContainsFunc(conjuncts(of.Filter), func(c Expr) bool { return !own[ExprString(c)] })
+	return !slices.ContainsFunc(Conjuncts(of.Filter), func(c Expr) bool { return !own[ExprString(c)] })
 }
 
 // String is the clause as EXPLAIN shows it.

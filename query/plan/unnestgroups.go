@@ -49,7 +49,7 @@ func (u *unnester) overGroups(b *selectBody) {
 			return group(x)
 		})
 	})
-	b.from = &fromGroup{items: []fromItem{&relItem{rel}}, where: conjuncts(b.having)}
+	b.from = &fromGroup{items: []fromItem{&relItem{rel}}, where: Conjuncts(b.having)}
 	b.grouped, b.groupBy, b.having = false, nil, nil
 	u.changed = true
 }

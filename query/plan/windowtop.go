@@ -54,7 +54,7 @@ func (n *Window) wantFirsts(d fn.Dialect) {
 // way to ask for the first rows of each group. That is right if the other functions of
 // the Window see nothing of the rows behind.
 func wantRanks(f *Filter, d fn.Dialect) {
-	for _, cond := range conjuncts(f.Cond) {
+	for _, cond := range Conjuncts(f.Cond) {
 		ref, most, ok := rankBound(cond)
 		if !ok {
 			continue

@@ -39,10 +39,10 @@ func (sp *Filter) onlyIfPredicate(ctx *fn.Context, first, then plan.Expr) (predi
 		return guard, err
 	}
 	var out []predicate
-	if slices.ContainsFunc(conjuncts(first), sp.notGiven) {
+	if slices.ContainsFunc(plan.Conjuncts(first), sp.notGiven) {
 		out = addPredicate(out, guard, true)
 	}
-	for _, c := range conjuncts(then) {
+	for _, c := range plan.Conjuncts(then) {
 		p, err := sp.predicates(ctx, c, false)
 		if err != nil { // it comes again if a row passes first
 			p = &predExpr{x: scan.NewExpr(c), src: c}
@@ -89,11 +89,4 @@ func (b *filterBuilder) buildGuarded(p *predExpr, rows float64) (filterNode, err
 	}
 	x.parts = append(x.parts, b.buildExpr(p))
 	return x, nil
-}
-
-func conjuncts(e plan.Expr) []plan.Expr {
-	if and, ok := e.(*plan.And); ok {
-		return and.Args
-	}
-	return []plan.Expr{e}
 }

@@ -95,7 +95,11 @@ func (x *call) apply(fr *frame, n int) error {
 		sel = liveRows(fr, x.vecs, &x.sel)
 	}
 	x.drop()
-	if err := x.fn.Eval(fr.ctx, x.vecs, n, sel, &x.out); err != nil {
+	among := sel
+	if x.fn.Volatility == fn.Volatile { // what it has done must not be done twice
+		among = nil
+	}
+	if err := forWanted(x.vecs, n, among, x.typ, &x.out, func(args []*column.Vector) error { return x.fn.Eval(fr.ctx, args, n, sel, &x.out) }); err != nil {
 		return err
 	}
 	if err := x.settle(fr.ctx); err != nil {
@@ -179,7 +183,8 @@ func (x *cast) eval(fr *frame) (*column.Vector, error) {
 		x.out.N, x.out.Const = fr.n, true
 		return &x.out, nil
 	}
-	if err := fn.Cast(fr.ctx, v, x.typ, liveRows(fr, x.vec[:], &x.sel), &x.out); err != nil {
+	sel := liveRows(fr, x.vec[:], &x.sel)
+	if err := forWanted(x.vec[:], fr.n, sel, x.typ, &x.out, func(args []*column.Vector) error { return fn.Cast(fr.ctx, args[0], x.typ, sel, &x.out) }); err != nil {
 		return nil, err
 	}
 	x.out.Type = x.typ

@@ -177,6 +177,24 @@ func TestErrorsOnlyForWantedRows(t *testing.T) {
 	f(&plan.Case{Typ: schema.Int32, Whens: []plan.When{{Cond: never, Then: apply(div, num(1), num(0))}}, Else: num(4)}, nil, "4 4 4 4 4 4 4")
 }
 
+// A function that looks at rows which are not wanted does not fail by them.
+func TestErrorsOfHeedlessFunctions(t *testing.T) {
+	heedless := *div
+	heedless.Eval = func(ctx *fn.Context, args []*column.Vector, n int, _ column.Bitmap, out *column.Vector) error {
+		return div.Eval(ctx, args, n, nil, out)
+	}
+	e := apply(&heedless, num(12), ref(0, schema.Int32))
+	if got := run(t, e, column.Bitmap{0b1001100}); got != "6 4 -" {
+		t.Errorf("without the zero: %s", got)
+	}
+	if got := run(t, e, column.Bitmap{0b1000000}); got != "-" {
+		t.Errorf("NULL alone: %s", got)
+	}
+	if got := run(t, e, column.Bitmap{0b101}); got != errZero.Error() {
+		t.Errorf("with the zero: %s", got)
+	}
+}
+
 func TestFilter(t *testing.T) {
 	p, err := Compile(ref(2, schema.Bool), nil)
 	if err != nil {

@@ -26,3 +26,6 @@ func InstanceState(heard, draining bool, silence, lease time.Duration) string {
 
 // PassedHeader marks an HTTP request that an instance passed on to this one: it goes no further.
 const PassedHeader = "Alluvium-Passed"
+
+// ReadsOnlyHeader marks a query that somebody else has written than who asks. It may change nothing, and tell nobody anything.
+const ReadsOnlyHeader = "Alluvium-Reads-Only"

@@ -80,13 +80,13 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 	case rt.own, rt.asks, reads && forEverybody[rt.path]:
 		return nil
 	case reads && withValues[rt.path]:
-		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(madeOf(c.State(), table.ID), rights.Restricted) {
+		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(c.madeOf(table.ID), rights.Restricted) {
 			return nil
 		}
 		return forbidden(r, "the privilege SELECT on all rows and values of table %s", table.Name)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
-		if rights.SeesFigures(table) && !slices.ContainsFunc(madeOf(c.State(), table.ID), hidden) {
+		if rights.SeesFigures(table) && !slices.ContainsFunc(c.madeOf(table.ID), hidden) {
 			return nil
 		}
 		return forbidden(r, "SELECT on all of table %s, or MONITOR where no policy hides its rows", table.Name)
@@ -163,24 +163,23 @@ func protectedTable(halves []*pb.Table) (o access.Object, ok bool) {
 	return o, true
 }
 
-// madeOf returns the tables that the rows of a table come from, if it has those of a materialized view of SQL. It has no
-// policies of its own: theirs count.
-func madeOf(st *state.State, store uint32) (from []access.Object) {
-	var ids []uint32
+// madeOf returns the tables that the rows of a table come from, if it has those of a materialized view. Their policies count.
+func (c *Controller) madeOf(store uint32) (from []access.Object) {
+	st, ids := c.State(), []uint32{store}
 	for o := range st.Objects() {
 		var view struct{ Store uint32 }
 		if state.GrantedKind(o) == access.Table && slices.Contains(o.Uses, store) && json.Unmarshal(o.Definition, &view) == nil && view.Store == store {
-			ids = slices.Clone(o.Uses)
+			ids = append(ids, o.Uses...)
 		}
 	}
-	for i := 0; i < len(ids); i++ {
-		if o, ok := protectedTable(st.TablesNamed(st.Table(ids[i]).GetName())); ok {
+	tables := tablesBelow(st, ids, 0)
+	for i := 0; i < len(tables); i++ {
+		if o, ok := protectedTable(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
 			from = append(from, o)
 		}
-		for _, id := range st.Object(ids[i]).GetUses() {
-			if !slices.Contains(ids, id) {
-				ids = append(ids, id)
-			}
+		if def, err := api.DecodeTable(tables[i]); err == nil && viewQuery(def.Config) != "" {
+			sources := c.sourcesOfQuery(st, tables[i], viewQuery(def.Config))
+			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)
 		}
 	}
 	return from

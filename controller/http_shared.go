@@ -60,6 +60,7 @@ func (c *Controller) bindPanel(r *http.Request, d *dashboard.Dashboard) error {
 	r.Body = io.NopCloser(bytes.NewReader(encodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set(api.ReadsOnlyHeader, "1") // the text does not tell what its views and functions do
 	return nil
 }
 

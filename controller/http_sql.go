@@ -26,7 +26,7 @@ func newBrokerClient(dial certs.Dialer) *http.Client {
 }
 
 // passedHeaders go from the caller to the broker.
-var passedHeaders = []string{"Content-Type", "Accept", "User-Agent"}
+var passedHeaders = []string{"Content-Type", "Accept", "User-Agent", api.ReadsOnlyHeader}
 
 // proxySQL passes a query to a broker that answers for its tables, and to the next one
 // when that cannot be reached. One that was lost later may have carried it out: only what

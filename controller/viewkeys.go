@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -48,11 +47,7 @@ func (c *Controller) sourcesOfQuery(st *state.State, view *pb.Table, text string
 	names, _ := c.cfg.TableNames(text) // none of a text that is no SQL
 	var ids []uint32
 	add := func(id uint32, raw string) {
-		_, own := schema.SplitSchema(raw)
-		if slices.ContainsFunc(names, func(name string) bool {
-			name, _ = schema.SplitTableName(name)
-			return strings.EqualFold(name, own)
-		}) {
+		if _, own := schema.SplitSchema(raw); schema.Mentioned(names, own) {
 			ids = append(ids, id)
 		}
 	}

@@ -130,20 +130,50 @@ func (c *Catalog) TableID(raw string) uint32 {
 }
 
 // MadeOf returns the relations that a materialized view with rows of its own has them from, and its query as a relation.
-// Both are nil for anything else.
+// Both are nil for anything else. The query of one of Pinot's is for the cluster alone: its relation is refused.
 func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation, err error) {
 	s := c.snapshot()
 	e := s.byOID[oid]
-	if e == nil || e.store == nil {
+	if e == nil || e.store == nil && e.pinotQuery() == "" {
 		return nil, nil, nil
 	}
-	for _, id := range s.withUsed(e.view.Uses) {
+	for _, id := range s.withSources(ObjectID(oid))[1:] {
 		if o, ok := s.byOID[tableOID(id)].protected(); ok {
 			from = append(from, o)
 		}
 	}
+	if e.store == nil {
+		refused := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for materialized view %s: it is made of rows or values that you do not see", e.name)
+		return from, &plan.Relation{Refused: refused.WithHint("It can be read under a policy, mask or filter of its own.")}, nil
+	}
 	query, err = c.queryOf(e)
 	return from, query, err
+}
+
+// pinotQuery returns the query of a table that is a materialized view of Pinot, "" for any other relation.
+func (e *entry) pinotQuery() string {
+	if e == nil || !e.stored() {
+		return ""
+	}
+	return e.table.Config.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
+}
+
+// withSources is withUsed of one relation that also follows the queries of Pinot's views. A name in these counts in all schemas.
+func (s *snapshot) withSources(id uint32) []uint32 {
+	ids := s.withUsed([]uint32{id})
+	for i := 0; i < len(ids); i++ {
+		text := s.byOID[tableOID(ids[i])].pinotQuery()
+		if text == "" {
+			continue
+		}
+		names, _ := plan.TableNames(text) // the controller has refused what is no SQL
+		for _, e := range s.entries {
+			if schema.Mentioned(names, e.name) && !slices.Contains(ids, ObjectID(e.oid)) {
+				ids = s.withUsed(append(ids, ObjectID(e.oid)))
+			}
+		}
+	}
+	return ids
 }
 
 // PolicyDefinition is what the state keeps of a policy, as JSON.

@@ -220,6 +220,9 @@ func (c *Catalog) IndexDef(oid uint32, n int) (string, bool) {
 
 // options are what WITH (…) of a table says.
 func (e *entry) options() any {
+	if e.view != nil {
+		return listOrNull(e.view.viewOptions())
+	}
 	if !e.stored() {
 		return nil
 	}

@@ -41,6 +41,9 @@ type Definition struct {
 	Columns []Column `json:"columns,omitempty"`
 	// Named tells that CREATE VIEW names the columns, not the query.
 	Named bool `json:"named,omitempty"`
+	// Barrier and Invoker are the options security_barrier and security_invoker of a view.
+	Barrier bool `json:"barrier,omitempty"`
+	Invoker bool `json:"invoker,omitempty"`
 	// Refs say what the names in SQL meant when it was written: a rename changes nothing.
 	Refs []Ref `json:"refs,omitempty"`
 
@@ -69,6 +72,17 @@ type Definition struct {
 	Table  uint32 `json:"table,omitempty"`
 	Column uint32 `json:"column,omitempty"`
 	Text   string `json:"text,omitempty"`
+}
+
+// viewOptions returns what stands in WITH (…) of a view.
+func (d *Definition) viewOptions() (out []string) {
+	if d.Barrier {
+		out = append(out, "security_barrier=true")
+	}
+	if d.Invoker {
+		out = append(out, "security_invoker=true")
+	}
+	return out
 }
 
 // Column is a column or parameter with its type, as SQL writes it.
@@ -271,7 +285,7 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &plan.View{Schema: e.space, Name: e.name, OID: e.oid, Stmt: stmt, Catalog: &definedCatalog{c, e.view.Refs}}
+	v := &plan.View{Schema: e.space, Name: e.name, OID: e.oid, Stmt: stmt, Catalog: &definedCatalog{c, e.view.Refs}, Barrier: e.view.Barrier, Invoker: e.view.Invoker}
 	for _, col := range e.view.Columns {
 		v.Names = append(v.Names, col.Name)
 	}

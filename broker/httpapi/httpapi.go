@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
@@ -258,7 +259,7 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	}
 	return h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
-		Dialect: fn.Pinot, DefaultLimit: limit,
+		Dialect: fn.Pinot, DefaultLimit: limit, ReadsOnly: r.Header.Get(api.ReadsOnlyHeader) != "",
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
 }

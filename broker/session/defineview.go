@@ -120,6 +120,9 @@ func (s *Session) createView(ctx context.Context, r *Result, p *Prepared) (strin
 	if err != nil {
 		return tag, err
 	}
+	if err := viewOptions(&defined.def, v.Options); err != nil {
+		return tag, err
+	}
 	def, refs := defined.def, uses(defined.def.Refs)
 	at, err := s.placeOfView(r, v.View, defined.reads.own != "")
 	if err != nil {

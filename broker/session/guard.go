@@ -85,6 +85,9 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 		x.Instead, err = g.instead(r.OID)
 	}
 	hides := len(x.Rows)+len(x.Masks) > 0
+	if hides && x.Instead != nil && x.Instead.Refused != nil { // one of Pinot's materialized views, with policies of its own
+		x.Instead = nil
+	}
 	switch {
 	case err != nil:
 		return nil, err

@@ -208,6 +208,9 @@ func (s *Session) refill(ctx context.Context, r *Result, store *schema.Table, d 
 	if store == nil {
 		return sqlerr.New(sqlerr.InternalError, "the rows of view %s have no table", d.Name)
 	}
+	if err := s.mayRefill(d); err != nil && !none {
+		return err
+	}
 	source, err := s.viewSource(ctx, d.Stmt, d.Catalog, catalog.OID(d.ID))
 	if err != nil {
 		return err

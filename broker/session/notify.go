@@ -152,6 +152,8 @@ func (s *Session) Notifications() (list []Notification, lost int) {
 // transaction are one.
 func (s *Session) Notify(channel, payload string) error {
 	switch {
+	case s.opt.ReadsOnly:
+		return errReadsOnly
 	case channel == "":
 		return sqlerr.New(sqlerr.InvalidParameter, "channel name cannot be empty")
 	case len(channel) > maxChannelBytes:

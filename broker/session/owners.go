@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -206,6 +207,19 @@ func (s *Session) mayAlter(ctx context.Context, n *pg.Node) error {
 		return denied(o).WithHint("Its policies hide rows or values from its owner. ALTER TABLE … NO FORCE ROW LEVEL SECURITY lets you change it.")
 	}
 	return nil
+}
+
+// mayRefill refuses to fill a materialized view with rows that policies keep from its owner. Its query has the policies of who
+// asks, and the owner gets at the rows by replacing a view that it reads.
+func (s *Session) mayRefill(d *catalog.Defined) error {
+	m := s.rights().Model()
+	owner := m.Owner(d.ID)
+	from, _, err := s.catalog().MadeOf(catalog.OID(d.ID))
+	if owner == s.rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
+		return err
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies keep some of what it reads from its owner", nameIn(d.Name)).
+		WithHint("SET ROLE %s first.", quoteIdent(owner))
 }
 
 // commandNeeds says what the commands about temporal tables take, beside a table that may be read.

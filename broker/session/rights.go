@@ -119,8 +119,13 @@ func mayUse(rights *access.Rights, o access.Object) error {
 	return nil
 }
 
-// mayChange refuses sessions that only read whatever they are granted: those of tokens with filters.
+var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: queries of dashboards may change nothing")
+
+// mayChange refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
 func (s *Session) mayChange() error {
+	if s.opt.ReadsOnly {
+		return errReadsOnly
+	}
 	if len(s.rights().Filters()) > 0 {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters only reads")
 	}

@@ -237,7 +237,7 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 // rowExprOf returns the only output of a leaf; place finds the column of the table that has an id.
 func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*rowExpr, error) {
 	leaf, ok := root.(*plan.Leaf)
-	if !ok || leaf.Aggregate || len(leaf.Output) != 1 {
+	if !ok || leaf.Aggregate || len(leaf.Joins) > 0 || len(leaf.Output) != 1 {
 		return nil, sqlerr.Unsupported(what + " that depends on more than the row: " + text)
 	}
 	out := &rowExpr{expr: leaf.Output[0]}

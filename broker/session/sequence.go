@@ -143,6 +143,8 @@ func (s *Session) sequence(oid uint32, some access.Privileges) (*catalog.KnownSe
 // mayDraw refuses to change a sequence where the session may only read.
 func (s *Session) mayDraw(function string) error {
 	switch on, _ := s.settings.get("transaction_read_only"); {
+	case s.opt.ReadsOnly:
+		return errReadsOnly
 	case on == "on":
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
 	case s.eng.cfg.Definer == nil:

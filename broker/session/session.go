@@ -30,6 +30,9 @@ type Options struct {
 	Dialect fn.Dialect
 	// DefaultLimit bounds statements without LIMIT; 0 means no bound.
 	DefaultLimit int64
+	// ReadsOnly tells that the statements are somebody else's, as those of a dashboard: whatever the user may do, they
+	// change nothing and send no notifications.
+	ReadsOnly bool
 }
 
 // Session is the state of one client: settings, transaction, prepared

@@ -118,6 +118,18 @@ func SplitTableName(name string) (raw string, typ TableType) {
 	return name, ""
 }
 
+// Mentioned tells whether a relation may be meant by one of the names in a query of Pinot's, which have no case and may have a type.
+func Mentioned(names []string, relation string) bool {
+	for _, name := range names {
+		for _, typ := range []TableType{"", "_" + Realtime, "_" + Offline} {
+			if strings.EqualFold(name, relation+string(typ)) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // PublicSchema is the schema of tables whose raw name has no other in it.
 const PublicSchema = "public"
 

@@ -76,6 +76,7 @@ type guarded struct {
 	inPolicies  []uint32 // the tables whose policies are being bound
 	inRule      bool     // one of them, or a mask, is
 	restricted  []restricted
+	barriers    []*query // of views with security_barrier
 	reads       []uint32
 	storedReads int // how often a stored table was named
 	// ahead are the constants of plain policies, passing those of the statement's conditions.
@@ -112,7 +113,7 @@ func (b *binder) restrict(it fromItem, x *Restriction) {
 
 // applyRestrictions refuses columns that the statement must not name, and puts subqueries in the place of relations.
 func (b *binder) applyRestrictions(q *query) error {
-	if len(b.restricted) == 0 {
+	if len(b.restricted)+len(b.barriers) == 0 {
 		return nil
 	}
 	leaky := b.leakyConditions(q)
@@ -132,6 +133,9 @@ func (b *binder) applyRestrictions(q *query) error {
 			return err
 		}
 		b.hides = true
+	}
+	for _, view := range b.barriers {
+		b.bar(view, leaky)
 	}
 	return b.ctx.Canceled()
 }
@@ -197,8 +201,7 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 		}
 		body.from.where, inner.shielded = Conjuncts(cond), true
 		if !plain {
-			b.ahead, b.passing = append(b.ahead, b.passing...), nil
-			sub.barrier, sub.fenced = true, leaky
+			b.bar(sub, leaky)
 		}
 	}
 	outer := newQueryRelation(inner.name, sub)
@@ -210,6 +213,12 @@ func (b *binder) enclose(q *query, x restricted, uses useCounts, leaky bool) err
 	})
 	x.item.rel = outer
 	return nil
+}
+
+// bar makes a subquery a barrier. leaky tells that the statement has conditions that can fail.
+func (b *binder) bar(sub *query, leaky bool) {
+	b.ahead, b.passing, b.hides = append(b.ahead, b.passing...), nil, true
+	sub.barrier, sub.fenced = true, leaky
 }
 
 // shown returns what the statement gets for a column of a restricted relation.

@@ -15,7 +15,7 @@ import (
 //     behind all that cannot: CASE WHEN these THEN that END. Joins, groups and outputs only meet rows that passed.
 //   - One that looks a column up in another table is made plain where the statement has conditions that can fail (shieldsets.go).
 //   - Any other one stays in a subquery that is a barrier: only conditions that cannot fail are moved into it. Where the statement has
-//     conditions that can, a fence keeps its joins out of the subquery's leaf as well.
+//     conditions that can, a fence keeps its joins out of the subquery's leaf as well. So does the query of a view with security_barrier.
 //
 // PostgreSQL calls what cannot fail leakproof.
 
@@ -125,9 +125,10 @@ func (b *binder) leakyConditions(q *query) bool {
 // lets tells that a condition on the relation of a barrier may be checked before the policy in it: it cannot fail, nor can
 // the masks that it asks about. Its constants are among those that are computed ahead, see leakyConditions.
 func (q *query) lets(rel *relation, cond Expr) bool {
-	return leakproof(cond, foldsAtBind) && !contains(cond, func(e Expr) bool {
+	body, ok := q.body.(*selectBody)
+	return ok && leakproof(cond, foldsAtBind) && !contains(cond, func(e Expr) bool {
 		v, ok := e.(*colVar)
-		return ok && v.rel == rel && !leakproof(q.body.(*selectBody).targets[v.col].expr, func(Expr) bool { return false })
+		return ok && v.rel == rel && !leakproof(body.targets[v.col].expr, func(Expr) bool { return false })
 	})
 }
 

@@ -21,6 +21,9 @@ type View struct {
 	Catalog Catalog
 	// Names are those of the columns, whatever the query calls them.
 	Names []string
+	// Barrier tells that nothing which can fail may meet the rows that it leaves out, Invoker that it reads with the
+	// privileges of who asks.
+	Barrier, Invoker bool
 }
 
 // Function is a function whose body is a query. A call of it is planned as that query,
@@ -91,7 +94,9 @@ func (b *binder) withinFunction(f *Function, stmt *sql.Statement, bind func(sel 
 // view makes a view a relation.
 func (b *binder) view(v *View) (*relation, error) {
 	defer func(outer uint32) { b.inView = outer }(b.inView)
-	b.inView = v.OID
+	if b.inView = v.OID; v.Invoker {
+		b.inView = 0
+	}
 	var q *query
 	err := b.within(v.Stmt, v.Catalog, "view "+v.Name, func(sel *pg.SelectStmt) (err error) {
 		if q, err = b.query(sel, nil); err == nil {
@@ -101,6 +106,9 @@ func (b *binder) view(v *View) (*relation, error) {
 	})
 	if err != nil {
 		return nil, err
+	}
+	if v.Barrier && b.opt.Guard != nil {
+		b.barriers = append(b.barriers, q)
 	}
 	rel := newQueryRelation(v.Name, q)
 	return rel, rel.rename(v.Names)

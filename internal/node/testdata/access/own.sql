@@ -282,6 +282,50 @@ MERGE INTO plain USING (SELECT 1) s ON true WHEN MATCHED THEN DO NOTHING
 RESET SESSION AUTHORIZATION
 > RESET
 
+-- The cast of an array meets no element of a hidden row.
+CREATE TABLE tagged (desk text, tags text[]); INSERT INTO tagged VALUES ('mine', '{1}'), ('theirs', '{secret}'); CREATE TABLE desks AS SELECT 'mine' AS desk
+> CREATE TABLE
+> INSERT 0 2
+> SELECT 1
+GRANT ALL ON tagged, desks TO ten; ALTER TABLE tagged ENABLE ROW LEVEL SECURITY; CREATE POLICY own ON tagged USING (desk = 'mine')
+> GRANT
+> ALTER TABLE
+> CREATE POLICY
+SET SESSION AUTHORIZATION ten
+> SET
+SELECT desk FROM tagged WHERE 1 = ANY (tags::int[])
+> mine
+
+-- Nobody fills a materialized view with what its owner does not see.
+CREATE VIEW ten.between_them AS SELECT desk FROM tagged; CREATE MATERIALIZED VIEW ten.filled AS SELECT * FROM ten.between_them
+> CREATE VIEW
+> SELECT 1
+RESET SESSION AUTHORIZATION
+> RESET
+REFRESH MATERIALIZED VIEW ten.filled
+> ERROR 42501
+SET ROLE ten; REFRESH MATERIALIZED VIEW ten.filled; CREATE OR REPLACE VIEW ten.between_them AS SELECT 'none' AS desk; SELECT * FROM ten.filled
+> SET
+> REFRESH MATERIALIZED VIEW
+> CREATE VIEW
+> mine
+RESET ROLE
+> RESET
+
+-- What is computed for a written row reads no table, also where a join would do it.
+ALTER POLICY own ON tagged WITH CHECK (EXISTS (SELECT FROM desks d WHERE d.desk = tagged.desk)); SET SESSION AUTHORIZATION ten
+> ALTER POLICY
+> SET
+INSERT INTO tagged VALUES ('theirs')
+> ERROR 0A000
+CREATE TABLE ten.keyed (desk text); CREATE UNIQUE INDEX ON ten.keyed (((SELECT max(x.desk) FROM tagged x WHERE x.desk = keyed.desk)))
+> CREATE TABLE
+> CREATE INDEX
+INSERT INTO ten.keyed VALUES ('theirs')
+> ERROR 0A000
+RESET SESSION AUTHORIZATION
+> RESET
+
 -- An administrator stays.
 ALTER ROLE admin NOSUPERUSER
 > ERROR 55000

@@ -326,6 +326,17 @@ INSERT INTO ten.keyed VALUES ('theirs')
 RESET SESSION AUTHORIZATION
 > RESET
 
+-- A barrier holds around UNION ALL too.
+CREATE VIEW barred WITH (security_barrier) AS SELECT * FROM (VALUES ('a', '1'), ('b', 'secret')) v (who, n) WHERE who || n = 'a' || n UNION ALL SELECT 'c', '2'
+> CREATE VIEW
+GRANT SELECT ON barred TO ten; SET SESSION AUTHORIZATION ten
+> GRANT
+> SET
+SELECT who FROM barred WHERE n::int = 1 AND who <> ''
+> a
+RESET SESSION AUTHORIZATION
+> RESET
+
 -- An administrator stays.
 ALTER ROLE admin NOSUPERUSER
 > ERROR 55000

@@ -712,15 +712,13 @@ CREATE VIEW invoked WITH (security_invoker) AS SELECT * FROM behind; CREATE VIEW
 > CREATE VIEW
 CREATE VIEW barred WITH (security_barrier = on) AS SELECT * FROM behind WHERE who || n = current_user || n
 > CREATE VIEW
-CREATE VIEW both_barred WITH (security_barrier) AS SELECT * FROM behind WHERE who || n = current_user || n UNION ALL SELECT 'nobody', '2'
-> CREATE VIEW
 CREATE VIEW odd WITH (security_barier) AS SELECT 1
 > ERROR 22023
 CREATE VIEW odd WITH (security_invoker = 3) AS SELECT 1
 > ERROR 22023
 SELECT reloptions FROM pg_class WHERE relname = 'invoked'
 > {security_invoker=true}
-GRANT SELECT ON invoked, around, barred, both_barred TO viewer; SET SESSION AUTHORIZATION viewer
+GRANT SELECT ON invoked, around, barred TO viewer; SET SESSION AUTHORIZATION viewer
 > GRANT
 > SET
 SELECT * FROM invoked
@@ -728,8 +726,6 @@ SELECT * FROM invoked
 SELECT * FROM around
 > ERROR 42501
 SELECT who FROM barred WHERE n::int = 1
-> viewer
-SELECT who FROM both_barred WHERE n::int = 1 AND who <> ''
 > viewer
 RESET SESSION AUTHORIZATION
 > RESET

@@ -125,6 +125,8 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (Expr, error)
 		return x.stUnion(f)
 	case name == "sumprecision" && n <= 3:
 		return x.sumPrecision(f)
+	case name == "mode" && n <= 2 && !f.AggWithinGroup:
+		return x.mode(f)
 	case name == "listagg" && n <= 3:
 		return x.listAgg(f)
 	case name == "arrayagg" && (n == 2 || n == 3):
@@ -189,6 +191,23 @@ func (x *exprBinder) sumPrecision(f *pg.FuncCall) (Expr, error) {
 		return nil, err
 	}
 	return x.pinotFunction("toprecision", append([]Expr{sum}, digits...), int(f.Location))
+}
+
+// mode is MODE(x [, 'MIN' | 'MAX']), where the text chooses among values that are equally frequent.
+func (x *exprBinder) mode(f *pg.FuncCall) (Expr, error) {
+	order := &pg.SortBy{Node: castNode(f.Args[0], "float8", f.Location), SortbyDir: pg.SortByDir_SORTBY_ASC}
+	if len(f.Args) == 2 {
+		switch strings.ToUpper(f.Args[1].GetAConst().GetSval().GetSval()) {
+		case "MIN":
+		case "MAX":
+			order.SortbyDir = pg.SortByDir_SORTBY_DESC
+		default:
+			return nil, sqlerr.Unsupported("mode with another second argument than 'MIN' or 'MAX'").At(nodeLoc(f.Args[1]))
+		}
+	}
+	c := callOf(f, "mode")
+	c.AggOrder, c.AggWithinGroup = []*pg.Node{{Node: &pg.Node_SortBy{SortBy: order}}}, true
+	return x.pinotAgg(c, "mode")
 }
 
 // distinctArg reads the third argument of LISTAGG and ARRAYAGG.

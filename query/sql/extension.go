@@ -17,6 +17,7 @@ var rules = map[string][]rule{
 	"and":        {pinotJunction},
 	"count":      {pinotCount},
 	"or":         {pinotJunction},
+	"user":       {pinotUser},
 	"asof":       {joinKind},
 	"sequenced":  {joinKind},
 	"semi":       {joinKind},

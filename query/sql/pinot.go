@@ -21,6 +21,8 @@ func mayBePinots(text string, a, b token) bool {
 		return isDefault(text, a)
 	case tokQuoted:
 		return text[b.start:b.end] == quotedStar
+	case tokWord:
+		return isWord(text, b, "user")
 	}
 	return b.kind == '(' && b.start == a.end && (isWord(text, a, "and") || isWord(text, a, "or"))
 }
@@ -109,6 +111,25 @@ func (s *source) expandJunctions(m protoreflect.Message) {
 	}
 	if op, ok := s.junctions[int(call.Location)]; ok {
 		n.Node = &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: call.Args, Location: call.Location}}
+	}
+}
+
+// pinotUser notes the word user, which to Pinot is a name like others.
+func pinotUser(s *source, _ []token, _ int) (int, error) {
+	s.users = s.pinot
+	return 0, nil
+}
+
+// expandUsers makes a column of each user that the grammar has read as current_user.
+func (s *source) expandUsers(m protoreflect.Message) {
+	if !s.users {
+		return
+	}
+	eachChild(m, s.expandUsers)
+	n, _ := m.Interface().(*pg.Node)
+	if f := n.GetSqlvalueFunction(); f.GetOp() == pg.SQLValueFunctionOp_SVFOP_USER {
+		name := &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: "user"}}}
+		n.Node = &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{name}, Location: f.Location}}
 	}
 }
 

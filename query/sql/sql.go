@@ -177,6 +177,7 @@ func Parse(text string, pinot bool) ([]Statement, error) {
 		return nil, err
 	}
 	src.expandJunctions(tree.ProtoReflect())
+	src.expandUsers(tree.ProtoReflect())
 	if err := src.expandEverys(tree); err != nil {
 		return nil, err
 	}
@@ -192,6 +193,8 @@ type source struct {
 	opts  []optionClause
 	// junctions are Pinot's AND(…) and OR(…), by offset.
 	junctions map[int]pg.BoolExprType
+	// users tells that the text is Pinot's and has the word user.
+	users bool
 	// qualifies are in the order of the text.
 	qualifies []qualifyClause
 	// points are expressions in clauses about time. timesOf is the first token of the table that

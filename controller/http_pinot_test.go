@@ -82,7 +82,7 @@ This page is made from the routes by a test.
 
 What differs everywhere:
 
-- ` + "`GET`" + ` needs a user, everything that changes something an administrator.
+- Every call needs a user, and most of them a [privilege](access.md#privileges).
 - An answer has ` + "`warnings`" + ` where a parameter or key has no effect.
 - Errors are ` + "`{\"code\":…,\"error\":…}`" + ` with a sentence.
 - Nothing needs to be asked for that the cluster does by itself (reloads, brokers that follow their tags, uploads that failed):

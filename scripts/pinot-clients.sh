@@ -15,7 +15,7 @@ if ! cmp -s $clients/pom.xml $jars/pom.xml; then
   fetching=$!
 fi
 [ -x $python ] || python3 -m venv .tools/pinot-python
-$python -c 'import pinotdb.sqlalchemy, duckdb' 2> /dev/null || $python -m pip install -q 'pinotdb[sqlalchemy]==9.2.2' duckdb==1.5.5
+$python -c 'import pinotdb.sqlalchemy, duckdb, numpy' 2> /dev/null || $python -m pip install -q 'pinotdb[sqlalchemy]==9.2.2' duckdb==1.5.5 numpy==2.4.6
 scripts/superset.sh $python
 [ -z "${fetching:-}" ] || wait "$fetching"
 

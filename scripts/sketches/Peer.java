@@ -128,7 +128,7 @@ public class Peer {
   }
 
   static void corpus() throws Exception {
-    System.out.println("# Written by scripts/sketches/run.sh: the bytes and answers of the libraries that Pinot uses.");
+    System.out.println("# Written by scripts/sketches/run.sh: the bytes and answers of the libraries that Pinot uses. <= none: only these libraries can tell them");
     for (Column c : COLUMNS) {
       sameBytes(ROWS, "distinctCountRawHLLPlus(" + c.sql + ")", hex(plus(c, 0, ROWS, 14, 0).getBytes()));
       sameBytes(ROWS, "distinctCountRawULL(" + c.sql + ")", base64(ull(c, 0, ROWS, 12).getState()));

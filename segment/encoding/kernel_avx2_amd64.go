@@ -87,6 +87,9 @@ func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint
 	case w == 0:
 		fillBlock(dst)
 		return
+	case w <= 8:
+		matchRange8AVX2(dst, rows32(src, w), w, lo, hi)
+		return
 	}
 	const sign = 1 << 31
 	rows := rows32(src, w)
@@ -111,6 +114,41 @@ func matchRange32AVX2(dst *[blockWords]uint64, src []uint64, w uint, lo, hi uint
 			out = out>>16 | uint64(p)<<48 | uint64(q)<<56
 		}
 		dst[i] = ^out
+	}
+	archsimd.ClearAVXUpperBits()
+}
+
+// bySlot turns the four bytes of four lanes into the four lanes of four slots, in each half of a register. slotOrder
+// then brings the halves of a slot together: slots 0 and 2 below, 1 and 3 above.
+var (
+	bySlot    = [32]int8{0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15, 0, 4, 8, 12, 1, 5, 9, 13, 2, 6, 10, 14, 3, 7, 11, 15}
+	slotOrder = [8]uint32{0, 4, 2, 6, 1, 5, 3, 7}
+)
+
+// matchRange8AVX2 is matchRange32AVX2 for values that fit a byte. Four slots of a lane are spread over its four bytes,
+// and compared at once.
+func matchRange8AVX2(dst *[blockWords]uint64, rows []row32, w uint, lo, hi uint32) {
+	const sign, eachByte = 1 << 7, 0x01010101
+	two, one := lowMask(2*w), lowMask(w)*0x00010001
+	lowTwo, highTwo, byTwo := archsimd.BroadcastUint32x8(two), archsimd.BroadcastUint32x8(two<<16), load32(&counts32[(16-2*w)&63])
+	lowOne, highOne, byOne := archsimd.BroadcastUint32x8(one), archsimd.BroadcastUint32x8(one<<8), load32(&counts32[(8-w)&63])
+	least := archsimd.BroadcastUint32x8((lo ^ sign) * eachByte).AsInt8x32()
+	most := archsimd.BroadcastUint32x8(((hi - lo) ^ sign) * eachByte).AsInt8x32()
+	transpose, order := archsimd.LoadInt8x32(&bySlot), load32(&slotOrder)
+	for i := range dst {
+		bit := uint(i) * 4 * w
+		// Where four slots end in their row, what comes from the next lies above them.
+		row, next := &rows[bit/32], &rows[min(bit/32+1, w-1)]
+		down, up := load32(&counts32[bit%32]), load32(&counts32[32-bit%32])
+		x := load32(&row[0]).ShiftRight(down).Or(load32(&next[0]).ShiftLeft(up))
+		y := load32(&row[1]).ShiftRight(down).Or(load32(&next[1]).ShiftLeft(up))
+		x, y = x.And(lowTwo).Or(x.ShiftLeft(byTwo).And(highTwo)), y.And(lowTwo).Or(y.ShiftLeft(byTwo).And(highTwo))
+		x, y = x.And(lowOne).Or(x.ShiftLeft(byOne).And(highOne)), y.And(lowOne).Or(y.ShiftLeft(byOne).And(highOne))
+		a := x.AsInt8x32().PermuteOrZeroGrouped(transpose).AsUint32x8().Permute(order).AsUint64x4()
+		b := y.AsInt8x32().PermuteOrZeroGrouped(transpose).AsUint32x8().Permute(order).AsUint64x4()
+		p := a.InterleaveLoGrouped(b).AsInt8x32().Sub(least).Greater(most).ToBits()
+		q := a.InterleaveHiGrouped(b).AsInt8x32().Sub(least).Greater(most).ToBits()
+		dst[i] = ^(uint64(p) | uint64(q)<<32)
 	}
 	archsimd.ClearAVXUpperBits()
 }

@@ -104,10 +104,15 @@ func daysIn(y int64, m int) int {
 // addMonths moves a day by months, staying within the target month.
 func addMonths(day int64, months int64) int64 {
 	y, m, d := civil(day)
+	y, m = monthAfter(y, m, months)
+	return dayNumber(y, m, min(d, daysIn(y, m)))
+}
+
+// monthAfter returns the month that comes some months after another.
+func monthAfter(y int64, m int, months int64) (int64, int) {
 	total := y*12 + int64(m-1) + months
 	y = floorDiv(total, 12)
-	m = int(total-y*12) + 1
-	return dayNumber(y, m, min(d, daysIn(y, m)))
+	return y, int(total-y*12) + 1
 }
 
 // weekday returns 0 for Sunday.

@@ -119,11 +119,12 @@ func registerJSONPaths(r *registry, doc string) {
 		t := InternalName(missing.Type)
 		for _, sig := range optional(name, doc+",text", t+" null", t) {
 			fn := r.pinotRow(sig, f)
+			if name == "jsonpathstring" && len(fn.Args) == 2 {
+				fn.Eval = stringsAtPath(fn.Eval)
+				r.inPinot("jsonpath", fn)
+			}
 			for _, variant := range pinotVariants {
 				r.inPinot(name+variant, fn)
-			}
-			if name == "jsonpathstring" && len(fn.Args) == 2 {
-				r.inPinot("jsonpath", fn)
 			}
 		}
 	}
@@ -136,6 +137,37 @@ func registerJSONPaths(r *registry, doc string) {
 	r.pinotRow("jsonpatharraydefaultempty("+doc+",text) text[] null", extractArray)
 	for _, sig := range optional("jsonextractkey", doc+",text", "text[]", "text") {
 		r.pinotRow(sig, extractKeys)
+	}
+}
+
+// stringsAtPath is JSONPATHSTRING in one loop, for what it mostly gets: a constant path of names and positions, and
+// documents that are too small for their memory and time to be watched.
+func stringsAtPath(byRow evalFunc) evalFunc {
+	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+		if !onlyVaries(args, 0) || heavy(args) == 1 || len(args[0].Data) > wideBytes/4 {
+			return byRow(ctx, args, n, sel, out)
+		}
+		c := call{ctx: ctx, args: args, out: out}
+		p, err := parseDollarPath(c.str(1, 0))
+		if err != nil || !p.plain {
+			return byRow(ctx, args, n, sel, out)
+		}
+		out.Reset(schema.Text)
+		for i := range n {
+			var v []byte
+			if (sel == nil || sel.Get(i)) && !c.isNull(0, i) {
+				v = bytes.TrimSpace(jsonPath(c.bytes(0, i), p.keys))
+			}
+			switch {
+			case len(v) == 0 || string(v) == "null":
+				out.AppendNull()
+			case v[0] == '"':
+				out.AppendBytes(unquoteJSON(v))
+			default:
+				appendCompact(out, v)
+			}
+		}
+		return nil
 	}
 }
 

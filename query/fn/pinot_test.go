@@ -113,6 +113,49 @@ func TestPinotFunctionsByVector(t *testing.T) {
 	})
 }
 
+// The loops of DATEADD and JSONPATHSTRING give what single rows do, over the ends of months and for all kinds of values.
+func TestPinotLoops(t *testing.T) {
+	ctx := &Context{Context: context.Background(), Dialect: Pinot}
+	f := func(name string, args ...*column.Vector) {
+		t.Helper()
+		var types []schema.Type
+		for _, a := range args {
+			types = append(types, a.Type)
+		}
+		var all, one column.Vector
+		fn, _, err := Resolve(name, types, Pinot)
+		if err == nil {
+			err = fn.Eval(ctx, args, args[0].N, nil, &all)
+		}
+		for i := 0; err == nil && i < args[0].N; i++ {
+			var row []*column.Vector
+			for _, a := range args {
+				row = append(row, column.NewConst(a.Value(i), 1))
+			}
+			if err = fn.Eval(ctx, row, 1, nil, &one); err == nil && shown(ctx, &all, i) != shown(ctx, &one, 0) {
+				t.Fatalf("%s: row %d is %s, alone %s", name, i, shown(ctx, &all, i), shown(ctx, &one, 0))
+			}
+		}
+		if err != nil {
+			t.Fatal(name, err)
+		}
+	}
+	times := column.New(schema.Int64, 0)
+	for i := range int64(1200) {
+		times.Append(column.IntValue(schema.Int64, (i-300)*(msDay-1)*(1-i%50/49*9)))
+	}
+	for _, unit := range []string{"hour", "month", "quarter", "year"} {
+		for _, n := range []int64{1, -13} {
+			f("dateadd", column.NewConst(column.TextValue(unit), times.N), column.NewConst(column.IntValue(schema.Int64, n), times.N), times)
+		}
+	}
+	docs := texts(`{"a":["x\n"]}`, ` {"a": [ {"b": 1} ] } `, `{"a":[null]}`, `{"a":[1.50],"a":[true]}`, `{"a":{"0":""}}`, `{"a":["`, "", "no")
+	docs.AppendNull()
+	for _, path := range []string{"$.a[0]", "a", "$", "$.a.length()", "$..b"} {
+		f("jsonpathstring", docs, column.NewConst(column.TextValue(path), docs.N))
+	}
+}
+
 func shown(ctx *Context, v *column.Vector, i int) string {
 	if v.IsNull(i) {
 		return "NULL"
@@ -188,6 +231,8 @@ func BenchmarkPinotTwins(b *testing.B) {
 	run("year", Postgres, "date_part", text("year"), times)
 	run("add", Pinot, "dateadd", text("month"), number(schema.Int64, 1), millis)
 	run("add", Postgres, "+", times, constant(column.Value{Type: schema.Interval, Iv: column.Interval{Months: 1}}, n))
+	run("addhours", Pinot, "dateadd", text("hour"), number(schema.Int64, 5), millis)
+	run("addhours", Postgres, "+", times, constant(column.Value{Type: schema.Interval, Iv: column.Interval{Micros: 5 * usHour}}, n))
 	run("print", Pinot, "todatetime", millis, text("yyyy-MM-dd"))
 	run("print", Postgres, "to_char", times, text("YYYY-MM-DD"))
 	run("json", Pinot, "jsonpathstring", docs, text("$.user"))

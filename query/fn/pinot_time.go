@@ -60,7 +60,7 @@ type timeStep func(c *call, i int) (func(ms int64) int64, error)
 // other arguments are mostly constants, and are then read once for all rows.
 func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...string) *Func {
 	fn := r.pinotVec(sig, nil, others...)
-	byRow := rowwise(fn, func(c *call, i int) error {
+	fn.Eval = rowwise(fn, func(c *call, i int) error {
 		f, err := prepare(c, i)
 		switch {
 		case err != nil:
@@ -70,7 +70,14 @@ func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...strin
 		}
 		return c.putI64(f(c.millisAt(k, i)))
 	})
-	fn.Eval = func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
+	fn.Eval = timeLoop(fn, k, prepare)
+	return fn
+}
+
+// timeLoop computes a function in one loop where nothing but the time in argument k varies, and else as it was computed.
+func timeLoop(fn *Func, k int, prepare timeStep) evalFunc {
+	byRow := fn.Eval
+	return func(ctx *Context, args []*column.Vector, n int, sel column.Bitmap, out *column.Vector) error {
 		if !onlyVaries(args, k) {
 			return byRow(ctx, args, n, sel, out)
 		}
@@ -85,7 +92,6 @@ func (r *registry) timeFunc(sig string, k int, prepare timeStep, others ...strin
 		}
 		return nil
 	}
-	return fn
 }
 
 func mapMillis[T int32 | int64](dst []T, times *column.Vector, f func(int64) int64) {
@@ -403,6 +409,25 @@ func (s calendarStep) add(ms, n int64) int64 {
 	return addMonths(floorDiv(ms, msDay), int64(int32(n*s.months)))*msDay + floorMod(ms, msDay)
 }
 
+// adding is add for many times. The days of a month move alike, so that the calendar is asked once for those that follow
+// each other.
+func (s calendarStep) adding(n int64) func(ms int64) int64 {
+	if s.months == 0 {
+		return func(ms int64) int64 { return ms + n*s.millis }
+	}
+	var first, days, moved, movedDays int64 // of the month that was seen last
+	return func(ms int64) int64 {
+		day := floorDiv(ms, msDay)
+		if day < first || day >= first+days {
+			y, m, d := civil(day)
+			first, days = day-int64(d-1), int64(daysIn(y, m))
+			y, m = monthAfter(y, m, int64(int32(n*s.months)))
+			moved, movedDays = dayNumber(y, m, 1), int64(daysIn(y, m))
+		}
+		return ms + (moved+min(day-first, movedDays-1)-day)*msDay
+	}
+}
+
 // between counts the whole units from one time to another.
 func (s calendarStep) between(from, to int64) int64 {
 	switch {
@@ -421,13 +446,17 @@ func (s calendarStep) between(from, to int64) int64 {
 }
 
 func registerPinotCalendar(r *registry) {
-	r.pinotRow("timestampadd(text,int8,int8) int8", func(c *call, i int) error {
+	add := r.pinotRow("timestampadd(text,int8,int8) int8", func(c *call, i int) error {
 		s, err := c.stepArg(i)
 		if err != nil {
 			return err
 		}
 		return c.putI64(s.add(c.i64(2, i), c.i64(1, i)))
 	}, "dateadd")
+	add.Eval = timeLoop(add, 2, func(c *call, i int) (func(int64) int64, error) {
+		s, err := c.stepArg(i)
+		return s.adding(c.i64(1, i)), err
+	})
 	r.pinotRow("timestampdiff(text,int8,int8) int8", func(c *call, i int) error {
 		s, err := c.stepArg(i)
 		if err != nil {

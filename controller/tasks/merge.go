@@ -67,6 +67,7 @@ func planMerge(s *Scope) ([]Unit, error) {
 		for run := range p.runs() {
 			if p.inPlace(run[0]) { // files of batch loads are as large as somebody wanted them
 				p.grow(run)
+				p.aggregate(run)
 			}
 		}
 		return p.units, p.err
@@ -94,7 +95,7 @@ func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 	if n := &p.s.Def.Config.Ingestion; n.RollsUp() && (how.RollUp || p.wasAggregated(segs[0])) {
 		sums := n.Combines()
 		maps.Copy(sums, how.Sums)
-		how.RollUp, how.Sums = true, sums
+		how.RollUp, how.Sums, how.Level = true, sums, cmp.Or(how.Level, aggregatedLevel)
 	}
 	raw, err := json.Marshal(how)
 	if err != nil {
@@ -111,6 +112,22 @@ func (p *merger) add(segs []*pb.Segment, how mergeSettings) {
 		p.taken[seg.Name] = true
 	}
 	p.units = append(p.units, u)
+}
+
+// aggregatedLevel marks a segment whose rows were combined by its table's rules, and by no level of a config.
+const aggregatedLevel = "aggregated"
+
+// aggregate makes a unit of each segment whose rows are yet to be combined, and that no merge takes: it may be too
+// large for one, or never get enough neighbours.
+func (p *merger) aggregate(run []*pb.Segment) {
+	if !p.s.Def.Config.Ingestion.RollsUp() {
+		return
+	}
+	for i, seg := range run {
+		if seg.MergeLevel == "" && seg.Rows > 1 && seg.Bytes <= mergeBytes && !p.taken[seg.Name] && p.wasAggregated(seg) {
+			p.add(run[i:i+1], mergeSettings{})
+		}
+	}
 }
 
 // wasAggregated tells whether the rules that a segment was read by let its rows be combined. Those of before

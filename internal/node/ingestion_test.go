@@ -138,6 +138,53 @@ func TestAggregatedTable(t *testing.T) {
 	c.eventually("SELECT sum(reports)::bigint FROM moves WHERE far", 10)
 }
 
+// TestAggregatesOfFewSegments has tables in Pinot's documents whose segments are too few for a merge. Their metrics
+// have Pinot's answers before and after rows are combined, also where a record lacks a value.
+func TestAggregatesOfFewSegments(t *testing.T) {
+	brokers, produce := topicsOf(t, "tills")
+	c := newBatchCluster(t)
+	create := func(name, metrics, indexing, ingestion string) {
+		c.do("POST", "/schemas", fmt.Appendf(nil, `{"schemaName":%q,"dimensionFieldSpecs":[{"name":"item","dataType":"STRING"}],"metricFieldSpecs":[%s]}`, name, metrics), nil)
+		var made struct{ Warnings []string }
+		c.do("POST", "/tables", fmt.Appendf(nil, `{"tableName":%q,"tableType":"REALTIME","ingestionConfig":{%s},"tableIndexConfig":{%s"streamConfigs":{
+			"streamType":"kafka","stream.kafka.topic.name":"tills","stream.kafka.broker.list":%q,"stream.kafka.consumer.prop.auto.offset.reset":"smallest",
+			"realtime.segment.flush.threshold.rows":"4"}}}`, name, ingestion, indexing, brokers), &made)
+		if !strings.Contains(fmt.Sprint(made.Warnings), "rows are combined some minutes after") {
+			t.Errorf("warnings of %s: %q", name, made.Warnings)
+		}
+	}
+	create("sums", `{"name":"price","dataType":"LONG"}`, `"aggregateMetrics":true,`, "")
+	create("tills", `{"name":"sales","dataType":"LONG"},{"name":"cheapest","dataType":"INT"},{"name":"best","dataType":"DOUBLE","defaultNullValue":7},
+		{"name":"tips","dataType":"BIG_DECIMAL"}`, "", `"aggregationConfigs":[{"columnName":"sales","aggregationFunction":"COUNT(*)"},
+		{"columnName":"cheapest","aggregationFunction":"MIN(price)"},{"columnName":"best","aggregationFunction":"MAX(gain)"},
+		{"columnName":"tips","aggregationFunction":"SUM_PRECISION(tip, 20)"}]`)
+	for i := range int64(2) {
+		produce(&kgo.Record{Value: []byte(`[{"item":"a","price":1,"gain":-2,"tip":0.1},{"item":"b"},{"item":"a"},{"item":"a","price":100,"gain":-3,"tip":0.25}]`)})
+		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", 2*i+2)
+	}
+	answers := func(rows int64) {
+		t.Helper()
+		c.eventually("SELECT count(*) FROM sums", rows)
+		c.eventually("SELECT count(*) FROM tills", rows)
+		for sql, want := range map[string]string{
+			"SELECT item, sum(price) FROM sums GROUP BY item ORDER BY item":                                                "[[a 202] [b 0]]",
+			"SELECT item, sum(sales), min(cheapest), max(best), sumprecision(tips) FROM tills GROUP BY item ORDER BY item": "[[a 6 1 -2 0.70] [b 2 2.147483647e+09 -Infinity 0]]",
+		} {
+			var res struct{ ResultTable struct{ Rows [][]any } }
+			if c.do("POST", "/sql", fmt.Appendf(nil, `{"sql":%q}`, sql), &res); fmt.Sprint(res.ResultTable.Rows) != want {
+				t.Errorf("of %d rows, %s: %v, want %s", rows, sql, res.ResultTable.Rows, want)
+			}
+		}
+	}
+	answers(8)
+	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
+	for _, table := range []string{"sums", "tills"} { // what the controller would begin at its next look
+		c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+table+`"}`)
+	}
+	answers(6) // the last segment stays as it is
+	c.audited("tills")
+}
+
 // TestDimensionTable has a table follow its files while queries look its rows up.
 func TestDimensionTable(t *testing.T) {
 	c := newBatchCluster(t)

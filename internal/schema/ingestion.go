@@ -63,6 +63,14 @@ func (n *Ingestion) Combines() map[string]string {
 	return out
 }
 
+// Aggregation returns that of a metric, nil if it has none.
+func (n *Ingestion) Aggregation(column string) *Aggregation {
+	if i := slices.IndexFunc(n.Aggregations, func(a Aggregation) bool { return a.Column == column }); i >= 0 {
+		return &n.Aggregations[i]
+	}
+	return nil
+}
+
 // Equal tells whether both make the same rows of any records.
 func (n *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(n, o) }
 

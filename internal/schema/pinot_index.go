@@ -40,7 +40,9 @@ func (r *tableReader) readIndexing(o *object) {
 		m.done()
 	}
 	if r.typ == Realtime {
-		r.cfg.Ingestion.SumMetrics = o.boolean("aggregateMetrics", false)
+		if r.cfg.Ingestion.SumMetrics = o.boolean("aggregateMetrics", false); r.cfg.Ingestion.SumMetrics {
+			o.warn("aggregateMetrics", combinedLater)
+		}
 	} else {
 		o.ignoreFilled("aggregateMetrics")
 	}

@@ -37,6 +37,9 @@ func (r *tableReader) readIngestion(o *object) {
 	for _, a := range o.children("aggregationConfigs") {
 		r.readAggregation(a)
 	}
+	if len(n.Aggregations) > 0 {
+		o.warn("aggregationConfigs", combinedLater)
+	}
 	if s := o.child("streamIngestionConfig"); s != nil {
 		r.readStreamIngestion(s)
 	}
@@ -46,6 +49,10 @@ func (r *tableReader) readIngestion(o *object) {
 	o.ignore("rowTimeValueCheck", "segmentTimeValueCheck", "retryOnSegmentBuildPrecheckFailure")
 	o.done()
 }
+
+// combinedLater tells how a table that aggregates its records differs from Pinot's.
+const combinedLater = "rows are combined some minutes after their segment has ended, not while it consumes. " +
+	"Until then each record is a row: count(*), single rows and conditions on metrics differ from Pinot's; a metric asked by its own aggregation, such as sum, does not"
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 
@@ -80,7 +87,7 @@ func (r *tableReader) computes(column string) bool {
 	n := &r.cfg.Ingestion
 	return slices.Contains(r.cfg.ArrivalColumns, column) ||
 		slices.ContainsFunc(n.Transforms, func(t Transform) bool { return t.Column == column }) ||
-		slices.ContainsFunc(n.Aggregations, func(a Aggregation) bool { return a.Column == column })
+		n.Aggregation(column) != nil
 }
 
 // readEnrichment reads an enricher, which is several transforms.

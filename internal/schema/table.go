@@ -34,15 +34,19 @@ func (t *Table) NameWithType() string { return t.Name + "_" + string(t.Type) }
 // FillsDefault reports whether a record without a value for a field is stored with the
 // field's defaultNullValue: where one is declared and, as in Pinot, NULLs are not kept
 // (nullHandlingEnabled of the table, or notNull of the field where the schema says that
-// columns decide). Elsewhere the value is NULL.
+// columns decide). Elsewhere the value is NULL, also in a metric that aggregates another
+// value: a record that lacks that one contributes nothing.
 func (t *Table) FillsDefault(f *Field) bool {
 	switch {
 	case !f.HasDefault:
 		return false
 	case t.Schema != nil && t.Schema.ColumnNulls:
 		return f.NotNull
+	case t.Config == nil:
+		return true
 	}
-	return t.Config == nil || !t.Config.Indexing.KeepNulls
+	a := t.Config.Ingestion.Aggregation(f.Name)
+	return !t.Config.Indexing.KeepNulls && (a == nil || a.Expression == f.Name)
 }
 
 // TableConfig is the typed form of Pinot's table-config JSON. Raw keeps the

@@ -18,8 +18,13 @@ import (
 
 // pinotDefault returns what Pinot stores for a missing value of a field; ok is false for types that
 // Pinot does not have.
-func pinotDefault(ctx *fn.Context, f *schema.Field) (v column.Value, ok bool) {
+func pinotDefault(ctx *fn.Context, cfg *schema.TableConfig, f *schema.Field) (v column.Value, ok bool) {
 	t := f.Type
+	if cfg != nil {
+		if a := cfg.Ingestion.Aggregation(f.Name); a != nil {
+			return neutralValue(ctx, t, a.Combine)
+		}
+	}
 	if t.List {
 		t = t.Elem()
 	}
@@ -33,6 +38,20 @@ func pinotDefault(ctx *fn.Context, f *schema.Field) (v column.Value, ok bool) {
 		v = column.Value{Type: f.Type, List: column.NewConst(v, 1).Flatten()}
 	}
 	return v, true
+}
+
+// neutralValue is what an aggregated metric has before any record has contributed to it. Since it changes no sum, least
+// or greatest value, these are the same before and after rows are combined.
+func neutralValue(ctx *fn.Context, t schema.Type, combine string) (column.Value, bool) {
+	v, ok := typeDefault(ctx, t, combine != "sum")
+	switch {
+	case combine != "min":
+	case v.I < 0:
+		v.I = ^v.I
+	default:
+		v.F = math.Inf(1)
+	}
+	return v, ok && (combine == "sum" || t.ID != schema.TypeNumeric)
 }
 
 // declaredDefault reads a defaultNullValue as a value of the type of another, which stands for it if it is none.
@@ -85,7 +104,7 @@ func (r *relation) read(ctx *fn.Context, col, place int) Expr {
 		return ref
 	}
 	f := &r.table.Table.Schema.Fields[c.source]
-	if v, ok := pinotDefault(ctx, f); ok && f.Type == c.typ {
+	if v, ok := pinotDefault(ctx, r.table.Table.Config, f); ok && f.Type == c.typ {
 		return orElse(ref, &Const{Value: v})
 	}
 	return ref

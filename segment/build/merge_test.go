@@ -3,6 +3,7 @@ package build
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
@@ -205,4 +206,51 @@ func TestRollUp(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Metrics of all types are rolled up, and a sum that its column has no room for takes several rows.
+func TestRollUpTypes(t *testing.T) {
+	f := func(typ schema.Type, how Aggregate, values, want string) {
+		t.Helper()
+		def := &schema.Table{Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "n", Type: typ, Role: schema.Metric}}}}
+		v, fs := column.New(typ, 0), vfs.NewMem()
+		for text := range strings.FieldsSeq(values) {
+			switch n, err := column.ParseNumeric(text); {
+			case err != nil:
+				v.AppendNull()
+			case typ.Kind() == schema.KindDecimal:
+				v.AppendNumeric(n)
+			default:
+				v.Append(column.IntValue(typ, n.Coef.Int64()))
+			}
+		}
+		pieces := []Piece{{Segment: piece(t, fs, "p", def, 0, &column.Batch{N: v.N, Cols: []*column.Vector{v}})}}
+		if _, err := MergeRolledUp(ctx, fs, "/m", pieces, Config{Table: def, Meta: &segment.Metadata{Name: "m"}}, Rollup{Metrics: map[string]Aggregate{"n": how}}); err != nil {
+			t.Fatalf("%s of %s: %v", how, values, err)
+		}
+		s := open(t, fs, "m")
+		c, err := s.Column(1)
+		if err == nil {
+			err = c.Read(0, int(s.NumDocs()), v)
+		}
+		var got []string
+		for i := range v.N {
+			got = append(got, v.Numeric(i).String())
+		}
+		if err != nil || strings.Join(got, " ") != want {
+			t.Errorf("%s of %s: %v, %v, want %s", how, values, got, err, want)
+		}
+	}
+	nines := strings.Repeat("9", 38)
+	f(schema.Numeric, Sum, "0.1 NULL 0.25 -3", "-2.65")
+	f(schema.Numeric, Sum, nines[1:]+" 0.25 1", nines[1:]+" 1.25")
+	f(schema.Numeric, Sum, "1 NaN 2", "NaN")
+	f(schema.Numeric, Min, "0.1 NULL -0.25 3", "-0.25")
+	f(schema.Numeric, Max, "0.1 NULL 3 -0.25", "3")
+	f(schema.NumericOf(38, 0), Sum, nines+" 1 2", nines+" 3")
+	f(schema.NumericOf(3, 1), Sum, "60.0 39.9 0.1", "99.9 0.1")
+	f(schema.Int16, Sum, "32000 767 NULL 1 2", "32767 3")
+	f(schema.Int32, Sum, "-2147483648 0 -1 -2000000000 -2000000000", "-2147483648 -2000000001 -2000000000")
+	f(schema.Int32, Max, "2000000000 2000000001", "2000000001")
+	f(schema.Int64, Sum, "5000000000000000000 1 5000000000000000000", "5000000000000000001 5000000000000000000")
 }

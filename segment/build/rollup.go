@@ -1,13 +1,10 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"math"
 
-	"github.com/RoaringBitmap/roaring/v2"
-
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
@@ -24,7 +21,7 @@ const (
 )
 
 // Rollup says which rows become one: those that agree in every column that is no
-// metric.
+// metric. Where a sum could be too large for its column, they become several.
 type Rollup struct {
 	// Metrics are the aggregates by column; metrics that it does not name are summed.
 	Metrics map[string]Aggregate
@@ -84,7 +81,7 @@ func (r *rolledUp) group(ctx context.Context) error {
 	if r.all.n == 0 {
 		r.first = nil
 	}
-	return nil
+	return r.boundSums(ctx)
 }
 
 // divide parts the rows of each group by their keys.
@@ -164,15 +161,15 @@ func (r *rolledUp) load(f *schema.Field) (*data, error) {
 		return d, err
 	}
 	d.materialise()
-	how := r.how.Metrics[f.Name]
-	if how == "" {
-		how = Sum
-	}
-	out, err := r.fold(d, how)
+	out, err := r.fold(d, r.aggregate(f))
 	if err != nil {
 		return nil, fmt.Errorf("column %q: %w", f.Name, err)
 	}
 	return out, nil
+}
+
+func (r *rolledUp) aggregate(metric *schema.Field) Aggregate {
+	return cmp.Or(r.how.Metrics[metric.Name], Sum)
 }
 
 // trim drops the values of a dictionary that no row has any more.
@@ -181,74 +178,3 @@ func (d *data) trim() {
 		d.dict = usedValues(d.dict, d.ids, d.nullBits())
 	}
 }
-
-// fold makes one value of those of each group. NULLs do not count; a group of
-// nothing else is NULL.
-func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
-	out := &data{typ: d.typ, n: len(r.first), values: &column.Vector{Type: d.typ, N: len(r.first)}}
-	var err error
-	seen := column.NewBitmap(len(r.first))
-	switch nulls := d.nullBits(); d.typ.Kind() {
-	case schema.KindInt32:
-		out.values.Int32s, err = folded(d.values.Int32s, r.groups, nulls, seen, how, addInt32)
-	case schema.KindInt64:
-		out.values.Int64s, err = folded(d.values.Int64s, r.groups, nulls, seen, how, addInt64)
-	case schema.KindFloat32:
-		out.values.Float32s, err = folded(d.values.Float32s, r.groups, nulls, seen, how, addFloat[float32])
-	case schema.KindFloat64:
-		out.values.Float64s, err = folded(d.values.Float64s, r.groups, nulls, seen, how, addFloat[float64])
-	default:
-		err = segment.Unsupportedf("rolling up values of the type %v", d.typ)
-	}
-	if err != nil {
-		return nil, err
-	}
-	for g := range r.first {
-		if !seen.Get(g) {
-			if out.nulls == nil {
-				out.nulls = roaring.New()
-			}
-			out.nulls.Add(uint32(g))
-		}
-	}
-	out.normalise()
-	return out, nil
-}
-
-func folded[T int32 | int64 | float32 | float64](values []T, groups []uint32, nulls, seen column.Bitmap, how Aggregate, add func(a, b T) (T, bool)) ([]T, error) {
-	out := make([]T, len(seen)*64)
-	last := 0
-	for row, v := range values {
-		g := int(groups[row])
-		last = max(last, g)
-		switch {
-		case nulls != nil && nulls.Get(row):
-		case !seen.Get(g):
-			out[g] = v
-			seen.Set(g)
-		case how == Min:
-			out[g] = min(out[g], v)
-		case how == Max:
-			out[g] = max(out[g], v)
-		default:
-			sum, ok := add(out[g], v)
-			if !ok {
-				return nil, segment.Unsupportedf("a sum of rolled-up rows that is too large for the column")
-			}
-			out[g] = sum
-		}
-	}
-	return out[:last+1], nil
-}
-
-func addInt32(a, b int32) (int32, bool) {
-	s := int64(a) + int64(b)
-	return int32(s), s >= math.MinInt32 && s <= math.MaxInt32
-}
-
-func addInt64(a, b int64) (int64, bool) {
-	s := a + b
-	return s, (s > a) == (b > 0)
-}
-
-func addFloat[T float32 | float64](a, b T) (T, bool) { return a + b, true }

@@ -1,0 +1,167 @@
+package build
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"math/big"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// boundSums parts the groups whose sums could leave the range of their columns. It counts magnitudes, so that what fits
+// goes on fitting when another metric parts a group again.
+func (r *rolledUp) boundSums(ctx context.Context) error {
+	for i := range r.fields {
+		f := &r.fields[i]
+		room, bounded := roomOf(f.Type)
+		if f.Role != schema.Metric || !bounded || r.aggregate(f) != Sum {
+			continue
+		}
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		d, err := r.all.load(f)
+		if err != nil {
+			return err
+		}
+		if !d.allNull {
+			d.materialise()
+			r.bound(d, room)
+		}
+	}
+	return nil
+}
+
+// bound begins another part of a group wherever the magnitudes of a metric would add up to more than room.
+func (r *rolledUp) bound(d *data, room float64) {
+	type part struct {
+		sum    float64
+		number uint32
+		scale  uint8 // the largest, which the sum gets
+	}
+	parts, keys := make([]part, len(r.first)), make([]uint32, d.n)
+	nulls, parted := d.nullBits(), false
+	for row, g := range r.groups {
+		p := &parts[g]
+		if nulls == nil || !nulls.Get(row) {
+			x, scale := magnitude(d.values, row)
+			if p.sum, p.scale = p.sum+x, max(p.scale, scale); p.sum*math.Pow10(int(p.scale)) > room {
+				*p, parted = part{x, p.number + 1, scale}, true
+			}
+		}
+		keys[row] = p.number
+	}
+	if parted {
+		r.divide(keys)
+	}
+}
+
+// roomOf returns a magnitude that stored values of a type can have, read without their point.
+func roomOf(t schema.Type) (room float64, bounded bool) {
+	const rounding = 1 - 1e-6 // magnitudes are added as floats
+	switch {
+	case t.ID == schema.TypeNumeric:
+		return math.Pow10(min(cmp.Or(int(t.Precision), decimalDigits), decimalDigits)) * rounding, true
+	case t.ID == schema.TypeInt16:
+		return math.MaxInt16, true
+	case t.Kind() == schema.KindInt32:
+		return math.MaxInt32, true
+	}
+	return math.MaxInt64 * rounding, t.Kind() == schema.KindInt64
+}
+
+// decimalDigits are the most that a stored numeric has.
+const decimalDigits = 38
+
+// magnitude returns that of a row, and how many digits it stores behind its point. Scaled numerics count as whole numbers.
+func magnitude(v *column.Vector, row int) (x float64, scale uint8) {
+	switch v.Kind() {
+	case schema.KindInt32:
+		return math.Abs(float64(v.Int32s[row])), 0
+	case schema.KindInt64:
+		return math.Abs(float64(v.Int64s[row])), 0
+	}
+	if d := v.Decimals[row]; !d.IsSpecial() {
+		return math.Abs(d.Float64()), max(d.Scale, v.Type.Scale)
+	}
+	return 0, 0 // its sum is special too, which fits
+}
+
+// fold makes one value of those of each group. NULLs do not count; a group of
+// nothing else is NULL.
+func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
+	out := &data{typ: d.typ, n: len(r.first), values: &column.Vector{Type: d.typ, N: len(r.first)}}
+	seen := column.NewBitmap(len(r.first))
+	switch d.typ.Kind() {
+	case schema.KindInt32:
+		out.values.Int32s = foldedNumbers(r, d, seen, d.values.Int32s, how)
+	case schema.KindInt64:
+		out.values.Int64s = foldedNumbers(r, d, seen, d.values.Int64s, how)
+	case schema.KindFloat32:
+		out.values.Float32s = foldedNumbers(r, d, seen, d.values.Float32s, how)
+	case schema.KindFloat64:
+		out.values.Float64s = foldedNumbers(r, d, seen, d.values.Float64s, how)
+	case schema.KindDecimal:
+		out.values = column.New(d.typ, len(r.first))
+		for _, n := range folded(r, d, seen, d.values.Numeric, how.ofNumerics) {
+			out.values.AppendNumeric(n)
+		}
+	default:
+		return nil, segment.Unsupportedf("rolling up values of the type %v", d.typ)
+	}
+	out.nulls = roaring.New()
+	for g := range r.first {
+		if !seen.Get(g) {
+			out.nulls.Add(uint32(g))
+		}
+	}
+	out.normalise()
+	return out, nil
+}
+
+// folded combines the values of each group, and marks in seen the groups that have any.
+func folded[T any](r *rolledUp, d *data, seen column.Bitmap, value func(row int) T, combine func(a, b T) T) []T {
+	out, nulls := make([]T, len(r.first)), d.nullBits()
+	for row, g := range r.groups {
+		switch {
+		case nulls != nil && nulls.Get(row):
+		case seen.Get(int(g)):
+			out[g] = combine(out[g], value(row))
+		default:
+			out[g] = value(row)
+			seen.Set(int(g))
+		}
+	}
+	return out
+}
+
+func foldedNumbers[T int32 | int64 | float32 | float64](r *rolledUp, d *data, seen column.Bitmap, values []T, how Aggregate) []T {
+	return folded(r, d, seen, func(row int) T { return values[row] }, func(a, b T) T {
+		switch how {
+		case Min:
+			return min(a, b)
+		case Max:
+			return max(a, b)
+		}
+		return a + b
+	})
+}
+
+func (how Aggregate) ofNumerics(a, b column.Numeric) column.Numeric {
+	switch {
+	case how == Min || how == Max:
+		if (b.Cmp(a) < 0) == (how == Min) {
+			return b
+		}
+		return a
+	case a.IsSpecial() || b.IsSpecial():
+		return column.Special(a.Sign() + b.Sign())
+	}
+	scale := max(a.Scale, b.Scale)
+	return column.Numeric{Coef: new(big.Int).Add(a.Scaled(scale), b.Scaled(scale)), Scale: scale}
+}

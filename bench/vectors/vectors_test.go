@@ -45,8 +45,19 @@ const (
 	queries, checked = 1000, 100
 )
 
-// percents are the shares of rows that pass the filters.
-var percents = []int32{100, 20, 5, 3, 2, 1}
+// filters are what rows must fulfil: to have a lot, of a hundred, below lots, and to be in the first of some equal parts of the segment.
+var filters = []filter{{100, 1}, {50, 1}, {20, 1}, {10, 1}, {5, 1}, {4, 1}, {3, 1}, {2, 1}, {1, 1}, {1, 10}}
+
+type filter struct{ lots, parts int32 }
+
+func (f filter) String() string { return fmt.Sprintf("passing=%v%%", float64(f.lots)/float64(f.parts)) }
+
+func (f filter) sql() string {
+	if f.parts == 1 {
+		return fmt.Sprintf("lot < %d", f.lots)
+	}
+	return fmt.Sprintf("lot < %d AND id < %d", f.lots, *rows/int(f.parts))
+}
 
 var table = &schema.Table{
 	ID: 1, Name: "t",
@@ -67,7 +78,7 @@ func BenchmarkNearest(b *testing.B) {
 	if _, err := os.Stat(path + ".json"); err != nil {
 		write(b, path, source.Draw(*rows, 1), asked)
 	}
-	var want map[int32][][]uint32
+	var want map[string][][]uint32
 	text, err := os.ReadFile(path + ".json")
 	must(b, err)
 	must(b, json.Unmarshal(text, &want))
@@ -129,35 +140,38 @@ func write(b *testing.B, path string, vectors, asked [][]float32) {
 	must(b, os.WriteFile(path+".json", text, 0o666))
 }
 
-// answers returns the right answers of the checked queries, by the percent of rows that pass.
-func answers(vectors [][]float32, lots *column.Vector, asked [][]float32) map[int32][][]uint32 {
-	want := map[int32][][]uint32{}
-	for _, percent := range percents {
+// answers returns the right answers of the checked queries, for each filter.
+func answers(vectors [][]float32, lots *column.Vector, asked [][]float32) map[string][][]uint32 {
+	want := map[string][][]uint32{}
+	for _, f := range filters {
 		among := column.NewBitmap(len(vectors))
 		for i, lot := range lots.Int32s {
-			if lot < percent {
+			if lot < f.lots && i < len(vectors)/int(f.parts) {
 				among.Set(i)
 			}
 		}
 		for _, q := range asked[:checked] {
-			want[percent] = append(want[percent], hnswtest.Nearest(schema.DistanceL2, vectors, q, k, among))
+			want[f.String()] = append(want[f.String()], hnswtest.Nearest(schema.DistanceL2, vectors, q, k, among))
 		}
 	}
 	return want
 }
 
-func searchAll(b *testing.B, seg segment.Segment, asked [][]float32, want map[int32][][]uint32) {
-	for _, percent := range percents {
-		b.Run(fmt.Sprintf("passing=%d%%", percent), func(b *testing.B) { search(b, seg, asked, percent, want[percent]) })
+func searchAll(b *testing.B, seg segment.Segment, asked [][]float32, want map[string][][]uint32) {
+	for _, f := range filters {
+		b.Run(f.String(), func(b *testing.B) { search(b, seg, asked, f, want[f.String()]) })
 	}
 }
 
-func search(b *testing.B, seg segment.Segment, asked [][]float32, percent int32, want [][]uint32) {
+func search(b *testing.B, seg segment.Segment, asked [][]float32, f filter, want [][]uint32) {
+	if len(want) == 0 {
+		b.Fatal("the answers that were kept lack this filter: remove the file that ends in .json")
+	}
 	ctx, engine := &fn.Context{Context: context.Background()}, exec.New(exec.Config{NoResults: true})
 	var leaves []*plan.Leaf
 	for _, q := range asked {
 		vector := strings.ReplaceAll(strings.Trim(fmt.Sprint(q), "[]"), " ", ",")
-		leaf, err := plan.LeafOf(ctx, table, fmt.Sprintf("SELECT id FROM t WHERE lot < %d ORDER BY l2_distance(v, '{%s}') LIMIT %d", percent, vector, k))
+		leaf, err := plan.LeafOf(ctx, table, fmt.Sprintf("SELECT id FROM t WHERE %s ORDER BY l2_distance(v, '{%s}') LIMIT %d", f.sql(), vector, k))
 		must(b, err)
 		leaves = append(leaves, leaf)
 	}

@@ -65,7 +65,8 @@ func breadth(asked, k int, share float64) int {
 	if asked > 0 {
 		return max(asked, k)
 	}
-	return max(int(defaultBreadth*math.Sqrt(share*math.Sqrt(share))), 2*k)
+	least := float64(k) * min(1.25+float64(5*share), 2) // under a narrow filter each further one is far away
+	return int(max(defaultBreadth*math.Sqrt(share*math.Sqrt(share)), least))
 }
 
 func (a *among) count() int {

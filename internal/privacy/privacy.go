@@ -50,7 +50,7 @@ func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err 
 		return nil, nil
 	}
 	for _, rule := range cfg.Ingestion.Privacy {
-		c := &Column{Index: s.Index(rule.Column), rule: rule, erased: map[[digestBytes]byte]bool{}}
+		c := newColumn(rule, s)
 		if c.Index < 0 { // of another version of the schema
 			continue
 		}
@@ -61,14 +61,30 @@ func Columns(cfg *schema.TableConfig, s *schema.Schema) (columns []*Column, err 
 			}
 			c.mac = hmac.New(sha256.New, key)
 		}
-		for _, text := range rule.Erased {
-			var digest [digestBytes]byte
-			hex.Decode(digest[:], []byte(text)) // checked when the config was read
-			c.erased[digest] = true
-		}
 		columns = append(columns, c)
 	}
 	return columns, nil
+}
+
+// Erased returns IsErased of the columns of a schema that have values of erased people, by their places. It needs no keys.
+func Erased(cfg *schema.TableConfig, s *schema.Schema) map[int]func(column.Value) bool {
+	out := map[int]func(column.Value) bool{}
+	for _, rule := range cfg.Ingestion.Privacy {
+		if c := newColumn(rule, s); c.Index >= 0 && c.Erases() {
+			out[c.Index] = c.IsErased
+		}
+	}
+	return out
+}
+
+func newColumn(rule schema.Protection, s *schema.Schema) *Column {
+	c := &Column{Index: s.Index(rule.Column), rule: rule, erased: map[[digestBytes]byte]bool{}}
+	for _, text := range rule.Erased {
+		var digest [digestBytes]byte
+		hex.Decode(digest[:], []byte(text)) // checked when the config was read
+		c.erased[digest] = true
+	}
+	return c
 }
 
 func readKey(reference string) (key []byte, err error) {

@@ -22,6 +22,15 @@ type Merger struct {
 	// several tells that rows are compared by several columns, which the index knows nothing of: a late
 	// row becomes a copy of the one that stands, and takes its place.
 	several, late bool
+	erased        []erasedBy
+	// void tells of each old row of the batch that nothing is taken from it: it was purged, or is about to be.
+	void []bool
+}
+
+// erasedBy is a column that tells the rows of people who were erased.
+type erasedBy struct {
+	field int
+	is    func(column.Value) bool
 }
 
 // before is the row that another one completes: one of the same batch, or one that was
@@ -60,6 +69,12 @@ func NewMerger(t *schema.Table) *Merger {
 		m.at.keys = append(m.at.keys, t.Schema.Index(name))
 	}
 	return m
+}
+
+// Erased has no row completed by one that has such a value in a column. So rows that come while those of
+// a person are purged are the same before and after that, on every replica, and take nothing of them along.
+func (m *Merger) Erased(field int, is func(column.Value) bool) {
+	m.erased = append(m.erased, erasedBy{field, is})
 }
 
 // Merge returns rows completed by those before them. The first gets the number Next of the
@@ -102,10 +117,10 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 	out.Reset(fresh.Type)
 	for k := range fresh.N {
 		b := &m.before[k]
-		switch x := fresh.Value(k); b.kind {
-		case nothing:
+		switch x := fresh.Value(k); {
+		case b.kind == nothing, b.kind == takenUp && m.void[b.old]:
 			out.Append(x)
-		case inBatch:
+		case b.kind == inBatch:
 			out.Append(b.merged(how, out.Value(int(b.row)), x))
 		default:
 			out.Append(b.merged(how, was.Value(b.old), x))
@@ -176,7 +191,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		}
 		m.before = append(m.before, prior)
 	}
-	return m.places(old), nil
+	return m.places(x, old)
 }
 
 func at(values []int64, i int) int64 {
@@ -206,8 +221,8 @@ func (m *Merger) deletes(rows *column.Batch, i int) bool {
 	return false
 }
 
-// places sorts the numbers of old rows and notes where each will be.
-func (m *Merger) places(old []uint64) []uint64 {
+// places sorts the numbers of old rows, and notes where each will be and which are of erased people.
+func (m *Merger) places(x *Index, old []uint64) ([]uint64, error) {
 	slices.Sort(old)
 	old = slices.Compact(old)
 	for i := range m.before {
@@ -215,48 +230,64 @@ func (m *Merger) places(old []uint64) []uint64 {
 			b.old, _ = slices.BinarySearch(old, b.row)
 		}
 	}
-	return old
+	m.void = append(m.void[:0], make([]bool, len(old))...)
+	for _, e := range m.erased {
+		was, err := m.read(x, old, m.fields[e.field])
+		if err != nil {
+			return nil, err
+		}
+		for i := range old {
+			m.void[i] = m.void[i] || e.is(was.Value(i))
+		}
+	}
+	return old, nil
 }
 
-// read reads a column of old rows, which are sorted.
+// read reads a column of the old rows of the batch. Those that were purged have NULL, and become void.
 func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, error) {
 	out := column.New(f.Type, len(old))
 	var part column.Vector
-	for len(old) > 0 {
-		seg := x.find(old[0])
+	for out.N < len(old) {
+		rows, void := old[out.N:], m.void[out.N:]
+		seg := x.find(rows[0])
 		if seg == nil {
-			return nil, fmt.Errorf("no segment has the row %d, which the next one of its key completes", old[0])
+			return nil, fmt.Errorf("no segment has the row %d, which the next one of its key completes", rows[0])
 		}
-		n, err := m.gather(seg, old, f, &part)
+		n, err := gather(seg, rows, f, &part)
 		seg.Release()
 		if err != nil {
 			return nil, err
 		}
+		if n == 0 {
+			void[0] = true
+			out.AppendNull()
+		}
 		for i := range n {
 			out.AppendFrom(&part, i)
 		}
-		old = old[n:]
 	}
 	return out, nil
 }
 
-// gather reads the rows that a segment has.
-func (m *Merger) gather(seg segment.Segment, old []uint64, f schema.Field, dst *column.Vector) (n int, err error) {
+// gather reads rows up to the first one that a segment does not have.
+func gather(seg segment.Segment, rows []uint64, f schema.Field, dst *column.Vector) (n int, err error) {
 	r, err := newReader(seg, &Rule{})
 	if err != nil {
 		return 0, err
 	}
 	var docs []uint32
-	for n < len(old) && old[n] < r.end {
-		doc, err := r.docOf(old[n])
+	for _, row := range rows {
+		doc, there, err := r.locate(row)
 		if err != nil {
 			return 0, err
 		}
+		if !there {
+			break
+		}
 		docs = append(docs, doc)
-		n++
 	}
 	c, err := seg.Column(f.ID)
-	if err != nil {
+	if n = len(docs); err != nil || n == 0 {
 		return 0, err
 	}
 	dst.Reset(f.Type)

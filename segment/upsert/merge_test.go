@@ -67,7 +67,7 @@ func TestSeveralClocks(t *testing.T) {
 
 // merging returns functions that add rows to a partition, completed by those before them, and that
 // compare what it shows.
-func merging(t *testing.T, def *schema.Table) (add, shows func(rows ...string)) {
+func merging(t *testing.T, def *schema.Table, prepare ...func(*Merger)) (add, shows func(rows ...string)) {
 	t.Helper()
 	live, err := mutable.New(mutable.Config{Name: "s", Table: def})
 	if err != nil {
@@ -76,6 +76,9 @@ func merging(t *testing.T, def *schema.Table) (add, shows func(rows ...string)) 
 	x := New(*RuleOf(def), 0, func(uint64) segment.Segment { return live.Snapshot() }, nil)
 	t.Cleanup(x.Close)
 	m := NewMerger(def)
+	for _, f := range prepare {
+		f(m)
+	}
 	// A row is its cells, - for NULL; a tag for each letter.
 	add = func(rows ...string) {
 		t.Helper()

@@ -74,13 +74,16 @@ func (r *reader) docOf(row uint64) (uint32, error) {
 	return uint32(doc), err
 }
 
-// has tells whether a document is that of a row: a merge may have left it out.
-func (r *reader) has(doc uint32, row uint64) (bool, error) {
-	if r.seqs == nil || doc == r.seg.NumDocs() {
-		return doc < r.seg.NumDocs(), nil
+// locate returns the document of a row, false if a merge or a purge has left it out.
+func (r *reader) locate(row uint64) (doc uint32, there bool, err error) {
+	if row >= r.end {
+		return 0, false, nil
+	}
+	if doc, err = r.docOf(row); err != nil {
+		return 0, false, err
 	}
 	seq, err := r.seq(doc)
-	return seq == row, err
+	return doc, seq == row, err
 }
 
 // read fills a batch with rows from a number on. There is at least one.

@@ -28,26 +28,18 @@ func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	if rule.ttl > 0 || rule.deletedTTL > 0 || len(segs) == 0 {
 		return out, nil
 	}
-	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment {
-		for _, s := range segs {
-			if end, err := End(s); err == nil && row >= s.Metadata().FirstSeq && row < end {
-				s.Retain()
-				return s
-			}
-		}
-		return nil
-	}, nil)
-	defer x.Close()
-	for _, s := range segs {
-		if err := x.Take(s, time.Time{}); err != nil {
-			return nil, err
-		}
+	x, err := indexOf(rule, segs)
+	if err != nil {
+		return nil, err
 	}
+	defer x.Close()
 	for i, s := range segs {
-		r, err := newReader(s, &rule)
-		if err == nil {
-			out[i], err = x.replaced(r)
-		}
+		out[i] = roaring.New()
+		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if at := x.keys.find(key); x.dead.has(row) && at.found && at.row() != row { // a row that took its key away stays
+				out[i].Add(doc)
+			}
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -61,28 +53,89 @@ func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	return out, nil
 }
 
-// replaced returns the documents whose rows are dead, but for those that stand for their keys: a row that
+// Purged adds to the documents that are to go from each segment of a partition those that must go with
+// them: the rows of the same keys that do not stand, for one of these would stand in the place of a row that
+// is gone. So a key whose row goes is as if it had never been. Other rows that stand stay, and so does one that
 // took its key away.
-func (x *Index) replaced(r *reader) (*roaring.Bitmap, error) {
+func Purged(rule Rule, segs []segment.Segment, gone []*roaring.Bitmap) error {
+	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
+		return nil
+	}
+	x, err := indexOf(rule, segs)
+	if err != nil {
+		return err
+	}
+	defer x.Close()
+	keys := map[hash]bool{}
+	for i, s := range segs {
+		if gone[i].IsEmpty() {
+			continue
+		}
+		err := x.each(s, func(doc uint32, _ uint64, key hash) {
+			if gone[i].Contains(doc) {
+				keys[key] = true
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for i, s := range segs {
+		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if !x.dead.has(row) || !keys[key] {
+				return
+			}
+			if at := x.keys.find(key); !at.found || at.row() != row {
+				gone[i].Add(doc)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// indexOf returns an index that has taken up some segments of a partition that follow one another.
+func indexOf(rule Rule, segs []segment.Segment) (*Index, error) {
+	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment {
+		for _, s := range segs {
+			if end, err := End(s); err == nil && row >= s.Metadata().FirstSeq && row < end {
+				s.Retain()
+				return s
+			}
+		}
+		return nil
+	}, nil)
+	for _, s := range segs {
+		if err := x.Take(s, time.Time{}); err != nil {
+			x.Close()
+			return nil, err
+		}
+	}
+	return x, nil
+}
+
+// each calls a function, with the index locked, for every row of a segment.
+func (x *Index) each(seg segment.Segment, f func(doc uint32, row uint64, key hash)) error {
+	r, err := newReader(seg, &x.rule)
+	if err != nil {
+		return err
+	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	out, b := roaring.New(), &x.rows
-	for doc, n := uint32(0), r.seg.NumDocs(); doc < n; doc += uint32(len(b.seqs)) {
+	b := &x.rows
+	for doc, n := uint32(0), seg.NumDocs(); doc < n; doc += uint32(len(b.seqs)) {
 		seq, err := r.seq(doc)
 		if err == nil {
 			err = r.read(seq, b)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for i, row := range b.seqs {
-			if !x.dead.has(row) {
-				continue
-			}
-			if at := x.keys.find(b.keys.at(i)); at.found && at.row() != row {
-				out.Add(doc + uint32(i))
-			}
+			f(doc+uint32(i), row, b.keys.at(i))
 		}
 	}
-	return out, nil
+	return nil
 }

@@ -8,10 +8,12 @@ import (
 // findSeveral is Merger.find for rows that are compared by several columns: those of several sources,
 // each of which has a clock of its own. What rows of the others have said of these stays.
 func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
-	old := m.priors(x, rows)
+	old, err := m.places(x, m.priors(x, rows))
+	if err != nil {
+		return nil, err
+	}
 	was := make([]*column.Vector, len(m.at.compare))
 	for i, c := range m.at.compare {
-		var err error
 		if was[i], err = m.read(x, old, m.fields[c]); err != nil {
 			return nil, err
 		}
@@ -21,6 +23,9 @@ func (m *Merger) findSeveral(x *Index, rows *column.Batch) ([]uint64, error) {
 	m.late = false
 	for i := range rows.N {
 		b := &m.before[i]
+		if b.kind == takenUp && m.void[b.old] {
+			*b = before{}
+		}
 		var prior []column.Value
 		dead := false
 		switch b.kind {
@@ -64,7 +69,7 @@ func (m *Merger) priors(x *Index, rows *column.Batch) (old []uint64) {
 		latest[h] = i
 		m.before = append(m.before, prior)
 	}
-	return m.places(old)
+	return old
 }
 
 // row returns the values of a row in some columns.

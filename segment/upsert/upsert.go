@@ -8,6 +8,9 @@
 // an Index how the rows are divided into segments, or in which form these are: sealing,
 // merging and fetching a segment change nothing.
 //
+// Only a purge changes what follows from the rows (Purged). An index from before it goes on working with
+// the segments from after it, until a new one has taken these up.
+//
 // A row that does not stand is dead from the row on that took its place. A reader that sees
 // the rows before some number sees exactly one row of each key, whatever comes meanwhile.
 package upsert
@@ -22,7 +25,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// Find returns the segment that has a row, retained for the caller, nil if there is none.
+// Find returns the segment that has a row, retained for the caller, nil if there is none. For a row
+// that was purged it is the one that would have it.
 type Find func(row uint64) segment.Segment
 
 // Index tells which rows of one partition stand. It is safe for concurrent use.
@@ -137,6 +141,10 @@ func (x *Index) takeSome(r *reader, now time.Time) (more bool, err error) {
 	}
 	if x.next <= r.first {
 		x.mark(r.first)
+	}
+	if r.first == r.end { // all of its rows were purged, or none has come yet
+		x.next = r.first
+		return false, nil
 	}
 	if err := r.read(x.next, &x.rows); err != nil {
 		return false, err

@@ -182,13 +182,9 @@ func (x *Index) read(b *batch, open []doubt) (n int, err error) {
 		return 0, err
 	}
 	docs, there := make([]uint32, 0, len(open)), make([]int, 0, len(open))
-	for ; n < len(open) && open[n].row < r.end; n++ {
+	for ; n == 0 || n < len(open) && open[n].row < r.end; n++ {
 		b.was[open[n].i] = nullValue
-		doc, err := r.docOf(open[n].row)
-		if err != nil {
-			return 0, err
-		}
-		is, err := r.has(doc, open[n].row)
+		doc, is, err := r.locate(open[n].row)
 		if err != nil {
 			return 0, err
 		}

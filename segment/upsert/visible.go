@@ -86,14 +86,13 @@ func (x *Index) standing(r *reader, end uint64, back bool) (*roaring.Bitmap, err
 			return nil, err
 		}
 		for _, row := range rows {
-			doc, err := r.docOf(row)
+			doc, there, err := r.locate(row)
 			if err != nil {
 				return nil, err
 			}
-			if at, err := r.seq(doc); err != nil || at != row {
-				return nil, fmt.Errorf("segment %s has no row %d: %w", r.seg.Metadata().Name, row, err)
+			if there { // else it was purged
+				words[doc/64] |= 1 << (doc % 64)
 			}
-			words[doc/64] |= 1 << (doc % 64)
 		}
 	}
 	if n%64 != 0 {

@@ -1,0 +1,123 @@
+package upsert
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/build"
+)
+
+// purge writes the files anew without some rows, and those that must go with them.
+func (p *partition) purge(named func(row uint64) bool) {
+	segs := p.segments()[:len(p.files)]
+	gone := make([]*roaring.Bitmap, len(segs))
+	for i, s := range segs {
+		gone[i] = roaring.New()
+		for doc := range s.NumDocs() {
+			if named(s.Metadata().FirstSeq + uint64(doc)) {
+				gone[i].Add(doc)
+			}
+		}
+	}
+	if err := Purged(*RuleOf(p.def), segs, gone); err != nil {
+		p.t.Fatal(err)
+	}
+	for i, s := range segs {
+		name := p.name()
+		if _, err := build.Merge(p.t.Context(), p.fs, "/"+name, []build.Piece{{Segment: s, Drop: gone[i]}}, p.config(name, s.Metadata().FirstSeq)); err != nil {
+			p.t.Fatal(err)
+		}
+		p.files[i] = p.opened(name)
+	}
+}
+
+// standing returns the rows that a reader of those before end sees.
+func (p *partition) standing(x *Index, end uint64) (rows []uint64) {
+	for _, s := range p.segments() {
+		seen, err := x.Visible(s, end)
+		if err != nil {
+			p.t.Fatal(err)
+		}
+		docs := segment.VisibleDocs(seen)
+		err = x.each(s, func(doc uint32, row uint64, _ hash) {
+			if row < end && (docs == nil || docs.Contains(doc)) {
+				rows = append(rows, row)
+			}
+		})
+		if err != nil {
+			p.t.Fatal(err)
+		}
+	}
+	return rows
+}
+
+// TestPurged takes random rows out of partitions, now and then all of a segment. The others stand that did
+// before, and no more: for a new index, and for the old one, also when it has gone on.
+func TestPurged(t *testing.T) {
+	for s := range uint64(*runs) {
+		t.Run(fmt.Sprint("seed=", s+1), func(t *testing.T) {
+			rng := rand.New(rand.NewPCG(s+1, 9))
+			p := newPartition(t, rng)
+			for range 3 {
+				p.grow(1+rng.IntN(100), 30) // too few for keys to be forgotten, but by rows that come late
+				p.seal()
+			}
+			old := p.index()
+			defer old.Close()
+			p.follow(old)
+			end, from := old.Next(), p.files[1+rng.IntN(2)].Metadata().FirstSeq+uint64(rng.IntN(2)*rng.IntN(100))
+			named := func(row uint64) bool { return row%7 == s%7 || row >= from && s%2 == 0 }
+			want := slices.DeleteFunc(p.standing(old, end), named)
+			p.purge(named)
+
+			fresh := p.index()
+			defer fresh.Close()
+			p.follow(fresh)
+			fresh.Skip(end)
+			if got := p.standing(fresh, end); !slices.Equal(got, want) && RuleOf(p.def).ttl == 0 {
+				t.Errorf("rows %v stand, want %v", got, want)
+			}
+			p.grow(200, 30)
+			p.follow(old)
+			if got := p.standing(old, end); !slices.Equal(got, want) {
+				t.Errorf("rows %v stand for the old index, want %v", got, want)
+			}
+		})
+	}
+}
+
+// Nothing is taken from a row of somebody who is erased, or from one that the segments do not have any more.
+func TestNothingIsCompletedByErased(t *testing.T) {
+	for _, u := range []*schema.UpsertConfig{{Compare: "at"}, {Comparisons: []string{"at", "other"}}} {
+		u.Partial, u.Default = true, schema.Overwrite
+		def := &schema.Table{Name: "t", Config: &schema.TableConfig{Upsert: u}, Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
+			{ID: 1, Name: "k", Type: schema.Int64}, {ID: 2, Name: "at", Type: schema.Int64}, {ID: 3, Name: "other", Type: schema.Int64},
+			{ID: 4, Name: "who", Type: schema.Text}, {ID: 5, Name: "phone", Type: schema.Text},
+		}}}
+		add, shows := merging(t, def, func(m *Merger) {
+			m.Erased(3, func(v column.Value) bool { return string(v.B) == "ann" })
+		})
+		add("1 1 - ann 555", "2 1 - bob 777")
+		add("1 2 - - -", "2 2 - - -", "1 3 - eve -")
+		shows("2 2 - bob 777", "1 3 - eve -")
+	}
+
+	p := newPartition(t, rand.New(rand.NewPCG(1, 1)))
+	p.grow(6, 1000)
+	p.seal()
+	x := New(*RuleOf(p.def), 0, func(uint64) segment.Segment { p.files[0].Retain(); return p.files[0] }, nil)
+	defer x.Close()
+	p.purge(func(row uint64) bool { return row == 1 || row > 3 })
+	m := &Merger{void: make([]bool, 5)}
+	got, err := m.read(x, []uint64{0, 1, 2, 4, 5}, p.def.Schema.Fields[2])
+	if err != nil || !slices.Equal(m.void, []bool{false, true, false, true, true}) || got.N != 5 || got.Value(2).I != p.model.rows[2].value {
+		t.Errorf("void are %v, read is %v: %v", m.void, got, err)
+	}
+}

@@ -2,7 +2,8 @@
 // the deep store. It knows blocks as bytes with an id; it knows neither rows nor tables.
 //
 // Blocks lie one behind the other in files of some megabytes. Callers that come together
-// share a sync. A file goes when none of its blocks is wanted any more. A block is
+// share a sync. A file goes when none of its blocks is wanted any more, or when Compact has
+// copied these into another one. A block is
 //
 //	 0  4  magic "ALWB"
 //	 4  4  CRC32C of what follows up to the data
@@ -21,6 +22,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -58,13 +60,17 @@ type Store struct {
 	fs  vfs.FS
 	dir string
 
+	reading    sync.RWMutex // shared by who reads a block, so that Compact closes no file under them
+	compacting sync.Mutex
+
 	mu      sync.Mutex // guards the fields below
 	known   map[string]*block
+	files   map[*file]bool // all that are not removed
 	waiting []*write
 	writing bool
 	next    int // number of the next file
 
-	// These belong to who writes.
+	turn sync.Mutex // held by who writes; guards the fields below
 	file *file
 	buf  []byte
 }
@@ -83,6 +89,9 @@ type file struct {
 	size int64
 	live int  // blocks; guarded by the store's mu
 	open bool // more may come; guarded by the store's mu
+	// stale tells that it has bytes which are of none of its blocks; guarded by the store's mu.
+	stale   bool
+	closing sync.Once
 }
 
 // Block is one that is to be kept.
@@ -114,7 +123,7 @@ func Open(fs vfs.FS, dir string) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &Store{fs: fs, dir: dir, known: map[string]*block{}}
+	s := &Store{fs: fs, dir: dir, known: map[string]*block{}, files: map[*file]bool{}}
 	for _, name := range names {
 		n, err := strconv.Atoi(strings.TrimSuffix(name, suffix))
 		if err != nil || !strings.HasSuffix(name, suffix) {
@@ -151,12 +160,15 @@ func (s *Store) read(name string) error {
 		if s.known[id] == nil {
 			s.known[id] = b
 			f.live++
+		} else {
+			f.stale = true
 		}
 		f.size = b.at + b.size
 	}
 	if f.live == 0 {
 		return errors.Join(in.Close(), s.fs.Remove(name))
 	}
+	s.files[f], f.stale = true, f.stale || f.size < size
 	return nil
 }
 
@@ -231,10 +243,14 @@ func (s *Store) Put(blocks ...Block) error {
 // write writes blocks with one sync. After a failure the file is left as it is: what is in it
 // is not known any more.
 func (s *Store) write(group []*write) error {
+	s.turn.Lock()
+	defer s.turn.Unlock()
 	if s.file == nil {
-		if err := s.begin(); err != nil {
+		f, err := s.begin()
+		if err != nil {
 			return err
 		}
+		s.file = f
 	}
 	f := s.file
 	placed, size := make([]*block, len(group)), f.size
@@ -253,9 +269,12 @@ func (s *Store) write(group []*write) error {
 			if s.known[w.ID] == nil {
 				s.known[w.ID] = placed[i]
 				f.live++
+			} else {
+				f.stale = true
 			}
 		}
 	}
+	f.stale = f.stale || err != nil
 	full := err != nil || size >= fileBytes
 	if full {
 		s.file, f.open = nil, false
@@ -304,24 +323,29 @@ func appendHead(dst []byte, w *write) []byte {
 }
 
 // begin makes the next file.
-func (s *Store) begin() error {
+func (s *Store) begin() (*file, error) {
 	s.mu.Lock()
 	name := filepath.Join(s.dir, fmt.Sprintf("%08d%s", s.next, suffix))
 	s.next++
 	s.mu.Unlock()
-	f, err := s.fs.Create(name)
+	out, err := s.fs.Create(name)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if err := s.fs.SyncDir(s.dir); err != nil {
-		return errors.Join(err, f.Close(), s.fs.Remove(name))
+		return nil, errors.Join(err, out.Close(), s.fs.Remove(name))
 	}
-	s.file = &file{f: f, name: name, open: true}
-	return nil
+	f := &file{f: out, name: name, open: true}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.files[f] = true
+	return f, nil
 }
 
 // Get returns the data of a block. The error wraps ErrNone unless the disk fails to read it.
 func (s *Store) Get(id string) ([]byte, error) {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
 	s.mu.Lock()
 	b := s.known[id]
 	s.mu.Unlock()
@@ -359,6 +383,7 @@ func (s *Store) Drop(ids ...string) {
 			continue
 		}
 		delete(s.known, id)
+		b.in.stale = true
 		if b.in.live--; b.in.live == 0 && !b.in.open {
 			gone = append(gone, b.in)
 		}
@@ -402,26 +427,24 @@ func (s *Store) Len() int {
 	return len(s.known)
 }
 
-// remove deletes a file. One that stays is found again at the next start.
-func (s *Store) remove(f *file) {
-	f.f.Close()
-	s.fs.Remove(f.name)
+// remove deletes a file. One that stays is found again by Compact, and at the next start.
+func (s *Store) remove(f *file) error {
+	f.closing.Do(func() { f.f.Close() })
+	if err := s.fs.Remove(f.name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.files, f)
+	return nil
 }
 
 // Close closes the files. Nobody may use the store any more.
-func (s *Store) Close() error {
+func (s *Store) Close() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	files := map[*file]bool{}
-	for _, b := range s.known {
-		files[b.in] = true
+	for f := range s.files {
+		f.closing.Do(func() { err = errors.Join(err, f.f.Close()) })
 	}
-	if s.file != nil {
-		files[s.file] = true
-	}
-	var errs []error
-	for f := range files {
-		errs = append(errs, f.f.Close())
-	}
-	return errors.Join(errs...)
+	return err
 }

@@ -159,3 +159,35 @@ func checkSealed(t *testing.T, store objstore.Store) {
 		}
 	}
 }
+
+// TestWipe leaves one snapshot, which journals then continue.
+func TestWipe(t *testing.T) {
+	ctx, rng := t.Context(), rand.New(rand.NewPCG(1, 0))
+	store, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	h := &history{st: state.New(), log: map[uint64][]byte{}}
+	h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
+	w := NewWriter(store, "c1", "k", vfs.OS, t.TempDir())
+	for round := range 3 {
+		for range 4 {
+			h.random(t, rng)
+			if err := w.Write(ctx, h.st, h); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, err := Read(ctx, store, "", "k"); err != nil || text(t, got) != text(t, h.st) {
+			t.Fatalf("the archive leads to another state: %v", err)
+		}
+		if round == 1 { // else the archive has that state already
+			h.random(t, rng)
+		}
+		if err := w.Wipe(ctx, h.st); err != nil {
+			t.Fatal(err)
+		}
+		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || left[0].key != snapshotKey("c1", h.st.Index) {
+			t.Fatalf("left are %v: %v", left, err)
+		}
+	}
+}

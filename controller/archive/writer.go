@@ -31,6 +31,9 @@ const (
 	maxJournals = 500
 )
 
+// keptSnapshots is how many snapshots stay, with the journals behind them.
+const keptSnapshots = 2
+
 // Writer keeps the archive of one cluster up to date. It belongs to one goroutine,
 // that of the leader.
 type Writer struct {
@@ -66,13 +69,21 @@ func (w *Writer) Write(ctx context.Context, st *state.State, log Log) error {
 	case st.Index <= w.reached:
 		return nil
 	case w.snapshotBytes == 0, w.count >= maxJournals, w.journals > max(w.snapshotBytes, minJournals):
-		return w.snapshot(ctx, st)
+		return w.snapshot(ctx, st, keptSnapshots)
 	}
 	err := w.journal(ctx, st, log)
 	if errors.Is(err, ErrGone) {
-		return w.snapshot(ctx, st)
+		return w.snapshot(ctx, st, keptSnapshots)
 	}
 	return err
+}
+
+// Wipe puts a snapshot of a state in the place of all that the archive has of earlier ones.
+func (w *Writer) Wipe(ctx context.Context, st *state.State) error {
+	if err := w.begin(ctx, st.Index); err != nil {
+		return err
+	}
+	return w.snapshot(ctx, st, 1)
 }
 
 // begin looks how far the archive is.
@@ -125,7 +136,7 @@ func (w *Writer) journal(ctx context.Context, st *state.State, log Log) error {
 	return nil
 }
 
-func (w *Writer) snapshot(ctx context.Context, st *state.State) error {
+func (w *Writer) snapshot(ctx context.Context, st *state.State, kept int) error {
 	size, err := w.put(ctx, snapshotKey(w.cluster, st.Index), func(out io.Writer) error {
 		_, err := st.WithSecrets(w.seal).WriteTo(out)
 		return err
@@ -134,11 +145,11 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State) error {
 		return err
 	}
 	w.reached, w.snapshotBytes, w.journals, w.count = st.Index, size, 0, 0
-	return w.tidy(ctx)
+	return w.tidy(ctx, kept)
 }
 
-// tidy deletes what lies before the last snapshot but one.
-func (w *Writer) tidy(ctx context.Context) error {
+// tidy deletes what lies before so many of the last snapshots.
+func (w *Writer) tidy(ctx context.Context, kept int) error {
 	objects, err := list(ctx, w.store, w.cluster)
 	if err != nil {
 		return err
@@ -147,7 +158,7 @@ func (w *Writer) tidy(ctx context.Context) error {
 		w.begun = false // look again: another leader, or another cluster of the same id
 	}
 	snapshots, keep := 0, uint64(0)
-	for i := len(objects) - 1; i >= 0 && snapshots < 2; i-- {
+	for i := len(objects) - 1; i >= 0 && snapshots < kept; i-- {
 		if objects[i].snapshot {
 			snapshots++
 			keep = objects[i].to

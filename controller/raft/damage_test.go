@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
+	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -258,25 +259,27 @@ func TestOldFolder(t *testing.T) {
 	}
 }
 
+// three returns three voters, their folders, and a function that starts one again.
+func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
+	dirs, peers, first := map[string]string{}, map[string]string{}, map[string]net.Listener{}
+	for _, id := range []string{"a", "b", "c"} {
+		first[id] = listen(t)
+		dirs[id], peers[id] = t.TempDir(), first[id].Addr().String()
+	}
+	start = func(id string) *Node {
+		l := first[id]
+		if delete(first, id); l == nil {
+			l = listenAt(t, peers[id])
+		}
+		return open(t, Config{ID: id, Dir: dirs[id], Listener: l, Peers: peers, Timeout: 200 * time.Millisecond})
+	}
+	return map[string]*Node{"a": start("a"), "b": start("b"), "c": start("c")}, dirs, start
+}
+
 // TestRefill damages the log of one of three voters: it says so, gets everything
 // from the others, and votes again.
 func TestRefill(t *testing.T) {
-	dirs, peers, cfgs := map[string]string{}, map[string]string{}, map[string]Config{}
-	for _, id := range []string{"a", "b", "c"} {
-		l := listen(t)
-		dirs[id], peers[id] = t.TempDir(), l.Addr().String()
-		cfgs[id] = Config{ID: id, Dir: dirs[id], Listener: l, Timeout: 200 * time.Millisecond}
-	}
-	start := func(id string) *Node {
-		cfg := cfgs[id]
-		cfg.Peers = peers
-		if cfg.Listener == nil {
-			cfg.Listener = listenAt(t, peers[id])
-		}
-		cfgs[id] = Config{ID: id, Dir: dirs[id], Timeout: cfg.Timeout}
-		return open(t, cfg)
-	}
-	nodes := map[string]*Node{"a": start("a"), "b": start("b"), "c": start("c")}
+	nodes, dirs, start := three(t)
 	leader := waitLeader(t, nodes)
 	boot, err := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c"}}})
 	if err != nil {

@@ -42,6 +42,9 @@ type logStore struct {
 	box    *crypt.Box
 	mark   *os.File
 	summed termIndex
+	// writing lets nothing change the log while seal does.
+	writing sync.Mutex
+	filled  bool // seal may have left its filler; guarded by writing
 }
 
 // termIndex holds the lowest index of each term that is known to have a checksum.
@@ -210,6 +213,11 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 		c.Extensions = entrySum(&c)
 		summed[i] = &c
 	}
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if err := s.unfill(); err != nil {
+		return err
+	}
 	if err := s.LogStore.StoreLogs(summed); err != nil {
 		return err
 	}
@@ -221,6 +229,8 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 
 // DeleteRange implements raft.LogStore.
 func (s *logStore) DeleteRange(from, to uint64) error {
+	s.writing.Lock()
+	defer s.writing.Unlock()
 	first, err := s.FirstIndex()
 	if err != nil {
 		return err

@@ -96,6 +96,7 @@ type Node struct {
 	noted     belonging // belongs to Remember
 	closers   []io.Closer
 	logs      raft.LogStore
+	snaps     raft.SnapshotStore
 	watchers  atomic.Int64
 	spread    atomic.Uint64 // the last entry of which followers are told, see Spread
 	expected  atomic.Uint64 // the last entry that brokers wait for, see Expect
@@ -103,7 +104,7 @@ type Node struct {
 	pending   pending
 
 	closing   chan struct{}  // closed by Close
-	refills   sync.WaitGroup // watches the refilling
+	workers   sync.WaitGroup // end with closing
 	usual     raft.ReloadableConfig
 	closeOnce sync.Once
 	closeErr  error
@@ -143,7 +144,7 @@ func (n *Node) open(cfg Config) error {
 	if err != nil {
 		return err
 	}
-	n.closers, n.logs = st.closers, st.logs
+	n.closers, n.logs, n.snaps = st.closers, st.logs, st.snaps
 	if err := n.refill.load(); err != nil {
 		return err
 	}
@@ -174,15 +175,17 @@ func (n *Node) open(cfg Config) error {
 // ones; a lone voter need not wait for anybody.
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
-	if n.raft, err = raft.NewRaft(conf, n.fsm, st.logs, st.stable, st.snaps, n.votes); err != nil {
+	transport := &outgrowing{guardedTransport: n.votes, past: make(chan uint64, 1)}
+	if n.raft, err = raft.NewRaft(conf, n.fsm, st.logs, st.stable, st.snaps, transport); err != nil {
 		return fmt.Errorf("starting raft: %w", err)
 	}
+	n.workers.Go(func() { n.outgrow(transport.past) })
 	members := n.Members()
 	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == n.id }); i >= 0 && len(members) > 1 && members[i].Address != n.advertise {
 		n.refill.guard() // a copy of a folder, or moved: a leader has to say so
 	}
 	if n.Refilling() {
-		n.refills.Go(n.watchRefill)
+		n.workers.Go(n.watchRefill)
 		return nil
 	}
 	return n.raft.ReloadConfig(n.usual)
@@ -349,7 +352,7 @@ func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		var errs []error
 		close(n.closing)
-		n.refills.Wait()
+		n.workers.Wait()
 		n.pending.close(drainTimeout)
 		if n.raft != nil {
 			errs = append(errs, n.raft.Shutdown().Error())

@@ -266,7 +266,7 @@ func (n *Node) Exclude() error {
 	n.refill.guard()
 	conf := n.usual
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
-	n.refills.Go(n.watchRefill)
+	n.workers.Go(n.watchRefill)
 	return n.raft.ReloadConfig(conf)
 }
 

@@ -54,6 +54,9 @@ func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 		return nil, errors.Join(err, st.close())
 	}
 	st.logs, st.closers = logs, append(st.closers, logs)
+	if err := errors.Join(logs.dropFiller(), removeUnfinished(filepath.Join(dir, snapshotDir))); err != nil {
+		return nil, errors.Join(err, st.close())
+	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, logger)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the snapshots in %s: %w", dir, err), st.close())

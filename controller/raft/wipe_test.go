@@ -1,0 +1,158 @@
+package raft
+
+import (
+	"bytes"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func filesWith(dir, text string) (names []string) {
+	filepath.WalkDir(dir, func(path string, _ fs.DirEntry, _ error) error {
+		if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(text)) {
+			names = append(names, path)
+		}
+		return nil
+	})
+	return names
+}
+
+// What has left the state leaves the log and the snapshots. The node goes on, also after a start, whether or
+// not entries came between the two steps.
+func TestWipe(t *testing.T) {
+	for _, between := range [][]string{nil, {"between"}} {
+		dir := t.TempDir()
+		n := open(t, Config{ID: "a", Dir: dir})
+		lead(t, n)
+		set(t, n, "kept")
+		set(t, n, "a secret")
+		if err := n.Snapshot(); err != nil {
+			t.Fatal(err)
+		}
+		apply(t, n, &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "a secret"}}})
+		if in := filesWith(dir, "a secret"); len(in) != 2 {
+			t.Fatalf("it is not in the log and a snapshot, but in %q", in)
+		}
+		index, err := n.Seal()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := n.Wipe(index + 1); !errors.Is(err, ErrNotYet) {
+			t.Errorf("up to an entry that is still to come: %v", err)
+		}
+		for _, name := range between {
+			set(t, n, name)
+		}
+		waitFor(t, "the log is wiped", func() bool { return n.Wipe(index) == nil })
+		n.Close()
+		if in := filesWith(dir, "a secret"); len(in) > 0 {
+			t.Errorf("it is left in %q", in)
+		}
+		n = open(t, Config{ID: "a", Dir: dir})
+		lead(t, n)
+		set(t, n, "later")
+		if got, want := schemas(n), len(between)+2; len(got) != want || !slices.Contains(got, "kept=kept") {
+			t.Errorf("schemas %q, want %d", got, want)
+		}
+	}
+}
+
+// A crash within Seal leaves an entry that was never agreed on, and one within a snapshot a part of the state.
+func TestCrashWithinWipe(t *testing.T) {
+	dir := t.TempDir()
+	want := filled(t, dir)
+	last := lastIndex(t, dir)
+	st, err := openLog(dir, nil, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	unfinished := filepath.Join(dir, snapshotDir, "2-9-1.tmp")
+	err = st.logs.(*logStore).LogStore.StoreLog(&raft.Log{Index: last + 1, Type: raft.LogNoop, Extensions: filler})
+	if err := errors.Join(err, st.close(), os.Mkdir(unfinished, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	n := open(t, Config{ID: "a", Dir: dir})
+	lead(t, n)
+	if got := schemas(n); !slices.Equal(got, want) {
+		t.Errorf("schemas %q, want %q", got, want)
+	}
+	if _, err := os.Stat(unfinished); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the unfinished snapshot: %v", err)
+	}
+}
+
+// A leader dies with entries that nobody else has, and the others wipe their logs before these are as long.
+// It comes back, and follows them.
+func TestWipeWhileAVoterIsAway(t *testing.T) {
+	nodes, dirs, start := three(t)
+	away := waitLeader(t, nodes)
+	cluster(t, away, "c")
+	for _, n := range nodes {
+		n.Close()
+	}
+	st, err := openLog(dirs[away.id], nil, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var own []*raft.Log
+	for i := range uint64(30) {
+		own = append(own, &raft.Log{Index: away.Stats().LastIndex + 1 + i, Term: away.Stats().Term, Type: raft.LogBarrier})
+	}
+	if err := errors.Join(st.logs.StoreLogs(own), st.close()); err != nil {
+		t.Fatal(err)
+	}
+	delete(nodes, away.id)
+	for id := range nodes {
+		nodes[id] = start(id)
+	}
+	set(t, waitLeader(t, nodes), "meanwhile")
+	for _, n := range nodes {
+		index, err := n.Seal()
+		if err != nil {
+			t.Fatal(err)
+		}
+		waitFor(t, "the log is wiped", func() bool { return n.Wipe(index) == nil })
+	}
+	back := start(away.id)
+	waitFor(t, "it has a snapshot", func() bool { return back.State().Schema("meanwhile") != nil })
+	set(t, waitLeader(t, nodes), "later")
+	waitFor(t, "it takes entries", func() bool { return back.State().Schema("later") != nil })
+}
+
+// fullDisk is a log that cannot cut entries off, for which the library makes a new file.
+type fullDisk struct{ raft.LogStore }
+
+func (fullDisk) DeleteRange(_, _ uint64) error { return syscall.ENOSPC }
+
+// A filler that could not be cut off keeps no entry from its place.
+func TestSealThatFails(t *testing.T) {
+	dir := t.TempDir()
+	filled(t, dir)
+	last := lastIndex(t, dir)
+	st, err := openLog(dir, nil, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer st.close()
+	logs := st.logs.(*logStore)
+	good := logs.LogStore
+	logs.LogStore = fullDisk{good}
+	for range 2 {
+		if _, err := logs.seal(); !errors.Is(err, syscall.ENOSPC) {
+			t.Fatal(err)
+		}
+	}
+	logs.LogStore = good
+	if err := logs.StoreLog(&raft.Log{Index: last + 1, Term: 99, Type: raft.LogNoop}); err != nil {
+		t.Error(err)
+	}
+}

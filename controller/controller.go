@@ -89,6 +89,7 @@ type Controller struct {
 	outside atomic.Pointer[string]
 	// unarchived says why the deep store lacks the latest state, nil when it has it.
 	unarchived atomic.Pointer[string]
+	wiped      wipes
 	keys       keySurvey
 	// recorder makes the entries of the audit trail; auditFaults are those of the leader's work on it.
 	recorder    *audit.Recorder
@@ -134,6 +135,7 @@ func New(cfg Config) (*Controller, error) {
 		c.jobs.put(kind, c.taskStep)
 	}
 	c.jobs.put(kindPurge, c.purgeStep)
+	c.jobs.put(api.JobWipe, c.wipeStep)
 	c.jobs.put(schema.TaskRetention, c.retentionStep)
 	c.handler = c.newHandler()
 	return c, nil
@@ -182,6 +184,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	c.wg.Go(c.leadership)
 	c.wg.Go(c.reportSelf)
 	c.wg.Go(c.keepSums)
+	c.wg.Go(c.keepWiped)
 	c.recorder.Start()
 	return nil
 }

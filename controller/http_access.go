@@ -38,7 +38,8 @@ var actions = map[string]access.Action{
 	"POST /v1/state/export": access.Administer, "POST /v1/controllers/{id}": access.Administer, "POST /v1/suggest/stream": access.Administer,
 	"POST /v1/backups/{backup}/restore": access.Administer, "POST /v1/tables/{table}/clone": access.Administer,
 	"POST /v1/tables/{table}/branch": access.Administer, "POST /ingestFromURI": access.Administer,
-	"POST /v1/tables/{table}/purge": access.Erase, "POST /users": access.Administer, "DELETE /users/{user}": access.Roles,
+	"POST /v1/tables/{table}/purge": access.Erase, "POST /v1/wipe": access.Erase,
+	"POST /users": access.Administer, "DELETE /users/{user}": access.Roles,
 }
 
 // ofOneTable are the changes for which OPERATE on their table is enough: they reach nothing outside of it.

@@ -120,7 +120,7 @@ func (rt *route) kind() (kind audit.Kind, recorded bool) {
 		return audit.Trail, rt.path == auditEntriesPath
 	case has("users", "roles", "grants", "policies", "tokens", "links"):
 		return audit.Rights, changes
-	case has("purge", "erase", "erasures"):
+	case has("purge", "wipe", "erase", "erasures"):
 		return audit.Erasure, changes
 	case definitionPaths[rt.path] || rt.path == "/v1/apply":
 		return audit.DDL, changes

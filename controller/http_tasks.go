@@ -16,6 +16,7 @@ func (c *Controller) taskRoutes() []route {
 	return append([]route{
 		{method: "POST", path: "/v1/tasks", summary: "Begin a background task now, or show with dryRun what it would do", in: taskRequest{}, out: taskPlan{}, handle: c.postTask},
 		{method: "POST", path: "/v1/tables/{table}/purge", summary: "Delete the rows that fulfil a condition for good, from all files", in: purgeRequest{}, out: purgeAnswer{}, handle: c.postPurge},
+		{method: "POST", path: "/v1/wipe", summary: "Take what is left of purged rows out of the files that tables share: blocks of written rows, the controllers' log, its archive", out: jobInfo{}, handle: c.postWipe},
 		{method: "GET", path: "/v1/jobs/{job}/pieces", summary: "The pieces of a background task, and who works on them", out: taskPlan{}, handle: c.taskPieces},
 	}, c.pinotTaskRoutes()...)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
 )
@@ -22,7 +23,7 @@ func (c *Controller) keepArchive(ctx context.Context) {
 	for sleep(ctx, ctx, archivePeriod) {
 		err := errors.New("this controller has no --cluster-key, and would write it in clear")
 		if !c.lacksKey() {
-			err = w.Write(ctx, c.State(), archiveLog{c.node})
+			err = c.archive(ctx, w)
 		}
 		switch {
 		case ctx.Err() != nil:
@@ -36,6 +37,20 @@ func (c *Controller) keepArchive(ctx context.Context) {
 			c.log.Warn("the deep store does not keep the cluster's state; this is tried again", "err", err)
 		}
 	}
+}
+
+// archive brings the archive up to the state. For a wipe it keeps nothing older.
+func (c *Controller) archive(ctx context.Context, w *archive.Writer) error {
+	st := c.State()
+	job := api.WantedWipe(st.Jobs())
+	if job.GetNumber() <= c.wiped.archive.Load() {
+		return w.Write(ctx, st, archiveLog{c.node})
+	}
+	if err := w.Wipe(ctx, st); err != nil {
+		return err
+	}
+	c.wiped.archive.Store(job.Number)
+	return nil
 }
 
 // archiveLog shows a node's log to the archive.

@@ -194,7 +194,11 @@ func (c *Controller) keepOrder(ctx context.Context) {
 				lastLook, err = c.purge(ctx, lastLook)
 			}
 		case <-jobs.C:
-			err = errors.Join(c.runJobs(ctx), c.keepBoundaries(ctx))
+			if err = errors.Join(c.runJobs(ctx), c.keepBoundaries(ctx)); err == nil && erases(c.State()) {
+				if err = c.dropRetired(ctx); err == nil {
+					lastLook, err = c.purge(ctx, lastLook)
+				}
+			}
 		case <-ctx.Done():
 			return
 		}
@@ -251,7 +255,7 @@ func (c *Controller) reportOnce() error {
 	defer cancel()
 	health, _ := c.Health()
 	res, err := c.Heartbeat(ctx, &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health,
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.wiped.log.Load(),
 	})
 	if err != nil {
 		return err

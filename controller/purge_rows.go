@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,12 +21,15 @@ import (
 // Rows are purged by a job of its own (kindPurge), which holds the table, so that no
 // merge moves them meanwhile. It has the segments that consume end, lets tasks write
 // every sealed one anew without the rows, and is done when the old files are deleted.
-const kindPurge = "purge"
+const kindPurge = api.JobPurge
 
 // purgeRequest names the rows to delete for good.
 type purgeRequest struct {
 	Where  string `json:"where"`
 	DryRun bool   `json:"dryRun,omitempty"`
+	// KeptOut tells that the rows are those which the table's privacyConfigs name as erased. A partial upsert
+	// completes no others by them, and so needs no pause.
+	KeptOut bool `json:"keptOut,omitempty"`
 }
 
 // purgeAnswer has the job, or of a dry run the rows that it would delete.
@@ -74,9 +78,6 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	if def.Config.Temporal != nil {
 		return nil, invalid("table %s is temporal: ERASE FROM %s WHERE … erases the rows of keys", tab.Name, tab.Name)
 	}
-	if def.Config.Together() {
-		return nil, invalid("table %s: rows that were replaced would show again in the place of purged ones; send a record with the deleteRecordColumn set", tab.Name)
-	}
 	if strings.TrimSpace(req.Where) == "" {
 		return nil, invalid("where is missing: the condition of the rows to purge")
 	}
@@ -88,6 +89,11 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	if req.DryRun {
 		return c.countMatches(r, tab, req.Where)
 	}
+	if def.Config.Replaces() {
+		if err := c.checkPurgeOfKeys(tab, def, req.KeptOut); err != nil {
+			return nil, err
+		}
+	}
 	params, err := json.Marshal(purgeParameters{Where: req.Where, Now: c.cfg.Now().UnixMicro()})
 	if err != nil {
 		return nil, err
@@ -98,6 +104,15 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	}
 	info := jobInfoOf(job)
 	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: relatives(c.State(), tab)}, nil
+}
+
+// checkPurgeOfKeys refuses to purge rows that replace others where some would be left or come back.
+func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
+	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
+	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
+		return conflict("table %s completes rows by those before them, which would carry purged values on: pause it until the purge is done", tab.Name)
+	}
+	return c.allKnowErasure("purges of upsert and dedup tables")
 }
 
 // erase begins the job of an ERASE that a broker has checked.
@@ -229,11 +244,7 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 		p.Phase, p.Detail = "SEALING", waits
 	case len(todo) > 0:
 		p.Phase = "REWRITING"
-		kind, plan := schema.TaskPurge, tasks.Plan{Units: tasks.Rewrite(tab.Id, todo, job.Parameters)}
-		if tab.Temporal { // a row may decide what others mean: all go in one step
-			kind, plan.Units = schema.TaskErase, []tasks.Unit{tasks.Together(tab.Id, todo, job.Parameters)}
-		}
-		part, err := tasks.Job(kind, tab, job.Owner, plan)
+		part, err := purgeTask(tab, job, todo)
 		if err != nil {
 			return nil, err
 		}
@@ -248,6 +259,31 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 		}
 	}
 	return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
+}
+
+// purgeTask returns the task that writes segments anew for a purge. Where a row may decide what others
+// mean, all of a partition go in one step.
+func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) {
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	kind, plan := schema.TaskPurge, tasks.Plan{}
+	switch {
+	case tab.Temporal:
+		kind, plan.Units = schema.TaskErase, []tasks.Unit{tasks.Together(tab.Id, segs, job.Parameters)}
+	case def.Config.Replaces():
+		of := map[uint32][]*pb.Segment{}
+		for _, seg := range segs {
+			of[seg.Partition] = append(of[seg.Partition], seg)
+		}
+		for _, partition := range slices.Sorted(maps.Keys(of)) {
+			plan.Units = append(plan.Units, tasks.Together(tab.Id, of[partition], job.Parameters))
+		}
+	default:
+		plan.Units = tasks.Rewrite(tab.Id, segs, job.Parameters)
+	}
+	return tasks.Job(kind, tab, job.Owner, plan)
 }
 
 // purgeNote notes where a purge is, nil when that is known.

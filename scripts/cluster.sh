@@ -4,7 +4,7 @@
 #
 #   scripts/cluster.sh up            start everything, write endpoints.json
 #   scripts/cluster.sh down          stop everything and delete its data
-#   scripts/cluster.sh start NAME    start one process again (after a kill)
+#   scripts/cluster.sh start NAME... start processes again (after a kill)
 #   scripts/cluster.sh names         list the processes
 #
 # CLUSTER_DIR (default .cluster) holds data, logs and endpoints.json;
@@ -242,7 +242,7 @@ down() {
 case ${1:-} in
   up) down; up ;;
   down) down ;;
-  start) start "$2"; ready "$2"; endpoints ;;
+  start) for name in "${@:2}"; do start "$name"; done; for name in "${@:2}"; do ready "$name"; done; endpoints ;;
   names) names ;;
   user) user "$2" ;;
   s3) "$s3" start "$dir/s3" "$s3_port" alluvium > /dev/null ;;

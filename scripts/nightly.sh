@@ -35,6 +35,7 @@ run "every flipped byte" go test -tags invariants -timeout 30m ./segment/immutab
 run "answers beside PostgreSQL (100,000 random statements)" scripts/compare-postgres.sh 100000
 run "raw sketches and cells of H3 beside the libraries of Java" scripts/sketches/run.sh
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
+run "one person erased from tables of every kind and from every file of a cluster" go test -tags integration -count=1 -timeout 30m ./internal/clustertest -run TestErasure
 run "the audit trail through kill -9 (30 kills)" go test -tags integration -count=1 -timeout 30m ./internal/clustertest -run AuditSurvivesKills -audit-kills 30
 run "changing rows while servers come and go (20 rounds)" go test -tags integration -count=1 -timeout 60m ./internal/clustertest -run ChangingRows -changing-rounds 20
 run "S3, SQS, KMS and STS of moto" scripts/s3-moto.sh

@@ -205,7 +205,7 @@ func (s *Server) leftOver(st *clusterview.State, tableID uint32, path, name stri
 
 func (s *Server) old(path string) bool {
 	info, err := s.cfg.FS.Stat(path)
-	return err == nil && time.Since(info.ModTime) > sweepAge
+	return err == nil && (time.Since(info.ModTime) > sweepAge || info.ModTime.Before(s.wipedBefore))
 }
 
 // clusterFile names the cluster that a data folder belongs to, clusterSumFile does

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/privacy"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
@@ -16,6 +18,17 @@ import (
 // were when it began.
 
 var errKeys = errors.New("rows cannot be completed before the keys of those before them were read")
+
+// newMerger returns what completes the rows of a table, nil where they stay as they come.
+func newMerger(t *schema.Table) *upsert.Merger {
+	m := upsert.NewMerger(t)
+	if m != nil {
+		for field, is := range privacy.Erased(t.Config, t.Schema) {
+			m.Erased(field, is)
+		}
+	}
+	return m
+}
 
 // awaitsKeys holds a consumer for a moment that completes rows and does not have the keys
 // of all rows before them yet. It tells whether it did.

@@ -173,7 +173,7 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 	c := &consumer{
 		srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, cancel: cancel,
 		done: make(chan struct{}), next: ingest.Offset(seg.StartOffset), mark: seg.StartMark, begun: s.cfg.Now(),
-		h: s.newHolder(t, seg, stateConsuming), merger: upsert.NewMerger(table),
+		h: s.newHolder(t, seg, stateConsuming), merger: newMerger(table),
 	}
 	c.keys = c.h.keys
 	c.keys.beginAt(seg.FirstSeq + uint64(live.Rows()))

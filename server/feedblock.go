@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"encoding/json"
-	"strconv"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -119,7 +118,7 @@ func (f *feeder) stage(parts []*feedPart, refused refusals, carry bool) ([]*pb.W
 	out, files := make([]*pb.WriteBlock, len(list)), make([]blocks.Block, len(list))
 	for i, x := range list {
 		f.made++
-		b := &pb.WriteBlock{Id: f.id + "-" + strconv.FormatInt(int64(f.made), 36), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
+		b := &pb.WriteBlock{Id: api.BlockID(f.id, uint64(f.made), f.table.ID), TableId: f.table.ID, Rows: uint64(x.rows), Bytes: uint64(len(x.data)),
 			Crc: blocks.Sum(x.data), SchemaVersion: f.table.Schema.Version, StagedMicros: now.UnixMicro(), Digest: x.digest}
 		out[i], files[i] = b, blocks.Block{ID: b.Id, Staged: now, Data: x.data, Sum: b.Crc}
 		size += len(x.data)

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -260,7 +261,7 @@ func (c *cluster) tryStart() error {
 	if c.fs != nil {
 		c.disk.FS = c.fs
 	}
-	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}}
+	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}, CommandVersion: state.CommandVersion}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return err

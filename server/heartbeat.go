@@ -83,7 +83,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	health, _ := s.Health()
 	r := &pb.HeartbeatRequest{
 		ProtocolVersion: api.ProtocolVersion, InstanceId: s.cfg.Instance.Id, AppliedIndex: s.deletions.applied(s.view.State().Index),
-		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.draining.Load(),
+		Health: health, ResidentBytes: obs.ResidentBytes(), Draining: s.draining.Load(), Wiped: s.wiped.Load(),
 	}
 	r.Usage = &pb.Usage{}
 	r.Usage.Cpu, r.Usage.Queue = s.usage.Read()

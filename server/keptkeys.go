@@ -38,11 +38,15 @@ type keptKeys struct {
 
 func (s *Server) keysDir() string { return filepath.Join(s.cfg.DataDir, "keys") }
 
-func (id partitionID) keysFile() string {
-	return fmt.Sprintf("%d-%d%s", id.table, id.partition, keptKeysSuffix)
+// keptName names the file. One from before a purge has another name, so that no start takes it up.
+func (k *keySet) keptName() string {
+	if purged := k.purged.Load(); purged > 0 {
+		return fmt.Sprintf("%d-%d-%d%s", k.id.table, k.id.partition, purged, keptKeysSuffix)
+	}
+	return fmt.Sprintf("%d-%d%s", k.id.table, k.id.partition, keptKeysSuffix)
 }
 
-func (k *keySet) keptPath() string { return filepath.Join(k.srv.keysDir(), k.id.keysFile()) }
+func (k *keySet) keptPath() string { return filepath.Join(k.srv.keysDir(), k.keptName()) }
 
 // kept returns what is known of the partition's file.
 func (k *keySet) kept() keptKeys {
@@ -213,15 +217,15 @@ func (w *boundWriter) Write(data []byte) (int, error) {
 	return w.w.Write(data)
 }
 
-// sweepKeys removes the files of partitions that are not here.
-func (s *Server) sweepKeys(wanted map[partitionID]bool) {
+// sweepKeys removes the files of partitions that are not here, and those from before a purge.
+func (s *Server) sweepKeys(wanted map[partitionID]*keySet) {
 	names, err := s.cfg.FS.List(s.keysDir())
 	if err != nil {
 		return // there are none
 	}
 	here := map[string]bool{}
-	for id := range wanted {
-		here[id.keysFile()] = true
+	for _, k := range wanted {
+		here[k.keptName()] = true
 	}
 	for _, name := range names {
 		if !here[strings.TrimSuffix(name, ".tmp")] {

@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -40,6 +41,8 @@ type keySet struct {
 	srv *Server
 	id  partitionID
 	def *schema.Table
+	// purged is the last purge of whose rows the index and its file know nothing: see purgedkeys.go.
+	purged atomic.Uint64
 
 	work sync.Mutex // held by who takes rows up
 	// begin is the first row of the partition, as the state shows it; guarded by work.
@@ -74,6 +77,7 @@ func (s *Server) keysOf(t *schema.Table, partition uint32) *keySet {
 	k := s.keys.m[id]
 	if k == nil {
 		k = &keySet{srv: s, id: id, def: t}
+		k.purged.Store(purgedIndex(s.view.State().Tables[t.ID], partition))
 		k.x = upsert.New(*rule, 0, k.find, k.srv.memory.arena)
 		if s.keys.m == nil {
 			s.keys.m = map[partitionID]*keySet{}
@@ -117,18 +121,20 @@ func (k *keySet) has(seg *pb.Segment) bool {
 	return k.index().Next() >= end
 }
 
-// find returns the segment here that has a row, retained, nil if there is none.
+// find is the upsert.Find of the partition.
 func (k *keySet) find(row uint64) segment.Segment {
 	for range 2 {
 		k.mu.Lock()
 		parts := k.parts
 		k.mu.Unlock()
+		t := k.srv.view.State().Tables[k.id.table]
 		for i := upperPart(parts, row); i >= 0; i-- {
 			seg, ok := parts[i].h.acquire()
 			if !ok {
 				continue
 			}
-			if end, err := upsert.End(seg); err == nil && row >= seg.Metadata().FirstSeq && row < end {
+			m := seg.Metadata()
+			if end, err := upsert.End(seg); err == nil && row >= m.FirstSeq && row < max(end, purgedEnd(t, m)) && counts(t, parts[i].h, m) {
 				return seg
 			}
 			seg.Release()
@@ -209,10 +215,12 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 		if errors.Is(err, segment.ErrCorrupt) {
 			k.srv.checkCorrupt([]segment.Segment{seg}, err)
 		}
+		behind := purgedEnd(k.srv.view.State().Tables[k.id.table], seg.Metadata())
 		seg.Release()
 		if err != nil {
 			return err
 		}
+		x.Skip(behind)
 	}
 	return nil
 }
@@ -290,7 +298,7 @@ func (k *keySet) beginAt(row uint64) {
 // followKeys brings the indexes up to the sealed rows that are here. Only reconcile
 // calls it.
 func (s *Server) followKeys(st *clusterview.State) {
-	wanted := map[partitionID]bool{}
+	wanted := map[partitionID]*keySet{}
 	for _, t := range st.Tables {
 		if t.Def == nil || !t.Def.Config.Replaces() {
 			continue
@@ -300,12 +308,12 @@ func (s *Server) followKeys(st *clusterview.State) {
 			if k == nil {
 				continue
 			}
-			wanted[k.id] = true
+			wanted[k.id] = k
 			if k.beginWith(span.first); k.seen != t {
 				k.seen = t
 				k.tidy()
 			}
-			s.takeUp(st, k, span)
+			s.takeUp(st, k, span, purgedIndex(t, partition))
 		}
 	}
 	if gone := s.keys.retain(wanted); st.Synced && (gone || !s.keys.swept) {
@@ -315,7 +323,7 @@ func (s *Server) followKeys(st *clusterview.State) {
 }
 
 // takeUp brings an index up to the sealed rows that are here, and has it written down when it is.
-func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan) {
+func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan, purged uint64) {
 	var do func(ctx context.Context) error
 	switch {
 	case k.index().Next() < span.end && k.begins(st, span):
@@ -323,6 +331,11 @@ func (s *Server) takeUp(st *clusterview.State, k *keySet, span keySpan) {
 			k.resume()
 			return k.reach(ctx, span.end)
 		}
+	case k.purged.Load() < purged:
+		if span.end < span.exist { // segments are on their way
+			return
+		}
+		do = func(ctx context.Context) error { return k.renew(ctx, span.end, purged) }
 	case k.worthKeeping(span.end):
 		do = func(ctx context.Context) error { return failed(stepKeep, k.keep(ctx, span.end)) }
 	default:
@@ -383,11 +396,11 @@ func (s *Server) spans(t *clusterview.Table) map[uint32]keySpan {
 }
 
 // retain closes the indexes of partitions that are here no more, and tells whether there were any.
-func (ks *keySets) retain(wanted map[partitionID]bool) (gone bool) {
+func (ks *keySets) retain(wanted map[partitionID]*keySet) (gone bool) {
 	ks.mu.Lock()
 	defer ks.mu.Unlock()
 	for id, k := range ks.m {
-		if !wanted[id] && k.work.TryLock() {
+		if wanted[id] == nil && k.work.TryLock() {
 			k.gone, gone = true, true
 			k.index().Close()
 			k.work.Unlock()

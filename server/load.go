@@ -20,7 +20,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
-	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -319,7 +318,7 @@ func (s *Server) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Ta
 		return nil, nil, err
 	}
 	defer j.Close()
-	c := &consumer{srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: upsert.NewMerger(table)}
+	c := &consumer{srv: s, rt: rt, table: table, seg: seg, live: live, dec: dec, mark: seg.StartMark, merger: newMerger(table)}
 	c.resume(rows)
 	if c.merger != nil {
 		c.keys = s.keysOf(t.Def, seg.Partition)

@@ -92,6 +92,7 @@ func (s *Server) reconcile(st *clusterview.State) {
 	s.followKeys(st)
 	s.tellServing(st)
 	s.settleIn(st)
+	s.wipe(st)
 }
 
 // ensureSegment brings one segment nearer to what it should be.

@@ -249,6 +249,10 @@ type Server struct {
 	// These belong to Start and then to reconcile.
 	clusterID string
 	swept     time.Time
+	// wipedBefore is when the last wipe began: the state knows the segments of all files from before. It is
+	// reconcile's. wiped is the number of the last one that is done here.
+	wipedBefore time.Time
+	wiped       atomic.Uint64
 	// suspects are segments found corrupt, by name, whose committed file is to
 	// be checked before it serves again.
 	suspects sync.Map

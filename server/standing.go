@@ -40,7 +40,12 @@ func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.
 			return nil, k.behind(f)
 		}
 		seen, err := k.index().Visible(seg, end)
+		if errors.Is(err, upsert.ErrClosed) && k.index().Next() >= end { // another one has just taken its place
+			seen, err = k.index().Visible(seg, end)
+		}
 		switch {
+		case !m.Consuming && beforePurge(s.view.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
+			return nil, &MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrForgotten):
 			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: which rows of table %q stood then is not known any more", t.Name)
 		case errors.Is(err, upsert.ErrClosed):

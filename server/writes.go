@@ -76,10 +76,14 @@ func (s *Server) DropBlocks(_ context.Context, ids []string) error {
 // to commit, until the server closes.
 func (s *Server) keepBlocks() {
 	for sleep(s.ctx, sweepBlocksInterval) {
-		if s.blocks.Len() > 0 {
-			// An hour more than a transaction has: clocks differ.
-			s.blocks.Sweep(s.wantedBlocks, s.cfg.Now().Add(-api.StagedFor-time.Hour))
-		}
+		s.sweepBlocks()
+	}
+}
+
+func (s *Server) sweepBlocks() {
+	if s.blocks.Len() > 0 {
+		// An hour more than a transaction has: clocks differ.
+		s.blocks.Sweep(s.wantedBlocks, s.cfg.Now().Add(-api.StagedFor-time.Hour))
 	}
 }
 

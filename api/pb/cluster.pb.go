@@ -3567,9 +3567,15 @@ type Partition struct {
 	Kept      []*KeptWrites `protobuf:"bytes,45,rep,name=kept,proto3" json:"kept,omitempty"`
 	// Of the same, where the table is temporal and has a stream: up to where the stream's partitions
 	// are committed.
-	Fed           []*FedPartition `protobuf:"bytes,51,rep,name=fed,proto3" json:"fed,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Fed []*FedPartition `protobuf:"bytes,51,rep,name=fed,proto3" json:"fed,omitempty"`
+	// The last entry of the log by which a purge took rows of the partition, 0 for none. What is known
+	// of its keys from before is found anew.
+	PurgedIndex uint64 `protobuf:"varint,320,opt,name=purged_index,json=purgedIndex,proto3" json:"purged_index,omitempty"`
+	// Of the partition that SQL writes to: blocks that were staged before this time are in the deep
+	// store or are never committed, so that servers need not keep them.
+	StagedFromMicros int64 `protobuf:"varint,321,opt,name=staged_from_micros,json=stagedFromMicros,proto3" json:"staged_from_micros,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *Partition) Reset() {
@@ -3740,6 +3746,20 @@ func (x *Partition) GetFed() []*FedPartition {
 		return x.Fed
 	}
 	return nil
+}
+
+func (x *Partition) GetPurgedIndex() uint64 {
+	if x != nil {
+		return x.PurgedIndex
+	}
+	return 0
+}
+
+func (x *Partition) GetStagedFromMicros() int64 {
+	if x != nil {
+		return x.StagedFromMicros
+	}
+	return 0
 }
 
 // FedPartition is a position in a partition of a stream whose records are committed to a temporal table.
@@ -6872,6 +6892,7 @@ type HeartbeatRequest struct {
 	Continued     bool     `protobuf:"varint,63,opt,name=continued,proto3" json:"continued,omitempty"`
 	Gone          []string `protobuf:"bytes,64,rep,name=gone,proto3" json:"gone,omitempty"`
 	Usage         *Usage   `protobuf:"bytes,9,opt,name=usage,proto3" json:"usage,omitempty"`
+	Wiped         uint64   `protobuf:"varint,320,opt,name=wiped,proto3" json:"wiped,omitempty"` // the number of the last job of the kind wipe that is done here
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7002,6 +7023,13 @@ func (x *HeartbeatRequest) GetUsage() *Usage {
 		return x.Usage
 	}
 	return nil
+}
+
+func (x *HeartbeatRequest) GetWiped() uint64 {
+	if x != nil {
+		return x.Wiped
+	}
+	return 0
 }
 
 // Usage is how busy a process and its disk are.
@@ -15574,7 +15602,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\vRereadRange\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12#\n" +
 	"\rfrom_sequence\x18\x02 \x01(\x04R\ffromSequence\x12\x1b\n" +
-	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\x94\x05\n" +
+	"\tfrom_text\x18\x03 \x01(\tR\bfromText\"\xe7\x05\n" +
 	"\tPartition\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\rR\x02id\x12\x12\n" +
@@ -15599,7 +15627,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"held_bytes\x18+ \x01(\x04R\theldBytes\x12\x1b\n" +
 	"\theld_from\x18, \x01(\x04R\bheldFrom\x12+\n" +
 	"\x04kept\x18- \x03(\v2\x17.alluvium.v1.KeptWritesR\x04kept\x12+\n" +
-	"\x03fed\x183 \x03(\v2\x19.alluvium.v1.FedPartitionR\x03fed\"\xbb\x01\n" +
+	"\x03fed\x183 \x03(\v2\x19.alluvium.v1.FedPartitionR\x03fed\x12\"\n" +
+	"\fpurged_index\x18\xc0\x02 \x01(\x04R\vpurgedIndex\x12-\n" +
+	"\x12staged_from_micros\x18\xc1\x02 \x01(\x03R\x10stagedFromMicros\"\xbb\x01\n" +
 	"\fFedPartition\x12\x1c\n" +
 	"\tpartition\x18\x01 \x01(\rR\tpartition\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\fR\x06offset\x12\x1f\n" +
@@ -15899,7 +15929,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\fsince_micros\x18\x10 \x01(\x03R\vsinceMicros\x12!\n" +
 	"\fheard_micros\x18\x11 \x01(\x03R\vheardMicros\x12\x19\n" +
 	"\bhas_time\x18\x1e \x01(\bR\ahasTime\x12\x19\n" +
-	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\xe5\x04\n" +
+	"\bmin_time\x18\x1f \x01(\x03R\aminTime\"\xfc\x04\n" +
 	"\x10HeartbeatRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x1f\n" +
 	"\vinstance_id\x18\x02 \x01(\tR\n" +
@@ -15915,7 +15945,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06number\x18> \x01(\x04R\x06number\x12\x1c\n" +
 	"\tcontinued\x18? \x01(\bR\tcontinued\x12\x12\n" +
 	"\x04gone\x18@ \x03(\tR\x04gone\x12(\n" +
-	"\x05usage\x18\t \x01(\v2\x12.alluvium.v1.UsageR\x05usage\x1a9\n" +
+	"\x05usage\x18\t \x01(\v2\x12.alluvium.v1.UsageR\x05usage\x12\x15\n" +
+	"\x05wiped\x18\xc0\x02 \x01(\x04R\x05wiped\x1a9\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"k\n" +

@@ -19,7 +19,6 @@ import (
 	"log/slog"
 	"net/http"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -117,7 +116,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	n := w.blocks
 	w.mu.Unlock()
 	b := &pb.WriteBlock{
-		Id: w.id + "-" + strconv.FormatUint(n, 36), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
+		Id: api.BlockID(w.id, n, t.ID), TableId: t.ID, Rows: uint64(rows.N), Bytes: uint64(len(data)),
 		Crc: crc32.Checksum(data, castagnoli), SchemaVersion: t.Schema.Version, StagedMicros: time.Now().UnixMicro(),
 	}
 	if t.Config.Temporal != nil {

@@ -23,7 +23,7 @@ func newPrivacy() *cobra.Command {
 	c := &client{}
 	cmd := &cobra.Command{Use: "privacy", Short: "Find and erase the rows of one person in all tables"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(privacyFind(c), privacyErase(c))
+	cmd.AddCommand(privacyFind(c), privacyErase(c), privacyWipe(c))
 	return cmd
 }
 
@@ -34,8 +34,9 @@ type trace struct {
 	config json.RawMessage
 	// where is the condition of the person's rows, and digests has those of the stored values by column.
 	where string
-	// veiled says the same by hashes of the values: the audit trail keeps the constants of queries for good.
-	veiled  string
+	// veiled says the same by hashes of the values, in Pinot's dialect for queries and in PostgreSQL's for
+	// jobs. Only these are sent: the audit trail, the list of jobs and the log keep conditions.
+	veiled  struct{ query, job string }
 	digests map[string]string
 }
 
@@ -105,7 +106,7 @@ func quoteText(text string) string { return `'` + strings.ReplaceAll(text, `'`, 
 // match makes the condition of a table. In a hashed column it also looks for the value itself, which rows
 // have that are older than the rule.
 func (t *trace) match(values map[string]string, used map[string]bool) error {
-	var conditions, veiled []string
+	var conditions, ofQuery, ofJob []string
 	t.digests = map[string]string{}
 	for _, f := range t.def.Schema.Fields {
 		text, named := values[strings.ToLower(f.Name)]
@@ -129,10 +130,12 @@ func (t *trace) match(values map[string]string, used map[string]bool) error {
 			forms, hashes = append(forms, quoteText(form)), append(hashes, fmt.Sprintf("'%x'", sha256.Sum256([]byte(form))))
 		}
 		conditions = append(conditions, quoteName(f.Name)+" IN ("+strings.Join(forms, ", ")+")")
-		veiled = append(veiled, "sha256(toUtf8(CAST("+quoteName(f.Name)+" AS text))) IN ("+strings.Join(hashes, ", ")+")")
+		asText, among := "CAST("+quoteName(f.Name)+" AS text)", " IN ("+strings.Join(hashes, ", ")+")"
+		ofQuery = append(ofQuery, "sha256(toUtf8("+asText+"))"+among)
+		ofJob = append(ofJob, "encode(sha256(convert_to("+asText+", 'UTF8')), 'hex')"+among)
 		t.digests[f.Name] = privacy.Digest(stored)
 	}
-	t.where, t.veiled = strings.Join(conditions, " OR "), strings.Join(veiled, " OR ")
+	t.where, t.veiled.query, t.veiled.job = strings.Join(conditions, " OR "), strings.Join(ofQuery, " OR "), strings.Join(ofJob, " OR ")
 	return nil
 }
 
@@ -176,7 +179,7 @@ func (t *trace) sqlName(name string) string {
 const asStored = "SET enableNullHandling=true; "
 
 func (t *trace) count(cmd *cobra.Command, c *client) (int64, error) {
-	rows, err := querySQL[[1]int64](cmd, c, asStored+"SELECT count(*) FROM "+t.from()+" WHERE "+t.veiled)
+	rows, err := querySQL[[1]int64](cmd, c, asStored+"SELECT count(*) FROM "+t.from()+" WHERE "+t.veiled.query)
 	if err != nil || len(rows) != 1 {
 		return 0, fmt.Errorf("counting in %s: %w", t.name, cmp.Or(err, errors.New("no answer")))
 	}

@@ -24,13 +24,14 @@ type receipt struct {
 	Tables   []erasedTable `json:"tables"`
 	// DeletedBackups had rows of these tables.
 	DeletedBackups []string `json:"deletedBackups"`
+	// Wipe is the job that took what was left of the rows out of the files that tables share.
+	Wipe string `json:"wipe,omitempty"`
 	// Left says where queries, or a restore, may still find rows.
 	Left       []string `json:"left"`
 	NotChecked string   `json:"notChecked"`
 }
 
-const notChecked = "Streams and exports are not changed. The controllers' log, and the files in which servers keep what SQL wrote until it is in the deep store, " +
-	"are shared by all tables and may have the rows until they are replaced; no query reads them there."
+const notChecked = "Streams, exports, old versions of objects, and the disks of instances that were removed from the cluster."
 
 type erasedTable struct {
 	Table   string            `json:"table"`
@@ -60,6 +61,9 @@ func privacyErase(c *client) *cobra.Command {
 			person := anyValue(args)
 			// A backup that was made while rows were still there is among these.
 			if err := errors.Join(r.seeToBackups(cmd, c, traces, tables, deleteBackups), r.lookAtRefused(cmd, c, person)); err != nil {
+				r.Left = append(r.Left, err.Error())
+			}
+			if r.Wipe, err = wipe(cmd, c); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
 			for i, note := range r.Left { // errors may quote statements
@@ -108,9 +112,6 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error)
 		return err
 	}
 	cfg := t.def.Config
-	if cfg.Replaces() { // keeping rows out would also keep out the record that deletes the key
-		return errors.New("rows of upsert and dedup tables cannot be purged")
-	}
 	if cfg.Stream != nil || cfg.Batch != nil {
 		if err := t.keepOut(cmd, c); err != nil {
 			return err
@@ -121,7 +122,7 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error)
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}
-	body, err := json.Marshal(map[string]string{"where": t.where})
+	body, err := json.Marshal(map[string]any{"where": t.veiled.job, "keptOut": e.KeptOut})
 	if err != nil {
 		return err
 	}
@@ -133,7 +134,7 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error)
 
 // eraseKeys runs ERASE, and returns the job that deletes the files.
 func (t *trace) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
-	if _, err := querySQL[json.RawMessage](cmd, c, "ERASE FROM "+t.sqlName(t.def.Name)+" WHERE "+t.where); err != nil {
+	if _, err := querySQL[json.RawMessage](cmd, c, "ERASE FROM "+t.sqlName(t.def.Name)+" WHERE "+t.veiled.job); err != nil {
 		return "", err
 	}
 	var list struct{ Jobs []job }
@@ -244,4 +245,28 @@ func anyValue(pairs []string) *regexp.Regexp {
 		words = append(words, regexp.QuoteMeta(strings.ToValidUTF8(value, "")))
 	}
 	return regexp.MustCompile(`(^|[^[:alnum:]])(?:` + strings.Join(words, "|") + `)($|[^[:alnum:]])`)
+}
+
+func privacyWipe(c *client) *cobra.Command {
+	return &cobra.Command{
+		Use: "wipe", Short: "Take what is left of purged rows out of the files that all tables share, as erase does", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			_, err := wipe(cmd, c)
+			return err
+		},
+	}
+}
+
+// wipe waits until the servers' blocks, the controllers' logs and the archive of the state have nothing
+// of purged rows any more, and returns the job.
+func wipe(cmd *cobra.Command, c *client) (string, error) {
+	var j job
+	err := c.do(cmd.Context(), "POST", "/v1/wipe", nil, &j)
+	if err == nil {
+		err = waitForJob(cmd, c, j.ID)
+	}
+	if err != nil {
+		err = fmt.Errorf("files that tables share: %w", err)
+	}
+	return j.ID, err
 }

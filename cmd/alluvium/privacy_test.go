@@ -153,7 +153,9 @@ func TestPrivacy(t *testing.T) {
 	const left = `SELECT concat_ws(' ', (SELECT string_agg(page, '') FROM clicks), (SELECT string_agg(page, '') FROM twin), (SELECT string_agg(page, '') FROM seen),
 		(SELECT string_agg(page, '') FROM counted), (SELECT string_agg(zip, '') FROM people), (SELECT sum(customer) FROM quotas FOR SYSTEM_TIME ALL FOR VALID_TIME ALL))`
 	s.expect(left, "/ / / / 80 5")
-	s.until("files with her page", "", func() string { return strings.Join(withoutLog(strings.Fields(s.filesWith(annsPage))), " ") })
+	if files := s.filesWith(annsPage) + s.filesWith("ann@"); files != "" {
+		t.Errorf("something of hers is in %s", files)
+	}
 
 	// The stream is read again from its beginning, and has one more record of hers.
 	before := s.ask("SELECT _segment FROM clicks")
@@ -164,14 +166,4 @@ func TestPrivacy(t *testing.T) {
 	})
 	s.produce(`{"customer":7,"page":"/last"}`)
 	s.expect("SELECT string_agg(page, ' ' ORDER BY page) FROM clicks WHERE NOT EXISTS (SELECT FROM clicks WHERE _segment = '"+before+"')", "/ /last")
-}
-
-// withoutLog leaves out what the receipt names as not checked: the controllers' log, and the blocks of rows that SQL wrote.
-func withoutLog(paths []string) (others []string) {
-	for _, path := range paths {
-		if !strings.Contains(path, "/controller/") && !strings.Contains(path, "/deep-store/state/") && !strings.HasSuffix(path, ".blocks") {
-			others = append(others, path)
-		}
-	}
-	return others
 }

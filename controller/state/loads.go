@@ -263,6 +263,7 @@ func (t *tx) commitLoad(c *pb.CommitLoad) (proto.Message, error) {
 	}
 	if kind := t.JobNumbered(l.Job).GetKind(); (kind == schema.TaskPurge || kind == schema.TaskErase) && len(replaced) > 0 {
 		t.forgetPast(l.TableId) // what is purged is not to be read by any snapshot
+		t.notePurged(replaced)
 	}
 	t.keepBoundary(l.TableId, replaced)
 	l = clone(l)

@@ -57,6 +57,9 @@ const WithPrivileges = 6
 // WithPrivacy is the version that reads privacyConfigs: one before would store the values as they come.
 const WithPrivacy = 6
 
+// WithErasure is the version in which rows that replace others are purged, and shared files wiped.
+const WithErasure = 7
+
 // commands lists every command with the version that it came with, and behind
 // it the versions that changed what applying it does. All that is new since the
 // last release shares one number.
@@ -104,7 +107,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"put_setting":        {1},
 	"begin_load":         {1},
 	"stage_segment":      {1},
-	"commit_load":        {1},
+	"commit_load":        {1, WithErasure},
 	"abort_load":         {1},
 	"revert_load":        {withReplicas},
 	"commit_writes":      {withReplicas, withHorizons},
@@ -288,6 +291,9 @@ var fields = map[protoreflect.FullName]uint32{
 	"alluvium.v1.Manifest.offline":       WithAncestors,
 	"alluvium.v1.SnapshotRecord.part":    WithAncestors,
 	"alluvium.v1.Table.ancestors":        WithAncestors,
+
+	"alluvium.v1.Partition.purged_index":       WithErasure,
+	"alluvium.v1.Partition.staged_from_micros": WithErasure,
 }
 
 // knownCap lowers CommandVersion, so that tests can build an older release:
@@ -371,6 +377,9 @@ func valuesNeed(cmd *pb.Command) uint32 {
 	}
 	if strings.HasPrefix(cmd.GetPutSetting().GetKey(), audit.SettingPrefix) { // entries follow
 		return withAudit
+	}
+	if cmd.GetBeginJob().GetJob().GetKind() == api.JobWipe {
+		return WithErasure
 	}
 	if aboutAccess(cmd.GetPutObject().GetObject()) {
 		return WithPrivileges

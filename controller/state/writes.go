@@ -153,6 +153,9 @@ func (t *tx) write(w *pb.TableWrites) error {
 		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > api.StagedFor.Microseconds() {
 			return fenced("the transaction wrote to table %s more than %v ago", tab.Name, api.StagedFor)
 		}
+		if in.StagedMicros < p.StagedFromMicros { // also one with its data: servers put it into a file later
+			return conflict("rows of table %s were erased after the transaction wrote to it", tab.Name)
+		}
 		b := clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, p.Written, t.cmd.TimeMicros
 		p.Written += b.Rows

@@ -65,16 +65,8 @@ func (w *Work) leaveOut(ctx context.Context, choose func(*clusterview.State, *cl
 		return err
 	}
 	told.Holds = expiry.Holds(st, t)
-	for i, seg := range w.Unit.Replaces {
-		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
-		if gone[i].IsEmpty() {
-			w.Unchanged(seg.Name)
-			continue
-		}
-		pieces[i].Drop = gone[i]
-		if err := w.anew(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {
-			return err
-		}
+	if err := w.without(ctx, pieces, gone); err != nil {
+		return err
 	}
 	return w.Result(told)
 }

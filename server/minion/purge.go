@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
+	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
 // purge writes segments anew without the rows that fulfil a condition. Those that have
@@ -32,6 +33,9 @@ func purge(ctx context.Context, w *Work) error {
 	if err != nil {
 		return fmt.Errorf("condition: %w", err)
 	}
+	if rule := upsert.RuleOf(def); rule != nil {
+		return w.purgeKeys(ctx, *rule, cond)
+	}
 	var purged uint64
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "reading "+seg.Name)
@@ -42,6 +46,51 @@ func purge(ctx context.Context, w *Work) error {
 		purged += n
 	}
 	return w.Result(map[string]uint64{"rowsPurged": purged})
+}
+
+// purgeKeys is purge for a partition whose rows replace others. The piece has all of its segments, since
+// what goes from one depends on the others.
+func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Condition) error {
+	pieces, err := w.pieces(ctx, w.Unit.Replaces)
+	defer release(pieces)
+	if err != nil {
+		return err
+	}
+	segs, gone := make([]segment.Segment, len(pieces)), make([]*roaring.Bitmap, len(pieces))
+	for i, p := range pieces {
+		segs[i] = p.Segment
+		if gone[i], err = cond.Docs(ctx, p.Segment); err != nil {
+			return fmt.Errorf("segment %s: %w", w.Unit.Replaces[i].Name, err)
+		}
+	}
+	if err := upsert.Purged(rule, segs, gone); err != nil {
+		return fmt.Errorf("other rows of the same keys: %w", err)
+	}
+	var purged uint64
+	for _, docs := range gone {
+		purged += docs.GetCardinality()
+	}
+	if err := w.without(ctx, pieces, gone); err != nil {
+		return err
+	}
+	return w.Result(map[string]uint64{"rowsPurged": purged})
+}
+
+// without writes the segments of the piece anew without some documents of each. Those that lose none stay
+// as they are. It is for tables that have no dead rows.
+func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
+	for i, seg := range w.Unit.Replaces {
+		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
+		if gone[i].IsEmpty() {
+			w.Unchanged(seg.Name)
+			continue
+		}
+		pieces[i].Drop = gone[i]
+		if err := w.anew(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // refresh writes segments anew by the table's schema and config of today.

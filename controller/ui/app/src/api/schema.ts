@@ -881,6 +881,7 @@ export interface PurgeAnswer {
 
 export interface PurgeRequest {
   "dryRun"?: boolean;
+  "keptOut"?: boolean;
   "where": string;
 }
 
@@ -2051,6 +2052,8 @@ export interface Operations {
   "POST /v1/tasks": { path: never; query: never; in: TaskRequest; out: TaskPlan };
   /** Make a short-lived token for a service or an embedded dashboard, which may do no more than the caller */
   "POST /v1/tokens": { path: never; query: never; in: TokenRequest; out: MadeToken };
+  /** Take what is left of purged rows out of the files that tables share: blocks of written rows, the controllers' log, its archive */
+  "POST /v1/wipe": { path: never; query: never; in: undefined; out: JobInfo };
   /** Brokers with addresses by table and by tenant */
   "GET /v2/brokers": { path: never; query: "state"; in: undefined; out: BrokersBy };
   /** Brokers with addresses by table */

@@ -1,0 +1,33 @@
+package state
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// After a wipe no block is committed that was staged before a purge of its table, so that servers may drop
+// these. The fence stays behind those that were committed in time and are still needed.
+func TestFenceOfBlocks(t *testing.T) {
+	m, tab := writable(t)
+	begin := func(kind string, table uint32) *pb.Command {
+		return &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: &pb.Job{Kind: kind, TableId: table}}}}
+	}
+	write := func(staged int64) *pb.Command {
+		return m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "b", Rows: 1, Servers: []string{"a"}, StagedMicros: staged}}})
+	}
+	if SetVersion(begin(api.JobWipe, 0), WithErasure-1) {
+		t.Error("voters that draw no fence get a wipe")
+	}
+	purge := m.job(begin(api.JobPurge, tab))
+	m.must(begin(api.JobWipe, 0))
+	m.must(write(purge.CreatedMicros - 10)) // the purge is not done
+	m.must(&pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: &pb.AdvanceJob{Id: purge.Id, ExpectedVersion: purge.Version, Status: pb.JobStatus_JOB_DONE}}})
+	m.must(begin(api.JobWipe, 0))
+	m.refused(api.ErrConflict, "were erased after", write(purge.CreatedMicros-11))
+	held := write(purge.CreatedMicros - 11) // servers put these into files, too
+	held.GetCommitWrites().Tables[0].Blocks[0].Data = []byte("rows")
+	m.refused(api.ErrConflict, "were erased after", held)
+	m.must(write(purge.CreatedMicros - 10))
+}

@@ -1,0 +1,133 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// A purge is done when no segment has the rows. Their bytes may still lie in files that all tables share:
+// the blocks of servers, the log, its snapshots, the archive. A wipe is a job that everybody sees and does
+// their part of; the leader only waits until all have told so. What is done is soft state: whoever starts
+// anew while the job runs does it again.
+
+// wipeSilence is for how long a wipe waits for an instance that is not heard of.
+const wipeSilence = 2 * time.Minute
+
+// wipes are the numbers of the last jobs for which this controller has wiped its log, and the archive.
+type wipes struct{ log, archive atomic.Uint64 }
+
+// wipeProgress names those that have not done their part.
+type wipeProgress struct {
+	Waiting []string `json:"waitingFor"`
+}
+
+func (c *Controller) postWipe(r *http.Request) (any, error) {
+	if err := c.allKnowErasure("wipes"); err != nil {
+		return nil, err
+	}
+	job, err := c.beginJob(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: requester(r)})
+	if err != nil {
+		return nil, err
+	}
+	return jobInfoOf(job), nil
+}
+
+// allKnowErasure refuses what needs state.WithErasure of every instance.
+func (c *Controller) allKnowErasure(what string) error {
+	if level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); level < state.WithErasure {
+		return api.Errorf(http.StatusServiceUnavailable, "not every controller knows %s: upgrade %s, then try again", what, strings.Join(behind, ", "))
+	}
+	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
+}
+
+// wipeStep is the step of a wipe.
+func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	var all []string
+	for _, m := range c.node.Members() {
+		all = append(all, m.ID)
+	}
+	for in := range st.Instances() {
+		if in.Role == pb.Role_ROLE_SERVER && !in.Removed {
+			all = append(all, in.Id)
+		}
+	}
+	observed, next := c.observed(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
+	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].beat.GetWiped() >= job.Number })
+	for _, id := range waiting {
+		if c.leases.silent(id) > wipeSilence {
+			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is away, and its disk may have purged rows: start it or remove it, and ask again", id)
+		}
+	}
+	if c.cfg.DeepStore != nil {
+		if next.Total++; c.wiped.archive.Load() < job.Number {
+			waiting = append(waiting, "the state in the deep store")
+		}
+	}
+	if next.Total++; deletesBackups(st) {
+		waiting = append(waiting, "the files of deleted backups")
+	}
+	if next.Done = next.Total - uint64(len(waiting)); len(waiting) == 0 {
+		next.Status = pb.JobStatus_JOB_DONE
+	}
+	var err error
+	next.Progress, err = json.Marshal(wipeProgress{waiting})
+	if next.Status == pb.JobStatus_JOB_STATUS_UNSPECIFIED && string(next.Progress) == string(job.Progress) {
+		return nil, err
+	}
+	return next, err
+}
+
+// deletesBackups tells whether files of deleted backups, which belong to no table, are still in the deep store.
+func deletesBackups(st *state.State) bool {
+	for file := range st.Deleted() {
+		if file.TableId == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// erases tells whether a purge or a wipe is running: somebody waits for files to go.
+func erases(st *state.State) bool {
+	for job := range st.Jobs() {
+		if (job.Kind == api.JobPurge || job.Kind == api.JobWipe) && state.JobOpen(job) {
+			return true
+		}
+	}
+	return false
+}
+
+// keepWiped does this controller's part of wipes until it closes. A period lies between the two steps, in
+// which followers get the entries that go.
+func (c *Controller) keepWiped() {
+	var sealed struct{ job, index uint64 }
+	for sleep(c.ctx, c.ctx, jobPeriod) {
+		var err error
+		switch job := api.WantedWipe(c.State().Jobs()).GetNumber(); {
+		case job <= c.wiped.log.Load():
+		case job > sealed.job:
+			if sealed.index, err = c.node.Seal(); err == nil {
+				sealed.job = job
+			}
+		default:
+			if err = c.node.Wipe(sealed.index); err == nil {
+				c.wiped.log.Store(sealed.job)
+			}
+		}
+		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.ctx.Err() == nil {
+			c.log.Warn("the log could not be wiped; this is tried again", "err", err)
+		}
+	}
+}

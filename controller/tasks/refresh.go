@@ -45,11 +45,12 @@ func borrowedKey(seg *pb.Segment, e schema.Encryption) bool {
 	return seg.FileOf != "" && e.SSE != "" && (seg.Encryption != e.SSE || !strings.HasSuffix(seg.KmsKey, e.KMSKey))
 }
 
-// Rewrite makes units of segments that are written anew one by one.
+// Rewrite makes units of segments that are written anew one by one. Those of loads get no unit together with
+// those that have their place in a partition: the log takes a swap of one kind or of the other.
 func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []Unit) {
-	for _, seg := range segs {
+	for i, seg := range segs {
 		n := len(out)
-		if n == 0 || len(out[n-1].Replaces) == rewriteMany || out[n-1].Bytes+seg.Bytes > rewriteBytes {
+		if n == 0 || ofOtherSource(segs[i-1], seg) || len(out[n-1].Replaces) == rewriteMany || out[n-1].Bytes+seg.Bytes > rewriteBytes {
 			out = append(out, Unit{Table: table, Settings: settings})
 			n++
 		}
@@ -57,6 +58,11 @@ func Rewrite(table uint32, segs []*pb.Segment, settings json.RawMessage) (out []
 		u.Replaces, u.Rows, u.Bytes = append(u.Replaces, seg.Name), u.Rows+seg.Rows, u.Bytes+seg.Bytes
 	}
 	return out
+}
+
+// ofOtherSource tells that only one of two segments is in the partition of SQL, or in that of loads beside a stream.
+func ofOtherSource(a, b *pb.Segment) bool {
+	return a.Partition != b.Partition && max(a.Partition, b.Partition) >= api.WritePartition
 }
 
 // layouts are those that the versions of a table asked for, oldest first.

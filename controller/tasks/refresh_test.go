@@ -3,6 +3,7 @@ package tasks
 import (
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -20,4 +21,12 @@ func TestBorrowedKey(t *testing.T) {
 	f("s", "aws:kms", "one", false)
 	f("s", "", "", false)
 	f("", "aws:kms", "alias/one", false) // what was written anew stays
+}
+
+// The log refuses a swap that has segments of loads beside those of a stream or of SQL.
+func TestRewriteKeepsSourcesApart(t *testing.T) {
+	units := Rewrite(1, []*pb.Segment{{Partition: 0}, {Partition: 1}, {Partition: api.WritePartition}, {Partition: api.LoadPartition}, {Partition: api.LoadPartition}}, nil)
+	if len(units) != 3 || len(units[0].Replaces) != 2 || len(units[2].Replaces) != 2 {
+		t.Errorf("units %+v", units)
+	}
 }

@@ -75,8 +75,8 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 			waiting = append(waiting, "the state in the deep store")
 		}
 	}
-	if next.Total++; deletesBackups(st) {
-		waiting = append(waiting, "the files of deleted backups")
+	if next.Total++; deletesOwnerless(st) {
+		waiting = append(waiting, "the files of deleted backups and tables")
 	}
 	if next.Done = next.Total - uint64(len(waiting)); len(waiting) == 0 {
 		next.Status = pb.JobStatus_JOB_DONE
@@ -89,10 +89,10 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 	return next, err
 }
 
-// deletesBackups tells whether files of deleted backups, which belong to no table, are still in the deep store.
-func deletesBackups(st *state.State) bool {
+// deletesOwnerless tells whether files of deleted backups or tables, which no purge waits for, are still there.
+func deletesOwnerless(st *state.State) bool {
 	for file := range st.Deleted() {
-		if file.TableId == 0 {
+		if st.Table(file.TableId) == nil {
 			return true
 		}
 	}

@@ -160,15 +160,15 @@ func (t *trace) stored(name string, value column.Value) (column.Value, error) {
 // from names the table in a query; a temporal one with all of its past.
 func (t *trace) from() string {
 	if t.def.Config.Temporal != nil {
-		return t.sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
+		return sqlName(t.def.Name) + " FOR SYSTEM_TIME ALL FOR VALID_TIME ALL"
 	}
 	if view, _, keepsRows := strings.Cut(t.def.Name, "~"); keepsRows { // SQL knows the table of a materialized view only as that
-		return t.sqlName(view)
+		return sqlName(view)
 	}
-	return t.sqlName(t.name)
+	return sqlName(t.name)
 }
 
-func (t *trace) sqlName(name string) string {
+func sqlName(name string) string {
 	if space, own := schema.SplitSchema(name); space != "" {
 		return quoteName(space) + "." + quoteName(own)
 	}

@@ -24,6 +24,8 @@ type receipt struct {
 	Tables   []erasedTable `json:"tables"`
 	// DeletedBackups had rows of these tables.
 	DeletedBackups []string `json:"deletedBackups"`
+	// RefreshedViews were made of these tables, and have none of the columns.
+	RefreshedViews []string `json:"refreshedViews,omitempty"`
 	// Wipe is the job that took what was left of the rows out of the files that tables share.
 	Wipe string `json:"wipe,omitempty"`
 	// Left says where queries, or a restore, may still find rows.
@@ -45,7 +47,7 @@ type erasedTable struct {
 }
 
 func privacyErase(c *client) *cobra.Command {
-	var deleteBackups bool
+	var deleteBackups, refreshViews bool
 	cmd := &cobra.Command{
 		Use: "erase COLUMN=VALUE...", Short: "Erase the rows of a person from all tables and their files, keep them out of streams, and print a receipt", Args: cobra.MinimumNArgs(1),
 		Long: "Erase the rows of a person from all tables and their files, and keep them out of streams. A receipt in JSON is printed.\n" +
@@ -60,7 +62,7 @@ func privacyErase(c *client) *cobra.Command {
 			r.eraseTables(cmd, c, traces)
 			person := anyValue(args)
 			// A backup that was made while rows were still there is among these.
-			if err := errors.Join(r.seeToBackups(cmd, c, traces, tables, deleteBackups), r.lookAtRefused(cmd, c, person)); err != nil {
+			if err := errors.Join(r.seeToViews(cmd, c, traces, tables, refreshViews), r.seeToBackups(cmd, c, traces, tables, deleteBackups), r.lookAtRefused(cmd, c, person)); err != nil {
 				r.Left = append(r.Left, err.Error())
 			}
 			if r.Wipe, err = wipe(cmd, c); err != nil {
@@ -79,6 +81,7 @@ func privacyErase(c *client) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of the tables that have one of the columns")
+	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh the materialized views of these tables that keep rows and have none of the columns")
 	return cmd
 }
 
@@ -122,19 +125,24 @@ func (e *erasedTable) begin(cmd *cobra.Command, c *client, t *trace) (err error)
 		e.Job, err = t.eraseKeys(cmd, c)
 		return err
 	}
-	body, err := json.Marshal(map[string]any{"where": t.veiled.job, "keptOut": e.KeptOut})
+	e.Job, err = beginPurge(cmd, c, t.name, t.veiled.job, e.KeptOut)
+	return err
+}
+
+// beginPurge returns the job that purges a table.
+func beginPurge(cmd *cobra.Command, c *client, table, where string, keptOut bool) (string, error) {
+	body, err := json.Marshal(map[string]any{"where": where, "keptOut": keptOut})
 	if err != nil {
-		return err
+		return "", err
 	}
 	var res struct{ Job job }
-	err = c.do(cmd.Context(), "POST", "/v1/tables/"+url.PathEscape(t.name)+"/purge", body, &res)
-	e.Job = res.Job.ID
-	return err
+	err = c.do(cmd.Context(), "POST", "/v1/tables/"+url.PathEscape(table)+"/purge", body, &res)
+	return res.Job.ID, err
 }
 
 // eraseKeys runs ERASE, and returns the job that deletes the files.
 func (t *trace) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
-	if _, err := querySQL[json.RawMessage](cmd, c, "ERASE FROM "+t.sqlName(t.def.Name)+" WHERE "+t.veiled.job); err != nil {
+	if _, err := querySQL[json.RawMessage](cmd, c, "ERASE FROM "+sqlName(t.def.Name)+" WHERE "+t.veiled.job); err != nil {
 		return "", err
 	}
 	var list struct{ Jobs []job }

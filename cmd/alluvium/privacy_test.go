@@ -167,3 +167,11 @@ func TestPrivacy(t *testing.T) {
 	s.produce(`{"customer":7,"page":"/last"}`)
 	s.expect("SELECT string_agg(page, ' ' ORDER BY page) FROM clicks WHERE NOT EXISTS (SELECT FROM clicks WHERE _segment = '"+before+"')", "/ /last")
 }
+
+// Views come behind those that they read, and those of other tables not at all.
+func TestViewsOver(t *testing.T) {
+	rows := [][3]string{{"a", "other", "true"}, {"a", "b", "true"}, {"b", "c", "false"}, {"c", "people", "true"}, {"d", "other", "true"}}
+	if got := fmt.Sprint(viewsOver(rows, []string{"people"})); got != "[{c true} {b false} {a true}]" {
+		t.Error(got)
+	}
+}

@@ -51,10 +51,8 @@ func TestErasure(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	var beside sync.WaitGroup
 	beside.Go(func() { e.goOn(ctx) })
-	cmd := exec.Command(filepath.Join(e.Root, "bin/alluvium"), "privacy", "--controller", "http://"+e.Role("controller")[0].Addresses["http"], "erase", "email="+ann)
-	cmd.Env = append(os.Environ(), "ALLUVIUM_USER=admin", "ALLUVIUM_PASSWORD="+Password)
 	began := time.Now()
-	receipt, err := cmd.CombinedOutput()
+	receipt, err := e.run("privacy", "erase", "--refresh-views", "email="+ann)
 	files := e.filesOfAnn()
 	stop()
 	beside.Wait()
@@ -68,6 +66,7 @@ func TestErasure(t *testing.T) {
 		"mixed": "2 bob new, 3 bob own", "notes": "2 bob own", "quotas FOR SYSTEM_TIME ALL FOR VALID_TIME ALL": "2 bob own",
 	}
 	e.expectAll(left)
+	e.expect("SELECT string_agg(note, ' ' ORDER BY note) FROM quoted", "new old own x")
 
 	// Her records are left out from now on. Her keys are free, also for older times; those of others still count.
 	for _, topic := range []string{"events", "changes"} {
@@ -122,6 +121,22 @@ func newErasure(t *testing.T) *erasure {
 	return e
 }
 
+// run runs a command of the program as the administrator.
+func (e *erasure) run(args ...string) ([]byte, error) {
+	cmd := exec.Command(filepath.Join(e.Root, "bin/alluvium"), append(args, "--controller", "http://"+e.Role("controller")[0].Addresses["http"])...)
+	cmd.Env = append(os.Environ(), "ALLUVIUM_USER=admin", "ALLUVIUM_PASSWORD="+Password)
+	return cmd.CombinedOutput()
+}
+
+// load loads a file with a row of hers.
+func (e *erasure) load(table string) {
+	file := filepath.Join(e.t.TempDir(), "rows.csv")
+	must(e.t, os.WriteFile(file, []byte("k,email,note\n8,"+ann+","+secret+"\n"), 0o600))
+	if out, err := e.run("ingest", "--table", table, file); err != nil {
+		e.t.Fatalf("loading %s: %v\n%s", table, err, out)
+	}
+}
+
 func row(k int, email, note string, at int) string {
 	return fmt.Sprintf(`{"k":%d,"email":%q,"note":%q,"at":%d}`, k, email, note, at)
 }
@@ -145,7 +160,11 @@ func (e *erasure) fill() {
 	e.exec(fmt.Sprintf(`INSERT INTO mixed VALUES (7, '%s', '%s', 1, false)`, ann, secret))
 	e.exec(fmt.Sprintf(`PUT INTO quotas VALUES (1, '%s', '%s', '2024-01-01', NULL), (2, 'bob', 'own', '2024-01-01', NULL)`, ann, secret))
 	e.expect("SELECT count(*) FROM clicks", "9")
+	e.load("clicks")
+	e.load("notes")
 	e.exec(`CREATE MATERIALIZED VIEW seen AS SELECT k, email, note FROM clicks`)
+	e.exec(`CREATE MATERIALIZED VIEW renamed AS SELECT email AS who, note FROM seen`)
+	e.exec(`CREATE MATERIALIZED VIEW quoted AS SELECT note FROM renamed`)
 	for _, table := range []string{"latest", "parts", "mixed"} {
 		e.expect("SELECT note FROM "+table+" WHERE k = 4", secret+"2")
 	}

@@ -90,7 +90,7 @@ func BenchmarkNearest(b *testing.B) {
 
 // BenchmarkConsuming searches a consuming segment whose index lacks nearly as many rows as it may.
 func BenchmarkConsuming(b *testing.B) {
-	const lacking = 1000
+	const lacking = 120
 	source := hnswtest.NewClusters(*clusters, dimensions, spread)
 	vectors, asked := source.Draw(*rows, 1), source.Draw(queries, 2)
 	all := batchOf(vectors)

@@ -185,12 +185,20 @@ func (c *Column) MatchRange(from uint32, n int, r segment.ValueRange, dst column
 func (c *Column) idsInRange(r segment.ValueRange) segment.IDSet {
 	v := c.st.dict.values
 	set := segment.IDSet{Bits: column.NewBitmap(v.N + 1)}
-	for id := range v.N {
-		if x := v.Value(id).I; r.LoInt <= x && x <= r.HiInt {
-			set.Bits.Set(id)
-		}
+	if v.Kind() == schema.KindInt32 {
+		markInRange(set.Bits, v.Int32s[:v.N], r.LoInt, r.HiInt)
+	} else {
+		markInRange(set.Bits, v.Int64s[:v.N], r.LoInt, r.HiInt)
 	}
 	return set
+}
+
+func markInRange[T int32 | int64](bits column.Bitmap, values []T, lo, hi int64) {
+	for id, x := range values {
+		if lo <= int64(x) && int64(x) <= hi {
+			bits.Set(id)
+		}
+	}
 }
 
 // Read implements segment.Column.

@@ -13,9 +13,11 @@ import (
 )
 
 const (
+	// vectorStart is the number of rows that a vector index begins with, and that tell what vectors are like.
+	vectorStart = 1024
 	// vectorLag is the number of rows that a vector index may lack before it is extended. Queries
 	// compare these with their vector one by one.
-	vectorLag = 1024
+	vectorLag = 128
 	// vectorStep is the number of rows that are inserted while searches wait.
 	vectorStep = 8
 )
@@ -53,7 +55,7 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 		return nil, nil
 	}
 	docs := x.docs.Load()
-	if c.rows >= docs+vectorLag && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
+	if c.rows >= max(docs+vectorLag, vectorStart) && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
 		go func() {
 			// Rows that cannot be read are left to queries, which report why. So are those of a sparse column.
 			x.busy.Store(segment.Guard(func() error { return x.extend(c) }) != nil)
@@ -79,7 +81,7 @@ func (x *growingVectors) extend(c *Column) error {
 	for from := x.docs.Load(); from < c.rows && !x.seg.sealed.Load(); from = x.docs.Load() {
 		n := vectorStep
 		if from == 0 {
-			n = vectorLag // no search waits for these
+			n = vectorStart // no search waits for these
 		}
 		if err := c.Read(from, min(n, int(c.rows-from)), &rows); err != nil {
 			return err

@@ -22,7 +22,7 @@ func TestVectorIndexFollowsQueries(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		vectors := hnswtest.NewClusters(5, 4, 0.3).Draw(4*vectorLag, 1)
+		vectors := hnswtest.NewClusters(5, 4, 0.3).Draw(4*vectorStart, 1)
 		grow := func(to int) *View {
 			rows := hnswtest.Column(vectors[s.Rows():to])
 			if err := s.Append(&column.Batch{N: rows.N, Cols: []*column.Vector{rows}}); err != nil {
@@ -49,21 +49,22 @@ func TestVectorIndexFollowsQueries(t *testing.T) {
 				t.Errorf("of %d rows: %+v, want %d covered", v.NumDocs(), m, want)
 			}
 		}
-		few := grow(vectorLag - 1)
+		few := grow(vectorStart - 1)
 		covers(few, 0)
 		bytes := s.Bytes()
-		covers(grow(vectorLag+5), vectorLag+5)
-		covers(grow(vectorLag+50), vectorLag+5)
-		covers(grow(3*vectorLag), 3*vectorLag)
-		covers(few, vectorLag-1)
-		if m := search(few, 2*vectorLag); slices.Max(m.Near) >= few.NumDocs() {
+		covers(grow(vectorStart+5), vectorStart+5)
+		covers(grow(vectorStart+50), vectorStart+5)
+		covers(grow(vectorStart+5+vectorLag), vectorStart+5+vectorLag)
+		covers(grow(3*vectorStart), 3*vectorStart)
+		covers(few, vectorStart-1)
+		if m := search(few, 2*vectorStart); slices.Max(m.Near) >= few.NumDocs() {
 			t.Errorf("an earlier view finds later rows: %+v", m)
 		}
-		if least := int64(3 * vectorLag * 100); s.Bytes() < bytes+least {
+		if least := int64(3 * vectorStart * 100); s.Bytes() < bytes+least {
 			t.Errorf("%d bytes before the index, %d with it", bytes, s.Bytes())
 		}
 		all := grow(len(vectors))
 		s.Seal()
-		covers(all, 3*vectorLag)
+		covers(all, 3*vectorStart)
 	})
 }

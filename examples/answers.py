@@ -76,15 +76,22 @@ for l,p in L: s[l].append(p)
 A['image-labels']={'1':rows((k,len(v),q(sum(v),3)) for k,v in sorted(s.items())),'2':str(sum(p>D('0.9') and l in('tabby, tabby cat','coffee mug') for l,p in L)),
     '3':'espresso, coffee | 2','4':f'{len(L)+2} | 0'}
 # marketplace
-g=R(); u=set(); vis=defaultdict(list); blue=0; su=Counter()
+g=R(); u=set(); vis=defaultdict(list); blue=0; su=Counter(); E=[]
 for i in range(20000):
     ty=g.pick('view','view','view','bid','signup'); k=g.int(1,400); ip=f'10.0.{g.int(0,3)}.{g.int(1,20)}'; g.below(3)
     if g.frac()<0.3: blue+=g.pick('red','blue')=='blue'
-    u.add(k)
+    u.add(k); E.append((i,ty,k,ip))
     if k<=3: vis[k].append(i*4)
     if ty=='signup' and i*4>=20*3600+13*60+20: su[ip]+=1
 A['marketplace']={'1':f'20000 | {len(u)}','2':rows((k,1+sum(b-a>1800 for a,b in zip(v,v[1:]))) for k,v in sorted(vis.items())),'3':str(blue),
  '4':rows(sorted(su.items(),key=lambda x:(-x[1],x[0]))[:3])}
+of=lambda t:[e[0] for e in E if e[1]==t]; net=lambda ip:ip.rsplit('.',1)[0]+'.0'; day=1719792000
+early=[e for e in E if e[0]<5400]; late=E[5400:]; robot=lambda l:sum(e[2]==13 for e in l); shown=[e for e in E if 7200<=e[0]<9000]
+A['marketplace']|={'paths':rows([('bid',len(of('bid')),max(5+i%95 for i in of('bid')),0),('signup',0,'',sum(i%3==0 for i in of('signup'))),('view',0,'',0)]),
+ 'masks':rows([(len(u),sum(e[2]==7 for e in E),len({e[3] for e in E})),(len(u),0,len({net(e[3]) for e in E}))]),
+ 'series':rows((*k,n) for k,n in sorted(Counter((day+e[0]//900*3600,e[1]) for e in shown if e[1]!='view').items())),
+ 'notes':rows([(n,n) for n in sorted({net(e[3]) for e in E})[:2]]+[(f'{day+4*e[0]}.000000',net(e[3]),e[1]) for e in shown if e[1]=='signup'][:2]),
+ 'before':rows([('f',len(late),robot(late)),('t',len(early),robot(early))]),'after':rows([('f',len(late),robot(late)),('t',len(early)-robot(early),0)])}
 # taxi
 g=R(); tot=0; w=defaultdict(lambda:[0,0]); pr=defaultdict(list); P=('airport','centre','harbour','park')
 for i in range(20000):

@@ -10,7 +10,7 @@ import (
 
 func newBench() *cobra.Command {
 	cmd := &cobra.Command{Use: "bench", Short: "Measure this binary on this machine; figures are printed as Markdown"}
-	cmd.AddCommand(benchIngest(), benchFreshness(), benchInsert(), &cobra.Command{
+	cmd.AddCommand(benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), &cobra.Command{
 		Use: "kfake", Short: "Serve an in-memory Kafka stand-in for the other benchmarks", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.ServeKfake(cmd.Context()) },
 	})
@@ -102,6 +102,21 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It needs room for twice the size of
 	f.StringVar(&o.Python, "python", "python3", "Python interpreter with the package duckdb; its extension httpfs is installed unless conda has brought it")
 	f.StringVar(&o.Peers, "peers", "bench/peers", "folder of the peers' runners")
 	f.StringVar(&o.Docs, "docs", "", "Markdown file whose section of this benchmark is replaced")
+	return cmd
+}
+
+func benchMarketplace() *cobra.Command {
+	o := bench.MarketplaceOptions{}
+	cmd := &cobra.Command{
+		Use: "marketplace", Short: "Sign-ups by address while records of 1.2 KB come packed from a stand-in for Kinesis", Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return bench.Marketplace(cmd.Context(), cmd.OutOrStdout(), o)
+		},
+	}
+	cmd.Flags().IntVar(&o.Rate, "rate", 27_778, "records per second")
+	cmd.Flags().IntVar(&o.Shards, "shards", 36, "shards of the stream; at AWS each takes 1 MB a second")
+	cmd.Flags().DurationVar(&o.Length, "length", 2*time.Minute, "how long records come; the stand-in keeps them all in memory")
+	cmd.Flags().DurationVar(&o.Window, "window", 5*time.Minute, "how far back sign-ups are counted")
 	return cmd
 }
 

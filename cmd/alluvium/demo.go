@@ -66,7 +66,7 @@ web-transactions come at a rate until the command is stopped.`,
 	f.StringSliceVar(&o.kafka, "kafka", nil, "addresses of Kafka brokers: send the records there, and start nothing")
 	f.StringVar(&o.kinesis, "kinesis-endpoint", "", "Kinesis endpoint: send the records there, and start nothing")
 	f.StringVar(&o.region, "region", "us-east-1", "Kinesis region")
-	f.StringVar(&o.topic, "topic", "", "topic or stream: another name than the example's, or one of its several")
+	f.StringVar(&o.topic, "topic", "", "topic or stream: another name than the example's, or one of its several, or the name of records that its page sends later")
 	f.IntVar(&o.rate, "rate", 3000, "events per second, of web-transactions")
 	f.IntVar(&o.indices, "indices", 1000, "number of indices in the burst, of benchmark-indices")
 	f.StringVar(&o.batches, "batches", "1-7", "which batches of benchmark-indices are sent; the burst belongs to the first")
@@ -106,7 +106,7 @@ func (o *demoOptions) run(cmd *cobra.Command, e *demo.Example) error {
 func printRecords(w io.Writer, e *demo.Example, only string) error {
 	for i := range e.Records {
 		r := &e.Records[i]
-		if only != "" && only != r.Topic && only != r.File {
+		if only != "" && only != r.Topic && only != r.File && only != r.Later {
 			continue
 		}
 		lines, err := r.Lines()

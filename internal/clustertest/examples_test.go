@@ -21,40 +21,35 @@ import (
 	"github.com/alluviumdb/alluvium/internal/pages"
 )
 
-// TestExamplesThroughKills carries out the SQL of examples over a process that is killed while its first table consumes,
+// TestExamplesThroughKills carries out the pages of examples over a process that is killed while its first table consumes,
 // and asks again after it was killed at the end.
 func TestExamplesThroughKills(t *testing.T) {
 	all, err := demo.Examples()
 	must(t, err)
 	for _, c := range []struct {
 		example, table string
-		// until is the beginning of the first block that needs the commands of a shell; "" for none.
-		until string
-	}{{"roller-cages", "cages", ""}, {"automotive", "trips", ""}, {"enrichment", "orders", "BEGIN;"}} {
+	}{{"roller-cages", "cages"}, {"automotive", "trips"}, {"decisions", "decisions"}, {"marketplace", "events"}, {"enrichment", "orders"}} {
 		t.Run(c.example, func(t *testing.T) {
 			e := all[slices.IndexFunc(all, func(e *demo.Example) bool { return e.Name == c.example })]
 			s := &standalone{t: t, dir: t.TempDir()}
+			must(t, os.MkdirAll(s.files(), 0o750))
 			stream, end, err := e.Serve(t.Context(), s.files())
 			must(t, err)
 			t.Cleanup(end)
+			buckets, err := demo.ServeBuckets(s.files())
+			must(t, err)
+			t.Cleanup(func() { buckets.Close() })
 			s.start()
 			t.Cleanup(s.kill)
-			page := strings.NewReplacer("http://localhost:4566", stream, "localhost:9092", stream, "s3://", "file://"+s.files()+"/").Replace(e.Page)
-			var questions []*pages.Block
-			for i, b := range pages.Blocks(page) {
-				if c.until != "" && strings.HasPrefix(b.Text, c.until) {
-					break
-				}
-				if strings.HasPrefix(b.Kind, "sql") {
-					s.run(&b)
-				}
-				if i == 0 {
+			blocks := pages.Blocks(strings.NewReplacer("http://localhost:4566", stream, "localhost:9092", stream,
+				"stream.path = 's3://", "stream.endpoint = '"+buckets.URL+"', stream.accessKey = 'demo', stream.secretKey = 'any-will-do', stream.path = 's3://",
+				"s3://", "file://"+s.files()+"/", "127.0.0.1:8099", s.addr("broker"), "127.0.0.1:9000", s.addr("controller")).Replace(e.Page))
+			for i := range blocks {
+				if s.run(&blocks[i]); i == 0 {
 					s.killWhileConsuming(c.table)
 				}
-				if b.Answered && strings.HasPrefix(b.Text, "SELECT") {
-					questions = append(questions, &b)
-				}
 			}
+			questions := s.stillRight(blocks)
 			s.kill()
 			s.start()
 			for _, b := range questions {
@@ -76,20 +71,35 @@ const standalonePatience = 2 * time.Minute
 
 func (s *standalone) files() string { return filepath.Join(s.dir, "files") }
 
-func (s *standalone) start() {
-	s.t.Helper()
+// listeners are those of a standalone, in the order of their ports.
+var listeners = []string{"pg", "broker", "controller", "controller-grpc", "raft", "server", "server-http"}
+
+func (s *standalone) port(listener string) int {
 	base, err := strconv.Atoi(cmp.Or(os.Getenv("EXAMPLES_BASE"), "18340"))
 	must(s.t, err)
+	return base + slices.Index(listeners, listener)
+}
+
+func (s *standalone) addr(listener string) string { return fmt.Sprint("127.0.0.1:", s.port(listener)) }
+
+func (s *standalone) program() string {
+	path, err := filepath.Abs(cmp.Or(os.Getenv("ALLUVIUM"), "../../bin/alluvium"))
+	must(s.t, err)
+	return path
+}
+
+func (s *standalone) start() {
+	s.t.Helper()
 	args := []string{"standalone", "--data-dir", filepath.Join(s.dir, "data"), "--copy-dir", s.files(), "--log-level", "error"}
-	for i, flag := range []string{"pg", "broker", "controller", "controller-grpc", "raft", "server", "server-http"} {
-		args = append(args, fmt.Sprintf("--%s-addr=127.0.0.1:%d", flag, base+i))
+	for _, flag := range listeners {
+		args = append(args, "--"+flag+"-addr="+s.addr(flag))
 	}
-	must(s.t, os.MkdirAll(s.files(), 0o750))
-	s.cmd = exec.Command(cmp.Or(os.Getenv("ALLUVIUM"), "../../bin/alluvium"), args...)
+	s.cmd = exec.Command(s.program(), args...)
 	s.cmd.Env, s.cmd.Stderr = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+Password), s.t.Output()
 	must(s.t, s.cmd.Start())
 	for end := time.Now().Add(standalonePatience); ; time.Sleep(20 * time.Millisecond) {
-		s.conn, err = pgconn.Connect(s.t.Context(), fmt.Sprintf("postgres://admin:%s@127.0.0.1:%d/alluvium?sslmode=disable", Password, base))
+		var err error
+		s.conn, err = pgconn.Connect(s.t.Context(), fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", Password, s.addr("pg")))
 		if err == nil {
 			return
 		}
@@ -112,10 +122,37 @@ func (s *standalone) ask(ctx context.Context, sql string) (string, error) {
 	return pages.Answers(ctx, s.conn, sql)
 }
 
+// sh runs commands as the administrator.
+func (s *standalone) sh(ctx context.Context, text string) (string, error) {
+	const tools = `alluvium() { "$PROGRAM" "$@"; }; curl() { command curl -u "admin:$ALLUVIUM_ADMIN_PASSWORD" "$@"; }; `
+	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", tools+text)
+	cmd.Dir, cmd.Stderr = s.dir, s.t.Output()
+	cmd.Env = append(os.Environ(), "PROGRAM="+s.program(), "ALLUVIUM_ADMIN_PASSWORD="+Password, "PGPASSWORD="+Password,
+		"ALLUVIUM_CONTROLLER=http://"+s.addr("controller"), fmt.Sprint("ALLUVIUM_PORT=", s.port("pg")))
+	out, err := cmd.Output()
+	return string(out), err
+}
+
+// stillRight returns the questions of a page whose answers no later block has changed.
+func (s *standalone) stillRight(blocks []pages.Block) (out []*pages.Block) {
+	for i := range blocks {
+		b := &blocks[i]
+		if b.Answered && (strings.HasPrefix(b.Text, "SELECT") || strings.HasPrefix(b.Text, "SET SESSION")) {
+			if answer, _ := s.ask(s.t.Context(), b.Text); b.Right(answer) {
+				out = append(out, b)
+			}
+		}
+	}
+	return out
+}
+
 // run carries out a block. One with an answer is asked until it has that, since rows may have to be read again.
 func (s *standalone) run(b *pages.Block) {
 	s.t.Helper()
 	action := pages.Action{Do: s.ask}
+	if strings.HasPrefix(b.Kind, "sh") {
+		action.Do = s.sh
+	}
 	if b.Answered {
 		action.Patience = standalonePatience
 	}

@@ -127,7 +127,7 @@ func (e *Example) Send(ctx context.Context, brokers []string, only string) error
 	sent := failure{}
 	for i := range e.Records {
 		r := &e.Records[i]
-		if r.Topic == "" || only != "" && only != r.Topic {
+		if !r.sent(only) {
 			continue
 		}
 		if err := ensureTopic(ctx, cl, r.Topic, 1); err != nil {
@@ -160,7 +160,7 @@ func (e *Example) SendKinesis(ctx context.Context, endpoint, region, only string
 func (e *Example) put(ctx context.Context, cl *kinesis.Client, only string) error {
 	for i := range e.Records {
 		r := &e.Records[i]
-		if r.Topic == "" || only != "" && only != r.Topic {
+		if !r.sent(only) {
 			continue
 		}
 		if err := ensureStream(ctx, cl, r.Topic); err != nil {
@@ -218,6 +218,16 @@ type Records struct {
 	By   int     `yaml:"by"`
 	// Aggregate is how many records are packed into one of Kinesis, as its producer library does.
 	Aggregate int `yaml:"aggregate"`
+	// Later names records that are not there from the beginning: the page has them sent, by this name in the place of a topic's.
+	Later string `yaml:"later"`
+}
+
+// sent tells whether the records go to a stream when only those of a name are wanted, or with "" all that come at once.
+func (r *Records) sent(only string) bool {
+	if r.Later != "" {
+		return only == r.Later
+	}
+	return r.Topic != "" && (only == "" || only == r.Topic)
 }
 
 // aggregated returns the records that Kinesis gets.

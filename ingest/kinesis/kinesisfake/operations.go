@@ -227,6 +227,17 @@ func (s *Server) put(st *stream, e putEntry) (putResult, error) {
 	return putResult{sh.id(), sh.sequence(r.counter)}, nil
 }
 
+// Put is PutRecord without a request, for benchmarks whose producer must cost little. It keeps data.
+func (s *Server) Put(stream, key string, data []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	st, err := s.find(stream)
+	if err == nil {
+		_, err = s.put(st, putEntry{PartitionKey: key, Data: data})
+	}
+	return err
+}
+
 func (s *Server) putRecord(in struct {
 	StreamName string
 	putEntry

@@ -1,0 +1,211 @@
+package bench
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/kinesis"
+	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
+	"github.com/alluviumdb/alluvium/ingest/kpl"
+	"github.com/alluviumdb/alluvium/internal/demo"
+	"github.com/alluviumdb/alluvium/internal/pages"
+)
+
+// MarketplaceOptions configures Marketplace.
+type MarketplaceOptions struct {
+	Rate   int // records per second
+	Shards int
+	Length time.Duration
+	// Window is how far back sign-ups are counted.
+	Window time.Duration
+}
+
+const (
+	marketUsers, marketAddresses = 1_000_000, 1 << 16
+	// askEvery is the pause between the starts of two queries of a kind.
+	askEvery = 100 * time.Millisecond
+)
+
+// market is a run of Marketplace.
+type market struct {
+	MarketplaceOptions
+	records *demo.Records
+	samples [][]byte // records of the example
+	fake    *kinesisfake.Server
+	sent    atomic.Int64
+	bytes   int64
+}
+
+// signUps are the questions of the example about the last minutes: $1 is their beginning, $2 an address.
+var signUps = []struct{ name, sql string }{
+	{"sign-ups of one address", "SELECT count(*) FROM events WHERE type = 'signup' AND at >= $1 AND ip = $2"},
+	{"the ten addresses with the most", "SELECT ip, count(*) FROM events WHERE type = 'signup' AND at >= $1 GROUP BY ip ORDER BY 2 DESC LIMIT 10"},
+}
+
+// Marketplace sends records like those of the example of that name to its table, by a stand-in for Kinesis, and
+// measures whether the store keeps up, and how long it takes meanwhile to count the sign-ups by address.
+func Marketplace(ctx context.Context, w io.Writer, o MarketplaceOptions) error {
+	m := &market{MarketplaceOptions: o}
+	ddl, err := m.open(ctx)
+	if m.fake != nil {
+		defer m.fake.Close()
+	}
+	if err != nil {
+		return err
+	}
+	s, err := startStore(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.stop()
+	conn, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close(ctx)
+	if _, err := conn.Exec(ctx, ddl); err != nil {
+		return err
+	}
+	before, err := cpuSeconds(s.cmd.Process.Pid)
+	if err != nil {
+		return err
+	}
+	begun := time.Now()
+	took, behind, err := m.run(ctx, s, conn)
+	if err == nil {
+		err = waitCount(ctx, conn, "events", int(m.sent.Load()))
+	}
+	if err != nil {
+		return err
+	}
+	wall := time.Since(begun).Seconds()
+	after, err := cpuSeconds(s.cmd.Process.Pid)
+	fmt.Fprintf(w, "| records | bytes each | shards | records/s until all were visible | MB/s | rows not yet visible, p99 | cores of the store | peak MB |\n|---|---|---|---|---|---|---|---|\n")
+	fmt.Fprintf(w, "| %d | %d | %d | %.0f | %.1f | %.0f | %.2f | %d |\n\n", m.sent.Load(), m.bytes/m.sent.Load(), o.Shards,
+		float64(m.sent.Load())/wall, float64(m.bytes)/wall/1e6, p99(behind), (after-before)/wall, memory(s.cmd.Process.Pid).Peak>>20)
+	fmt.Fprintf(w, "| in the last %v | queries | p50 ms | p99 ms | max ms |\n|---|---|---|---|---|\n", o.Window)
+	for i, q := range signUps {
+		fmt.Fprintf(w, "| %s | %d | %.1f | %.1f | %.1f |\n", q.name, len(took[i]), median(took[i]), p99(took[i]), slices.Max(took[i]))
+	}
+	return err
+}
+
+// open starts the stream, and returns the statement that makes the example's table over it.
+func (m *market) open(ctx context.Context) (ddl string, err error) {
+	if m.Rate < 1000 || m.Length < time.Second {
+		return "", fmt.Errorf("it takes at least 1000 records a second, for a second")
+	}
+	all, err := demo.Examples()
+	if err != nil {
+		return "", err
+	}
+	e := all[slices.IndexFunc(all, func(e *demo.Example) bool { return e.Name == "marketplace" })]
+	m.records = &e.Records[0]
+	if m.samples, err = m.records.Lines(); err != nil {
+		return "", err
+	}
+	if m.fake, err = kinesisfake.Start(); err != nil {
+		return "", err
+	}
+	m.fake.LimitReads()
+	cl := kinesis.New(kinesis.Options{Region: "us-east-1", BaseEndpoint: aws.String(m.fake.URL())})
+	_, err = cl.CreateStream(ctx, &kinesis.CreateStreamInput{StreamName: &m.records.Topic, ShardCount: aws.Int32(int32(m.Shards))})
+	return strings.ReplaceAll(pages.Blocks(e.Page)[0].Text, "http://localhost:4566", m.fake.URL()), err
+}
+
+// run sends and asks for the length of the run. It returns the milliseconds of each kind of queries, and how many rows
+// were missing whenever it looked.
+func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]float64, behind []float64, _ error) {
+	g, ctx := errgroup.WithContext(ctx)
+	end := time.Now().Add(m.Length)
+	g.Go(func() error { return m.send(ctx, end) })
+	g.Go(func() error {
+		return paced(ctx, end, func(time.Time) error {
+			sent, seen := m.sent.Load(), int64(0)
+			err := conn.QueryRow(ctx, "SELECT count(*) FROM events").Scan(&seen)
+			behind = append(behind, float64(max(sent-seen, 0)))
+			return err
+		})
+	})
+	took = make([][]float64, len(signUps))
+	for i, q := range signUps {
+		g.Go(func() error {
+			conn, err := s.connect(ctx)
+			if err != nil {
+				return err
+			}
+			defer conn.Close(ctx)
+			return paced(ctx, end, func(due time.Time) error {
+				args := []any{due.UTC().Add(-m.Window), string(appendAddress(nil))}
+				_, err := conn.Exec(ctx, q.sql, args[:strings.Count(q.sql, "$")]...)
+				took[i] = append(took[i], ms(time.Since(due))) // with the wait for one that was slow
+				return err
+			})
+		})
+	}
+	err := g.Wait()
+	return took, behind, err
+}
+
+// paced calls f every askEvery until a time, with the time at which the call was due.
+func paced(ctx context.Context, end time.Time, f func(due time.Time) error) error {
+	for due := time.Now().Add(rand.N(askEvery)); due.Before(end) && ctx.Err() == nil; due = due.Add(askEvery) {
+		time.Sleep(time.Until(due))
+		if err := f(due); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// send puts aggregates at the rate until a time.
+func (m *market) send(ctx context.Context, end time.Time) error {
+	packed := make([]kpl.Record, m.records.Aggregate)
+	var n int64
+	for begun, now := time.Now(), time.Now(); now.Before(end) && ctx.Err() == nil; now = time.Now() {
+		if float64(n) > now.Sub(begun).Seconds()*float64(m.Rate) {
+			time.Sleep(5 * time.Millisecond)
+			continue
+		}
+		key := strconv.FormatInt(n, 10)
+		for i := range packed {
+			packed[i] = kpl.Record{Key: []byte(key), Data: m.appendRecord(packed[i].Data[:0], n, now)}
+			m.bytes += int64(len(packed[i].Data))
+			n++
+		}
+		if err := m.fake.Put(m.records.Topic, key, kpl.Pack(packed)); err != nil {
+			return err
+		}
+		m.sent.Store(n)
+	}
+	return ctx.Err()
+}
+
+// appendRecord appends a record of the example with the time of now, one of many users, and a request of its own.
+func (m *market) appendRecord(dst []byte, n int64, now time.Time) []byte {
+	const request = `"request": "`
+	sample := m.samples[n%int64(len(m.samples))]
+	at, item, id := bytes.Index(sample, []byte(`"at"`)), bytes.Index(sample, []byte(`"item"`)), bytes.Index(sample, []byte(request))+len(request)
+	user := rand.N(marketUsers)
+	dst = now.UTC().AppendFormat(append(append(dst, sample[:at]...), `"at": "`...), "2006-01-02T15:04:05.000Z")
+	dst = appendAddress(fmt.Appendf(dst, `", "user": {"id": %d, "email": "user%[1]d@example.com", "ip": "`, user))
+	dst = append(append(dst, `"}, `...), sample[item:id]...)
+	return append(fmt.Appendf(dst, "%016x", rand.Uint64()), sample[id+16:]...)
+}
+
+func appendAddress(dst []byte) []byte {
+	a := rand.N(marketAddresses)
+	return fmt.Appendf(dst, "10.0.%d.%d", a>>8, a&255)
+}

@@ -11,16 +11,27 @@ binary=$(realpath "${ALLUVIUM:-bin/alluvium}") version=v1.10.0 day=latest
 tool=$PWD/.tools/govulncheck-$version/govulncheck
 export GOFLAGS=-trimpath
 [ -x "$tool" ] || GOBIN=$(dirname "$tool") go install golang.org/x/vuln/cmd/govulncheck@$version
-database=$(go mod download -json "golang.org/x/vulndb@${VULNDB:-$day}" | sed -n 's/^\t"Dir": "\(.*\)",$/\1/p')
+fail() { echo "NOT SCANNED: $*" >&2; exit 1; }
+module=$(go mod download -json "golang.org/x/vulndb@${VULNDB:-$day}") || fail "the database cannot be fetched: $module"
+database=$(sed -n 's/^\t"Dir": "\(.*\)",$/\1/p' <<< "$module")
 echo "database: ${database##*@}"
+scan() { "$tool" -mode binary -db "file://$database/data/osv" "$1"; }
 
 # An experiment makes the version of Go one that the tool cannot read, such as go1.26.0-X:simd, and it then finds
 # nothing in the standard library.
 symbols=$(mktemp)
-trap 'rm -f "$symbols"' EXIT
+trap 'rm -f "$symbols" "$symbols.old"' EXIT
 "$tool" -mode extract "$binary" | sed -E 's/("go1[0-9.]*)-X:[a-z0-9,]*"/\1"/' > "$symbols"
+
+# The tool is as silent about what it cannot read as about what is sound. So it must first find the weaknesses that the
+# same functions had in old releases of Go and of gRPC.
+sed -E 's/("goVersion":")go1[0-9.]*"/\1go1.21.0"/; s|("google.golang.org/grpc","Version":")[^"]*|\1v1.50.0|' "$symbols" > "$symbols.old"
+control=$(scan "$symbols.old" || true)
+grep -q '^ *Found in: .*@go1\.21' <<< "$control" || fail "known weaknesses of Go 1.21 are not found"
+grep -q '^  Module: google.golang.org/grpc' <<< "$control" || fail "known weaknesses of gRPC 1.50 are not found"
+
 status=0
-found=$("$tool" -mode binary -db "file://$database/data/osv" "$symbols") || status=$?
+found=$(scan "$symbols") || status=$?
 if [ "${1:-}" = --change ] && [ $status = 3 ] && ! grep -q '^  Module: ' <<< "$found"; then
   echo "No dependency has a known weakness in what is called. WARNING: the Go that has built the binary has" \
     "$(grep -c '^Vulnerability #' <<< "$found"); build with $(sed -n 's/^ *Fixed in: .*@go/go/p' <<< "$found" | sort -V | tail -1) or newer."

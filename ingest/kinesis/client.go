@@ -152,7 +152,7 @@ func (c *client) deregisterStreamConsumer(ctx context.Context, streamARN, name s
 func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string, start *types.StartingPosition) (*kinesis.SubscribeToShardEventStream, error) {
 	in := &kinesis.SubscribeToShardInput{ConsumerARN: &consumerARN, ShardId: &shard, StartingPosition: start}
 	out, err := c.api.SubscribeToShard(ctx, in, func(k *kinesis.Options) {
-		k.HTTPClient = c.pushes
+		k.HTTPClient = awsconf.ForSDK(c.pushes)
 		// The SDK decodes events in a buffer of the protocol, which subscriptions
 		// that run side by side must not share.
 		k.Protocol = awsjson.New11(schemas.Kinesis_20131202)

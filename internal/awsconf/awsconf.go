@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"time"
@@ -18,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/stscreds"
 	"github.com/aws/aws-sdk-go-v2/service/sts"
 	"github.com/aws/smithy-go/middleware"
+	smithyhttp "github.com/aws/smithy-go/transport/http"
 )
 
 // Access says where and as whom AWS is called. The zero value takes all from the
@@ -93,7 +95,7 @@ func Load(ctx context.Context, a Access) (aws.Config, *http.Client, error) {
 		return aws.Config{}, nil, fmt.Errorf("AWS configuration: %w", err)
 	}
 	client := closable(cfg.HTTPClient)
-	cfg.HTTPClient = client
+	cfg.HTTPClient = ForSDK(client)
 	if a.RoleARN != "" {
 		cfg.Credentials = a.assume(cfg)
 	}
@@ -116,6 +118,18 @@ func closable(loaded aws.HTTPClient) *http.Client {
 		Timeout:       b.GetTimeout(),
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
+}
+
+// ForSDK returns a client that loses no answer for having come early. The SDK closes the body of a request when the
+// answer begins, at which time the transport may still be looking for bytes behind its end. Read then tells of an
+// end, but the body's WriteTo fails, and the transport drops the connection with the answer. So WriteTo is hidden.
+func ForSDK(c *http.Client) aws.HTTPClient {
+	return smithyhttp.ClientDoFunc(func(r *http.Request) (*http.Response, error) {
+		if _, ok := r.Body.(io.WriterTo); ok && r.Body != http.NoBody {
+			r.Body = struct{ io.ReadCloser }{r.Body}
+		}
+		return c.Do(r)
+	})
 }
 
 // assume returns the credentials of the role, which those of cfg ask for.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -132,5 +133,29 @@ func TestExplain(t *testing.T) {
 	f("S3 PutObject", 500, "InternalError", "again", Other, "s3:PutObject on it: InternalError: again")
 	if err := Explain(context.Canceled, "it"); err != context.Canceled || Explain(nil, "it") != nil {
 		t.Errorf("a cancellation became %v", err)
+	}
+}
+
+// early answers a request whose body it has not looked behind yet.
+type early struct{ body io.Reader }
+
+func (e *early) RoundTrip(r *http.Request) (*http.Response, error) {
+	e.body = r.Body
+	_, err := io.CopyN(io.Discard, r.Body, r.ContentLength)
+	return &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Body: http.NoBody}, err
+}
+
+func TestAnswerBeforeTheEndOfTheRequest(t *testing.T) {
+	cfg, client, err := Load(t.Context(), Access{Region: DefaultRegion, AccessKey: "key", SecretKey: "secret"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	transport := &early{}
+	client.Transport = transport
+	if _, err := sts.NewFromConfig(cfg).GetCallerIdentity(t.Context(), nil); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.Copy(io.Discard, transport.body); err != nil {
+		t.Errorf("the transport would drop the connection: %v", err)
 	}
 }

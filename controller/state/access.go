@@ -31,11 +31,11 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	case c.Deleted && !access.Closes(old):
 		return nil, t.dropRole(old)
 	case !c.Deleted && !access.Closes(c.User) && !old.GetAdmin(): // which a demo may have without an administrator
-	case t.cmd.Version >= 2 && (c.Deleted || !lastingAdmin(c.User)) && !t.otherAdmin(name):
+	case t.cmd.Version >= 2 && (c.Deleted || !t.lastingAdmin(c.User)) && !t.otherAdmin(name):
 		if c.Deleted {
 			return nil, conflict("user %q cannot be deleted: there is no other administrator", name)
 		}
-		return nil, conflict("user %q must be an administrator, role ADMIN, who can log in for ever: there is no other administrator", name)
+		return nil, conflict("user %q must be an administrator, role ADMIN, who can log in for ever with a password: there is no other administrator", name)
 	case c.Deleted:
 		return nil, t.dropRole(old)
 	}
@@ -51,12 +51,16 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	return nil, nil
 }
 
-func lastingAdmin(u *pb.User) bool { return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 }
+// lastingAdmin tells whether a user is an administrator who can always log in. Only a password makes sure of that:
+// whether certificates are taken is not in the state.
+func (t *tx) lastingAdmin(u *pb.User) bool {
+	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || t.cmd.Version < WithPrivileges)
+}
 
 // otherAdmin tells whether an administrator of another name exists.
 func (t *tx) otherAdmin(name string) bool {
 	for u := range t.Users() {
-		if lastingAdmin(u) && u.Name != name {
+		if t.lastingAdmin(u) && u.Name != name {
 			return true
 		}
 	}

@@ -2,7 +2,7 @@ module github.com/alluviumdb/alluvium
 
 go 1.26.0
 
-toolchain go1.26.8
+toolchain go1.26.10
 
 require (
 	github.com/RoaringBitmap/roaring/v2 v2.30.0

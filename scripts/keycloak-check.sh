@@ -28,7 +28,8 @@ cat > "$home/data/import/example-realm.json" << END
   {"clientId": "reports", "secret": "of-reports", "serviceAccountsEnabled": true, "protocolMappers": [$mappers]},
   {"clientId": "stranger", "secret": "of-stranger", "serviceAccountsEnabled": true}]}
 END
-"$home/bin/kc.sh" start-dev --import-realm --http-host 127.0.0.1 --http-port $((base + 8)) --https-port $((base + 7)) \
+# It makes its tables in one transaction, for which a busy machine may take longer than the usual five minutes.
+JAVA_OPTS_APPEND="-XX:TieredStopAtLevel=1 -Dquarkus.transaction-manager.default-transaction-timeout=900" "$home/bin/kc.sh" start-dev --import-realm --http-host 127.0.0.1 --http-port $((base + 8)) --https-port $((base + 7)) \
   --https-certificate-file "$dir/certs/roles/tls.crt" --https-certificate-key-file "$dir/certs/roles/tls.key" > "$dir/keycloak.log" 2>&1 &
 keycloak=$!
 pids+=($keycloak)

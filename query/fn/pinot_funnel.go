@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -16,6 +17,7 @@ import (
 // for FUNNELCOUNT the distinct values of each step, and a function here finishes the list.
 func registerPinotFunnels(r *registry) {
 	r.pinotRow("funnelevent(int8,bool...) bytea null", funnelEventOf)
+	r.pinotRow("funnelfields(bytea,any...) bytea null", funnelFields)
 	finish := func(sig string, put func(c *call, f *funnel) error) {
 		r.pinotRow(strings.Replace(sig, "()", "(bytea[],int8,int4,text...)", 1)+" null", func(c *call, i int) error {
 			f, err := newFunnel(c, i)
@@ -34,6 +36,7 @@ func registerPinotFunnels(r *registry) {
 		return c.endList()
 	})
 	finish("funnelstepdurationstatsof() float8[]", stepDurationStats)
+	finish("funneleventsfunctionevalof() text[]", roundFields)
 	r.pinotRow("funnelcountof(anyarray...) int8[] null", funnelCount)
 }
 
@@ -42,8 +45,9 @@ const MaxFunnelSteps = 100
 
 // funnelEvent is a row: its time, and the first step whose condition it fulfils, -1 for none.
 type funnelEvent struct {
-	time int64
-	step int32
+	time   int64
+	step   int32
+	fields []byte // see funnelFields
 }
 
 // funnelEventOf encodes an event in nine bytes.
@@ -79,12 +83,20 @@ func newFunnel(c *call, i int) (*funnel, error) {
 		}
 	}
 	for v, j, to := c.span(0, i); j < to && !c.isNull(0, i); j++ {
-		if b := v.Bytes(j); len(b) == 9 {
-			f.events = append(f.events, funnelEvent{int64(binary.LittleEndian.Uint64(b)), int32(int8(b[8]))})
+		if b := v.Bytes(j); len(b) >= 9 {
+			f.events = append(f.events, funnelEvent{int64(binary.LittleEndian.Uint64(b)), int32(int8(b[8])), b[9:]})
 		}
 	}
-	slices.SortFunc(f.events, func(a, b funnelEvent) int { return cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.step, b.step)) })
+	slices.SortFunc(f.events, compareEvents)
 	return f, nil
+}
+
+// compareEvents orders events by time. Those of one time get an order that does not depend on where they came from.
+func compareEvents(a, b funnelEvent) int {
+	if d := cmp.Or(cmp.Compare(a.time, b.time), cmp.Compare(a.step, b.step)); d != 0 {
+		return d
+	}
+	return bytes.Compare(a.fields, b.fields)
 }
 
 // set reads an argument behind the steps: a mode, mode=a,b, maxStepDuration=n or durationFunctions=a,b.
@@ -236,7 +248,15 @@ func durationStat(name string, times []int64, reached bool) (x float64, known bo
 }
 
 // completed returns how often all steps were taken.
-func (f *funnel) completed() (rounds int32) {
+func (f *funnel) completed() (n int32) {
+	for range f.rounds {
+		n++
+	}
+	return n
+}
+
+// rounds yields whenever all steps were taken, with the window in which that was.
+func (f *funnel) rounds(yield func() bool) {
 	for f.slide() {
 		reached, last, next := int32(0), int64(-1), f.events[f.from].time
 		for _, e := range f.events[f.from:f.to] {
@@ -250,14 +270,15 @@ func (f *funnel) completed() (rounds int32) {
 				reached++
 			}
 			if reached == f.steps {
-				rounds, reached, next = rounds+1, 0, e.time
+				if reached, next = 0, e.time; !yield() {
+					return
+				}
 			}
 		}
 		for f.from++; f.from < f.to && f.events[f.from].time < next; {
 			f.from++
 		}
 	}
-	return rounds
 }
 
 // funnelCount gives for each list how many of its values all before it have too.

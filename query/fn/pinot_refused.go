@@ -17,7 +17,7 @@ type PinotRefusal struct {
 var PinotRefusals = []PinotRefusal{
 	{"inSubquery inPartitionedSubquery", "Write x IN (SELECT …)."},
 	{"groovy", "Groovy is never run: write the expression in SQL."},
-	{"brokerId cid endTime queryEngine reqId stageId startTime workerId avgReduce scalar sleep fourthMoment timeSeriesAggregate timeSeriesBucket funnelEventsFunctionEval clpEncodedVarsMatch",
+	{"brokerId cid endTime queryEngine reqId stageId startTime workerId avgReduce scalar sleep fourthMoment timeSeriesAggregate timeSeriesBucket clpEncodedVarsMatch",
 		"It belongs to the inside of Pinot's engine."},
 }
 

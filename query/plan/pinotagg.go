@@ -105,7 +105,7 @@ func (x *exprBinder) composedPinotAgg(f *pg.FuncCall, name string) (Expr, error)
 		return x.coerce(e, schema.Int64, true, loc)
 	case (name == "exprmin" || name == "exprmax") && f.Over == nil:
 		return x.extremeRows(f, name)
-	case name == "funnelmaxstep" || name == "funnelmatchstep" || name == "funnelcompletecount" || name == "funnelstepdurationstats":
+	case slices.Contains(windowFunnels, name):
 		return x.windowFunnel(f, name)
 	case name == "funnelcount":
 		return x.funnelCount(f)

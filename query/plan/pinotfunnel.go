@@ -23,6 +23,8 @@ func logicNode(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: args, Location: -1}}}
 }
 
+var windowFunnels = []string{"funnelmaxstep", "funnelmatchstep", "funnelcompletecount", "funnelstepdurationstats", "funneleventsfunctioneval"}
+
 // windowFunnel binds FUNNELMAXSTEP(time, window, n, step 1, … step n, modes…) and its like: the
 // events are collected, and a function walks them.
 func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
@@ -38,6 +40,13 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 		return nil, err
 	}
 	steps, modes := f.Args[3:3+n], f.Args[3+n:]
+	event := scalarCall("funnelevent", f.Location, append(f.Args[:1:1], steps...)...)
+	if name == "funneleventsfunctioneval" {
+		var err error
+		if event, modes, err = withFields(event, modes); err != nil {
+			return nil, err
+		}
+	}
 	all := false
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
@@ -46,11 +55,26 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}
-	events := callOf(f, "array_agg", callNode(scalarCall("funnelevent", f.Location, append(f.Args[:1:1], steps...)...)))
+	events := callOf(f, "array_agg", callNode(event))
 	if !all {
 		events.AggFilter = logicNode(pg.BoolExprType_AND_EXPR, f.AggFilter, logicNode(pg.BoolExprType_OR_EXPR, steps...))
 	}
 	return x.funcCall(scalarCall(name+"of", f.Location, slices.Concat([]*pg.Node{callNode(events)}, f.Args[1:3], modes)...))
+}
+
+// withFields lets an event carry the values that follow the steps, after their number, and returns the arguments behind them.
+func withFields(event *pg.FuncCall, args []*pg.Node) (*pg.FuncCall, []*pg.Node, error) {
+	n := -1
+	if len(args) > 0 && args[0].GetAConst().GetIval() != nil {
+		n = int(args[0].GetAConst().GetIval().Ival)
+	}
+	if n < 0 || n >= len(args) {
+		return nil, nil, sqlerr.New(sqlerr.InvalidParameter, "funnelEventsFunctionEval takes behind the steps the number of fields, and as many values").At(int(event.Location))
+	}
+	if n > 0 {
+		event = scalarCall("funnelfields", event.Location, append([]*pg.Node{callNode(event)}, args[1:1+n]...)...)
+	}
+	return event, args[1+n:], nil
 }
 
 // funnelCount binds FUNNELCOUNT(STEPS(…), CORRELATE_BY(x) [, SETTINGS(…)]). The settings choose among

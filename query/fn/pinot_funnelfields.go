@@ -1,0 +1,92 @@
+package fn
+
+import (
+	"encoding/binary"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sketch"
+)
+
+// funnelFields puts values behind an event, each as its length and its text.
+func funnelFields(c *call, i int) error {
+	if c.isNull(0, i) {
+		return c.null()
+	}
+	c.out.Data = append(c.out.Data, c.bytes(0, i)...)
+	for k := 1; k < len(c.args); k++ {
+		c.out.Data = append(c.out.Data, 0, 0, 0, 0)
+		from := len(c.out.Data)
+		c.printStored(k, i)
+		binary.LittleEndian.PutUint32(c.out.Data[from-4:], uint32(len(c.out.Data)-from))
+	}
+	return c.endRow()
+}
+
+// printStored prints an argument as Java prints what Pinot stores of it: a time as milliseconds, truth as 1 and 0.
+func (c *call) printStored(k, i int) {
+	switch v := c.args[k]; {
+	case v.IsNull(i) || v.Type.List:
+		c.printArg(k, i)
+	case v.Type.ID == schema.TypeFloat64:
+		c.out.Data = sketch.AppendJavaFloat(c.out.Data, c.f64(k, i), 64)
+	case v.Type.ID == schema.TypeFloat32:
+		c.out.Data = sketch.AppendJavaFloat(c.out.Data, float64(c.f32(k, i)), 32)
+	case v.Type.ID == schema.TypeTimestamp || v.Type.ID == schema.TypeTimestampTZ:
+		c.out.Data = strconv.AppendInt(c.out.Data, floorDiv(c.i64(k, i), 1000), 10)
+	case v.Type.ID == schema.TypeBool:
+		c.out.Data = append(c.out.Data, '0'+byte(boolByte(c.bool(k, i))))
+	default:
+		c.printArg(k, i)
+	}
+}
+
+// appendFields appends the texts that funnelFields has written. It stops at bytes that are no such text.
+func appendFields(dst [][]byte, b []byte) [][]byte {
+	for len(b) >= 4 {
+		n := uint64(binary.LittleEndian.Uint32(b))
+		if b = b[4:]; n > uint64(len(b)) {
+			break
+		}
+		dst, b = append(dst, b[:n]), b[n:]
+	}
+	return dst
+}
+
+// roundFields gives the fields of the events of all completed rounds, behind a text that has the number of
+// rounds and for each that of its fields. As in Pinot, the events of a round are the first of each step in its window.
+func roundFields(c *call, f *funnel) error {
+	if len(f.events) == 0 {
+		return c.endList()
+	}
+	var fields [][]byte
+	var counts []byte
+	rounds, size, charged := int64(0), 0, 0
+	for range f.rounds {
+		before, step := len(fields), int32(0)
+		for _, e := range f.events[f.from:f.to] {
+			if e.step == step {
+				fields, size = appendFields(fields, e.fields), size+len(e.fields)
+				if step++; step == f.steps {
+					break
+				}
+			}
+		}
+		if size > charged { // windows overlap, so that the answer can be far larger than the events
+			if err := c.work(2*size - charged); err != nil {
+				return err
+			}
+			charged = 2 * size
+		}
+		if err := c.ctx.Canceled(); err != nil {
+			return err
+		}
+		counts = strconv.AppendInt(append(counts, ", "...), int64(len(fields)-before), 10)
+		rounds++
+	}
+	c.out.Elems.AppendBytes(append(strconv.AppendInt(nil, rounds, 10), counts...))
+	for _, field := range fields {
+		c.out.Elems.AppendBytes(field)
+	}
+	return c.endList()
+}

@@ -88,6 +88,37 @@ func TestPoliciesOfMembers(t *testing.T) {
 	}
 }
 
+// What can be made slow for chosen values is not computed for those of hidden rows; all else keeps the dictionaries.
+func TestPoliciesByTheClock(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	admin := login(t, n, "admin")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA seen")
+	makeGuarded(t, n, admin, "t", "desk = 'd1'")
+	ann := login(t, n, "ann")
+	const hit = "CASE WHEN digits = 'hidden' THEN "
+	for e, slow := range map[string]bool{
+		"md5(repeat('x', " + hit + "900000000 ELSE 1 END))":                                        true,
+		"lower(" + hit + "'" + strings.Repeat("x", 1<<20) + "' ELSE 'y' END)":                      true,
+		strings.Repeat("replace(", 6) + "digits" + strings.Repeat(", 'h', 'hhhhhhhhhhhhhhhh')", 6): true,
+		"(" + hit + "'1e100000' ELSE '1' END::numeric * 2)::text":                                  true,
+		"upper(split_part(digits, '/', 1)) || '-' || left(word, 3)":                                false,
+		"regexp_replace(digits, '[0-4]', 'low')":                                                   false,
+		"(digits::int / 2)::text":                                                                  false,
+	} {
+		for _, sql := range []string{"SELECT count(*) FROM TABLE WHERE length(%s) > 0", "SELECT %s, count(*) FROM TABLE GROUP BY 1 ORDER BY 1", "SELECT max(%s) FROM TABLE"} {
+			sql = fmt.Sprintf(sql, e)
+			own := strings.Replace(sql, "TABLE", "t", 1)
+			if got := strings.Contains(answer(ann, "EXPLAIN (VERBOSE) "+own), "random()"); got != slow {
+				t.Errorf("%.200s: computed for rows is %t", own, got)
+			}
+			if got, want := answer(ann, own), answer(admin, strings.Replace(sql, "TABLE", "seen.t", 1)); got != want || strings.HasPrefix(got, "ERROR") {
+				t.Errorf("%.200s: %.200s, want %.200s", own, got, want)
+			}
+		}
+	}
+}
+
 // makeGuarded makes a table of which ann sees the desk d1, with masked words; a view and a materialized view of it; and, once, seen.t.
 // In her rows n is not 0, and digits are digits. One segment has hidden rows alone.
 func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {

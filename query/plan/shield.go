@@ -142,23 +142,28 @@ func (f *finisher) computeAhead(list []Expr) error {
 	return f.err
 }
 
-// shield puts the conditions of a leaf that can fail behind the others, among which the policy is.
+// shield puts the conditions of a leaf that can fail behind the others, among which the policy is, and keeps
+// all that can be slow from hidden values (shieldtime.go).
 func (f *finisher) shield(l *Leaf) {
 	var safe, leaky, last []Expr
-	for _, c := range Conjuncts(l.Filter) {
+	filter := l.Filter
+	l.Filter = nil
+	eachNodeExpr(l, f.forRows)
+	for _, c := range Conjuncts(filter) {
 		switch {
 		case soundSimilarity(c): // servers look among the rows that pass all else
 			last = append(last, c)
 		case leakproof(c, f.cannotFail):
-			safe = append(safe, c)
+			safe = append(safe, f.forRows(c))
 		default:
-			leaky = append(leaky, c)
+			leaky = append(leaky, f.forRows(c))
 		}
 	}
 	if len(leaky) > 0 && len(safe) > 0 {
 		behind := &Case{Whens: []When{{Cond: conjoin(slices.Clone(safe)), Then: conjoin(leaky)}}, Else: boolConst(false), Typ: schema.Bool}
-		l.Filter = conjoin(append(append(safe, behind), last...))
+		leaky = []Expr{behind}
 	}
+	l.Filter = conjoin(slices.Concat(safe, leaky, last))
 }
 
 // soundSimilarity tells that a condition is a VECTOR_SIMILARITY with nothing wrong in its constants.

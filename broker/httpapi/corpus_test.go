@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -54,8 +55,50 @@ func shopHandler(t testing.TB) *Handler {
 	c := testengine.New(t)
 	c.PutParts(t, "shop", schema.TableConfig{Indexing: schema.IndexingConfig{KeepNulls: true}}, s.Fields, all...)
 	c.PutParts(t, "plain", schema.TableConfig{}, s.Fields, all...)
+	c.PutParts(t, "hollow", schema.TableConfig{}, s.Fields, withEmptyLists(s.Fields, all)...)
 	c.PutParts(t, "whole", schema.TableConfig{}, s.Fields, slices.DeleteFunc(whole, func(rows [][]string) bool { return rows == nil })...)
 	return newHandler(t, c, nil)
+}
+
+// withEmptyLists returns segments with lists of no elements in the place of those that are NULL.
+func withEmptyLists(fields []schema.Field, segments [][][]string) [][][]string {
+	out := make([][][]string, len(segments))
+	for i, rows := range segments {
+		for _, row := range rows {
+			row = slices.Clone(row)
+			for k := range row {
+				if fields[k].Type.List && row[k] == testengine.Null {
+					row[k] = "{}"
+				}
+			}
+			out[i] = append(out[i], row)
+		}
+	}
+	return out
+}
+
+// Pinot stores the same for an empty list as for a missing one.
+func TestEmptyListsAreMissing(t *testing.T) {
+	h := shopHandler(t)
+	for _, query := range []string{
+		"SELECT id, tags, nums, arrayLength(temps) FROM %s ORDER BY id",
+		"SELECT id FROM %s ORDER BY arrayLength(tags), id LIMIT 1",
+		"SELECT tags, count(*) FROM %s GROUP BY tags ORDER BY tags",
+		"SELECT tags, nums, sum(id) FROM %s WHERE id > 2 GROUP BY tags, nums ORDER BY 1, 2",
+		"SELECT DISTINCT tags FROM %s ORDER BY tags",
+		"SELECT arrayLength(tags), count(*) FROM %s GROUP BY 1 ORDER BY 1",
+		"SELECT countMV(tags), distinctCountMV(tags), minMV(nums) FROM %s",
+		"SELECT id FROM %s WHERE tags = 'null'",
+		"SELECT id, tags FROM %s WHERE tags <> 'null' ORDER BY id",
+		"SELECT id FROM %s WHERE tags NOT IN ('a', 'null') OR id = 1 ORDER BY id",
+		"SELECT tags, count(*) FROM %s WHERE nums < 2 GROUP BY tags ORDER BY tags",
+		"SELECT id FROM %s WHERE arrayLength(tags) = 1 ORDER BY id",
+	} {
+		want, got := post(t, h, sqlBody{"sql": fmt.Sprintf(query, "plain")}), post(t, h, sqlBody{"sql": fmt.Sprintf(query, "hollow")})
+		if len(want.Exceptions) > 0 || !reflect.DeepEqual(got.ResultTable, want.ResultTable) {
+			t.Errorf("%s:\n got %v %v\nwant %v %v", query, got.ResultTable, got.Exceptions, want.ResultTable, want.Exceptions)
+		}
+	}
 }
 
 var (
@@ -170,7 +213,7 @@ func TestDefaultsKeepConditionsPlain(t *testing.T) {
 	f("SELECT count(*) FROM shop WHERE pts < 50", "Filter: ((pts < 50) OR (pts IS NULL))")
 	f("SELECT city, count(*) FROM shop WHERE city IN ('Oslo', 'Rome') GROUP BY city", "Group Key: city")
 	f("SELECT count(*) FROM shop WHERE ms BETWEEN 1 AND 3000000000", "Filter: ((ms >= 1) AND (ms <= 3000000000))")
-	f("SELECT tags, count(*) FROM shop GROUP BY tags", "Output: unnest(tags), #1")
+	f("SELECT tags, count(*) FROM shop GROUP BY tags", "ELSE tags END), #1")
 }
 
 // The arguments of ADD become a chain, and calls within each other one that is deeper than any text may nest.

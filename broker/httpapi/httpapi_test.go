@@ -109,7 +109,7 @@ func TestValuesOfEveryType(t *testing.T) {
 	f("ts", "TIMESTAMP", `[["2024-01-02 03:04:05.678"],["1969-12-31 23:59:59.999"]]`)
 	f("at", "TIMESTAMP", `[["2024-01-02 03:04:05.0"],["2024-07-01 10:00:00.0"]]`)
 	f("tags", "STRING_ARRAY", `[[["a","b"]],[["x y",null]]]`)
-	f("marks", "INT_ARRAY", "[[[1,2]],[[]]]")
+	f("marks", "INT_ARRAY", "[[[1,2]],[[-2147483648]]]")
 	f("raw", "BYTES", `[["00ff"],[""]]`)
 	f("uid", "UUID", `[["00112233-4455-6677-8899-aabbccddeeff"],["ffffffff-ffff-ffff-ffff-ffffffffffff"]]`)
 	f("doc", "JSON", `[["{\"k\":1}"],["\"<&>\""]]`)

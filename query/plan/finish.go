@@ -153,7 +153,9 @@ func (f *finisher) conditions(n Node) {
 	case *Leaf:
 		n.Filter = f.z.onlyTrueOrNil(n.Filter)
 		n.completeSimilarities()
-		f.z.plainConditions(n)
+		if f.z.plainConditions(n); f.z.dialect == fn.Pinot {
+			n.fillEmptyLists()
+		}
 		for i := range n.Joins {
 			n.Joins[i].Residual = f.z.onlyTrueOrNil(n.Joins[i].Residual)
 		}

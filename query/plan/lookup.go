@@ -57,5 +57,27 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 	if err != nil {
 		return nil, at(err, int(f.Location))
 	}
+	if missing := x.lookedUpDefault(e); missing != nil {
+		return orElse(e, missing), nil
+	}
 	return e, nil
+}
+
+// lookedUpDefault returns the default of the column that the subquery of lookUp reads, which is
+// Pinot's answer where no row has the key. It is nil where columns are read with their NULLs.
+func (x *exprBinder) lookedUpDefault(e Expr) Expr {
+	sub, ok := e.(*subExpr)
+	if !ok {
+		return nil
+	}
+	table := sub.query.body.(*selectBody).from.items[0].(*relItem).rel.query
+	v, ok := table.body.(*selectBody).targets[0].expr.(*colVar)
+	if !ok {
+		return nil
+	}
+	_, missing, filled := filledColumn(v.rel.read(x.ctx, v.col, 0))
+	if !filled || missing.Value.Type.List {
+		return nil
+	}
+	return missing
 }

@@ -101,9 +101,10 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 		return nil, sqlerr.Unsupported("an aggregation with ORDER BY beside GROUP BY a multi-value column")
 	}
 	partial := Node(&Aggregate{Input: n, GroupBy: lists, Aggs: calls, Partial: true, Out: cols})
+	grouped := lists
 	if fusable(n) {
 		if leaf := p.leafAggregate(n.(*Leaf), lists, calls, cols); leaf != nil {
-			partial, calls = leaf, leaf.Aggs
+			partial, calls, grouped = leaf, leaf.Aggs, leaf.GroupBy
 		}
 	}
 	for i, k := range keys { // one after the other, which gives all combinations
@@ -114,6 +115,9 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 		unnest, _, err := fn.Resolve("unnest", []schema.Type{lists[i].Type()}, fn.Postgres)
 		if err != nil {
 			return nil, err
+		}
+		if _, with, ok := filledList(grouped[i]); ok { // else it is filled already, if at all
+			apart.Exprs[i] = unlessEmpty(apart.Exprs[i], with)
 		}
 		apart.Exprs[i], apart.Out[i].Type = &Call{Fn: unnest, Args: []Expr{apart.Exprs[i]}, Typ: k.Type()}, k.Type()
 		partial = apart

@@ -219,15 +219,19 @@ func (z *normalizer) plainCondition(e Expr, sifted []int) Expr {
 		return e
 	}
 	_, passesPlain, known := z.passesNull(plain)
-	switch {
-	case !known:
+	if !known {
 		return e
-	case passes == passesPlain || passes && slices.Contains(sifted, ref.Index):
-		return z.expr(plain)
-	case passes:
-		return foldLogic([]Expr{z.expr(plain), &IsNull{Arg: ref}}, true)
 	}
-	return foldLogic([]Expr{z.expr(plain), &IsNull{Arg: ref, Negated: true}}, false)
+	if plain = z.expr(plain); ref.Typ.List {
+		plain = z.withEmptyLists(plain, ref, passes)
+	}
+	switch {
+	case passes == passesPlain || passes && slices.Contains(sifted, ref.Index):
+		return plain
+	case passes:
+		return foldLogic([]Expr{plain, &IsNull{Arg: ref}}, true)
+	}
+	return foldLogic([]Expr{plain, &IsNull{Arg: ref, Negated: true}}, false)
 }
 
 // passesNull tells of a condition on one column whether it is true where that is NULL.

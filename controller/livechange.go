@@ -3,6 +3,7 @@ package controller
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -182,6 +183,9 @@ func (c *Controller) updateTable(ctx context.Context, tab *pb.Table, d *definiti
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return err
+	}
+	if was := def.Config.Encryption.Key; was != "" && d.config.Encryption.Key == "" {
+		d.warnings = append(d.warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table leaves its key %s for the cluster's", was))
 	}
 	if repartitions(def, d) {
 		_, err := c.changeTable(ctx, tab, d, liveChange{words: "partitionBy"})

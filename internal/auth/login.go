@@ -83,7 +83,7 @@ const (
 	// ErrUnobserved wraps the error of an observer.
 	ErrUnobserved = loginError("the login cannot be recorded")
 	// ErrExpired is the end of credentials that were good.
-	ErrExpired = loginError("the session is over: log in again")
+	ErrExpired = loginError("the session or token has expired or was revoked: log in again, or get a new token")
 
 	errBarred   = loginError("the user was dropped or may no longer log in")
 	errNeedsTLS = loginError("a token or a password of the directory is taken only over TLS: connect with sslmode=verify-full")

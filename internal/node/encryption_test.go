@@ -279,4 +279,5 @@ func TestEncryptionRoles(t *testing.T) {
 	if got := answer(login(t, n, "op"), "ALTER TABLE t SET (encryption_key = 'aws-kms:cluster')"); got != "ERROR 42501" {
 		t.Errorf("the owner changes the key: %s", got)
 	}
+	f("admin", "PUT /tables/t", fmt.Sprintf(config, ""), http.StatusOK, "leaves its key aws-kms:k")
 }

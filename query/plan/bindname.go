@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -140,7 +141,13 @@ func (b *binder) pinotName(n *pg.Node) (string, bool) {
 	case *pg.Node_FuncCall:
 		return b.pinotCallName(x.FuncCall)
 	case *pg.Node_CaseExpr:
-		return "case", b.singleStage()
+		if b.singleStage() {
+			return b.pinotCaseName(x.CaseExpr), true
+		}
+	case *pg.Node_BoolExpr:
+		if b.singleStage() {
+			return b.pinotListName(logicWords[x.BoolExpr.Boolop], x.BoolExpr.Args)
+		}
 	case *pg.Node_TypeCast:
 		arg, ok := b.pinotName(x.TypeCast.Arg)
 		if ids := b.stmt.Idents(int(x.TypeCast.TypeName.Location)); len(ids) == 1 && b.singleStage() {
@@ -164,6 +171,37 @@ func (b *binder) pinotName(n *pg.Node) (string, bool) {
 var operatorWords = map[string]string{
 	"+": "plus", "-": "minus", "*": "times", "/": "divide", "%": "mod", "=": "equals", "<>": "not_equals",
 	">": "greater_than", ">=": "greater_than_or_equal", "<": "less_than", "<=": "less_than_or_equal",
+}
+
+var logicWords = map[pg.BoolExprType]string{pg.BoolExprType_AND_EXPR: "and", pg.BoolExprType_OR_EXPR: "or", pg.BoolExprType_NOT_EXPR: "not"}
+
+// pinotListName prints expressions as the arguments of a function.
+func (b *binder) pinotListName(word string, args []*pg.Node) (string, bool) {
+	list := make([]string, len(args))
+	for i, a := range args {
+		var ok bool
+		if list[i], ok = b.pinotName(a); !ok {
+			return "", false
+		}
+	}
+	return word + "(" + strings.Join(list, ",") + ")", true
+}
+
+// pinotCaseName prints a CASE as a function of its conditions and results. Trino finds the column by this name.
+func (b *binder) pinotCaseName(c *pg.CaseExpr) string {
+	var args []*pg.Node
+	for _, n := range c.Args {
+		cond := n.GetCaseWhen().GetExpr()
+		if c.Arg != nil {
+			cond = &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{stringNode("=")}, Lexpr: c.Arg, Rexpr: cond}}}
+		}
+		args = append(args, cond, n.GetCaseWhen().GetResult())
+	}
+	args = append(args, cmp.Or(c.Defresult, &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Isnull: true}}}))
+	if name, ok := b.pinotListName("case", args); ok {
+		return name
+	}
+	return "case"
 }
 
 func (b *binder) pinotCallName(f *pg.FuncCall) (string, bool) {

@@ -347,20 +347,32 @@ func pushLimit(l *Limit, d fn.Dialect) {
 	case *Sort:
 		x.Limit = n
 		if leaf, ok := x.Input.(*Leaf); ok && !leaf.Aggregate {
-			leaf.Limit, leaf.OrderBy = n, nil
-			for _, k := range x.Keys {
-				k.Expr = overLeaf(leaf, k.Expr)
-				leaf.OrderBy = append(leaf.OrderBy, k)
-			}
+			leaf.keepFirst(x.Keys, n)
 			return
+		}
+		for _, leaf := range unionLeaves(x.Input) {
+			leaf.keepFirst(x.Keys, n)
 		}
 		wantFirst(x.Input, x.Keys, n, d)
 	case *Leaf:
 		if !x.Aggregate {
 			x.Limit = n
 		}
+	case *SetOp:
+		for _, leaf := range unionLeaves(x) {
+			leaf.Limit = n
+		}
 	case *Filter, *MergeAgg:
 		wantFirst(x, []SortKey{}, n, d)
+	}
+}
+
+// keepFirst cuts the rows of a leaf to the first n by keys over its output.
+func (l *Leaf) keepFirst(keys []SortKey, n int64) {
+	l.Limit, l.OrderBy = n, nil
+	for _, k := range keys {
+		k.Expr = overLeaf(l, k.Expr)
+		l.OrderBy = append(l.OrderBy, k)
 	}
 }
 

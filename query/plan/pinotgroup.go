@@ -135,6 +135,8 @@ func partialAggs(n Node, others []AggCall) []AggCall {
 		return n.Aggs
 	case *Project:
 		return partialAggs(n.Input, others)
+	case *SetOp:
+		return partialAggs(n.Left, others)
 	}
 	return others
 }

@@ -153,7 +153,7 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 // distinctAsGroups makes SELECT DISTINCT over one table a grouping, which
 // servers do.
 func distinctAsGroups(n Node, b *selectBody) {
-	if !b.unique || b.grouped || b.filled != nil || b.qualify != nil || !fusable(n) {
+	if !b.unique || b.grouped || b.filled != nil || b.qualify != nil || !fusable(n) && unionLeaves(n) == nil {
 		return
 	}
 	for _, t := range b.targets {
@@ -266,10 +266,8 @@ func (p *planner) aggregate(n Node, l *layout, b *selectBody) (Node, *layout, er
 		n, err := p.aggregateElements(n, groups, calls, out)
 		return n, after, err
 	}
-	if fusable(n) {
-		if leaf := p.leafAggregate(n.(*Leaf), groups, calls, out); leaf != nil {
-			return &MergeAgg{Input: leaf, Groups: len(groups), Aggs: leaf.Aggs, GroupingSets: b.sets, NumberSets: number, Wanted: wantAll(), Out: out}, after, nil
-		}
+	if partial := inLeaves(n, func(l *Leaf) *Leaf { return p.leafAggregate(l, groups, calls, out) }); partial != nil {
+		return &MergeAgg{Input: partial, Groups: len(groups), Aggs: partialAggs(partial, calls), GroupingSets: b.sets, NumberSets: number, Wanted: wantAll(), Out: out}, after, nil
 	}
 	return &Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.sets, NumberSets: number, Out: out}, after, nil
 }
@@ -463,27 +461,28 @@ func (o *outputs) origins() {
 // project computes expressions: in the leaf where it can, not at all where
 // they are the columns as they are.
 func (p *planner) project(n Node, exprs []Expr, out []OutCol) Node {
-	if fusable(n) {
-		leaf := n.(*Leaf)
-		list := make([]Expr, len(exprs))
-		ok := true
-		for i, e := range exprs {
-			list[i] = overLeaf(leaf, e)
-			ok = ok && leafSafe(list[i], p.dialect)
-		}
-		if ok {
-			l := *leaf
-			l.Output, l.Out, l.OutNames = list, out, nil
-			for _, c := range out {
-				l.OutNames = append(l.OutNames, c.Name)
-			}
-			return &l
-		}
+	if fused := inLeaves(n, func(l *Leaf) *Leaf { return p.leafProject(l, exprs, out) }); fused != nil {
+		return fused
 	}
 	if isIdentity(exprs, n.Columns()) && renameColumns(n, out) {
 		return n
 	}
 	return &Project{Input: n, Exprs: exprs, Out: out}
+}
+
+// leafProject moves expressions into a leaf; nil if one of them needs the broker.
+func (p *planner) leafProject(leaf *Leaf, exprs []Expr, out []OutCol) *Leaf {
+	l := *leaf
+	l.Output, l.Out, l.OutNames = make([]Expr, len(exprs)), out, nil
+	for i, e := range exprs {
+		if l.Output[i] = overLeaf(leaf, e); !leafSafe(l.Output[i], p.dialect) {
+			return nil
+		}
+	}
+	for _, c := range out {
+		l.OutNames = append(l.OutNames, c.Name)
+	}
+	return &l
 }
 
 // isIdentity reports whether expressions are the columns as they are.

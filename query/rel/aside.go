@@ -65,7 +65,7 @@ func asksServers(n plan.Node) bool {
 func slow(n plan.Node) bool {
 	switch n := n.(type) {
 	case *plan.Leaf:
-		return len(n.Joins) > 0
+		return len(n.Joins) > 0 || n.Aggregate
 	case *plan.MergeAgg, *plan.Aggregate, *plan.Join, *plan.Sort:
 		return readsTable(n)
 	}

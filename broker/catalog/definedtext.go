@@ -46,11 +46,15 @@ func (s *snapshot) nameNow(refs []Ref, r *sql.Reference, path []string) (text st
 		o := s.objects[refs[i].ID]
 		return visibleName(o.space, o.name, path), true
 	}
-	e := s.byOID[tableOID(refs[i].ID)]
+	e := s.referred(refs[i].ID)
 	if e == nil {
 		return "", false
 	}
-	text = visibleName(e.space, e.name, path)
+	name := e.name
+	if half := refs[i].half(); half != "" && e.stored() {
+		name += "_" + string(half)
+	}
+	text = visibleName(e.space, name, path)
 	cols := refs[i].columnsOf(e.table.Schema)
 	if e.stored() && cols != nil {
 		list := make([]string, 0, len(cols))
@@ -66,7 +70,7 @@ func (s *snapshot) nameNow(refs []Ref, r *sql.Reference, path []string) (text st
 		}
 		text = "(SELECT " + strings.Join(list, ", ") + " FROM " + text + ")"
 	}
-	if !r.Aliased && (!strings.EqualFold(e.name, r.Name) || text[0] == '(') {
+	if !r.Aliased && (!strings.EqualFold(name, r.Name) || text[0] == '(') {
 		text += " " + fn.QuoteIdent(r.Name)
 	}
 	return text, true

@@ -368,17 +368,36 @@ func (d *definedCatalog) Relation(ctx context.Context, schemaName, name string, 
 		if r.ID == 0 {
 			return d.c.Relation(ctx, schemaName, name, quoted)
 		}
-		e := d.c.snapshot().byOID[tableOID(r.ID)]
+		e := d.c.snapshot().referred(r.ID)
 		if e == nil {
 			return nil, nil
 		}
 		rel, err := d.c.relationOf(e)
+		if half := r.half(); half != "" && e.stored() {
+			if rel = e.half(half); rel == nil {
+				return nil, nil
+			}
+		}
 		if err == nil && rel.Table != nil {
 			rel.Columns = r.columnsOf(rel.Table.Schema)
 		}
 		return rel, err
 	}
 	return nil, nil
+}
+
+// half returns the type that the name ends with, if it means one half of a table.
+func (r *Ref) half() schema.TableType {
+	_, typ := schema.SplitTableName(strings.ToUpper(r.Name))
+	return typ
+}
+
+// referred returns what has an id, which for a table may be that of either half; nil if nothing has.
+func (s *snapshot) referred(id uint32) *entry {
+	if e := s.byOID[tableOID(id)]; e != nil {
+		return e
+	}
+	return s.byHalf[id]
 }
 
 // columnsOf returns the columns under the names that the definition knows, nil where these

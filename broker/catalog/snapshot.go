@@ -59,6 +59,7 @@ type snapshot struct {
 	exact   map[string]*entry
 	folded  map[string][]*entry   // by lower-case name
 	byOID   map[uint32]*entry     // by the ids of the table, its primary key and that key's index
+	byHalf  map[uint32]*entry     // hybrid tables by the ids of their halves
 	indexed map[uint32]*entry     // by the ids of other indexes
 	refers  map[string][]Referrer // foreign keys, by what they refer to
 
@@ -81,7 +82,7 @@ func newSnapshot(tables []*schema.Table, version uint64, objects []*pb.SQLObject
 	s := &snapshot{
 		objects: map[uint32]*object{}, functions: map[string][]*object{}, comments: map[commentKey]string{}, settings: map[string]*object{}, spaces: slices.Clone(schemas),
 		version: version, exact: map[string]*entry{}, folded: map[string][]*entry{},
-		byOID: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*relDef]*column.Batch{}, defs: relDefs(),
+		byOID: map[uint32]*entry{}, byHalf: map[uint32]*entry{}, indexed: map[uint32]*entry{}, rows: map[*relDef]*column.Batch{}, defs: relDefs(),
 		keys: map[schema.Type]*column.Vector{},
 	}
 	s.names = sync.OnceValue(s.byName)
@@ -117,6 +118,9 @@ func (s *snapshot) add(t *schema.Table) {
 		e.offline = t
 	} else {
 		e.realtime = t
+	}
+	if e.realtime != nil && e.offline != nil {
+		s.byHalf[e.realtime.ID], s.byHalf[e.offline.ID] = e, e
 	}
 	e.table = e.realtime
 	if e.table == nil {
@@ -187,6 +191,18 @@ func (e *entry) relation() *plan.Relation {
 	return r
 }
 
+// half is what the name of the entry reads with a type at its end, nil if it has no such half.
+func (e *entry) half(typ schema.TableType) *plan.Relation {
+	t := e.realtime
+	if typ == schema.Offline {
+		t = e.offline
+	}
+	if t == nil {
+		return nil
+	}
+	return &plan.Relation{Table: t, OID: e.oid}
+}
+
 // find resolves a name of a table: exact when quoted; otherwise the exact
 // lower-case match, else the only one that differs by case. x_REALTIME and
 // x_OFFLINE name one half of x.
@@ -203,13 +219,8 @@ func (s *snapshot) find(name string, quoted bool) (*entry, *plan.Relation) {
 		if n <= 0 || !strings.EqualFold(name[n:], suffix) || quoted && name[n:] != suffix {
 			continue
 		}
-		e := s.findEntry(name[:n], quoted)
-		switch {
-		case e == nil:
-		case half == schema.Realtime && e.realtime != nil:
-			return e, &plan.Relation{Table: e.realtime, OID: e.oid}
-		case half == schema.Offline && e.offline != nil:
-			return e, &plan.Relation{Table: e.offline, OID: e.oid}
+		if e := s.findEntry(name[:n], quoted); e != nil && e.half(half) != nil {
+			return e, e.half(half)
 		}
 	}
 	return nil, nil

@@ -23,9 +23,10 @@ import (
 type Source struct {
 	topic      string
 	opts       []kgo.Opt
-	committed  bool        // records of open and aborted transactions are not read
-	metadata   bool        // records come with their headers
-	fetchBytes int32       // of one fetch of a reader
+	committed  bool  // records of open and aborted transactions are not read
+	metadata   bool  // records come with their headers
+	fetchBytes int32 // of one fetch of a reader
+	only       partitionSet
 	client     *kgo.Client // for metadata only; every reader has its own
 	admin      *kadm.Client
 	dials      *dials // of client
@@ -52,7 +53,7 @@ func Open(ctx context.Context, cfg *schema.StreamConfig, events ingest.Events) (
 		return nil, nil, fmt.Errorf("kafka: %w", err)
 	}
 	return &Source{
-		topic: cfg.Topic, opts: o.client, committed: o.committed, metadata: cfg.Metadata, fetchBytes: o.fetchBytes,
+		topic: cfg.Topic, opts: o.client, committed: o.committed, metadata: cfg.Metadata, fetchBytes: o.fetchBytes, only: o.only,
 		client: cl, admin: kadm.NewClient(cl), dials: d, events: events, broker: o.broker, iam: o.iam,
 	}, warnings, nil
 }
@@ -75,7 +76,7 @@ func (s *Source) Close() error {
 	return nil
 }
 
-// Partitions lists the partitions as the brokers know them now.
+// Partitions lists the partitions as the brokers know them now, but for those that partition.ids leaves out.
 func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	t, err := s.describe(ctx, s.client)
 	if err != nil {
@@ -83,7 +84,12 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 	}
 	out := make([]ingest.Partition, 0, len(t.partitions))
 	for _, p := range t.partitions {
-		out = append(out, ingest.Partition{ID: uint32(p), Name: strconv.Itoa(int(p)), Stream: t.id})
+		if s.only.has(uint32(p)) {
+			out = append(out, ingest.Partition{ID: uint32(p), Name: strconv.Itoa(int(p)), Stream: t.id})
+		}
+	}
+	if len(out) == 0 && len(t.partitions) > 0 {
+		return nil, fmt.Errorf("kafka: partition.ids names none of the %d partitions of %s", len(t.partitions), s.topic)
 	}
 	s.noteCount(len(out))
 	return out, nil

@@ -66,6 +66,7 @@ type options struct {
 	client     []kgo.Opt
 	committed  bool
 	fetchBytes int32
+	only       partitionSet
 	broker     string    // the first, for messages
 	iam        *iamLogin // nil with other logins
 }
@@ -87,6 +88,9 @@ func readOptions(ctx context.Context, cfg *schema.StreamConfig) (options, []stri
 		return o, nil, err
 	}
 	if o.fetchBytes, err = fetchBytes(p.get("max.partition.fetch.bytes")); err != nil {
+		return o, nil, err
+	}
+	if o.only, err = parsePartitionSet(p.get("partition.ids")); err != nil {
 		return o, nil, err
 	}
 	o.committed, o.broker = committed, brokers[0]

@@ -43,7 +43,7 @@ func (t *target) fromText(s, raw []byte) string {
 // unless only spaces are lost, as in PostgreSQL. NUL is no character of SQL.
 func (t *target) putText(s []byte) string {
 	if at := bytes.IndexByte(s, 0); at >= 0 {
-		if !t.lenient {
+		if !t.cutAtNUL {
 			return "text contains the character \\u0000"
 		}
 		s = s[:at]

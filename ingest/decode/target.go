@@ -49,6 +49,7 @@ type target struct {
 	standIn     *column.Vector // one row: the value of records without one; nil: NULL
 	fromArrival bool
 	lenient     bool    // as Options.Lenient
+	cutAtNUL    bool    // a text ends before its first NUL
 	filler      *Filler // for formats whose values have types
 
 	lo, hi    int64 // opInt; opScaled: the bounds that the precision sets
@@ -138,7 +139,7 @@ func (t *target) excused() bool {
 }
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
-	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: opt.Lenient, maxDepth: opt.MaxDepth}
+	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: opt.Lenient, cutAtNUL: opt.Lenient || opt.CutAtNUL, maxDepth: opt.MaxDepth}
 	if t.maxDepth <= 0 {
 		t.maxDepth = DefaultMaxDepth
 	}

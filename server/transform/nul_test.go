@@ -1,0 +1,40 @@
+package transform
+
+import (
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func TestFilesOfPinotTablesAreCutAtNUL(t *testing.T) {
+	in := file.Input{Path: filepath.Join(t.TempDir(), "a.json"), Format: file.JSON}
+	if err := os.WriteFile(in.Path, []byte(`{"s":"a\u0000b"}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f := func(keys string, cut bool) {
+		t.Helper()
+		cfg, name, typ, _, err := schema.ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE"` + keys + "}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "s", Type: schema.Text}}}
+		r, err := OpenFile(t.Context(), in, schema.NewTable(1, 1, name, typ, s, cfg), file.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		b, err := r.Next(t.Context())
+		if err == io.EOF || cut != (err == nil) || cut && string(b.Cols[0].Bytes(0)) != "a" {
+			t.Errorf("%s: %v, %v", keys, b, err)
+		}
+	}
+	const pinot = `,"segmentsConfig":{},"tenants":{},"tableIndexConfig":{}`
+	f(pinot, true)
+	f(pinot+`,"ingestionConfig":{"transformConfigs":[{"columnName":"s","transformFunction":"lower(s)"}]}`, true)
+	f(pinot+`,"ingestionConfig":{"continueOnError":false}`, false)
+	f("", false)
+}

@@ -135,11 +135,7 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 		return 0, false
 	}
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
-	step := 24 * time.Hour
-	if def.Config.Hourly {
-		step = time.Hour
-	}
-	at = field.Earlier(f.newest.at, step)
+	at = field.Earlier(f.newest.at, boundaryStep(def))
 	if f.exact {
 		at = min(f.newest.at, f.moved)
 	}
@@ -152,6 +148,33 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 		at = max(at, min(f.oldest.at-1, f.newest.at))
 	}
 	return at, true
+}
+
+// boundaryStep is how far before its newest row the files of an OFFLINE table count as complete.
+func boundaryStep(def *schema.Table) time.Duration {
+	if def.Config.Hourly {
+		return time.Hour
+	}
+	return 24 * time.Hour
+}
+
+// reachOfImport lets a segment that is copied from Pinot end where the rows end that it stands for, as the task's own
+// do: if their times were rounded, the REALTIME half would else answer for the last period once more.
+func (c *Controller) reachOfImport(offline *pb.Table, seg *pb.Segment) error {
+	realtime := c.State().OtherHalf(offline)
+	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
+		return nil
+	}
+	def, err := api.DecodeTable(realtime)
+	if err != nil || def.Config.ImportWatermark == 0 {
+		return err
+	}
+	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
+	period := def.Config.Tasks[schema.TaskRealtimeToOffline].Period("roundBucketTimePeriod", 0)
+	if width := field.FromMicros(period.Microseconds()); width > 0 && field.CountsTime() && seg.MaxTime%width == 0 {
+		seg.MaxTime = max(seg.MaxTime, min(seg.MaxTime+width, field.FromMicros(def.Config.ImportWatermark*1000))-1)
+	}
+	return nil
 }
 
 // newestRow returns the time of the newest visible row of a table. Segments with times
@@ -341,8 +364,16 @@ func (c *Controller) freeBoundary(ctx context.Context, offline *pb.Table) error 
 			return err
 		}
 	}
+	return c.keepBoundaryNow(ctx, offline.Id)
+}
+
+// keepBoundaryNow applies the rule to one table, by the id of its OFFLINE half.
+func (c *Controller) keepBoundaryNow(ctx context.Context, id uint32) error {
 	st := c.State()
-	offline = st.Table(offline.Id)
+	offline := st.Table(id)
+	if offline == nil || offline.Boundary.GetFixed() {
+		return nil
+	}
 	if other := st.OtherHalf(offline); other != nil {
 		return c.keepBoundary(ctx, st, offline, other, c.observed(ctx))
 	}

@@ -116,6 +116,8 @@ func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, erro
 	cfg, name, typ, warnings, faults := schema.ParseFaultyPinotTable(configJSON)
 	d, err := schemaFor(c.State(), name, schemaJSON)
 	switch {
+	case faults != nil && err != nil && schemaJSON != nil && name != "":
+		return nil, invalid("%v; table config: %v", err, oneLine(faults))
 	case faults != nil && (cfg == nil || err != nil):
 		return nil, invalid("table config: %v", oneLine(faults))
 	case err != nil:
@@ -285,6 +287,9 @@ func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []by
 // deleteTable drops a table with everything in it; of a hybrid one only the half of a
 // type, unless that is "".
 func (c *Controller) deleteTable(ctx context.Context, name, typ string) error {
+	if err := inLogicalTable(c.State(), name, typ); err != nil {
+		return err
+	}
 	if typ != "" && len(c.State().TablesNamed(name)) == 1 {
 		typ = "" // older controllers know no types here
 	}
@@ -296,6 +301,9 @@ func (c *Controller) deleteTable(ctx context.Context, name, typ string) error {
 }
 
 func (c *Controller) deleteSchema(ctx context.Context, name string) error {
+	if logicalNamed(c.State(), name) != nil {
+		return conflict("the logical table %s uses the schema: delete that first", name)
+	}
 	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})
 	return err
 }

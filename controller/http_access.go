@@ -25,7 +25,7 @@ var forEverybody = setOf(
 	"/tables", "/tables/{table}/schema", "/tables/livebrokers", "/tables/{table}/livebrokers", "/tables/{table}/instances", "/tableConfigs",
 	"/schemas", "/schemas/{schema}", "/schemas/fieldSpec", "/schemas/info", "/brokers/tables", "/brokers/tables/{table}",
 	"/v2/brokers/tables", "/v2/brokers/tables/{table}", "/users", "/users/{user}", "/v1/roles", "/v1/roles/{role}", "/v1/policies",
-	"/v1/dashboards", "/v1/dashboards/{dashboard}", "/v1/savedQueries", "/v2/brokers/tenants/{tenant}",
+	"/v1/dashboards", "/v1/dashboards/{dashboard}", "/v1/savedQueries", "/v2/brokers/tenants/{tenant}", "/logicalTables",
 )
 
 // withValues are the paths that give values of a table's rows: they are for who may read all of them.

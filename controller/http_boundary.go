@@ -1,12 +1,14 @@
 package controller
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -98,4 +100,32 @@ func (c *Controller) deleteBoundary(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return changed("Time boundary successfully deleted: it follows the files that are loaded", nil), nil
+}
+
+// putMoveMark lets the task that moves rows to the OFFLINE half go on where that of another cluster stood.
+func (c *Controller) putMoveMark(r *http.Request) (any, error) {
+	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
+		return nil, invalid("only %s can be told how far it has come, not %s", schema.TaskRealtimeToOffline, kind)
+	}
+	offline, _, err := c.hybrid(r)
+	if err != nil {
+		return nil, err
+	}
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var mark tasks.MoveMark
+	if json.Unmarshal(body, &mark) != nil || mark.Watermark <= 0 || mark.Watermark > c.cfg.Now().UnixMilli() {
+		return nil, invalid("watermarkMs must be a time in the past, in milliseconds since 1970")
+	}
+	tab := c.State().OtherHalf(offline)
+	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
+		return nil, conflict("rows of %s were moved up to %d already: another watermark would double or lose some", typedName(tab), until/1000)
+	}
+	set := &pb.TaskMark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
+	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
+		return nil, err
+	}
+	return changed(fmt.Sprintf("%s goes on at %d", set.Type, mark.Watermark), nil), c.keepBoundaryNow(r.Context(), offline.Id)
 }

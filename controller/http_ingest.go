@@ -164,6 +164,11 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 	if err != nil {
 		return nil, err
 	}
+	for i, text := range unused { // who sent the file does not know where it lay here
+		if !strings.HasPrefix(load.Path, "s3://") {
+			unused[i] = strings.ReplaceAll(text, load.Path, "the file")
+		}
+	}
 	return changed(fmt.Sprintf("Successfully ingested %d rows into table: %s as segments: %s", l.Rows, typedName(tab), firstOf(names, 5)), unused), nil
 }
 

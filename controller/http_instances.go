@@ -158,6 +158,9 @@ func (c *Controller) byTable(r *http.Request) map[string][]broker {
 	for t := range c.State().Tables() {
 		out[t.Name] = c.brokersOf(r, api.BrokerTenant(t))
 	}
+	for name, tenant := range c.logicalTenants() {
+		out[name] = c.brokersOf(r, tenant)
+	}
 	return out
 }
 

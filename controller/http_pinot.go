@@ -21,6 +21,7 @@ func (c *Controller) pinotRoutes() []route {
 		c.consumerRoutes(),
 		c.indexRoutes(),
 		c.clusterViewRoutes(),
+		c.logicalRoutes(),
 		c.announceRoutes(),
 		c.tenantPartsRoutes(),
 		c.zkRoutes(),
@@ -45,8 +46,6 @@ var lacking = []struct {
 	why string
 	ops []string // method and path
 }{
-	{"There are no logical tables: CREATE VIEW over the tables with UNION ALL does the same.", []string{
-		"POST /logicalTables", "GET /logicalTables/{table}", "PUT /logicalTables/{table}", "DELETE /logicalTables/{table}"}},
 	{"A materialized view is a table with isMaterializedView: the routes of tables show and delete it.", []string{
 		"GET /materializedViews", "GET /materializedViews/{view}", "DELETE /materializedViews/{view}"}},
 	{"There is no language for time series yet: GROUP BY DATETRUNC(…) in SQL gives them (POST /sql).", []string{

@@ -199,8 +199,6 @@ func TestPinotCluster(t *testing.T) {
 		{"GET", "/databases/default/quotas", "", 501, "quota.maxQueriesPerSecond"},
 		{"DELETE", "/databases/cat", "", 404, "cat"},
 		{"POST", "/databases/default/quotas?maxQueriesPerSecond=1", "", 501, "quota.maxQueriesPerSecond"},
-		{"GET", "/logicalTables", "", 200, "[]"},
-		{"POST", "/logicalTables", "{}", 501, "UNION ALL"},
 		{"GET", "/tables/events?state=disable", "", 400, "PUT /tables/{table}/state"},
 		{"POST", "/instances", `{"host":"c","port":2,"type":"server","tags":["gold_OFFLINE"],"pools":{"gold_OFFLINE":3}}`, 200, "Server_c_2"},
 		{"POST", "/instances", `{"host":"c","port":2,"type":"server"}`, 409, "Server_c_2"},
@@ -388,4 +386,10 @@ func TestIngestFile(t *testing.T) {
 	}
 	form = strings.ReplaceAll(form, "1|2", "3|4")
 	f("", 409, "its table was deleted")
+}
+
+func TestFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
+	const doc = `{"tableName":"t","schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"WHAT"}]},
+		"offline":{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"x"}}}`
+	one(t, nil).ask(t, []asked{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
 }

@@ -152,6 +152,9 @@ func (c *Controller) removeTable(r *http.Request) (any, error) {
 }
 
 func (c *Controller) tableSchema(r *http.Request) (any, error) {
+	if st, name := c.State(), r.PathValue("table"); st.TableByName(name) == nil && st.Schema(name) != nil && logicalNamed(st, name) != nil {
+		return clientSchema(st.Schema(name).Json)
+	}
 	tab, err := c.table(r)
 	if err != nil {
 		return nil, err

@@ -50,12 +50,20 @@ func (c *Controller) liveBrokersByTable(r *http.Request) (any, error) {
 	wanted := splitList(r.URL.Query().Get("tables"))
 	observed := c.observed(r.Context())
 	out := map[string][]broker{}
-	for t := range c.State().Tables() {
-		if len(wanted) > 0 && !slices.Contains(wanted, t.Name) && !slices.Contains(wanted, typedName(t)) {
-			continue
+	add := func(tenant string, names ...string) {
+		if len(wanted) > 0 && !slices.ContainsFunc(names, func(name string) bool { return slices.Contains(wanted, name) }) {
+			return
 		}
-		live := slices.DeleteFunc(c.brokersOf(r, api.BrokerTenant(t)), func(b broker) bool { return !observed[b.Instance].alive })
-		out[t.Name], out[typedName(t)] = live, live
+		live := slices.DeleteFunc(c.brokersOf(r, tenant), func(b broker) bool { return !observed[b.Instance].alive })
+		for _, name := range names {
+			out[name] = live
+		}
+	}
+	for t := range c.State().Tables() {
+		add(api.BrokerTenant(t), t.Name, typedName(t))
+	}
+	for name, tenant := range c.logicalTenants() {
+		add(tenant, name)
 	}
 	return out, nil
 }

@@ -38,7 +38,9 @@ func (c *Controller) pinotTaskRoutes() []route {
 		{method: "GET", path: kind + "/debug", summary: "Tasks of a type with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
 		{method: "GET", path: byTable + "/state", summary: "State of each task of a type for a table", out: map[string]string{}, handle: c.taskStates},
 		{method: "GET", path: byTable + "/debug", summary: "Tasks of a type for a table with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
-		{method: "GET", path: byTable + "/metadata", summary: "How far a type of task has come with a table", out: json.RawMessage{}, handle: c.taskMetadata},
+		{method: "GET", path: byTable + "/metadata", summary: "How far a type of task has come with a table", out: taskNode{}, handle: c.taskMetadata},
+		{method: "PUT", path: byTable + "/metadata", summary: "Say before which time the rows of a REALTIME table are in its OFFLINE half already, before RealtimeToOfflineSegmentsTask has moved any",
+			in: tasks.MoveMark{}, out: change{}, handle: c.putMoveMark},
 		{method: "DELETE", path: byTable + "/metadata", summary: "Let a type of task begin with a table anew", out: change{}, handle: c.deleteTaskMetadata},
 		{method: "GET", path: "/tasks/generator/{table}/{taskType}/debug", summary: "What the last looks for work brought", out: []taskGenerator{}, handle: c.taskGeneration},
 		{method: "GET", path: task + "/debug", summary: "A task with its subtasks", params: verbosity, out: taskDebug{}, handle: c.taskDebug},
@@ -500,15 +502,24 @@ func (c *Controller) taskMetadata(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	mark := tab.TaskMarks[kind]
-	if mark == "" {
-		return nil, notFound("%s keeps nothing about table %s", kind, typedName(tab))
+	out := taskNode{}
+	if mark := tab.TaskMarks[kind]; mark != "" {
+		var fields map[string]json.RawMessage
+		if json.Unmarshal([]byte(mark), &fields) != nil {
+			fields = map[string]json.RawMessage{"mark": json.RawMessage(mark)}
+		}
+		out = taskNode{typedName(tab), map[string]string{}}
+		for key, value := range fields {
+			out.Fields[key] = string(value)
+		}
 	}
-	if !json.Valid([]byte(mark)) {
-		raw, err := json.Marshal(mark)
-		return json.RawMessage(raw), err
-	}
-	return json.RawMessage(mark), nil
+	return out, nil
+}
+
+// taskNode is the mark of a task as Pinot shows it, and empty without one.
+type taskNode struct {
+	Table  string            `json:"id,omitempty"`
+	Fields map[string]string `json:"simpleFields,omitempty"`
 }
 
 func (c *Controller) deleteTaskMetadata(r *http.Request) (any, error) {

@@ -18,7 +18,6 @@ func (c *Controller) clusterViewRoutes() []route {
 			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) { return c.leaderOf(typedName(tab)), nil })},
 		{method: "GET", path: "/invalidconfigs", summary: "Settings that this controller could not read: none, as it would not have started", out: map[string]string{},
 			handle: func(*http.Request) (any, error) { return map[string]string{}, nil }},
-		{method: "GET", path: "/logicalTables", summary: "Names of the logical tables: there are none", out: []string{}, handle: noNames},
 		{method: "GET", path: "/timeseries/languages", summary: "Languages for time series: there are none", out: []string{}, handle: noNames},
 		{method: "DELETE", path: "/databases/{database}", summary: "Delete all tables with their schemas", params: [][2]string{{"dryRun", "false does it; default true"}},
 			out: droppedTables{}, handle: c.dropDatabase},

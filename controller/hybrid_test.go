@@ -200,6 +200,22 @@ func TestBoundaryRule(t *testing.T) {
 	}
 }
 
+func TestMoveMarkIsSetOnce(t *testing.T) {
+	l := newLoader(t)
+	const path = "/tasks/RealtimeToOfflineSegmentsTask/events_REALTIME/metadata"
+	l.hybrid()
+	l.ask(t, []asked{
+		{"GET", path, "", 200, "{}"},
+		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
+		{"PUT", path, `{}`, 400, "watermarkMs"},
+		{"PUT", "/tasks/MergeRollupTask/events_REALTIME/metadata", `{"watermarkMs":5000}`, 400, "only RealtimeToOfflineSegmentsTask"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "goes on at 5000"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "goes on at 5000"},
+		{"PUT", path, `{"watermarkMs":4000}`, 409, "would double or lose"},
+		{"GET", path, "", 200, `{"id":"events_REALTIME","simpleFields":{"watermarkMs":"5000"}}`},
+	})
+}
+
 // TestRetentionLeavesNoHole: the boundary is ahead of what the REALTIME half loses.
 func TestRetentionLeavesNoHole(t *testing.T) {
 	l := newLoader(t)

@@ -168,10 +168,19 @@ func (c *Controller) putSchema(ctx context.Context, d *definition, create, drop 
 		}
 		cfg = def.Config
 	}
-	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
+	cmd := &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
 		Schema:  &pb.Schema{Name: d.name, Json: d.schemaJSON},
 		Columns: columnNames(d.schema), Create: create, ExpectedVersion: old.GetVersion(), Keys: tableKeys(d.schema, cfg),
-	}}})
+	}}}
+	if t := logicalNamed(st, d.name); t != nil {
+		view, err := c.defineLogical(ctx, t.config, d.schema, t)
+		if err != nil {
+			return err
+		}
+		cmd = batchOf([]*pb.Command{cmd, view}, "", "")
+	}
+	cmd.Key = newKey()
+	_, err := c.propose(ctx, cmd)
 	return err
 }
 

@@ -101,6 +101,9 @@ func (c *Controller) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, n
 		return nil, err
 	}
 	seg, err := f.describe(tab, name, c.partitionsOf(def, name, f))
+	if err == nil {
+		err = c.reachOfImport(tab, seg)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -116,25 +116,37 @@ func (m *importer) run(ctx context.Context) error {
 	if err := cmp.Or(m.ours.do(ctx, http.MethodGet, "/tables", nil, &ours), m.readInstances(ctx)); err != nil {
 		return err
 	}
-	names := slices.Compact(slices.Sorted(slices.Values(theirs.Tables)))
+	logical, err := logicalNames(ctx, &m.pinot)
+	if err != nil {
+		return fmt.Errorf("logical tables of Pinot: %w", err)
+	}
+	logicalHere, err := logicalNames(ctx, &m.ours)
+	if err != nil {
+		return err
+	}
+	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // these need the others
 	for _, name := range m.only {
 		if !slices.Contains(names, name) {
 			return fmt.Errorf("there is no table %s in Pinot", name)
 		}
 	}
 	if len(m.only) > 0 {
-		names = m.only
+		names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(m.only, name) })
 	}
-	taken, refused, here := 0, 0, slices.Clone(ours.Tables)
+	taken, refused, here := 0, 0, slices.Concat(ours.Tables, logicalHere)
 	for _, name := range names {
-		if exists := slices.Contains(ours.Tables, name); !m.table(ctx, name, exists) {
+		if exists := slices.Contains(here, name); !m.table(ctx, name, here, slices.Contains(logical, name)) {
 			refused++
 		} else if !exists {
 			taken, here = taken+1, append(here, name)
 		}
 	}
 	if m.passwords != "" {
-		if err := m.users(ctx, here); err != nil {
+		parts, err := m.partsOf(ctx, here, logical, logicalHere)
+		if err == nil {
+			err = m.users(ctx, parts)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -152,15 +164,20 @@ func (m *importer) run(ctx context.Context) error {
 	return nil
 }
 
-// table checks or makes one table, unless it exists, copies its segments, and tells what became of it.
-func (m *importer) table(ctx context.Context, name string, exists bool) (ok bool) {
+// table checks or makes one table, unless it is among those here, copies its segments, and tells what became of it.
+func (m *importer) table(ctx context.Context, name string, here []string, logical bool) (ok bool) {
 	t := &importedTable{importer: m, name: name}
 	prepare, verdict := t.define, "can be made"
-	switch {
+	if m.yes {
+		verdict = "made"
+	}
+	switch exists := slices.Contains(here, name); {
+	case exists && logical:
+		prepare, verdict = func(context.Context) error { return nil }, "exists here, and is left as it is"
 	case exists:
 		prepare, verdict = t.resume, "exists here, and is left as it is"
-	case m.yes:
-		verdict = "made"
+	case logical:
+		prepare = func(ctx context.Context) error { return t.defineLogical(ctx, here) }
 	}
 	err := prepare(ctx)
 	if err != nil {
@@ -175,6 +192,11 @@ func (m *importer) table(ctx context.Context, name string, exists bool) (ok bool
 			fmt.Fprintf(m.out, "  FAILED to copy the segments of %s: %v\n", t.copies[i].table, err)
 		}
 	}
+	if t.held != nil && m.yes && err == nil {
+		if err = t.releaseTask(ctx); err != nil {
+			fmt.Fprintf(m.out, "  FAILED to turn the task on that moves rows to the OFFLINE half: %v\n", err)
+		}
+	}
 	return err == nil
 }
 
@@ -184,11 +206,15 @@ type importedTable struct {
 	name   string
 	notes  []string
 	copies []segmentCopy
+	held   *heldTask // nil if none waits for the copies
 }
 
 // define has the table checked, and made with its tenants if that is asked for.
 func (t *importedTable) define(ctx context.Context) error {
 	halves, schema, err := t.definition(ctx)
+	if err == nil {
+		err = t.holdTask(ctx, halves)
+	}
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -26,7 +27,7 @@ func TestFromPinot(t *testing.T) {
 		t.Helper()
 		for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
 			cmd := program(t.Context(), strings.Fields(addresses.Replace(command))...)
-			cmd.Env = append(cmd.Env, "ALLUVIUM_CONTROLLER="+ours, "ALLUVIUM_BROKER=http://"+in.addrs["broker-addr"])
+			cmd.Env = append(cmd.Env, "ALLUVIUM_CONTROLLER="+ours, "ALLUVIUM_BROKER=http://"+in.addrs["broker-addr"], "ALLUVIUM_PINOT_AUTHORIZATION="+pinotLogin)
 			out, _ := cmd.CombinedOutput()
 			lacking := ""
 			for _, w := range want {
@@ -87,6 +88,26 @@ func TestFromPinot(t *testing.T) {
 	}
 	sum("recent", 200)
 
+	// The task that moves rows waits for the copy, and goes on at Pinot's watermark.
+	pinot.noFiles.Store(true)
+	f(imports+"--table moved --segments --yes", "moved: made", "goes on at 2023-11-17T00:00:00Z", "begins behind the watermark", "FAILED to copy")
+	pinot.noFiles.Store(false)
+	f(imports+"--table moved --segments --yes", "copies 2 rows of 1 OFFLINE", "copies 4 rows of 2 REALTIME", "0 made, 0 refused")
+	sum("moved", 15)
+	in.startTask("RealtimeToOfflineSegmentsTask", "moved", func() bool { return in.rowsOf("moved_OFFLINE") == 4 })
+	sum("moved", 15)
+
+	f(imports+"--table stock,history --yes", "history: made", "stock: made")
+	f(imports+"--table stock", "stock: exists here")
+	for _, table := range []string{"stock", "history"} {
+		same("SELECT id, country, tags, amount, ts FROM "+table+" LIMIT 100", "SELECT country, COUNT(*), AVG(amount), DISTINCTCOUNT(id) FROM "+table+" GROUP BY country",
+			"SELECT tags, SUM(cents) FROM "+table+" WHERE tags = 't1' OR id > 7 GROUP BY tags", "SELECT id FROM "+table+" ORDER BY amount DESC LIMIT 1, 2",
+			"SELECT DISTINCT country FROM "+table)
+	}
+	passwords := filepath.Join(in.dir, "passwords")
+	f(imports+"--table orders --yes --users "+passwords, "user admin: exists here", "user some: reads orders", "user everything: reads all tables")
+	sameRights(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
+
 	// Copied rows are those of the table like any others.
 	f("clone orders before")
 	sum("before", 231)
@@ -95,6 +116,24 @@ func TestFromPinot(t *testing.T) {
 	f("table audit orders", "3 ok")
 	in.write("queries.sql", []byte("SELECT nothing FROM recent"))
 	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot fails")
+}
+
+// startTask asks for a task again and again, until it has done enough.
+func (in *installation) startTask(kind, table string, done func() bool) {
+	in.t.Helper()
+	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
+		status, answer := postAs(in.t, "admin", testPassword, "http://"+in.addrs["controller-addr"]+"/v1/tasks", map[string]string{"type": kind, "table": table})
+		if time.Now().After(end) {
+			in.t.Fatalf("%s is not done with %s: %d %s", kind, table, status, answer)
+		}
+	}
+}
+
+func (in *installation) rowsOf(table string) int {
+	_, raw := postAs(in.t, "admin", testPassword, "http://"+in.addrs["broker-addr"]+"/query/sql", map[string]string{"sql": "SELECT id FROM " + table})
+	var answer struct{ NumRowsResultSet int }
+	json.Unmarshal(raw, &answer) // no rows, if it is no answer
+	return answer.NumRowsResultSet
 }
 
 func TestSealedBefore(t *testing.T) {

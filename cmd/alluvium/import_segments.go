@@ -141,6 +141,9 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 // those of a table that exists were begun, nil for a new table.
 func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets) (offsets, error) {
 	all, err := t.segmentsOf(ctx, typ)
+	if err == nil && typ == "OFFLINE" {
+		all, err = t.beforeWatermark(all)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -176,6 +179,7 @@ func (t *importedTable) resume(ctx context.Context) error {
 	if err == nil {
 		err = t.ours.do(ctx, http.MethodGet, t.path(), nil, &ours)
 	}
+	t.held = heldIn(ours["REALTIME"])
 	for _, typ := range slices.Sorted(maps.Keys(ours)) {
 		if err == nil && theirs[typ] != nil && notCopied(ours[typ]) == "" {
 			err = t.resumeHalf(ctx, typ, streamsOf(ours[typ]))

@@ -27,16 +27,43 @@ func (u *pinotUser) allTables() bool {
 	return len(u.Tables) == 0 || slices.ContainsFunc(u.Tables, func(name string) bool { return name == "*" || strings.EqualFold(name, "ALL") })
 }
 
-// reads tells whether the user may query a table.
+// reads tells whether the user may query a table. Pinot's broker does not look at permissions.
 func (u *pinotUser) reads(table string) bool {
 	named := func(name string) bool { raw, _ := schema.SplitTableName(name); return raw == table }
-	mayRead := len(u.Permissions) == 0 || slices.ContainsFunc(u.Permissions, func(p string) bool { return strings.EqualFold(p, "READ") })
+	mayRead := u.Component == "BROKER" || len(u.Permissions) == 0 || slices.ContainsFunc(u.Permissions, func(p string) bool { return strings.EqualFold(p, "READ") })
 	return mayRead && (u.allTables() || slices.ContainsFunc(u.Tables, named)) && !slices.ContainsFunc(u.ExcludeTables, named)
+}
+
+// tableParts has for each table those that a user of Pinot must be let at to query it: the physical tables of a
+// logical one, else the table itself.
+type tableParts map[string][]string
+
+// partsOf finds the parts of tables. A logical table that is here has them as it is here.
+func (m *importer) partsOf(ctx context.Context, tables, theirs, ours []string) (tableParts, error) {
+	out := tableParts{}
+	for _, name := range tables {
+		from := &m.ours
+		if !slices.Contains(ours, name) {
+			if from = &m.pinot; !slices.Contains(theirs, name) {
+				out[name] = []string{name}
+				continue
+			}
+		}
+		var config schema.LogicalTable
+		if err := from.do(ctx, http.MethodGet, "/logicalTables/"+url.PathEscape(name), nil, &config); err != nil {
+			return nil, fmt.Errorf("logical table %s: %w", name, err)
+		}
+		for part := range config.Tables {
+			raw, _ := schema.SplitTableName(part)
+			out[name] = append(out[name], raw)
+		}
+	}
+	return out, nil
 }
 
 // roleOf returns the document of /v1/roles for a user of Pinot's components, and what it may do in words. Only who
 // administers all tables at the controller becomes an administrator; others read what the broker let them.
-func roleOf(components map[string]*pinotUser, tables []string) (doc map[string]any, words string) {
+func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]any, words string) {
 	doc = map[string]any{"login": true}
 	if u := components["CONTROLLER"]; u != nil && u.Role == "ADMIN" && u.allTables() && len(u.ExcludeTables) == 0 {
 		doc["admin"] = true
@@ -51,7 +78,9 @@ func roleOf(components map[string]*pinotUser, tables []string) (doc map[string]a
 		return doc, "reads all tables"
 	}
 	var grants []map[string]any
-	tables = slices.DeleteFunc(slices.Clone(tables), func(name string) bool { return !u.reads(name) })
+	tables := slices.DeleteFunc(slices.Sorted(maps.Keys(parts)), func(name string) bool {
+		return slices.ContainsFunc(parts[name], func(part string) bool { return !u.reads(part) })
+	})
 	for _, name := range tables {
 		grants = append(grants, map[string]any{"on": access.Table, "name": name, "privileges": access.Select.Names()})
 		if space, _ := schema.SplitSchema(name); space != "" {
@@ -64,7 +93,7 @@ func roleOf(components map[string]*pinotUser, tables []string) (doc map[string]a
 
 // users makes those of Pinot that this cluster lacks, with rights on some of its tables. Pinot tells no password: each gets a new one,
 // which is in the file before it counts.
-func (m *importer) users(ctx context.Context, tables []string) error {
+func (m *importer) users(ctx context.Context, tables tableParts) error {
 	var theirs struct{ Users map[string]*pinotUser }
 	if err := m.pinot.do(ctx, http.MethodGet, "/users", nil, &theirs); err != nil {
 		return fmt.Errorf("users of Pinot: %w", err)

@@ -1,9 +1,14 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
+	"io"
+	"net/http"
+	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRolesOfPinotUsers(t *testing.T) {
@@ -13,7 +18,7 @@ func TestRolesOfPinotUsers(t *testing.T) {
 		if err := json.Unmarshal([]byte(components), &users); err != nil {
 			t.Fatal(err)
 		}
-		doc, words := roleOf(users, []string{"a", "b", "c"})
+		doc, words := roleOf(users, tableParts{"a": {"a"}, "b": {"b"}, "c": {"c"}, "ac": {"a", "c"}})
 		if text, _ := json.Marshal(doc); words != want || strings.Contains(string(text), "admin") != (want == "an administrator") {
 			t.Errorf("%s: %s, %s; want %s", components, words, text, want)
 		}
@@ -23,7 +28,52 @@ func TestRolesOfPinotUsers(t *testing.T) {
 	f(`{"BROKER": {"role": "ADMIN"}}`, "reads all tables")
 	f(`{"BROKER": {"tables": ["b_REALTIME", "gone"]}, "CONTROLLER": {"role": "USER"}}`, "reads b")
 	f(`{"BROKER": {"tables": ["gone"]}}`, "reads no table")
-	f(`{"BROKER": {"tables": ["ALL"], "excludeTables": ["b"]}}`, "reads a, c")
-	f(`{"BROKER": {"permissions": ["CREATE"]}}`, "reads no table")
+	f(`{"BROKER": {"tables": ["ALL"], "excludeTables": ["b"]}}`, "reads a, ac, c")
+	f(`{"BROKER": {"tables": ["ac"]}}`, "reads no table")
+	f(`{"BROKER": {"component": "BROKER", "permissions": ["CREATE"]}}`, "reads all tables")
+	f(`{"CONTROLLER": {"permissions": ["CREATE"]}}`, "reads no table")
 	f(`{"SERVER": {"role": "ADMIN"}}`, "reads no table")
+}
+
+func postAs(t *testing.T, user, password, url string, doc any) (status int, answer []byte) {
+	t.Helper()
+	body, _ := json.Marshal(doc)
+	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, bytes.NewReader(body))
+	req.Header.Set("Content-Type", "application/json")
+	req.SetBasicAuth(user, password)
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer res.Body.Close()
+	if answer, err = io.ReadAll(res.Body); err != nil {
+		t.Fatal(err)
+	}
+	return res.StatusCode, answer
+}
+
+// sameRights checks that the users of a file of passwords may query the tables here that they may query in Pinot, and no others.
+func sameRights(t *testing.T, pinot, broker, file string) {
+	t.Helper()
+	raw, err := os.ReadFile(file)
+	if err != nil || len(strings.Fields(string(raw))) != len(pinotUsers) {
+		t.Fatalf("passwords: %q, %v", raw, err)
+	}
+	reads := func(url, user, password, table string) bool {
+		_, answer := postAs(t, user, password, url+"/query/sql", map[string]string{"sql": "SELECT COUNT(*) FROM " + table})
+		return bytes.Contains(answer, []byte(`"rows":[[`))
+	}
+	for _, line := range strings.Fields(string(raw)) {
+		user, password, _ := strings.Cut(line, ":")
+		for end := time.Now().Add(time.Minute); !reads(broker, user, password, "pg_namespace"); time.Sleep(50 * time.Millisecond) {
+			if time.Now().After(end) {
+				t.Fatalf("the broker does not hear of %s", user)
+			}
+		}
+		for _, table := range []string{"orders", "archive", "stock"} {
+			if there := reads(pinot, user, user, table); there != reads(broker, user, password, table) {
+				t.Errorf("%s reads %s in Pinot: %v, and here the opposite", user, table, there)
+			}
+		}
+	}
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -25,8 +26,21 @@ import (
 
 // pinotAnswers were recorded of Apache Pinot 1.5.1. The test does that when ALLUVIUM_TEST_PINOT has the URLs of the
 // controller and the broker, with a comma between them, of an empty Pinot of one server that takes Groovy
-// (controller.disable.ingestion.groovy=false), and ALLUVIUM_TEST_KAFKA the address of an empty Kafka.
+// (controller.disable.ingestion.groovy=false) and whose controller and broker have ZkBasicAuthAccessControlFactory,
+// and ALLUVIUM_TEST_KAFKA the address of an empty Kafka.
 const pinotAnswers = "testdata/pinot.json"
+
+// pinotLogin is that of Pinot's first user. Each has its name as password.
+const pinotLogin = "Basic YWRtaW46YWRtaW4="
+
+// pinotUsers are those of the broker, with their rights.
+var pinotUsers = map[string]string{
+	"everything": `"role":"USER"`,
+	"some":       `"role":"USER","tables":["orders","stock"]`,
+	"most":       `"role":"USER","excludeTables":["archive"]`,
+	"writer":     `"role":"USER","tables":["orders"],"permissions":["CREATE"]`,
+	"keeper":     `"role":"ADMIN","tables":["archive"]`,
+}
 
 type pinotAnswer struct {
 	Status int             `json:"status"`
@@ -101,12 +115,19 @@ func (p *testPinot) fillTopics() {
 }
 
 // event returns a record of the day of its id. Some lack the country.
-func event(id int) []byte {
+func event(id int) []byte { return eventAt(id, 1_700_000_000_000+id*dayMillis) }
+
+const dayMillis = 86_400_000
+
+// dayOf returns when the day of an event begins.
+func dayOf(id int) int { return (1_700_000_000_000/dayMillis + id) * dayMillis }
+
+func eventAt(id, ts int) []byte {
 	country := fmt.Sprintf(`"country": "c%d", `, id%3)
 	if id%5 == 4 {
 		country = ""
 	}
-	return fmt.Appendf(nil, `{"id": %d, %s"amount": %d.25, "tags": ["a", "t%d"], "ts": %d}`+"\n", id, country, id, id%4, 1_700_000_000_000+id*86_400_000)
+	return fmt.Appendf(nil, `{"id": %d, %s"amount": %d.25, "tags": ["a", "t%d"], "ts": %d}`+"\n", id, country, id, id%4, ts)
 }
 
 func (p *testPinot) produce(topic string, partition int32, ids ...int) {
@@ -119,8 +140,12 @@ func (p *testPinot) produce(topic string, partition int32, ids ...int) {
 func (p *testPinot) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	key := struct{ SQL string }{r.URL.RequestURI()}
-	if r.Header.Get("Authorization") != "" || r.Method != http.MethodGet && (r.URL.Path != "/query/sql" || json.Unmarshal(body, &key) != nil) {
+	user, password, _ := r.BasicAuth()
+	if user == "" || user != password || r.Method != http.MethodGet && (r.URL.Path != "/query/sql" || json.Unmarshal(body, &key) != nil) {
 		p.t.Errorf("Pinot got %s %s with the login %q", r.Method, r.URL, r.Header.Get("Authorization"))
+	}
+	if user != "admin" {
+		key.SQL = user + ": " + key.SQL
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -145,7 +170,7 @@ func (p *testPinot) call(method, path string, header http.Header, body []byte) (
 		base = p.broker
 	}
 	req, _ := http.NewRequest(method, base+path, bytes.NewReader(body))
-	req.Header = http.Header{"Content-Type": header["Content-Type"], "Accept": header["Accept"]}
+	req.Header = http.Header{"Content-Type": header["Content-Type"], "Accept": header["Accept"], "Authorization": {cmp.Or(header.Get("Authorization"), pinotLogin)}}
 	res, err := http.DefaultClient.Do(req)
 	if err != nil {
 		return pinotAnswer{Status: http.StatusBadGateway, File: []byte(err.Error())}
@@ -193,11 +218,14 @@ func (p *testPinot) makeTables() {
 			p.until("", "PUT", "/instances/"+id+"/updateTags?tags=DefaultTenant_OFFLINE,DefaultTenant_REALTIME,shop_REALTIME", jsonType, "")
 		}
 	}
-	table := func(name, tenant, transform string, segmentRows int, topics ...string) {
+	columns := func(name string) {
 		p.until("", "POST", "/schemas", jsonType, `{"schemaName":"`+name+`","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"country","dataType":"STRING"},
 			{"name":"tags","dataType":"STRING","singleValueField":false}],"metricFieldSpecs":[{"name":"amount","dataType":"DOUBLE"},{"name":"cents","dataType":"LONG"}],
 			"dateTimeFieldSpecs":[{"name":"ts","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`)
-		typ, ingestion := "OFFLINE", fmt.Sprintf(`"transformConfigs":[{"columnName":"cents","transformFunction":%q}]`, transform)
+	}
+	table := func(name, tenant, transform string, segmentRows int, topics ...string) {
+		columns(name)
+		typ, task, ingestion := "OFFLINE", "", fmt.Sprintf(`"transformConfigs":[{"columnName":"cents","transformFunction":%q}]`, transform)
 		var streams []string
 		for _, topic := range topics {
 			streams = append(streams, fmt.Sprintf(`{"streamType":"kafka","stream.kafka.topic.name":%q,"stream.kafka.broker.list":%q,
@@ -208,17 +236,18 @@ func (p *testPinot) makeTables() {
 		if len(streams) > 0 {
 			typ, ingestion = "REALTIME", ingestion+`,"streamIngestionConfig":{"streamConfigMaps":[`+strings.Join(streams, ",")+"]}"
 		}
-		p.until("", "POST", "/tables", jsonType, fmt.Sprintf(`{"tableName":%q,"tableType":%q,"segmentsConfig":{"timeColumnName":"ts","replication":"1"},
-			"tenants":{"server":%q},"tableIndexConfig":{"invertedIndexColumns":["country"]},"metadata":{},"ingestionConfig":{%s}}`, name, typ, tenant, ingestion))
+		if name == "moved" && typ == "REALTIME" {
+			task = `,"task":{"taskTypeConfigsMap":{"RealtimeToOfflineSegmentsTask":{"bucketTimePeriod":"1d","roundBucketTimePeriod":"1d","mergeType":"rollup"}}}`
+		}
+		p.until("", "POST", "/tables?validationTypesToSkip=TASK", jsonType, fmt.Sprintf(`{"tableName":%q,"tableType":%q,"segmentsConfig":{"timeColumnName":"ts","replication":"1"},
+			"tenants":{"server":%q},"tableIndexConfig":{"invertedIndexColumns":["country"]},"metadata":{},"ingestionConfig":{%s}%s}`, name, typ, tenant, ingestion, task))
 	}
-	push := func(name string, ids ...int) {
+	push := func(name string, records ...[]byte) {
 		var body bytes.Buffer
 		form := multipart.NewWriter(&body)
 		w, err := form.CreateFormFile("file", "rows.json")
 		p.must(err)
-		for _, id := range ids {
-			w.Write(event(id))
-		}
+		w.Write(bytes.Join(records, nil))
 		p.must(form.Close())
 		p.until("", "POST", "/ingestFromFile?tableNameWithType="+name+"_OFFLINE&batchConfigMapStr="+url.QueryEscape(`{"inputFormat":"json"}`), form.FormDataContentType(), body.String())
 	}
@@ -231,9 +260,32 @@ func (p *testPinot) makeTables() {
 	table("visits", "DefaultTenant", cents, 0)
 	table("archive", "DefaultTenant", cents, 0)
 	table("clicks", "DefaultTenant", "Groovy({amount * 100}, amount)", 0)
-	push("visits", 0, 1, 2)
-	push("archive", 7, 8, 9)
-	for name, rows := range map[string]int{"orders": 22, "regions": 8, "recent": 8, "everything": 5, "visits": 6, "archive": 3} {
+	push("visits", event(0), event(1), event(2))
+	push("archive", event(7), event(8), event(9))
+
+	// As a minion leaves a table when it has moved two days, and has pushed the third but not yet told so.
+	table("moved", "DefaultTenant", cents, 2, "visits")
+	table("moved", "DefaultTenant", cents, 0)
+	push("moved", eventAt(1, dayOf(1)), eventAt(2, dayOf(2)))
+	push("moved", eventAt(3, dayOf(3)))
+	var cluster struct{ ClusterName string }
+	p.must(json.Unmarshal(p.call("GET", "/cluster/info", nil, nil).JSON, &cluster))
+	p.until("", "PUT", "/zk/put?path=/"+cluster.ClusterName+"/PROPERTYSTORE/MINION_TASK_METADATA/moved_REALTIME/RealtimeToOfflineSegmentsTask", jsonType,
+		fmt.Sprintf(`{"id":"moved_REALTIME","simpleFields":{"watermarkMs":"%d"}}`, dayOf(3)))
+
+	for name, rest := range map[string]string{
+		"stock": `"visits_OFFLINE":{}}`,
+		"history": `"orders_REALTIME":{}},"refRealtimeTableName":"orders_REALTIME",
+			"timeBoundaryConfig":{"boundaryStrategy":"min","parameters":{"includedTables":["archive_OFFLINE"]}}`,
+	} {
+		columns(name)
+		p.until("", "POST", "/logicalTables", jsonType,
+			`{"tableName":"`+name+`","brokerTenant":"DefaultTenant","refOfflineTableName":"archive_OFFLINE","physicalTableConfigMap":{"archive_OFFLINE":{},`+rest+"}")
+	}
+	for name, rights := range pinotUsers {
+		p.until("", "POST", "/users", jsonType, fmt.Sprintf(`{"username":%q,"password":%[1]q,"component":"BROKER",%s}`, name, rights))
+	}
+	for name, rows := range map[string]int{"orders": 22, "regions": 8, "recent": 8, "everything": 5, "visits": 6, "archive": 3, "moved_REALTIME": 5, "stock": 6, "history": 15} {
 		p.until(fmt.Sprintf(`"rows":[[%d]]`, rows), "POST", "/query/sql", jsonType, `{"sql":"SELECT COUNT(*) FROM `+name+`"}`)
 	}
 }

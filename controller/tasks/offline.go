@@ -42,15 +42,15 @@ type MoveSettings struct {
 	Round  map[string]int64  `json:"round,omitempty"`
 }
 
-// moveMark is the mark of the task, as Pinot writes it.
-type moveMark struct {
+// MoveMark is the mark of the task, as Pinot writes it.
+type MoveMark struct {
 	Watermark int64 `json:"watermarkMs"`
 }
 
 // MovedUntil returns the time in µs up to which rows of a REALTIME table are in the other
 // half; ok is false before the first were moved.
 func MovedUntil(tab *pb.Table) (at int64, ok bool) {
-	var m moveMark
+	var m MoveMark
 	raw := tab.GetTaskMarks()[schema.TaskRealtimeToOffline]
 	if raw == "" || json.Unmarshal([]byte(raw), &m) != nil {
 		return 0, false

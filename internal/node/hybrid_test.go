@@ -68,8 +68,12 @@ func TestHybridTable(t *testing.T) {
 		t.Helper()
 		for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
 			status, raw := c.try("GET", "/tasks/RealtimeToOfflineSegmentsTask/sales_REALTIME/metadata", nil)
-			var mark struct{ WatermarkMs int64 }
-			if status == http.StatusOK && json.Unmarshal(raw, &mark) == nil && mark.WatermarkMs >= day(until)/1000 {
+			var mark struct {
+				SimpleFields struct {
+					WatermarkMs int64 `json:",string"`
+				}
+			}
+			if status == http.StatusOK && json.Unmarshal(raw, &mark) == nil && mark.SimpleFields.WatermarkMs >= day(until)/1000 {
 				return
 			}
 			if time.Now().After(end) {
@@ -106,6 +110,17 @@ func TestHybridTable(t *testing.T) {
 		t.Errorf("the plan does not show the boundary:\n%s", plan)
 	}
 
+	// A view of one half reads no other.
+	if _, err := conn.Exec(t.Context(), `CREATE VIEW streamed AS SELECT n FROM sales_REALTIME`); err != nil {
+		t.Fatal(err)
+	}
+	if got := one[int64](t, conn, "SELECT count(*) FROM streamed"); got != 0 {
+		t.Errorf("the view has %d rows", got)
+	}
+	if _, err := conn.Exec(t.Context(), `DROP VIEW streamed`); err != nil {
+		t.Fatal(err)
+	}
+
 	// Both halves and the boundary are in a manifest, before rows were moved and after.
 	c.do("POST", "/v1/tables/sales/clone", []byte(`{"name":"twin"}`), nil)
 	c.do("DELETE", "/tables/sales", nil, nil)
@@ -113,7 +128,7 @@ func TestHybridTable(t *testing.T) {
 	produceDays(t, broker, 6)
 	c.eventually("SELECT sum(n)::bigint FROM sales", 600)
 	c.eventually("SELECT sum(n)::bigint FROM twin", 500)
-	if status, raw := c.try("GET", "/tasks/RealtimeToOfflineSegmentsTask/twin_REALTIME/metadata", nil); status != http.StatusOK {
+	if status, raw := c.try("GET", "/tasks/RealtimeToOfflineSegmentsTask/twin_REALTIME/metadata", nil); !strings.Contains(string(raw), "watermarkMs") {
 		t.Errorf("the clone does not know which rows were moved: %d %s", status, raw)
 	}
 	c.do("POST", "/tables/twin/resumeConsumption", nil, nil)

@@ -3,6 +3,7 @@ package schema
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -68,6 +69,8 @@ const (
 	keyRebalance = "alluvium.rebalance"
 	// KeySnapshotRetention says how long the past of a table can be read.
 	KeySnapshotRetention = "alluvium.snapshot.retention"
+	// KeyImportWatermark holds TableConfig.ImportWatermark.
+	KeyImportWatermark = "alluvium.import.watermarkMs"
 )
 
 // MaxSnapshotRetention bounds TableConfig.SnapshotRetention.
@@ -85,6 +88,15 @@ func (r *tableReader) readSnapshots(custom *object) {
 		return
 	}
 	r.cfg.SnapshotRetention = &d
+}
+
+func (r *tableReader) readImport(custom *object) {
+	if v, ok := custom.str(KeyImportWatermark); ok {
+		var err error
+		if r.cfg.ImportWatermark, err = strconv.ParseInt(v, 10, 64); err != nil {
+			custom.fail(KeyImportWatermark, "must be a number, not %q", v)
+		}
+	}
 }
 
 func (r *tableReader) readTenants(o *object) {
@@ -120,6 +132,7 @@ func (r *tableReader) readPlacement(o *object) {
 				custom.fail(keyRebalance, "must be on or off, not %q", v)
 			}
 			r.readSnapshots(custom)
+			r.readImport(custom)
 			custom.ignore(custom.untaken()...)
 		}
 		m.done()

@@ -88,6 +88,9 @@ type TableConfig struct {
 	// SnapshotRetention is how long the past of the table can be read; nil means as long as that
 	// of the cluster.
 	SnapshotRetention *time.Duration `json:",omitempty"`
+	// ImportWatermark is, while alluvium import copies a hybrid table, the time in ms before which Pinot has moved
+	// its rows to the OFFLINE half; else 0.
+	ImportWatermark int64 `json:",omitempty"`
 	// Tasks are the background tasks that the config asks for, by type.
 	Tasks map[string]TaskConfig `json:",omitempty"`
 	Raw   json.RawMessage

@@ -651,6 +651,23 @@ export interface LoggerInfo {
   "name": string;
 }
 
+export interface LogicalBoundary {
+  "boundaryStrategy": string;
+  "parameters": {
+    "includedTables": string[];
+  };
+}
+
+export interface LogicalTable {
+  "brokerTenant"?: string;
+  "physicalTableConfigMap": Record<string, {
+  }>;
+  "refOfflineTableName"?: string;
+  "refRealtimeTableName"?: string;
+  "tableName": string;
+  "timeBoundaryConfig"?: LogicalBoundary | null;
+}
+
 export interface LoginWays {
   "oidc": boolean;
 }
@@ -680,6 +697,10 @@ export interface MoveInfo {
   "from": string[];
   "segment": string;
   "to": string[];
+}
+
+export interface MoveMark {
+  "watermarkMs": number;
 }
 
 export interface MovePlan {
@@ -1320,6 +1341,11 @@ export interface TaskGenerator {
   "taskType": string;
 }
 
+export interface TaskNode {
+  "id"?: string;
+  "simpleFields"?: Record<string, string>;
+}
+
 export interface TaskPiece {
   "bytes": number;
   "note"?: string;
@@ -1582,8 +1608,16 @@ export interface Operations {
   "GET /loggers/{logger}": { path: "logger"; query: never; in: undefined; out: LoggerInfo };
   /** Change the level of a logger of this process at once */
   "PUT /loggers/{logger}": { path: "logger"; query: "level"; in: undefined; out: LoggerInfo };
-  /** Names of the logical tables: there are none */
+  /** Names of the logical tables */
   "GET /logicalTables": { path: never; query: never; in: undefined; out: string[] };
+  /** Give several tables one name, with the columns of the schema of that name */
+  "POST /logicalTables": { path: never; query: never; in: LogicalTable; out: Change };
+  /** Delete a logical table; its tables and its schema stay */
+  "DELETE /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: undefined; out: Change };
+  /** The config of a logical table */
+  "GET /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: undefined; out: LogicalTable };
+  /** Change in one step which tables a logical table has */
+  "PUT /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: LogicalTable; out: Change };
   /** Minions and how much they work on */
   "GET /minions/status": { path: never; query: "status" | "limit"; in: undefined; out: MinionsStatus };
   /** This description */
@@ -1849,7 +1883,9 @@ export interface Operations {
   /** Let a type of task begin with a table anew */
   "DELETE /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: Change };
   /** How far a type of task has come with a table */
-  "GET /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: unknown };
+  "GET /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: TaskNode };
+  /** Say before which time the rows of a REALTIME table are in its OFFLINE half already, before RealtimeToOfflineSegmentsTask has moved any */
+  "PUT /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: MoveMark; out: Change };
   /** State of each task of a type for a table */
   "GET /tasks/{taskType}/{table}/state": { path: "taskType" | "table"; query: never; in: undefined; out: Record<string, string> };
   /** Names of the tenants */

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// logicalNames returns the logical tables of a cluster. Releases from before these have none.
+func logicalNames(ctx context.Context, c *client) (names []string, err error) {
+	err = c.do(ctx, http.MethodGet, "/logicalTables", nil, &names)
+	if refusal := (*apiError)(nil); errors.As(err, &refusal) && refusal.Status == http.StatusNotFound {
+		return nil, nil
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+// defineLogical checks or makes a logical table, given the tables that are here or would be.
+func (t *importedTable) defineLogical(ctx context.Context, here []string) error {
+	var config, columns json.RawMessage
+	if err := cmp.Or(t.ask(ctx, "/logicalTables/"+url.PathEscape(t.name), &config), t.ask(ctx, "/schemas/"+url.PathEscape(t.name), &columns)); err != nil {
+		return err
+	}
+	logical, warnings, err := schema.ParsePinotLogicalTable(config)
+	if err != nil {
+		return err
+	}
+	t.noteWarnings(warnings)
+	for _, name := range slices.Concat(logical.Of(schema.Offline), logical.Of(schema.Realtime)) {
+		if raw, _ := schema.SplitTableName(name); !slices.Contains(here, raw) {
+			return fmt.Errorf("its table %s is not here", raw)
+		}
+	}
+	if !t.yes {
+		return nil
+	}
+	logical.BrokerTenant = "" // it is that of its tables, whichever these have got
+	if config, err = json.Marshal(logical); err != nil {
+		return err
+	}
+	if err := t.ours.do(ctx, http.MethodPost, "/schemas", columns, nil); err != nil {
+		return err
+	}
+	return t.ours.do(ctx, http.MethodPost, "/logicalTables", config, nil)
+}

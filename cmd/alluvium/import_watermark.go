@@ -1,0 +1,126 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Pinot's RealtimeToOfflineSegmentsTask has moved the rows before its watermark. The OFFLINE segments are copied up to
+// that time, and the task here goes on from it. Until all is copied it must not run, or it would pass rows that are
+// yet to come: the table is made with the task turned off, and with the watermark in its config for a later run.
+
+// heldTask is that task of a table whose segments are copied.
+type heldTask struct {
+	watermark int64 // in ms, 0 if Pinot has moved nothing
+	earlier   bool  // an earlier run has read it
+}
+
+func moveTaskOf(config map[string]any) map[string]any {
+	return objectAt(objectAt(objectAt(config, "task"), "taskTypeConfigsMap"), schema.TaskRealtimeToOffline)
+}
+
+func customOf(config map[string]any) map[string]any {
+	for _, key := range []string{"metadata", "customConfigs"} {
+		if objectAt(config, key) == nil {
+			config[key] = map[string]any{}
+		}
+		config = objectAt(config, key)
+	}
+	return config
+}
+
+func (t *importedTable) markPath() string {
+	return "/tasks/" + schema.TaskRealtimeToOffline + "/" + url.PathEscape(t.name) + "_REALTIME/metadata"
+}
+
+// holdTask reads the watermark, which has to come before the list of segments, and turns the task off in the config.
+func (t *importedTable) holdTask(ctx context.Context, halves map[string]map[string]any) (err error) {
+	task := moveTaskOf(halves["REALTIME"])
+	if !t.segments || task == nil || halves["OFFLINE"] == nil || notCopied(halves["OFFLINE"]) != "" {
+		return nil
+	}
+	var node struct{ SimpleFields struct{ WatermarkMs string } }
+	if err := t.ask(ctx, t.markPath(), &node); err != nil {
+		return err
+	}
+	t.held = &heldTask{}
+	if text := node.SimpleFields.WatermarkMs; text != "" {
+		if t.held.watermark, err = strconv.ParseInt(text, 10, 64); err != nil {
+			return fmt.Errorf("the watermark of %s: %w", schema.TaskRealtimeToOffline, err)
+		}
+		t.note("%s goes on at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.held.watermark).UTC().Format(time.RFC3339))
+	}
+	task[schema.TaskEnabled] = "false"
+	customOf(halves["REALTIME"])[schema.KeyImportWatermark] = strconv.FormatInt(t.held.watermark, 10)
+	return nil
+}
+
+// heldIn returns the task that an earlier run has left turned off in a config, nil if there is none.
+func heldIn(config map[string]any) *heldTask {
+	text, _ := objectAt(objectAt(config, "metadata"), "customConfigs")[schema.KeyImportWatermark].(string)
+	watermark, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return nil
+	}
+	return &heldTask{watermark: watermark, earlier: true}
+}
+
+// beforeWatermark leaves out the OFFLINE segments whose rows the task is going to move here. Pinot has such ones while
+// it moves a bucket, and when it has gone on since an earlier run.
+func (t *importedTable) beforeWatermark(segments []pinotSegment) (out []pinotSegment, err error) {
+	if t.held == nil || t.held.watermark == 0 {
+		return segments, nil
+	}
+	for _, s := range segments {
+		switch {
+		case s.millis("segment.start.time") >= t.held.watermark:
+			t.note("%s is not copied: it begins behind the watermark, where rows are taken from the REALTIME half", s.name)
+		case s.millis("segment.end.time") >= t.held.watermark && t.held.earlier:
+			return nil, fmt.Errorf("%s has rows from both sides of the watermark that the table was made with: drop the table here, and import it anew", s.name)
+		default:
+			out = append(out, s)
+		}
+	}
+	return out, nil
+}
+
+// millis returns a time of a segment's rows. Older releases of Pinot keep it in the unit of the column.
+func (s *pinotSegment) millis(key string) int64 {
+	units := map[string]time.Duration{"DAYS": 24 * time.Hour, "HOURS": time.Hour, "MINUTES": time.Minute, "SECONDS": time.Second, "MICROSECONDS": time.Microsecond, "NANOSECONDS": 1}
+	if unit, ok := units[s.meta["segment.time.unit"]]; ok {
+		return (time.Duration(s.number(key)) * unit).Milliseconds()
+	}
+	return s.number(key)
+}
+
+// releaseTask lets the task go on from the watermark.
+func (t *importedTable) releaseTask(ctx context.Context) error {
+	if t.held.watermark > 0 {
+		if err := t.ours.do(ctx, http.MethodPut, t.markPath(), fmt.Appendf(nil, `{"watermarkMs":%d}`, t.held.watermark), nil); err != nil {
+			return err
+		}
+	}
+	var raw json.RawMessage
+	var halves map[string]map[string]any
+	if err := t.ours.do(ctx, http.MethodGet, t.path()+"_REALTIME", nil, &raw); err != nil {
+		return err
+	}
+	if err := decodeExactly(raw, &halves); err != nil {
+		return err
+	}
+	config := halves["REALTIME"]
+	delete(moveTaskOf(config), schema.TaskEnabled)
+	delete(customOf(config), schema.KeyImportWatermark)
+	body, err := json.Marshal(config)
+	if err != nil {
+		return err
+	}
+	return t.ours.do(ctx, http.MethodPut, t.path()+"_REALTIME", body, nil)
+}

@@ -1,0 +1,119 @@
+package controller
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (c *Controller) logicalRoutes() []route {
+	const all, one = "/logicalTables", "/logicalTables/{logicalTable}"
+	doc := schema.LogicalTable{}
+	return []route{
+		{method: "GET", path: all, summary: "Names of the logical tables", out: []string{}, handle: c.listLogical},
+		{method: "POST", path: all, summary: "Give several tables one name, with the columns of the schema of that name", in: doc, out: change{}, handle: c.postLogical},
+		{method: "GET", path: one, summary: "The config of a logical table", out: doc, handle: c.getLogical},
+		{method: "PUT", path: one, summary: "Change in one step which tables a logical table has", in: doc, out: change{}, handle: c.putLogical},
+		{method: "DELETE", path: one, summary: "Delete a logical table; its tables and its schema stay", out: change{}, handle: c.deleteLogical},
+	}
+}
+
+func (c *Controller) listLogical(*http.Request) (any, error) {
+	names := []string{}
+	for _, t := range logicalTables(c.State()) {
+		names = append(names, t.config.Name)
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// logical returns the logical table that a request names.
+func (c *Controller) logical(r *http.Request) (*logicalTable, error) {
+	name := r.PathValue("logicalTable")
+	if t := logicalNamed(c.State(), name); t != nil {
+		return t, nil
+	}
+	return nil, notFound("no logical table %q", name)
+}
+
+func (c *Controller) getLogical(r *http.Request) (any, error) {
+	t, err := c.logical(r)
+	if err != nil {
+		return nil, err
+	}
+	return *t.config, nil
+}
+
+func (c *Controller) postLogical(r *http.Request) (any, error) {
+	return c.writeLogical(r, nil, "added")
+}
+
+func (c *Controller) putLogical(r *http.Request) (any, error) {
+	old, err := c.logical(r)
+	if err != nil {
+		return nil, err
+	}
+	return c.writeLogical(r, old, "updated")
+}
+
+// writeLogical makes the logical table of a request, in the place of an old one unless that is nil.
+func (c *Controller) writeLogical(r *http.Request, old *logicalTable, done string) (any, error) {
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	config, warnings, err := schema.ParsePinotLogicalTable(body)
+	if err != nil {
+		return nil, invalid("logical table: %s", oneLine(err))
+	}
+	stored := c.State().Schema(config.Name)
+	switch {
+	case old != nil && config.Name != old.config.Name:
+		return nil, invalid("tableName %q differs from the name %q in the path", config.Name, old.config.Name)
+	case stored == nil:
+		return nil, invalid("there is no schema %q, which says what columns the logical table has", config.Name)
+	}
+	d, err := readSchema(stored.Json)
+	if err != nil {
+		return nil, err
+	}
+	cmd, err := c.defineLogical(r.Context(), config, d.schema, old)
+	if err != nil {
+		return nil, err
+	}
+	cmd.Key = newKey()
+	if _, err := c.propose(r.Context(), cmd); err != nil {
+		return nil, err
+	}
+	return changed(config.Name+" logical table successfully "+done+".", warnings), nil
+}
+
+func (c *Controller) deleteLogical(r *http.Request) (any, error) {
+	t, err := c.logical(r)
+	if err == nil {
+		err = c.ownsLogical(r.Context(), t)
+	}
+	if err == nil {
+		_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: t.object.Id}}})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return changed(t.config.Name+" logical table successfully deleted.", nil), nil
+}
+
+// logicalTenants returns whose brokers answer for each logical table: clients ask for them by the names in a query.
+func (c *Controller) logicalTenants() map[string]string {
+	out, st := map[string]string{}, c.State()
+	for _, t := range logicalTables(st) {
+		for _, id := range t.object.Uses {
+			if tab := st.Table(id); tab != nil {
+				out[t.config.Name] = api.BrokerTenant(tab)
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,279 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A logical table of Pinot is a view, the UNION ALL of its physical tables, whose definition also holds the config
+// that it was made of. Brokers know it as a view and nothing else, with a view's privileges and dependents.
+
+const kindView = "view"
+
+// logicalView is the definition of such a view: catalog.Definition of the broker, and Config.
+type logicalView struct {
+	SQL     string               `json:"sql"`
+	Columns []viewColumn         `json:"columns"`
+	Refs    []viewRef            `json:"refs"`
+	Config  *schema.LogicalTable `json:"logicalTable"`
+}
+
+type viewColumn struct {
+	ID   uint32 `json:"id,omitempty"`
+	Name string `json:"name"`
+	Type string `json:"type,omitempty"`
+}
+
+// viewRef says which table a name in the query means, whatever it and its columns are called later.
+type viewRef struct {
+	Name    string       `json:"name"`
+	ID      uint32       `json:"id"`
+	Columns []viewColumn `json:"columns"`
+}
+
+// logicalTable is a view that was made as a logical table, with the config in the names of today.
+type logicalTable struct {
+	object *pb.SQLObject
+	config *schema.LogicalTable
+}
+
+func logicalTables(st *state.State) (out []logicalTable) {
+	for o := range st.Objects() {
+		var v logicalView
+		if o.Kind != kindView || json.Unmarshal(o.Definition, &v) != nil || v.Config == nil {
+			continue
+		}
+		v.Config.Name = o.Name
+		v.Config.Rename(func(name string) string {
+			raw, typ := schema.SplitTableName(name)
+			for _, r := range v.Refs {
+				if tab := st.Table(r.ID); tab != nil && (r.Name == name || r.Name == raw) {
+					return tab.Name + "_" + string(typ)
+				}
+			}
+			return name
+		})
+		out = append(out, logicalTable{o, v.Config})
+	}
+	return out
+}
+
+// logicalNamed returns a logical table, nil if there is none.
+func logicalNamed(st *state.State, name string) *logicalTable {
+	for _, t := range logicalTables(st) {
+		if t.config.Name == name {
+			return &t
+		}
+	}
+	return nil
+}
+
+// ownsLogical refuses who must not change a logical table: it reads with the privileges of its owner.
+func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
+	rights := c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
+	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.object.Id}) {
+		return nil
+	}
+	return api.Errorf(http.StatusForbidden, "logical table %s is changed by its owner and by administrators, which user %s is not", t.config.Name, auth.User(ctx))
+}
+
+// defineLogical returns the command that makes a logical table with the columns of a schema, or changes an old one.
+func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *logicalTable) (*pb.Command, error) {
+	next := &pb.SQLObject{Kind: kindView, Name: config.Name, Owner: auth.User(ctx)}
+	put := &pb.PutObject{Object: next}
+	cmd := &pb.Command{Body: &pb.Command_PutObject{PutObject: put}}
+	if old != nil {
+		err := c.ownsLogical(ctx, old)
+		if err == nil {
+			s, err = inOldOrder(s, old)
+		}
+		if err != nil {
+			return nil, err
+		}
+		next.Id, next.Owner, next.CreatedMicros, put.ExpectedVersion = old.object.Id, old.object.Owner, old.object.CreatedMicros, old.object.Version
+	} else if !auth.IsAdmin(ctx) {
+		cmd.Owner = auth.User(ctx)
+	}
+	u := &tableUnion{st: c.State(), schema: s, view: logicalView{Config: config}, tables: map[string]*schema.Table{}}
+	if u.define(); len(u.errs) > 0 {
+		return nil, invalid("logical table %s: %s", config.Name, oneLine(errors.Join(u.errs...)))
+	}
+	next.Definition, next.Uses = encodeJSON(u.view), slices.Compact(slices.Sorted(slices.Values(u.uses)))
+	return cmd, nil
+}
+
+// tableUnion writes the view of a logical table.
+type tableUnion struct {
+	st     *state.State
+	schema *schema.Schema
+	tables map[string]*schema.Table // by their names with types
+	view   logicalView
+	uses   []uint32
+	errs   []error
+}
+
+func (u *tableUnion) fail(format string, args ...any) {
+	u.errs = append(u.errs, fmt.Errorf(format, args...))
+}
+
+func (u *tableUnion) define() {
+	config := u.view.Config
+	offline, realtime := config.Of(schema.Offline), config.Of(schema.Realtime)
+	for _, name := range slices.Concat(offline, realtime) {
+		u.look(name)
+	}
+	if len(u.errs) > 0 {
+		return
+	}
+	var names, parts []string
+	for _, f := range u.schema.Fields {
+		names = append(names, quoteName(f.Name))
+		u.view.Columns = append(u.view.Columns, viewColumn{Name: f.Name, Type: f.Type.String()})
+	}
+	read := func(name string, t *schema.Table, where string) {
+		parts = append(parts, "SELECT "+strings.Join(names, ", ")+" FROM "+u.refer(name, t)+where)
+	}
+	var older, later string
+	if u.paired() { // each has a time boundary of its own
+		for _, name := range offline {
+			read(u.tables[name].Name, u.tables[name], "")
+		}
+		offline, realtime = nil, nil
+	} else if config.Hybrid() {
+		older, later = u.division()
+	}
+	for _, name := range offline {
+		read(name, u.tables[name], older)
+	}
+	for _, name := range realtime {
+		read(name, u.tables[name], later)
+	}
+	u.view.SQL = strings.Join(parts, "\nUNION ALL ")
+}
+
+// look finds a physical table, and checks that it has the columns of the logical one.
+func (u *tableUnion) look(name string) {
+	raw, typ := schema.SplitTableName(name)
+	tab := u.st.TableOfType(raw, string(typ))
+	if tab == nil || tab.Name != raw {
+		u.fail("there is no table %s", name)
+		return
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		u.errs = append(u.errs, err)
+		return
+	}
+	if want := u.view.Config.BrokerTenant; want != "" && want != api.BrokerTenant(tab) {
+		u.fail("brokerTenant: %s is answered by the brokers of %s, not of %s", name, api.BrokerTenant(tab), want)
+	}
+	for _, f := range u.schema.Fields {
+		if at := def.Schema.Index(f.Name); at < 0 {
+			u.fail("%s lacks the column %s: add it to the schema %s", name, f.Name, raw)
+		} else if has := def.Schema.Fields[at].Type; has != f.Type {
+			u.fail("the column %s of %s is %s, not %s", f.Name, name, has, f.Type)
+		}
+	}
+	u.tables[name] = def
+	for _, half := range u.st.TablesNamed(raw) {
+		u.uses = append(u.uses, half.Id)
+	}
+}
+
+// refer notes what a name of the query means, and returns it as it is written there.
+func (u *tableUnion) refer(name string, t *schema.Table) string {
+	if !slices.ContainsFunc(u.view.Refs, func(r viewRef) bool { return r.Name == name }) {
+		ref := viewRef{Name: name, ID: t.ID}
+		for _, f := range t.Schema.Fields {
+			ref.Columns = append(ref.Columns, viewColumn{ID: f.ID, Name: f.Name})
+		}
+		u.view.Refs = append(u.view.Refs, ref)
+	}
+	return quoteName(name)
+}
+
+// paired tells whether all physical tables are halves of hybrid ones, together with their other halves.
+func (u *tableUnion) paired() bool {
+	for _, t := range u.tables {
+		if u.tables[t.Name+"_"+string(schema.Offline)] == nil || u.tables[t.Name+"_"+string(schema.Realtime)] == nil {
+			return false
+		}
+	}
+	return true
+}
+
+// division returns the conditions for the OFFLINE and the REALTIME tables. As in Pinot the boundary is the earliest
+// of those of some OFFLINE tables, each a day or an hour before its newest row; while these have no row, the
+// REALTIME tables answer alone.
+func (u *tableUnion) division() (older, later string) {
+	config := u.view.Config
+	column := u.tables[config.RefOffline].Config.TimeColumn
+	at := u.schema.Index(column)
+	if at < 0 || !u.schema.Fields[at].CountsTime() || u.schema.Fields[at].Type.ID == schema.TypeDate {
+		u.fail("the time column %q of %s must be in the schema, as a timestamp or a number since 1970, to divide OFFLINE and REALTIME tables", column, config.RefOffline)
+		return "", ""
+	}
+	var ends []string
+	for _, name := range config.Boundary.Parameters.Tables {
+		t, f := u.tables[name], &u.schema.Fields[at]
+		step := fmt.Sprint(-f.Earlier(0, boundaryStep(t)))
+		if f.Type.IsTime() {
+			step = fmt.Sprintf("INTERVAL '%d hours'", boundaryStep(t)/time.Hour)
+		}
+		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s", quoteName(column), step, u.refer(name, t)))
+	}
+	from := " FROM (" + strings.Join(ends, " UNION ALL ") + ") AS ends)"
+	never := "-1"
+	if u.schema.Fields[at].Type.IsTime() {
+		never = "'0001-01-01'"
+	}
+	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", quoteName(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", quoteName(column), never, from)
+}
+
+// inOldOrder returns a schema with the columns that a logical table has first: what was granted on those of a view goes
+// by their places. It refuses one that drops or changes some.
+func inOldOrder(s *schema.Schema, old *logicalTable) (*schema.Schema, error) {
+	var was logicalView
+	if err := json.Unmarshal(old.object.Definition, &was); err != nil {
+		return nil, err
+	}
+	out, rest := &schema.Schema{}, slices.Clone(s.Fields)
+	for _, c := range was.Columns {
+		at := slices.IndexFunc(rest, func(f schema.Field) bool { return f.Name == c.Name && f.Type.String() == c.Type })
+		if at < 0 {
+			return nil, conflict("logical table %s has the column %s as %s, which stays as long as it exists", old.config.Name, c.Name, c.Type)
+		}
+		out.Fields = append(out.Fields, rest[at])
+		rest = slices.Delete(rest, at, at+1)
+	}
+	out.Fields = append(out.Fields, rest...)
+	return out, nil
+}
+
+func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
+
+// inLogicalTable refuses to delete a table, or one half of it, that a logical one has.
+func inLogicalTable(st *state.State, name, typ string) error {
+	for _, t := range logicalTables(st) {
+		for _, tab := range st.TablesNamed(name) {
+			if _, has := t.config.Tables[typedName(tab)]; has && (typ == "" || typ == tab.Type) {
+				return conflict("%s is a part of the logical table %s: take it out of that first", typedName(tab), t.config.Name)
+			}
+		}
+	}
+	return nil
+}

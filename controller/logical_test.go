@@ -1,0 +1,121 @@
+package controller
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/access"
+)
+
+func logicalSchema(name string, more ...string) string {
+	fields := `{"name":"id","dataType":"INT"}`
+	for _, m := range more {
+		fields += `,{"name":"` + m + `","dataType":"STRING"}`
+	}
+	return `{"schemaName":"` + name + `","dimensionFieldSpecs":[` + fields + `],
+		"dateTimeFieldSpecs":[{"name":"day","dataType":"INT","format":"1:DAYS:EPOCH","granularity":"1:DAYS"}]}`
+}
+
+func logicalConfig(tables ...string) string {
+	return `{"tableName":"orders","refOfflineTableName":"` + tables[0] + `","physicalTableConfigMap":{"` + strings.Join(tables, `":{},"`) + `":{}}}`
+}
+
+// regions has the OFFLINE tables us and eu, and the schema orders.
+func regions(t *testing.T) *testNode {
+	n := one(t, nil)
+	register(t, n, serverInstance("Server_a_1", 1))
+	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.CommandVersion})
+	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {
+		n.ask(t, []asked{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
+			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`, name, logicalSchema(name, more...)), 200, ""}})
+	}
+	n.ask(t, []asked{
+		{"POST", "/logicalTables", logicalConfig("us_OFFLINE"), 400, "there is no schema"},
+		{"POST", "/schemas", logicalSchema("orders"), 200, ""},
+	})
+	return n
+}
+
+func TestLogicalTables(t *testing.T) {
+	n := regions(t)
+	const all, orders = "/logicalTables", "/logicalTables/orders"
+	both := logicalConfig("us_OFFLINE", "eu_OFFLINE")
+	query := func(want string) {
+		t.Helper()
+		var v logicalView
+		if err := json.Unmarshal(logicalNamed(n.State(), "orders").object.Definition, &v); err != nil || v.SQL != want {
+			t.Errorf("the view is %s, %v", v.SQL, err)
+		}
+	}
+	n.ask(t, []asked{
+		{"GET", all, "", 200, "[]"},
+		{"GET", orders, "", 404, "orders"},
+		{"PUT", orders, both, 404, "orders"},
+		{"POST", all, `{}`, 400, "tableName: is missing; physicalTableConfigMap: must name"},
+		{"POST", all, logicalConfig("us"), 400, "must end with _OFFLINE"},
+		{"POST", all, logicalConfig("us_OFFLINE", "eu_REALTIME"), 400, "timeBoundaryConfig: is missing"},
+		{"POST", all, logicalConfig("a_OFFLINE", "b_OFFLINE"), 400, "no table a_OFFLINE; there is no table b_OFFLINE"},
+		{"POST", all, strings.Replace(both, "{}", `{"multiCluster":true}`, 1), 400, "multiCluster: is not supported"},
+		{"POST", all, `{"brokerTenant":"gold",` + both[1:], 400, "not of gold"},
+		{"POST", all, strings.Replace(both, "orders", "us", 1), 400, "eu_OFFLINE lacks the column state"},
+		{"POST", all, strings.Replace(both, "orders", "eu", 1), 409, "already exists"},
+		{"POST", all, `{"quota":{"maxQueriesPerSecond":"5"},` + both[1:], 200, "quota: has no effect"},
+		{"POST", all, both, 409, "already exists"},
+		{"GET", all, "", 200, `["orders"]`},
+		{"GET", orders, "", 200, `{"tableName":"orders","physicalTableConfigMap":{"eu_OFFLINE":{},"us_OFFLINE":{}},"refOfflineTableName":"us_OFFLINE"}`},
+		{"GET", "/tables/orders/schema", "", 200, `"schemaName": "orders"`},
+		{"GET", "/tables/livebrokers?tables=orders", "", 200, `{"orders":[`},
+		{"GET", "/v2/brokers/tables", "", 200, `"orders":[{`},
+		{"DELETE", "/tables/eu", "", 409, "a part of the logical table orders"},
+		{"DELETE", "/schemas/orders", "", 409, "uses the schema"},
+		{"PUT", "/schemas/orders", logicalSchema("orders", "state"), 400, "eu_OFFLINE lacks the column state"},
+		{"PUT", "/schemas/orders", logicalSchema("orders", "note"), 200, ""},
+		{"PUT", "/schemas/orders?force=true", logicalSchema("orders"), 409, "has the column note"},
+	})
+	query(`SELECT "id", "day", "note" FROM "eu_OFFLINE"` + "\nUNION ALL " + `SELECT "id", "day", "note" FROM "us_OFFLINE"`)
+	n.ask(t, []asked{
+		{"PUT", orders, strings.Replace(both, "orders", "other", 1), 400, "differs"},
+		{"PUT", orders, logicalConfig("us_OFFLINE"), 200, "successfully updated"},
+		{"DELETE", "/tables/eu", "", 200, ""},
+	})
+	query(`SELECT "id", "day", "note" FROM "us_OFFLINE"`)
+	n.ask(t, []asked{
+		{"DELETE", orders, "", 200, "successfully deleted"},
+		{"GET", all, "", 200, "[]"},
+		{"DELETE", "/schemas/orders", "", 200, ""},
+		{"DELETE", "/tables/us", "", 200, ""},
+	})
+}
+
+// A logical table reads with the privileges of its owner: nobody else must be able to point it at other tables or columns.
+func TestLogicalTablesHaveOwners(t *testing.T) {
+	n := regions(t)
+	f := func(user, method, path, body string, want int) {
+		t.Helper()
+		if status, answer := n.call(t, method, path, body, func(r *http.Request) { r.SetBasicAuth(user, "correct horse") }); status != want {
+			t.Errorf("%s: %s %s: %d %s", user, method, path, status, answer)
+		}
+	}
+	n.ask(t, []asked{{"POST", "/users", `{"username":"root","password":"correct horse","role":"ADMIN"}`, 200, ""}})
+	f("root", "PUT", "/v1/roles/ann", `{"login":true,"password":"correct horse","memberOf":["`+access.Operator+`"]}`, 200)
+	f("root", "PUT", "/v1/roles/bob", `{"login":true,"password":"correct horse"}`, 200)
+	us, eu := logicalConfig("us_OFFLINE"), logicalConfig("eu_OFFLINE")
+	f("bob", "POST", "/logicalTables", us, 403)
+	f("root", "POST", "/logicalTables", us, 200)
+	f("bob", "GET", "/logicalTables", "", 200)
+	f("bob", "GET", "/logicalTables/orders", "", 403)
+	f("ann", "PUT", "/logicalTables/orders", eu, 403)
+	f("ann", "PUT", "/schemas/orders", logicalSchema("orders", "note"), 403)
+	f("ann", "DELETE", "/logicalTables/orders", "", 403)
+	f("root", "DELETE", "/logicalTables/orders", "", 200)
+	f("ann", "POST", "/logicalTables", us, 200)
+	f("ann", "PUT", "/logicalTables/orders", eu, 200)
+	if owner := n.models.of(n.State()).Owner(logicalNamed(n.State(), "orders").object.Id); owner != "ann" {
+		t.Errorf("it reads as %q", owner)
+	}
+}

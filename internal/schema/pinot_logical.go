@@ -1,0 +1,126 @@
+package schema
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// LogicalTable is Pinot's config of a name for the rows of several tables together. Names of tables have their types.
+type LogicalTable struct {
+	Name         string              `json:"tableName"`
+	Tables       map[string]struct{} `json:"physicalTableConfigMap"`
+	BrokerTenant string              `json:"brokerTenant,omitempty"`
+	RefOffline   string              `json:"refOfflineTableName,omitempty"`
+	RefRealtime  string              `json:"refRealtimeTableName,omitempty"`
+	Boundary     *LogicalBoundary    `json:"timeBoundaryConfig,omitempty"`
+}
+
+// LogicalBoundary says which OFFLINE tables tell from when on the REALTIME ones answer.
+type LogicalBoundary struct {
+	Strategy   string `json:"boundaryStrategy"`
+	Parameters struct {
+		Tables []string `json:"includedTables"`
+	} `json:"parameters"`
+}
+
+// ParsePinotLogicalTable reads the config of a logical table. The error names all that is wrong with it, and
+// warnings name the keys without effect.
+func ParsePinotLogicalTable(b []byte) (t *LogicalTable, warnings []string, err error) {
+	d := &document{}
+	o, err := d.parseObject(b)
+	if err != nil {
+		return nil, nil, err
+	}
+	t = &LogicalTable{Tables: map[string]struct{}{}}
+	t.Name, _ = o.str("tableName")
+	if _, typ := SplitTableName(t.Name); typ != "" {
+		o.fail("tableName", "must not end with _%s", typ)
+	} else if err := CheckTableName(t.Name); err != nil {
+		o.fail("tableName", "%v", err)
+	}
+	t.BrokerTenant, _ = o.str("brokerTenant")
+	t.readTables(o)
+	t.RefOffline, t.RefRealtime = t.readRef(o, "refOfflineTableName", Offline), t.readRef(o, "refRealtimeTableName", Realtime)
+	if boundary := o.child("timeBoundaryConfig"); boundary != nil {
+		t.readBoundary(boundary)
+	} else if t.Hybrid() {
+		o.fail("timeBoundaryConfig", "is missing: a time divides the OFFLINE and the REALTIME tables")
+	}
+	o.silent("hybridLogicalTable")
+	for _, key := range []string{"query", "quota"} {
+		if v, _ := o.take(key); !isEmpty(v) {
+			o.warn(key, "has no effect: that of each physical table holds")
+		}
+	}
+	o.done()
+	warnings, err = d.result()
+	return t, warnings, err
+}
+
+// Of returns the names of the tables of a type, in their order.
+func (t *LogicalTable) Of(typ TableType) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(t.Tables)), func(name string) bool { _, is := SplitTableName(name); return is != typ })
+}
+
+// Hybrid tells whether there are tables of both types.
+func (t *LogicalTable) Hybrid() bool { return len(t.Of(Offline)) > 0 && len(t.Of(Realtime)) > 0 }
+
+// Rename gives the physical tables the names that now returns for them.
+func (t *LogicalTable) Rename(now func(name string) string) {
+	tables := map[string]struct{}{}
+	for name := range t.Tables {
+		tables[now(name)] = struct{}{}
+	}
+	t.Tables, t.RefOffline, t.RefRealtime = tables, now(t.RefOffline), now(t.RefRealtime)
+	if t.Boundary != nil {
+		for i, name := range t.Boundary.Parameters.Tables {
+			t.Boundary.Parameters.Tables[i] = now(name)
+		}
+	}
+}
+
+func (t *LogicalTable) readTables(o *object) {
+	const key = "physicalTableConfigMap"
+	tables := o.child(key)
+	if tables == nil || len(tables.keys) == 0 {
+		o.fail(key, "must name a table at least")
+		return
+	}
+	for _, name := range tables.untaken() {
+		if _, typ := SplitTableName(name); typ == "" {
+			tables.fail(name, "the name must end with _OFFLINE or _REALTIME")
+			continue
+		}
+		t.Tables[name] = struct{}{}
+		if one := tables.child(name); one != nil {
+			one.refuse("multiCluster")
+			one.done()
+		}
+	}
+}
+
+func (t *LogicalTable) readRef(o *object, key string, typ TableType) string {
+	name, _ := o.str(key)
+	if tables := t.Of(typ); (name != "" || len(tables) > 0) && !slices.Contains(tables, name) {
+		o.fail(key, "must be one of the physical tables of the type %s, not %q", typ, name)
+	}
+	return name
+}
+
+func (t *LogicalTable) readBoundary(o *object) {
+	b := &LogicalBoundary{}
+	if b.Strategy, _ = o.str("boundaryStrategy"); !strings.EqualFold(b.Strategy, "min") {
+		o.fail("boundaryStrategy", "must be min, not %q", b.Strategy)
+	}
+	if p := o.child("parameters"); p != nil {
+		b.Parameters.Tables = p.names("includedTables")
+		p.done()
+	}
+	offline := t.Of(Offline)
+	if names := b.Parameters.Tables; len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(offline, name) }) {
+		o.fail("parameters.includedTables", "must name some of the physical tables of the type OFFLINE")
+	}
+	o.done()
+	t.Boundary = b
+}

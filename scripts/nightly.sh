@@ -42,6 +42,8 @@ run "S3, SQS, KMS and STS of moto" scripts/s3-moto.sh
 run "encryption at rest: KMS of moto, Vault, kill -9, a restore" scripts/encryption.sh
 run "pages of the console with 10,000 tables and a million segments" bin/alluvium bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
 run "logins at Keycloak, in a browser" scripts/keycloak-check.sh "$(mktemp -d)"
+run "Trino with its Pinot connector" scripts/trino-check.sh "$(mktemp -d)"
+run "Superset over pinotdb" scripts/superset-check.sh "$(mktemp -d)"
 run "TLS turned on in a running cluster" scripts/tls-check.sh "$(mktemp -d)"
 run "known weaknesses of dependencies and of Go, as of today" scripts/vulncheck.sh
 run "a release, and the same bytes again" scripts/release-check.sh

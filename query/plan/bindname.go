@@ -187,7 +187,7 @@ func (b *binder) pinotListName(word string, args []*pg.Node) (string, bool) {
 	return word + "(" + strings.Join(list, ",") + ")", true
 }
 
-// pinotCaseName prints a CASE as a function of its conditions and results. Trino finds the column by this name.
+// pinotCaseName prints a CASE as a function of its conditions and results.
 func (b *binder) pinotCaseName(c *pg.CaseExpr) string {
 	var args []*pg.Node
 	for _, n := range c.Args {

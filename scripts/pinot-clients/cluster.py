@@ -47,14 +47,18 @@ def eventually(what, f, seconds=60):
     raise SystemExit(f"not within {seconds} s: {what}")
 
 
+def load(name, rows):
+    lines = "\n".join(map(json.dumps, rows))
+    form = f'--x\r\nContent-Disposition: form-data; name="file"; filename="rows.json"\r\n\r\n{lines}\r\n--x--\r\n'
+    call("POST", f"/ingestFromFile?tableNameWithType={name}_OFFLINE", form.encode(), "multipart/form-data; boundary=x")
+
+
 def table_of(schema, rows):
     """Makes an OFFLINE table, and returns when it has the rows."""
     name = schema["schemaName"]
     config = {"tableName": name, "tableType": "OFFLINE", "segmentsConfig": {"replication": "1"}, "tenants": {}, "tableIndexConfig": {}}
     call("POST", "/tableConfigs", {"tableName": name, "schema": schema, "offline": config})
-    lines = "\n".join(map(json.dumps, rows))
-    form = f'--x\r\nContent-Disposition: form-data; name="file"; filename="rows.json"\r\n\r\n{lines}\r\n--x--\r\n'
-    call("POST", f"/ingestFromFile?tableNameWithType={name}_OFFLINE", form.encode(), "multipart/form-data; boundary=x")
+    load(name, rows)
     eventually(f"{name} has its rows", lambda: query(f"SELECT COUNT(*) FROM {name}").get("resultTable", {}).get("rows") == [[len(rows)]])
 
 

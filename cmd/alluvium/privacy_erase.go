@@ -33,7 +33,7 @@ type receipt struct {
 	NotChecked string   `json:"notChecked"`
 }
 
-const notChecked = "Streams, exports, old versions of objects, and the disks of instances that were removed from the cluster."
+const notChecked = "Streams, exports, statements in the audit trail, old versions of objects, and the disks of instances that were removed from the cluster."
 
 type erasedTable struct {
 	Table   string            `json:"table"`

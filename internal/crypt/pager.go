@@ -60,8 +60,13 @@ func chunksOf(off, n int64) (first, end int64) {
 
 // Fill implements vfs.Pager.
 func (p *pager) Fill(off, n int64) error {
+	expected := false
 	for i, end := chunksOf(off, n); i < end; i++ {
 		if !p.there[i].Load() {
+			if !expected {
+				p.memory.Expect(off, n)
+				expected = true
+			}
 			if err := p.fillFrom(i, min(end, i+batchChunks)); err != nil {
 				return err
 			}

@@ -3,3 +3,5 @@
 package vfs
 
 func populate([]byte) {}
+
+func preferHuge([]byte) {}

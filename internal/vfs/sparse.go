@@ -60,6 +60,16 @@ func Reserve(size int) (*Reserved, error) {
 	return &Reserved{Bytes: b}, err
 }
 
+// leastExpected keeps the ranges few that Expect has the kernel treat apart: a process may only have so many.
+const leastExpected = 8 << 20
+
+// Expect tells that all of n bytes from off on will be taken. Getting them in huge pages is several times as fast.
+func (r *Reserved) Expect(off, n int64) {
+	if n >= leastExpected {
+		preferHuge(r.Bytes[off:min(off+n, int64(len(r.Bytes)))])
+	}
+}
+
 // Take tells that n bytes from off on, a multiple of the size of pages, are about to be written for
 // the first time.
 func (r *Reserved) Take(off, n int64) {

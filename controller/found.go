@@ -143,7 +143,7 @@ func dropGone(st *state.State, tab *pb.Table, names []string) (*state.State, err
 
 // amended returns a state after one more command.
 func amended(st *state.State, cmd *pb.Command) (*state.State, error) {
-	state.SetVersion(cmd, state.CommandVersion)
+	state.SetVersion(cmd, state.WithPrivileges) // later ones let no last administrator lose its password, which the first controller gives here
 	next, res := st.Apply(st.Index+1, cmd)
 	return next, res.Err()
 }

@@ -54,7 +54,7 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 // lastingAdmin tells whether a user is an administrator who can always log in. Only a password makes sure of that:
 // whether certificates are taken is not in the state.
 func (t *tx) lastingAdmin(u *pb.User) bool {
-	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || t.cmd.Version < WithPrivileges)
+	return u.Admin && !u.NoLogin && u.ValidUntilMicros == 0 && (u.ScramVerifier != "" || t.cmd.Version < WithErasure)
 }
 
 // otherAdmin tells whether an administrator of another name exists.

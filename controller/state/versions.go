@@ -103,7 +103,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"assign_segments":    {1},
 	"delete_segments":    {1},
 	"purge_segments":     {1},
-	"put_user":           {1, 2, WithPrivileges}, // 2: an administrator stays; then one with a password
+	"put_user":           {1, 2, WithErasure}, // 2: an administrator stays; then one with a password
 	"put_setting":        {1},
 	"begin_load":         {1},
 	"stage_segment":      {1},

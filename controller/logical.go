@@ -93,6 +93,12 @@ func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
 
 // defineLogical returns the command that makes a logical table with the columns of a schema, or changes an old one.
 func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *logicalTable) (*pb.Command, error) {
+	knows := func(in *pb.Instance) bool { // older brokers take the name of a half in a view for both
+		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
+	}
+	if err := c.allKnow("logical tables", knows); err != nil {
+		return nil, err
+	}
 	next := &pb.SQLObject{Kind: kindView, Name: config.Name, Owner: auth.User(ctx)}
 	put := &pb.PutObject{Object: next}
 	cmd := &pb.Command{Body: &pb.Command_PutObject{PutObject: put}}
@@ -234,7 +240,7 @@ func (u *tableUnion) division() (older, later string) {
 		if f.Type.IsTime() {
 			step = fmt.Sprintf("INTERVAL '%d hours'", boundaryStep(t)/time.Hour)
 		}
-		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s", quoteName(column), step, u.refer(name, t)))
+		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", quoteName(column), step, u.refer(name, t), quoteName(schema.BoundaryAlias)))
 	}
 	from := " FROM (" + strings.Join(ends, " UNION ALL ") + ") AS ends)"
 	never := "-1"

@@ -144,7 +144,7 @@ func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation
 	}
 	if e.store == nil {
 		refused := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for materialized view %s: it is made of rows or values that you do not see", e.name)
-		return from, &plan.Relation{Refused: refused.WithHint("It can be read under a policy, mask or filter of its own.")}, nil
+		return from, &plan.Relation{Refused: refused.WithHint("It can be read under a policy of its own; where the table has only masks, a mask will do.")}, nil
 	}
 	query, err = c.queryOf(e)
 	return from, query, err

@@ -99,6 +99,8 @@ type Ref struct {
 	Name   string `json:"name"`
 	// ID is that of the table or object, 0 for a relation of the system.
 	ID uint32 `json:"id,omitempty"`
+	// Half is the type that the name ends with, if it means one half of a table.
+	Half schema.TableType `json:"half,omitempty"`
 	// Columns are those that a table had, by id.
 	Columns []RefColumn `json:"columns,omitempty"`
 }
@@ -386,9 +388,12 @@ func (d *definedCatalog) Relation(ctx context.Context, schemaName, name string, 
 	return nil, nil
 }
 
-// half returns the type that the name ends with, if it means one half of a table.
+// half is Half, which need not be written for a type in capitals: no table's name ends so.
 func (r *Ref) half() schema.TableType {
-	_, typ := schema.SplitTableName(strings.ToUpper(r.Name))
+	if r.Half != "" {
+		return r.Half
+	}
+	_, typ := schema.SplitTableName(r.Name)
 	return typ
 }
 

@@ -48,6 +48,9 @@ func (c *recorder) Relation(ctx context.Context, schemaName, name string, quoted
 		}
 		ref.ID = k.ID
 		if k.Table != nil {
+			if _, own := schema.SplitSchema(k.Table.Name); !strings.EqualFold(own, name) {
+				_, ref.Half = schema.SplitTableName(strings.ToUpper(name))
+			}
 			for i := range k.Table.Schema.Fields {
 				f := &k.Table.Schema.Fields[i]
 				ref.Columns = append(ref.Columns, catalog.RefColumn{ID: f.ID, Name: f.Name})

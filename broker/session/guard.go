@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -82,15 +84,14 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 		err = g.policies(x, o, t, target, r.Table == nil)
 	}
 	if err == nil {
-		x.Instead, err = g.instead(r.OID)
+		x.Instead, err = g.instead(r.OID, x)
 	}
 	hides := len(x.Rows)+len(x.Masks) > 0
-	if hides && x.Instead != nil && x.Instead.Refused != nil { // one of Pinot's materialized views, with policies of its own
-		x.Instead = nil
-	}
 	switch {
 	case err != nil:
 		return nil, err
+	case dividesLogical(r, use, x):
+		return nil, sqlerr.Unsupported("the time boundary of a logical table over hidden rows or times of " + o.Name)
 	case hides && g.s.explaining == explainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
 			WithHint("Its figures would tell of rows and values that policies keep from you. EXPLAIN alone shows the plan.")
@@ -109,17 +110,45 @@ func (g *guard) unprotected(r *plan.Relation) error {
 }
 
 // instead returns the query of a materialized view whose rows are made of some that the session does not see, else nil.
-func (g *guard) instead(oid uint32) (*plan.Relation, error) {
+// One of Pinot's has no such query and is refused, unless x, its own restriction, stands for those of its tables.
+func (g *guard) instead(oid uint32, x *plan.Restriction) (*plan.Relation, error) {
 	from, query, err := g.s.catalog().MadeOf(oid)
 	if err != nil {
 		return nil, err
 	}
 	for _, o := range from {
-		if filters, err := g.s.filtersOf(g.ctx, o); err != nil || len(filters) > 0 || g.s.rights().Restricted(o) {
-			return query, err
+		filters, err := g.s.filtersOf(g.ctx, o)
+		if err != nil {
+			return nil, err
+		}
+		if (len(filters) > 0 || g.s.rights().Restricted(o)) && (query.Refused == nil || !g.standsFor(x, o, len(filters) > 0)) {
+			return query, nil
 		}
 	}
 	return nil, nil
+}
+
+// standsFor tells that somebody who may has seen to what a view shows of a table: hidden rows take a condition on the
+// view, and masks one or a mask. A user's own filter only stands for another such filter.
+func (g *guard) standsFor(view *plan.Restriction, table access.Object, filtered bool) bool {
+	given := slices.ContainsFunc(view.Rows, func(rules []*plan.RowRule) bool { return len(rules) != 1 || !rules[0].Own })
+	switch rights := g.s.rights(); {
+	case rights.Rows(table, access.Select) != nil:
+		return given
+	case filtered && len(view.Rows) == 0:
+		return false
+	default:
+		return given || len(view.Masks) > 0 || !rights.Restricted(table)
+	}
+}
+
+// dividesLogical tells that a logical table would take its time boundary from the rows that the session sees, and so lose some.
+func dividesLogical(r *plan.Relation, use plan.Use, x *plan.Restriction) bool {
+	if r.Table == nil || use.Name.GetAlias().GetAliasname() != schema.BoundaryAlias {
+		return false
+	}
+	at := r.Table.Schema.Index(r.Table.Config.TimeColumn)
+	return len(x.Rows) > 0 || at >= 0 && x.Masks[r.Table.Schema.Fields[at].ID] != nil
 }
 
 // policies adds the conditions and masks of a table. Rows that the statement has written itself are only masked.
@@ -163,6 +192,9 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 		if err == nil && !simple {
 			err = sqlerr.Unsupported("a subquery")
 		}
+		if err == nil && g.s.rights().OwnFilters() {
+			rule.Own, err = true, g.seesColumns(x, o, rule)
+		}
 		if err != nil {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token's filter for %s cannot be used: %v", o.Name, err)
 		}
@@ -170,6 +202,16 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 		x.Rows = append(x.Rows, []*plan.RowRule{rule})
 	}
 	return err
+}
+
+// seesColumns refuses a rule over columns whose stored values are not for the session. What the owner of a view may read does not count.
+func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
+	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
+		if x.Masks[id] != nil || !g.s.rights().On(o, id).Has(access.Select) {
+			return fmt.Errorf("the column %s is masked for its maker, or not granted", rule.Reads[id])
+		}
+	}
+	return nil
 }
 
 // rowRules returns policies as plan.Restriction has them; text picks the condition of each, "" for none.

@@ -27,6 +27,7 @@ type Rights struct {
 	login      *Rights
 	attributes map[string]string
 	filters    map[string]string
+	ownFilters bool
 	key        string
 }
 
@@ -57,7 +58,8 @@ func (m *Model) Of(p *auth.Principal) *Rights {
 		return r
 	}
 	own := *r
-	own.attributes, own.filters = Attributes(p.Attributes), p.Filters
+	own.attributes, own.filters, own.ownFilters = Attributes(p.Attributes), p.Filters, !p.Chosen()
+	own.key += strconv.FormatBool(own.ownFilters)
 	for _, table := range slices.Sorted(maps.Keys(p.Filters)) {
 		own.key += strconv.Quote(table) + strconv.Quote(p.Filters[table])
 	}
@@ -128,6 +130,9 @@ func (r *Rights) Superuser() bool { return r.super }
 
 // Roles returns those whose privileges the login has, its own among them.
 func (r *Rights) Roles() []string { return r.roles }
+
+// OwnFilters tells that the user has written the Filters, so that they must see no more than its statements do.
+func (r *Rights) OwnFilters() bool { return r.ownFilters }
 
 // Filters returns the conditions of a token by the names of their tables.
 func (r *Rights) Filters() map[string]string { return r.filters }

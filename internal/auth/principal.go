@@ -3,6 +3,7 @@ package auth
 import (
 	"maps"
 	"slices"
+	"strings"
 )
 
 // Principal is who has logged in, with what the way of logging in has added to what the
@@ -26,6 +27,12 @@ type Principal struct {
 	// Filters are conditions in SQL by the name of their table. Rows must fulfil them
 	// beside all policies, also for administrators.
 	Filters map[string]string `json:"filters,omitempty"`
+}
+
+// Chosen tells that the login is by a token whose roles and filters an administrator has chosen. Filters of other
+// tokens are written by the very user whom they restrict.
+func (p *Principal) Chosen() bool {
+	return p.Token && p.External && strings.HasPrefix(p.User, tokenPrefix)
 }
 
 // Equal tells whether two principals are the same in all.

@@ -1,10 +1,15 @@
 package node
 
 import (
+	"encoding/json"
 	"fmt"
+	"io"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // The query of a dashboard runs as who looks at it, and its author gets nothing of that by functions.
@@ -63,5 +68,76 @@ func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 	run(t, admin, "CREATE MASK amounts ON copied (amount) AS (amount / 1000)")
 	if got := answer(ann, "SELECT * FROM copied"); got != "4" {
 		t.Errorf("with a mask of its own: %s", got)
+	}
+	run(t, admin, "ALTER TABLE pay ENABLE ROW LEVEL SECURITY")
+	if got := answer(ann, "SELECT * FROM copied"); got != "ERROR 42501" {
+		t.Errorf("a mask stands for hidden rows: %s", got)
+	}
+	if got := askFiltered(t, n, "copied", "true", "SELECT * FROM copied"); !strings.Contains(got, "permission denied") {
+		t.Errorf("a filter of her own stands for hidden rows: %s", got)
+	}
+}
+
+// askFiltered has ann make a token with a filter, and returns what it is answered.
+func askFiltered(t *testing.T, n *Node, table, filter, sql string) string {
+	t.Helper()
+	var made struct{ Token string }
+	_, got := callAs(t, n, "controller-addr", "ann", "POST /v1/tokens", fmt.Sprintf(`{"filters": {%q: %q}}`, table, filter))
+	if err := json.Unmarshal([]byte(got), &made); err != nil || made.Token == "" {
+		t.Fatal(got)
+	}
+	_, got = ask(t, n, "controller-addr", "POST /sql", func(r *http.Request) {
+		body := fmt.Sprintf(`{"sql": %q}`, sql)
+		r.Header.Set("Authorization", "Bearer "+made.Token)
+		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+	})
+	return got
+}
+
+// Everybody may make tokens with filters, which see no more than their maker's statements.
+func TestOwnFiltersSeeNothingMore(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	admin := login(t, n, "admin")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE TABLE members AS SELECT 1 AS k", "GRANT SELECT ON members TO ann")
+	for table, statements := range map[string][]string{
+		"masked":  {"GRANT SELECT ON masked TO ann", "CREATE MASK m ON masked (s) AS NULL"},
+		"partly":  {"GRANT SELECT (k) ON partly TO ann"},
+		"viewed":  {"CREATE VIEW v AS SELECT k FROM viewed", "GRANT SELECT ON v TO ann"},
+		"plain":   {"GRANT SELECT ON plain TO ann", "ALTER TABLE plain ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON plain USING (k = 1)"},
+		"derived": {"GRANT SELECT ON derived TO ann", "ALTER TABLE derived ENABLE ROW LEVEL SECURITY", "CREATE POLICY p ON derived USING (k IN (SELECT k FROM members))"},
+	} {
+		run(t, admin, "CREATE TABLE "+table+" AS SELECT * FROM (VALUES (1, '7'), (2, 'secret')) v (k, s)")
+		run(t, admin, statements...)
+		read, want := table, "permission denied"
+		switch table {
+		case "viewed":
+			read = "v"
+		case "plain":
+			want = "[[1]]"
+		}
+		if got := askFiltered(t, n, table, "s::int = 7", "SELECT count(*) FROM "+read); !strings.Contains(got, want) || strings.Contains(got, "secret") {
+			t.Errorf("%s: %.300s", table, got)
+		}
+		if got := askFiltered(t, n, table, "k = 1", "SELECT count(*) FROM "+read); strings.Contains(got, "[[1]]") == (table == "viewed") {
+			t.Errorf("%s, by a column that is no secret: %.300s", table, got)
+		}
+	}
+}
+
+// A logical table does not take its time boundary from the rows of one user, and a table may be called like a half.
+func TestBoundaryUnderPolicies(t *testing.T) {
+	t.Parallel()
+	n := guarded(t, nil)
+	admin := login(t, n, "admin")
+	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"' IN ROLE alluvium_analyst", "CREATE TABLE sales_realtime AS SELECT 1 AS k",
+		"CREATE TABLE sales_offline AS SELECT 2 AS k", "CREATE VIEW v AS SELECT k FROM sales_realtime UNION ALL SELECT k FROM sales_offline",
+		`CREATE VIEW divided AS SELECT max(k) FROM sales_offline AS "`+schema.BoundaryAlias+`"`)
+	if got := answer(login(t, n, "ann"), "SELECT sum(k) + (TABLE divided) FROM v"); got != "5" {
+		t.Errorf("views of such tables: %s", got)
+	}
+	run(t, admin, "ALTER TABLE sales_offline ENABLE ROW LEVEL SECURITY")
+	if got := answer(login(t, n, "ann"), "TABLE divided"); got != "ERROR 0A000" {
+		t.Errorf("a boundary under a policy: %s", got)
 	}
 }

@@ -124,3 +124,6 @@ func (t *LogicalTable) readBoundary(o *object) {
 	o.done()
 	t.Boundary = b
 }
+
+// BoundaryAlias is the name under which the query of a logical table reads a table for its time boundary.
+const BoundaryAlias = "time boundary"

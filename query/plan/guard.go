@@ -56,6 +56,8 @@ type RowRule struct {
 	Catalog Catalog
 	// Reads are the columns that it may name, by their ids.
 	Reads map[uint32]string
+	// Own tells that who asks has written it. Like the statement, it must not fail for rows that others hide.
+	Own bool
 }
 
 // OwnLocation is the location of a column reference that the client did not write, and whose value it does not get: it
@@ -240,7 +242,7 @@ func (b *binder) shown(x restricted, col int) (Expr, error) {
 
 // rowCondition binds what rows must fulfil.
 func (b *binder) rowCondition(rel *relation, rows [][]*RowRule) (Expr, error) {
-	var all []Expr
+	var all, own []Expr
 	for _, rules := range rows {
 		var any []Expr
 		for _, rule := range rules {
@@ -250,9 +252,17 @@ func (b *binder) rowCondition(rel *relation, rows [][]*RowRule) (Expr, error) {
 			}
 			any = append(any, e)
 		}
-		all = append(all, foldLogic(any, true))
+		if len(rules) == 1 && rules[0].Own {
+			own = append(own, any[0])
+		} else {
+			all = append(all, foldLogic(any, true))
+		}
 	}
-	return foldLogic(all, false), nil
+	// Only a plain policy is sure to be in the leaf's filter, ahead of what can fail.
+	if len(own) > 0 && !leakproof(foldLogic(own, false), foldsAtBind) && !b.plainPolicy(foldLogic(slices.Clone(all), false)) {
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: under the policies of %s a token's filter may only compare columns with constants", rel.table.name())
+	}
+	return foldLogic(append(all, own...), false), nil
 }
 
 // bindRule binds the expression of a rule. It means the same to everybody: it is in PostgreSQL's dialect, sees values as

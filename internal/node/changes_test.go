@@ -25,6 +25,7 @@ func TestChangedRows(t *testing.T) {
 	load := c.begin(`{"key":"files","mode":"append"}`)
 	c.stage(load, "day1", 98, 1, day(1)) // 14 of each city
 	c.commit(load, 1)
+	c.eventually("SELECT count(*) FROM sales", 98)
 	conn := c.connect()
 	stop := c.watch(98, 84, 154, 224, 294, 364) // the others are sums of the largest n
 	for range 5 {

@@ -51,6 +51,7 @@ func TestHybridTable(t *testing.T) {
 		c.stage(load, fmt.Sprintf("day%d", d), 100, 1, day(d))
 	}
 	c.commit(load, 3)
+	c.eventually("SELECT count(*) FROM sales", 300) // a commit does not wait for brokers
 	stop := c.watch(300)
 	broker := kafka.ListenAddrs()[0]
 	c.do("POST", "/tables", fmt.Appendf(nil, salesStream, broker), nil)

@@ -44,7 +44,9 @@ func TestTemporalMerged(t *testing.T) {
 		for one[int64](t, conn, "SELECT count(*)"+sealed) < 10 {
 			h.Step(t)
 			c.do("POST", "/tables/"+h.Name+"/forceCommit", nil, nil)
-			eventually(t, conn, "SELECT (SELECT coalesce(sum(rows), 0)"+sealed+") = (SELECT count(*) FROM "+h.Name+" FOR SYSTEM_TIME EVENTS)", func() {})
+			eventually(t, conn, "SELECT (SELECT coalesce(sum(rows), 0)"+sealed+") = (SELECT count(*) FROM "+h.Name+" FOR SYSTEM_TIME EVENTS)", func() {
+				c.try("POST", "/tables/"+h.Name+"/forceCommit", nil) // a segment ends with what its server has read by then
+			})
 		}
 		if n := c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+h.Name+`"}`); n != 1 {
 			t.Errorf("%d merges", n)

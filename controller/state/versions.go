@@ -57,7 +57,8 @@ const WithPrivileges = 6
 // WithPrivacy is the version that reads privacyConfigs: one before would store the values as they come.
 const WithPrivacy = 6
 
-// WithErasure is the version in which rows that replace others are purged, and shared files wiped.
+// WithErasure is the version in which rows that replace others are purged, and shared files wiped. With it
+// came logical tables, and that the last administrator keeps its password.
 const WithErasure = 7
 
 // commands lists every command with the version that it came with, and behind

@@ -16,7 +16,7 @@ import (
 // is read by "fan-out" or by "polling".
 func kinesisProbed(ctx context.Context, way, name string) (*probed, error) {
 	if way != "fan-out" && way != "polling" {
-		return nil, fmt.Errorf("Kinesis is read by fan-out or by polling, not by %q", way)
+		return nil, fmt.Errorf("a stream of Kinesis is read by fan-out or by polling, not by %q", way)
 	}
 	fake, err := kinesisfake.Start()
 	if err != nil {

@@ -134,7 +134,6 @@ type valueSample struct {
 	rows, most  float64 // of the segment with the most rows
 	ranges      [][2]float64
 	width       float64 // of all ranges, one beside the other
-	integral    bool
 	unrangeable bool
 }
 

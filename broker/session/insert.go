@@ -160,7 +160,7 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 		}
 	}
 	sel := n.SelectStmt.GetSelectStmt()
-	given := len(cols)
+	var given int
 	switch {
 	case sel == nil: // DEFAULT VALUES
 		given, ins.values = 0, &valueRows{rows: [][]cell{nil}}

@@ -42,7 +42,7 @@ func TestTableSample(t *testing.T) {
 	sum := func(seed string) int {
 		return count("select sum(n) from numbers tablesample bernoulli (20) repeatable (" + seed + ") where n % 2 = 0")
 	}
-	if sum("1") != sum("1") || sum("1") == sum("2") {
+	if first := sum("1"); first != sum("1") || first == sum("2") {
 		t.Error("REPEATABLE does not decide the rows")
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
-	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 const testSchema = `{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}],
@@ -154,13 +153,4 @@ func (c *cluster) copies() string {
 	}
 	slices.Sort(out)
 	return strings.Join(out, " ")
-}
-
-func configOf(t testing.TB, config string) *schema.TableConfig {
-	t.Helper()
-	cfg, _, _, _, err := schema.ParsePinotTable([]byte(config))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return cfg
 }

@@ -42,11 +42,10 @@ func TestSimulation(t *testing.T) {
 
 // simServer is a server of the simulation.
 type simServer struct {
-	up      bool
-	since   time.Time            // when up last changed
-	copies  map[string]time.Time // when its copy of a segment is ready
-	breaks  bool                 // it never gets a new copy ready
-	removed bool
+	up     bool
+	since  time.Time            // when up last changed
+	copies map[string]time.Time // when its copy of a segment is ready
+	breaks bool                 // it never gets a new copy ready
 }
 
 // sim is a cluster in virtual time.

@@ -39,13 +39,6 @@ func (c *s3Cluster) post(path, body string) {
 	c.do("POST", path, []byte(body), nil)
 }
 
-func (c *s3Cluster) refuses(path, body string, status int, want string) {
-	c.t.Helper()
-	if got, raw := c.try("POST", path, []byte(body)); got != status || !strings.Contains(string(raw), want) {
-		c.t.Errorf("%s %s: %d %s", path, body, got, raw)
-	}
-}
-
 // is wants the answer to a query at once.
 func (c *s3Cluster) is(sql string, want int64) {
 	c.t.Helper()

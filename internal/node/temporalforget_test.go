@@ -88,7 +88,7 @@ func TestTemporalForgets(t *testing.T) {
 	w.exec("DROP TABLE world", "TM007")
 	w.exec("DROP TABLE world CASCADE", "TM007")
 	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
-	eventually(t, w.conn, fmt.Sprintf("SELECT max(committed_at) < now() - interval '1 second' FROM system.commits"), func() {})
+	eventually(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", func() {})
 	w.exec("EXPIRE world", "")
 	w.horizon = int(one[int64](t, w.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
 	w.catchUp()

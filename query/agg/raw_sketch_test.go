@@ -134,7 +134,7 @@ func FuzzStoredPercentiles(f *testing.F) {
 		for _, kind := range []*rawKind{&kllKind, &digestKind} {
 			params := []column.Value{column.FloatValue(schema.Float64, 50), column.IntValue(schema.Int32, 20)}
 			first, second := kind.open(params), kind.open(params)
-			if first.Merge(b) != nil || first.Merge(b) != nil {
+			if once := first.Merge(b); once != nil || first.Merge(b) != nil {
 				continue
 			}
 			if err := second.Merge(first.Append(nil)); err != nil {

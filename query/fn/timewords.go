@@ -42,7 +42,8 @@ func scanTimeWords(s string) ([]timeWord, bool) {
 	var out []timeWord
 	for i := 0; i < len(s); {
 		c := s[i]
-		end, kind := i+1, wordNumber
+		var end int
+		kind := wordNumber
 		switch {
 		case isDigit(c):
 			end, kind = scanDigits(s, i)

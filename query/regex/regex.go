@@ -48,7 +48,8 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	if re.test, err = regexp.Compile(text); err != nil {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: %s", message(err))
 	}
-	re.longest = re.test.Copy()
+	longest := *re.test
+	re.longest = &longest
 	re.longest.Longest()
 	re.lazy = re.root.preference() == lazy
 	re.anchored = re.root.looksAround()

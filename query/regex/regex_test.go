@@ -2,7 +2,6 @@ package regex
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 )
@@ -78,7 +77,7 @@ func FuzzFind(f *testing.F) {
 			matches++
 			for i := 0; i < len(m); i += 2 {
 				if m[i] >= 0 && (m[i] > m[i+1] || m[i] < m[0] || m[i+1] > m[1]) {
-					t.Fatal(fmt.Sprintf("%q in %q: %v", pattern, src, m))
+					t.Fatalf("%q in %q: %v", pattern, src, m)
 				}
 			}
 			return true, nil

@@ -103,7 +103,7 @@ func (g *generator) from() string {
 		left := g.cols
 		g.cols = append(append([]col{}, next.cols...), left...)
 		join := oneOf(g.r, "JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN")
-		l, r := pickKind(g.r, left[:len(left)], kInt), pickKind(g.r, next.cols, kInt)
+		l, r := pickKind(g.r, left, kInt), pickKind(g.r, next.cols, kInt)
 		if l == "" || r == "" {
 			g.cols = left
 			break

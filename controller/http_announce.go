@@ -64,6 +64,11 @@ func (a *announced) instance() (*pb.Instance, error) {
 	return in, nil
 }
 
+// neverStarted tells an instance that was only announced: it has no disk yet, and no release.
+func neverStarted(in *pb.Instance) bool {
+	return in.Build == "" && in.CommandVersion == 0 && in.SegmentFormat == 0
+}
+
 func (c *Controller) announceInstance(r *http.Request) (any, error) {
 	var doc announced
 	if err := readJSON(r, &doc); err != nil {

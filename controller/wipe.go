@@ -49,7 +49,7 @@ func (c *Controller) allKnowErasure(what string) error {
 	if level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); level < state.WithErasure {
 		return api.Errorf(http.StatusServiceUnavailable, "not every controller knows %s: upgrade %s, then try again", what, strings.Join(behind, ", "))
 	}
-	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
+	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure || neverStarted(in) })
 }
 
 // wipeStep is the step of a wipe.
@@ -59,7 +59,7 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 		all = append(all, m.ID)
 	}
 	for in := range st.Instances() {
-		if in.Role == pb.Role_ROLE_SERVER && !in.Removed {
+		if in.Role == pb.Role_ROLE_SERVER && !in.Removed && !neverStarted(in) {
 			all = append(all, in.Id)
 		}
 	}

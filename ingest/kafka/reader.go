@@ -39,7 +39,7 @@ type reader struct {
 	// attempt counts the failures since the last records; the client reports
 	// connections from its own goroutines.
 	attempt atomic.Int64
-	// heard is when the latest answer to a fetch came. It keeps the monotonic reading:
+	// heard is when the latest answer to a fetch was given. It keeps the monotonic reading:
 	// what is known of the stream must not depend on a clock that somebody sets.
 	heard atomic.Pointer[time.Time]
 }
@@ -112,11 +112,12 @@ func (r *reader) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Co
 }
 
 // OnBrokerRead implements kgo.HookBrokerRead: an answer to a fetch tells that the
-// stream lives, also when it has nothing new.
-func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, err error) {
+// stream lives, also when it has nothing new. One that took longer than a broker waits was held up
+// on its way, and what it tells of the stream's end is that much older than its arrival.
+func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, timeToRead time.Duration, err error) {
 	if err == nil && kmsg.Key(key) == kmsg.Fetch {
-		now := time.Now()
-		r.heard.Store(&now)
+		given := time.Now().Add(-max(readWait+timeToRead-fetchMaxWait, 0))
+		r.heard.Store(&given)
 	}
 }
 

@@ -1,0 +1,23 @@
+package kafka
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A replica that was cut off must not take the answer that reaches it at last for news.
+func TestHeardOfADelayedAnswer(t *testing.T) {
+	var r reader
+	before := time.Now()
+	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
+	if !r.Heard().Before(before) {
+		t.Errorf("an answer that took an hour is of %v", r.Heard())
+	}
+	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, fetchMaxWait, nil)
+	if r.Heard().Before(before) {
+		t.Errorf("an answer in time is of %v", r.Heard())
+	}
+}

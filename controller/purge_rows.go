@@ -144,8 +144,8 @@ func (c *Controller) beginAlone(ctx context.Context, job *pb.Job) (*pb.Job, erro
 
 // countMatches asks a broker how many rows a purge would delete.
 func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
-	text := fmt.Sprintf(`SELECT _segment, count(*) FROM "%s" WHERE (%s
-) GROUP BY _segment LIMIT 1000000`, strings.ReplaceAll(typedName(tab), `"`, `""`), where)
+	text := fmt.Sprintf(`SELECT _segment, count(*) FROM %s WHERE (%s
+) GROUP BY _segment LIMIT 1000000`, quoteName(typedName(tab)), where)
 	body, err := json.Marshal(map[string]string{"sql": text})
 	if err != nil {
 		return nil, err

@@ -50,10 +50,11 @@ test: ui ui-test
 race:
 	$(GO) test -race -tags invariants $(PKGS)
 
+# With the integration tests, which `make test` does not compile.
 lint:
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "gofmt: $$unformatted"; exit 1; }
-	$(GO) vet $(PKGS)
-	$(GO) tool staticcheck $(PKGS)
+	$(GO) vet -tags integration $(PKGS)
+	$(GO) tool staticcheck -tags integration $(PKGS)
 
 # Each fuzzer for FUZZTIME; `make fuzz` is the long form.
 fuzz-short:

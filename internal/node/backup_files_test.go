@@ -5,12 +5,21 @@ package node
 import (
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 )
 
 // files lists the segments and manifests in the deep store.
 func (c *s3Cluster) files() string {
 	return fmt.Sprint(c.s3.Keys("deep", "segments/"), c.s3.Keys("deep", "loads/"), c.s3.Keys("deep", "backups/"))
+}
+
+// refuses wants a request to be answered with a status and some words.
+func (c *s3Cluster) refuses(path, body string, status int, want string) {
+	c.t.Helper()
+	if got, raw := c.try("POST", path, []byte(body)); got != status || !strings.Contains(string(raw), want) {
+		c.t.Errorf("%s %s: %d %s", path, body, got, raw)
+	}
 }
 
 // A backup and a clone keep their files through all that happens to the table, and the last of them

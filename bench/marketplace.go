@@ -34,6 +34,8 @@ type MarketplaceOptions struct {
 
 const (
 	marketUsers, marketAddresses = 1_000_000, 1 << 16
+	// marketRetention is how long the stand-in keeps records, which it does in memory.
+	marketRetention = 20 * time.Second
 	// askEvery is the pause between the starts of two queries of a kind.
 	askEvery = 100 * time.Millisecond
 )
@@ -135,6 +137,7 @@ func (m *market) run(ctx context.Context, s *store, conn *pgx.Conn) (took [][]fl
 		return paced(ctx, end, func(time.Time) error {
 			sent, seen := m.sent.Load(), int64(0)
 			err := conn.QueryRow(ctx, "SELECT count(*) FROM events").Scan(&seen)
+			m.fake.Trim(m.records.Topic, time.Now().Add(-marketRetention))
 			behind = append(behind, float64(max(sent-seen, 0)))
 			return err
 		})

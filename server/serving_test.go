@@ -24,7 +24,11 @@ func (c *cluster) servedBy(ids ...string) {
 		}
 	}()
 	eventually(c.t, "the state says who serves", func() bool {
-		for _, seg := range c.srv.View().State().TableByName("events").Segments {
+		t := c.srv.View().State().TableByName("events")
+		if t == nil { // this server has not heard of it yet
+			return false
+		}
+		for _, seg := range t.Segments {
 			if !slices.Equal(slices.Sorted(slices.Values(seg.Serving)), ids) {
 				return false
 			}

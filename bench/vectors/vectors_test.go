@@ -45,18 +45,28 @@ const (
 	queries, checked = 1000, 100
 )
 
-// filters are what rows must fulfil: to have a lot, of a hundred, below lots, and to be in the first of some equal parts of the segment.
+// filters are what rows must fulfil: to have one of some lots, of a hundred, and to be in the first of some equal parts of the segment.
+// The lots change from query to query, so that the processor's caches do not keep the rows that pass.
 var filters = []filter{{100, 1}, {50, 1}, {20, 1}, {10, 1}, {5, 1}, {4, 1}, {3, 1}, {2, 1}, {1, 1}, {1, 10}}
 
 type filter struct{ lots, parts int32 }
 
 func (f filter) String() string { return fmt.Sprintf("passing=%v%%", float64(f.lots)/float64(f.parts)) }
 
-func (f filter) sql() string {
-	if f.parts == 1 {
-		return fmt.Sprintf("lot < %d", f.lots)
+// first returns the first lot that passes in a query. The checked ones begin with 0.
+func (f filter) first(query int) int32 {
+	if query < checked {
+		return 0
 	}
-	return fmt.Sprintf("lot < %d AND id < %d", f.lots, *rows/int(f.parts))
+	return int32(query*37) % (101 - f.lots)
+}
+
+func (f filter) sql(query int) string {
+	lots := fmt.Sprintf("lot BETWEEN %d AND %d", f.first(query), f.first(query)+f.lots-1)
+	if f.parts == 1 {
+		return lots
+	}
+	return fmt.Sprintf("%s AND id < %d", lots, *rows/int(f.parts))
 }
 
 var table = &schema.Table{
@@ -169,9 +179,9 @@ func search(b *testing.B, seg segment.Segment, asked [][]float32, f filter, want
 	}
 	ctx, engine := &fn.Context{Context: context.Background()}, exec.New(exec.Config{NoResults: true})
 	var leaves []*plan.Leaf
-	for _, q := range asked {
+	for i, q := range asked {
 		vector := strings.ReplaceAll(strings.Trim(fmt.Sprint(q), "[]"), " ", ",")
-		leaf, err := plan.LeafOf(ctx, table, fmt.Sprintf("SELECT id FROM t WHERE %s ORDER BY l2_distance(v, '{%s}') LIMIT %d", f.sql(), vector, k))
+		leaf, err := plan.LeafOf(ctx, table, fmt.Sprintf("SELECT id FROM t WHERE %s ORDER BY l2_distance(v, '{%s}') LIMIT %d", f.sql(i), vector, k))
 		must(b, err)
 		leaves = append(leaves, leaf)
 	}

@@ -155,7 +155,7 @@ func (c *client) subscribeToShard(ctx context.Context, consumerARN, shard string
 		k.HTTPClient = awsconf.ForSDK(c.pushes)
 		// The SDK decodes events in a buffer of the protocol, which subscriptions
 		// that run side by side must not share.
-		k.Protocol = awsjson.New11(schemas.Kinesis_20131202)
+		k.Protocol = lifting{awsjson.New11(schemas.Kinesis_20131202)}
 		if c.isStandIn() {
 			k.Protocol = noGreeting{k.Protocol}
 		}

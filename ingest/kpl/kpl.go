@@ -17,6 +17,7 @@ import (
 	"crypto/md5"
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 )
@@ -145,8 +146,13 @@ func eachField(message []byte, visit func(field) error) error {
 
 // Pack returns an aggregate of records.
 func Pack(records []Record) []byte {
-	out := []byte(magic)
-	var body, one []byte
+	const around = 16 // about the bytes of a record beside its data
+	size := 0
+	for _, r := range records {
+		size += len(r.Data) + around
+	}
+	out, body := []byte(magic), make([]byte, 0, size)
+	var one []byte
 	indexes := map[protowire.Number]map[string]uint64{fieldKey: {}, fieldHashKey: {}}
 	refer := func(table, by protowire.Number, key []byte) {
 		i, known := indexes[table][string(key)]
@@ -163,9 +169,10 @@ func Pack(records []Record) []byte {
 		if r.HashKey != nil {
 			refer(fieldHashKey, fieldHashKeyIndex, r.HashKey)
 		}
-		body = appendBytes(body, fieldRecord, appendBytes(one, fieldData, r.Data))
+		one = appendBytes(one, fieldData, r.Data)
+		body = appendBytes(body, fieldRecord, one)
 	}
-	out = append(out, body...)
+	out = append(slices.Grow(out, len(body)+md5.Size), body...)
 	sum := md5.Sum(out[len(magic):])
 	return append(out, sum[:]...)
 }

@@ -1,6 +1,9 @@
 package column
 
-import "math/bits"
+import (
+	"math/bits"
+	"slices"
+)
 
 // Bitmap is a dense set of row positions, 64 per word, least significant bit
 // first. As the Nulls of a Vector a set bit means NULL; as a selection a set
@@ -28,6 +31,9 @@ func (b Bitmap) Clear(i int) { b[i>>6] &^= 1 << (uint(i) & 63) }
 // Count returns the number of set bits.
 func (b Bitmap) Count() int {
 	n := 0
+	for ; len(b) >= 4; b = b[4:] {
+		n += bits.OnesCount64(b[0]) + bits.OnesCount64(b[1]) + bits.OnesCount64(b[2]) + bits.OnesCount64(b[3])
+	}
 	for _, w := range b {
 		n += bits.OnesCount64(w)
 	}
@@ -44,18 +50,16 @@ func (b Bitmap) Any() bool {
 	return false
 }
 
+var allSet = slices.Repeat(Bitmap{^uint64(0)}, 256)
+
 // SetAll sets the first n bits and clears the rest.
 func (b Bitmap) SetAll(n int) {
-	full := n >> 6
-	for i := range b {
-		switch {
-		case i < full:
-			b[i] = ^uint64(0)
-		case i == full && n&63 != 0:
-			b[i] = 1<<(uint(n)&63) - 1
-		default:
-			b[i] = 0
-		}
+	full := min(n>>6, len(b))
+	for rest := b[:full]; len(rest) > 0; {
+		rest = rest[copy(rest, allSet):]
+	}
+	if clear(b[full:]); full < len(b) {
+		b[full] = 1<<(uint(n)&63) - 1
 	}
 }
 

@@ -226,9 +226,7 @@ func (v *Vector) Append(x Value) {
 		v.AppendBytes(x.B)
 		return
 	case schema.KindList:
-		for i := range x.List.N {
-			v.Elems.Append(x.List.Value(i))
-		}
+		v.Elems.AppendAll(x.List)
 		v.Offsets = append(v.Offsets, uint32(v.Elems.N))
 	default:
 		panic(fmt.Sprintf("column: append to %v vector", v.Kind()))
@@ -238,6 +236,19 @@ func (v *Vector) Append(x Value) {
 
 // AppendFrom appends row i of src, which has the same kind.
 func (v *Vector) AppendFrom(src *Vector, i int) { v.Append(src.Value(i)) }
+
+// AppendAll appends the rows of src, which has the same kind.
+func (v *Vector) AppendAll(src *Vector) {
+	// Embeddings are long lists of these.
+	if src.Kind() == schema.KindFloat32 && v.Kind() == schema.KindFloat32 && !src.Const && !src.HasNulls() && len(v.Nulls) == 0 {
+		v.Float32s = append(v.Float32s, src.Float32s[:src.N]...)
+		v.N += src.N
+		return
+	}
+	for i := range src.N {
+		v.AppendFrom(src, i)
+	}
+}
 
 // Value returns row i. Bytes and lists share the vector's memory.
 func (v *Vector) Value(i int) Value {

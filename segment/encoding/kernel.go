@@ -20,6 +20,7 @@ var (
 	matchUints = matchUintsPlain
 	// The match functions of raw values set bit i of dst when lo <= v[i] <= hi,
 	// for 64 values per word of dst. No bound is NaN.
+	matchUint16s  = matchWordsPlain[uint16]
 	matchInt32s   = matchWordsPlain[int32]
 	matchInt64s   = matchWordsPlain[int64]
 	matchFloat32s = matchWordsPlain[float32]

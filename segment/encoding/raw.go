@@ -1,6 +1,7 @@
 package encoding
 
 import (
+	"math"
 	"unsafe"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -70,13 +71,31 @@ func matchWords[T Number](v []T, lo, hi T, dst []uint64) {
 	}
 }
 
-func matchWordsPlain[T Number](v []T, lo, hi T, dst []uint64) {
+// MatchPlainIDs sets bit i of dst when lo ≤ ids[i] ≤ hi and clears it otherwise, for all of dst: ids has 64 for each
+// of its words. They are not packed.
+func MatchPlainIDs[T uint16 | uint32](ids []T, lo, hi uint32, dst []uint64) {
+	switch ids := any(ids).(type) {
+	case []uint16:
+		if hi = min(hi, math.MaxUint16); lo <= hi {
+			matchUint16s(ids, uint16(lo), uint16(hi), dst)
+			return
+		}
+	case []uint32:
+		if hi = min(hi, math.MaxInt32); lo <= hi { // no dictionary has more values
+			matchInt32s(View[int32](Bytes(ids)), int32(lo), int32(hi), dst)
+			return
+		}
+	}
+	clear(dst)
+}
+
+func matchWordsPlain[T Number | uint16](v []T, lo, hi T, dst []uint64) {
 	for i := range dst {
 		dst[i] = rangeBits(v[i*64:i*64+64], lo, hi)
 	}
 }
 
-func rangeBits[T Number](v []T, lo, hi T) (word uint64) {
+func rangeBits[T Number | uint16](v []T, lo, hi T) (word uint64) {
 	if lo != lo || hi != hi {
 		return rangeBitsNaN(v, lo, hi)
 	}
@@ -94,7 +113,7 @@ func rangeBits[T Number](v []T, lo, hi T) (word uint64) {
 }
 
 // rangeBitsNaN handles bounds that are NaN.
-func rangeBitsNaN[T Number](v []T, lo, hi T) (word uint64) {
+func rangeBitsNaN[T Number | uint16](v []T, lo, hi T) (word uint64) {
 	for i, x := range v {
 		isNaN := x != x
 		if (x >= lo || isNaN) && (hi != hi || x <= hi) {

@@ -23,6 +23,8 @@ func init() {
 			simd.For(simd.AVX2, matchSet32AVX2), simd.For(simd.AVX512, matchSet32AVX512)),
 		simd.Func("match-unpacked64", &matchUints, func() { s := samples(); matchUints(&s.bits, &s.wide, 300, 1000) },
 			simd.For(simd.AVX2, matchUintsAVX2), simd.For(simd.AVX512, matchUintsAVX512)),
+		simd.Func("match-uint16", &matchUint16s, func() { s := samples(); matchUint16s(View[uint16](Bytes(s.i32)), 300, 1000, s.bits[:]) },
+			simd.For(simd.AVX2, matchUint16sAVX2)),
 		simd.Func("match-int32", &matchInt32s, func() { s := samples(); matchInt32s(s.i32, 300, 1000, s.bits[:]) },
 			simd.For(simd.AVX2, matchInt32sAVX2), simd.For(simd.AVX512, matchInt32sAVX512)),
 		simd.Func("match-int64", &matchInt64s, func() { s := samples(); matchInt64s(s.i64, 300, 1000, s.bits[:]) },

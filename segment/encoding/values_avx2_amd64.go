@@ -69,6 +69,20 @@ func matchInt32sAVX2(v []int32, lo, hi int32, dst []uint64) {
 	archsimd.ClearAVXUpperBits()
 }
 
+func matchUint16sAVX2(v []uint16, lo, hi uint16, dst []uint64) {
+	least, most := archsimd.BroadcastInt32x8(int32(lo)), archsimd.BroadcastInt32x8(int32(hi))
+	for i := range dst {
+		var out uint64
+		part := (*[64]uint16)(v[i*64:])
+		for j := 0; j < 64; j += 8 {
+			x := archsimd.LoadUint16x8((*[8]uint16)(part[j:])).ExtendToUint32().AsInt32x8()
+			out = out>>8 | uint64(least.Greater(x).Or(x.Greater(most)).ToBits())<<56
+		}
+		dst[i] = ^out
+	}
+	archsimd.ClearAVXUpperBits()
+}
+
 func matchInt64sAVX2(v []int64, lo, hi int64, dst []uint64) {
 	least, most := archsimd.BroadcastInt64x4(lo), archsimd.BroadcastInt64x4(hi)
 	for i := range dst {

@@ -135,8 +135,8 @@ func (r *Reader) Array() []byte {
 // keeps the memory.
 type Writer struct {
 	dir    []byte
-	arrays [][]byte
-	size   uint64 // of the arrays with their padding
+	arrays [][]byte // their pieces and paddings
+	size   uint64   // of the arrays with their padding
 }
 
 // Reset empties the frame.
@@ -157,12 +157,19 @@ func (w *Writer) Text(s string) {
 	w.dir = append(w.dir, s...)
 }
 
-// Array adds an array, which must stay as it is until the frame was written.
-func (w *Writer) Array(b []byte) {
-	w.Uint(uint64(len(b)))
-	w.arrays = append(w.arrays, b)
-	w.size += padded(uint64(len(b)))
+// Array adds an array, in one piece or several. They must stay as they are until the frame was written.
+func (w *Writer) Array(pieces ...[]byte) {
+	var n uint64
+	for _, p := range pieces {
+		n += uint64(len(p))
+	}
+	w.Uint(n)
+	w.arrays = append(append(w.arrays, pieces...), padding(n))
+	w.size += padded(n)
 }
+
+// padding returns what follows n bytes.
+func padding(n uint64) []byte { return zeros[:padded(n)-n] }
 
 // Size returns the length of the frame so far.
 func (w *Writer) Size() int64 { return int64(headBytes + padded(uint64(len(w.dir))) + w.size) }
@@ -191,23 +198,12 @@ func (w *Writer) Write(b *bufio.Writer) error {
 
 // each calls f for all bytes behind the head, in order, until it fails.
 func (w *Writer) each(f func([]byte) error) error {
-	if err := eachPadded(w.dir, f); err != nil {
-		return err
-	}
-	for _, a := range w.arrays {
-		if err := eachPadded(a, f); err != nil {
-			return err
+	for _, parts := range [][][]byte{{w.dir, padding(uint64(len(w.dir)))}, w.arrays} {
+		for _, p := range parts {
+			if err := f(p); err != nil {
+				return err
+			}
 		}
-	}
-	return nil
-}
-
-func eachPadded(b []byte, f func([]byte) error) error {
-	if err := f(b); err != nil {
-		return err
-	}
-	if n := padded(uint64(len(b))) - uint64(len(b)); n > 0 {
-		return f(zeros[:n])
 	}
 	return nil
 }

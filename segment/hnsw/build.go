@@ -52,7 +52,7 @@ func NewBuilder(c schema.VectorIndexConfig, like *column.Vector) *Builder {
 // Bytes returns about the memory that the builder holds.
 func (b *Builder) Bytes() int64 {
 	const mapEntry = 24
-	return int64(4*(cap(b.rows)+cap(b.base)+cap(b.upper)+cap(b.odd)) + 2*cap(b.codes) + mapEntry*len(b.last))
+	return int64(4*(cap(b.rows)+cap(b.base)+cap(b.upper)+cap(b.odd)) + 2*cap(b.codes) + 8*cap(b.sketches) + mapEntry*len(b.last))
 }
 
 // Add makes the lists of v the next documents. With ErrSparse it has changed nothing. Else it fails only when
@@ -65,6 +65,8 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 	b.rows = slices.Grow(b.rows, v.N*rowWords)
 	b.codes = slices.Grow(b.codes, v.N*b.stride())
 	b.base = slices.Grow(b.base, v.N*2*b.links)
+	b.sketches = slices.Grow(b.sketches, v.N*b.sketchWords())
+	first := b.Docs()
 	var high, low []uint32
 	for i := range v.N {
 		switch doc := b.Docs(); {
@@ -75,6 +77,7 @@ func (b *Builder) Add(ctx context.Context, v *column.Vector) error {
 			low = append(low, doc)
 		}
 	}
+	b.addSketches(first)
 	b.w.start(&b.Graph)
 	// The upper layers come first, and in no order of the rows: they are a sample of all vectors, so that
 	// links between regions exist before these fill up.

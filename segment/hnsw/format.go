@@ -20,7 +20,8 @@ const (
 	headBytes = 64
 )
 
-const version = 1
+// Version 1 has no sketches.
+const version = 2
 
 // Open returns the graph over docs documents in buf, which it goes on using. It checks all that
 // searches rely on.
@@ -32,7 +33,7 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 		buf = slices.Clone(buf)
 	}
 	head := encoding.View[uint32](buf[:headBytes])
-	if head[headVersion] != version {
+	if head[headVersion] < 1 || head[headVersion] > version {
 		return nil, segment.Unsupportedf("vector index of version %d", head[headVersion])
 	}
 	within := func(word int, lo, hi uint32) bool { return lo <= head[word] && head[word] <= hi }
@@ -55,6 +56,9 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 	g.codes = encoding.View[int16](part(2 * g.stride() * int(docs)))
 	g.base = encoding.View[uint32](part(4 * 2 * g.links * int(docs)))
 	g.upper = encoding.View[uint32](part(4 * int(head[headUpper])))
+	if head[headVersion] > 1 {
+		g.sketches = encoding.View[uint64](part(8 * g.sketchWords() * int(docs)))
+	}
 	if at != len(buf) {
 		return nil, segment.Corruptf("vector index of %d bytes, whose parts have %d", len(buf), at)
 	}
@@ -63,6 +67,9 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 	}
 	if err := g.checkLinks(); err != nil {
 		return nil, err
+	}
+	if head[headVersion] == 1 {
+		g.addSketches(0)
 	}
 	return g, nil
 }
@@ -112,7 +119,7 @@ func (g *Graph) checkLinks() error {
 	return nil
 }
 
-// Check verifies what Open leaves out because of its cost: that codes have their lengths, and that only
+// Check verifies what Open leaves out because of its cost: that codes have their lengths and their sketches, and that only
 // documents with codes are linked.
 func (g *Graph) Check() error {
 	var product [1]int32
@@ -127,6 +134,17 @@ func (g *Graph) Check() error {
 			return segment.Corruptf("vector index: document %d is linked with one that has no vector", doc)
 		}
 	}
+	return g.checkSketches()
+}
+
+func (g *Graph) checkSketches() error {
+	var room []float32
+	want := make([]uint64, g.sketchWords())
+	for doc := uint32(0); doc < g.Docs() && len(want) > 0; doc++ {
+		if room = g.sketch(doc, want, room); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
+			return segment.Corruptf("vector index: the sketch of document %d is not that of its code", doc)
+		}
+	}
 	return nil
 }
 
@@ -136,7 +154,8 @@ func (g *Graph) Append(dst []byte) []byte {
 	for _, word := range []int{version, int(g.distance), len(g.centre), g.links, int(g.entry), len(g.upper)} {
 		head = binary.LittleEndian.AppendUint32(head, uint32(word))
 	}
-	parts := [][]byte{head, encoding.Bytes(g.centre), encoding.Bytes(g.rows), encoding.Bytes(g.codes), encoding.Bytes(g.base), encoding.Bytes(g.upper)}
+	parts := [][]byte{head, encoding.Bytes(g.centre), encoding.Bytes(g.rows), encoding.Bytes(g.codes), encoding.Bytes(g.base), encoding.Bytes(g.upper),
+		encoding.Bytes(g.sketches)}
 	size := 0
 	for _, p := range parts {
 		size += padded(len(p))

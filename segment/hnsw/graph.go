@@ -28,6 +28,8 @@ type Graph struct {
 	base  []uint32 // the lists of layer 0, one for each document
 	upper []uint32 // for each node of an upper layer: the number of these, and a list for each
 
+	sketches []uint64 // sketchWords for each document
+
 	odd []uint32 // see segment.VectorMatches
 }
 

@@ -13,6 +13,11 @@ func newHit(distance float32, doc uint32) hit {
 
 func (h hit) doc() uint32 { return uint32(h) }
 
+func (h hit) distance() float32 {
+	bits := h.rank()
+	return math.Float32frombits(bits ^ (uint32(int32(^bits)>>31) | 1<<31))
+}
+
 // rank rises with the distance alone.
 func (h hit) rank() uint32 { return uint32(h >> 32) }
 

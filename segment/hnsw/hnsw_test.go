@@ -114,18 +114,19 @@ func TestFilteredWalksStayShort(t *testing.T) {
 }
 
 func TestNextListsAll(t *testing.T) {
-	const n = 700
-	filters := []column.Bitmap{nil, where(n, func(i int) bool { return i < scanBatch-1 || i >= 64 })} // fills the room
+	const n = 64*nextWords + 700
+	filters := []column.Bitmap{nil}
 	for _, every := range []uint64{1, 2, 17, 100, math.MaxUint32} {
 		filters = append(filters, where(n, func(i int) bool { return mix(uint32(i+1))%every == 0 }))
 	}
 	for i, bits := range filters {
 		for _, docs := range []uint32{0, 1, 63, 64, 65, n} {
-			some, batch := &among{docs, bits}, make([]uint32, 0, scanBatch+nextSpare)
+			some := &among{docs, bits}
 			var got, want []uint32
-			for from := uint32(0); from < docs; got = append(got, batch...) {
-				batch, from = some.next(from, batch)
+			for from := uint32(0); from < docs; {
+				got, from = some.next(from, got)
 			}
+			slices.Sort(got)
 			for doc := range docs {
 				if some.has(doc) {
 					want = append(want, doc)
@@ -205,7 +206,7 @@ func TestSameBytes(t *testing.T) {
 			vectors[i] = append(vectors[i], float32(mix(uint32(i*83+d))%2001)/7-100)
 		}
 	}
-	want := []uint32{0x1e37d4f3, 0x2e2cbe9d, 0xbea08b2e}
+	want := []uint32{0xf36b92b2, 0x1ea090d5, 0x1c056e86}
 	for i, by := range distances {
 		simdtest.EachLevel(func(l simd.Level) {
 			if got := crc32.ChecksumIEEE(encoded(t, small(by), vectors)); got != want[i] {
@@ -215,7 +216,7 @@ func TestSameBytes(t *testing.T) {
 	}
 }
 
-func TestVectorKernelsPay(t *testing.T) { simdtest.CheckInPlace(t, "vector-products") }
+func TestVectorKernelsPay(t *testing.T) { simdtest.CheckInPlace(t, "vector-products", "vector-bounds") }
 
 // TestSparse has one vector among NULLs, whose codes would take gigabytes.
 func TestSparse(t *testing.T) {

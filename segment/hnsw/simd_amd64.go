@@ -8,6 +8,16 @@ func init() {
 	const stride = 128
 	docs := []uint32{3, 1, 4, 0, 5, 2, 6, 7}
 	codes, dst := make([]int16, stride*len(docs)), make([]int32, len(docs))
-	simd.Register(simd.Func("vector-products", &products, func() { products(codes[:stride], codes, docs, dst) },
-		simd.For(simd.AVX2, productsAVX2)))
+	p := &probe{planes: make([][planes]uint64, stride/64)}
+	sketches, least := make([]uint64, (1+len(p.planes))*len(docs)), make([]float32, len(docs))
+	simd.Register(
+		simd.Func("vector-products", &products, func() { products(codes[:stride], codes, docs, dst) }, simd.For(simd.AVX2, productsAVX2)),
+		simd.Func("vector-bounds", &bounds, func() { bounds(p, sketches, docs, least) }, simd.For(simd.AVX2, boundsAVX2)),
+	)
 }
+
+// boundsAVX2 is in assembly for the instruction that prefetches, which Go lacks: the next sketches are on their way while
+// it counts. It checks nothing: all of docs must have sketches, and dst room for them.
+//
+//go:noescape
+func boundsAVX2(p *probe, sketches []uint64, docs []uint32, dst []float32)

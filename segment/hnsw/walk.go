@@ -31,7 +31,10 @@ type walker struct {
 	docs     []uint32
 	products []int32
 	hits     []hit
-	touched  uint32 // keeps loads whose values nobody needs
+	probe    probe
+	listed   []uint32  // the documents of a scan
+	bounds   []float32 // of these
+	touched  uint32    // keeps loads whose values nobody needs
 }
 
 var walkers = sync.Pool{New: func() any { return new(walker) }}
@@ -42,22 +45,6 @@ func (w *walker) start(g *Graph) {
 		w.seen = make(column.Bitmap, n+n/4)
 	}
 	w.g, w.compared = g, 0
-}
-
-// among says which documents may be found.
-type among struct {
-	docs uint32        // only those below
-	bits column.Bitmap // nil for all of them
-}
-
-func (a *among) has(doc uint32) bool { return doc < a.docs && (a.bits == nil || a.bits.Get(int(doc))) }
-
-// first returns the first of a document and its later twins that may be found, or none.
-func (a *among) first(g *Graph, doc uint32) uint32 {
-	for doc != none && !a.has(doc) {
-		doc = g.row(doc)[rowTwin]
-	}
-	return doc
 }
 
 // measure returns the distances of documents from a code. They are valid until the next call.

@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/format"
@@ -201,14 +200,7 @@ func (x *listValues) gather(docs []uint32, dst *column.Vector) error {
 		if err := x.child.Read(uint32(at[0]), int(at[1]-at[0]), &elems); err != nil {
 			return err
 		}
-		if elems.Kind() == schema.KindFloat32 && !elems.HasNulls() && len(dst.Elems.Nulls) == 0 { // vectors, which are long
-			dst.Elems.Float32s = append(dst.Elems.Float32s, elems.Float32s[:elems.N]...)
-			dst.Elems.N += elems.N
-		} else {
-			for i := range elems.N {
-				dst.Elems.AppendFrom(&elems, i)
-			}
-		}
+		dst.Elems.AppendAll(&elems)
 		dst.Offsets = append(dst.Offsets, uint32(dst.Elems.N))
 		dst.N++
 	}

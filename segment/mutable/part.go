@@ -139,7 +139,12 @@ func (ids openIDs32) Match(from uint32, n int, set segment.IDSet, dst column.Bit
 
 // matchOpen tests ids word by word.
 func matchOpen[T uint16 | uint32](ids []T, set segment.IDSet, dst column.Bitmap) {
-	for w := 0; len(ids) > 0; w++ {
+	w := 0
+	if set.Bits == nil {
+		w = len(ids) / 64
+		encoding.MatchPlainIDs(ids, set.Lo, set.Hi, dst[:w])
+	}
+	for ids = ids[w*64:]; len(ids) > 0; w++ {
 		n := min(64, len(ids))
 		var word uint64
 		if set.Bits == nil {

@@ -222,8 +222,10 @@ func (s *Server) put(st *stream, e putEntry) (putResult, error) {
 	if err != nil {
 		return putResult{}, refuse("InvalidArgumentException", "%v", err)
 	}
-	st.scale(sh)
-	s.signal()
+	if st.scale(sh); sh.changed != nil {
+		close(sh.changed)
+		sh.changed = nil
+	}
 	return putResult{sh.id(), sh.sequence(r.counter)}, nil
 }
 

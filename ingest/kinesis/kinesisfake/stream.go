@@ -33,6 +33,7 @@ type shard struct {
 	first        uint64 // counter at the shard's beginning
 	last         uint64 // counter at its end, 0 while it is open
 	records      []record
+	changed      chan struct{} // closed at the next record, nil while no subscription waits for one
 	reads        []time.Time
 	spent        time.Time // until when the bytes of reads have used up the allowance
 	pretendEmpty int       // reads that find nothing although there is something
@@ -192,6 +193,7 @@ func (sh *shard) at(t time.Time, end uint64) uint64 {
 // trim drops the records that arrived before a time.
 func (sh *shard) trim(before time.Time) {
 	for len(sh.records) > 0 && sh.records[0].arrival.Before(before) {
+		sh.records[0] = record{}
 		sh.records = sh.records[1:]
 	}
 }

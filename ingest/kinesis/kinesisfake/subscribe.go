@@ -1,11 +1,13 @@
 package kinesisfake
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/aws/smithy-go/eventstream"
@@ -103,7 +105,7 @@ func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscript
 	err := send(w, eventstream.EventMessageType, eventstream.EventTypeHeader, "initial-response", struct{}{})
 	for due := time.Now(); err == nil && ctx.Err() == nil; {
 		var e *shardEvent
-		var changed <-chan struct{}
+		var changed wakers
 		if e, changed, err = s.event(sub); err != nil {
 			break
 		}
@@ -115,7 +117,7 @@ func (s *Server) push(ctx context.Context, w http.ResponseWriter, sub *subscript
 		if due = time.Now().Add(heartbeat); e.ContinuationSequenceNumber == nil {
 			return
 		}
-		await(ctx, nil, s.rest(e.Records))
+		await(ctx, wakers{}, s.rest(e.Records))
 	}
 	if known := new(apiError); errors.As(err, &known) {
 		_ = send(w, eventstream.ExceptionMessageType, eventstream.ExceptionTypeHeader, known.code, map[string]string{"message": known.message}) // it ends anyway
@@ -132,47 +134,53 @@ func (s *Server) rest(records []readRecord) time.Duration {
 	return allowanceOf(records)
 }
 
-func await(ctx context.Context, changed <-chan struct{}, most time.Duration) {
+// wakers are closed when there may be more for a subscription.
+type wakers struct{ server, shard <-chan struct{} }
+
+func await(ctx context.Context, changed wakers, most time.Duration) {
 	if most <= 0 {
 		return
 	}
 	t := time.NewTimer(most)
 	defer t.Stop()
 	select {
-	case <-changed:
+	case <-changed.server:
+	case <-changed.shard:
 	case <-t.C:
 	case <-ctx.Done():
 	}
 }
 
-// event returns what a subscription has not got yet, and a channel that is closed
-// when there may be more.
-func (s *Server) event(sub *subscription) (*shardEvent, <-chan struct{}, error) {
+// event returns what a subscription has not got yet.
+func (s *Server) event(sub *subscription) (*shardEvent, wakers, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	st, sh := sub.stream, sub.shard
 	switch code := s.refused["SubscribeToShard"]; {
 	case sub.cut:
-		return nil, nil, io.EOF
+		return nil, wakers{}, io.EOF
 	case code != "":
-		return nil, nil, refuse(code, "injected")
+		return nil, wakers{}, refuse(code, "injected")
 	case s.streams[st.name] != st || st.consumers[sub.consumer.name] != sub.consumer:
-		return nil, nil, refuse("ResourceNotFoundException", "Consumer %s not found.", sub.consumer.arn)
+		return nil, wakers{}, refuse("ResourceNotFoundException", "Consumer %s not found.", sub.consumer.arn)
 	case sub.consumer.latest[sh.id()] != sub:
-		return nil, nil, errTaken
+		return nil, wakers{}, errTaken
 	}
 	res, next := s.read(st, sh, sub.next, maxRecords)
 	e := &shardEvent{Records: res.Records, MillisBehindLatest: res.MillisBehindLatest}
 	if res.NextShardIterator == nil {
 		e.ChildShards = st.children(sh)
-		return e, nil, nil
+		return e, wakers{}, nil
 	}
 	// As at Amazon, a continuation need not be the number of a record.
 	if sub.next = next; res.MillisBehindLatest == 0 {
 		sub.next = st.counter + 1
 	}
 	e.ContinuationSequenceNumber = new(sh.sequence(sub.next - 1))
-	return e, s.changed, nil
+	if sh.changed == nil {
+		sh.changed = make(chan struct{})
+	}
+	return e, wakers{s.changed, sh.changed}, nil
 }
 
 func (st *stream) children(parent *shard) (out []childShard) {
@@ -189,15 +197,21 @@ func (st *stream) children(parent *shard) (out []childShard) {
 	return out
 }
 
+var payloads = sync.Pool{New: func() any { return new(bytes.Buffer) }}
+
 // send writes one message of an event stream.
-func send(w http.ResponseWriter, class, kindHeader, kind string, body any) (err error) {
+func send(w http.ResponseWriter, class, kindHeader, kind string, body any) error {
 	var m eventstream.Message
 	m.Headers.Set(eventstream.MessageTypeHeader, eventstream.StringValue(class))
 	m.Headers.Set(kindHeader, eventstream.StringValue(kind))
 	m.Headers.Set(eventstream.ContentTypeHeader, eventstream.StringValue(contentType))
-	if m.Payload, err = json.Marshal(body); err != nil {
+	buf := payloads.Get().(*bytes.Buffer)
+	defer payloads.Put(buf)
+	buf.Reset()
+	if err := json.NewEncoder(buf).Encode(body); err != nil {
 		return err
 	}
+	m.Payload = buf.Bytes()
 	if err := eventstream.NewEncoder().Encode(w, m); err != nil {
 		return err
 	}

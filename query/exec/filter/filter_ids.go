@@ -273,9 +273,8 @@ func (x *idNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 		x.onlyNulls(c, b, sel, run)
 		return nil
 	}
-	rows, stretches := countStretches(sel)
-	if rows < stretches*x.gatherBelow() {
-		x.gather(run, b, sel, rows)
+	if isSparse(sel, x.gatherBelow()) {
+		x.gather(run, b, sel)
 		return nil
 	}
 	hit := run.bitmap()
@@ -339,14 +338,14 @@ func (x *idNode) fixNulls(nulls, hit column.Bitmap) {
 }
 
 // gather looks at the n rows of sel only.
-func (x *idNode) gather(run *Run, b scan.Block, sel column.Bitmap, n int) {
+func (x *idNode) gather(run *Run, b scan.Block, sel column.Bitmap) {
 	if run.pos == nil {
 		run.pos = run.r.Buf.Uint32s(2 * scan.ChunkRows)
 	}
 	run.pos = kernel.Positions(sel, b.From, run.pos[:0])
 	clear(sel)
 	col := &run.r.Cols[x.pred.Col]
-	run.read += int64(n)
+	run.read += int64(len(run.pos))
 	for from := 0; from < len(run.pos); from += scan.ChunkRows {
 		docs := run.pos[from:min(from+scan.ChunkRows, len(run.pos))]
 		run.chunk = scan.Chunk{Docs: docs, N: len(docs)}

@@ -40,7 +40,7 @@ func (x *amongNode) apply(run *Run, b scan.Block, sel column.Bitmap) error {
 		return nil
 	}
 	kernel.AndNot(sel, nullsOf(c, b, run))
-	if rows, stretches := countStretches(sel); rows < stretches*gatherBelow {
+	if isSparse(sel, gatherBelow) {
 		return run.look(b, sel, x.match)
 	}
 	for lo, hi := nextStretch(sel, 0); lo < hi; lo, hi = nextStretch(sel, hi) {

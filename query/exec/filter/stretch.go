@@ -27,17 +27,17 @@ func anyInStretch(sel column.Bitmap, at int) bool {
 	return sel[at:min(at+stretchWords, len(sel))].Any()
 }
 
-// countStretches returns the number of rows in sel and of stretches that have
-// one.
-func countStretches(sel column.Bitmap) (rows, stretches int) {
+// isSparse tells whether the stretches of sel that have rows have fewer than below of them on average.
+func isSparse(sel column.Bitmap, below int) bool {
+	spare := 0 // rows beyond that average
 	for at := 0; at < len(sel); at += stretchWords {
-		n := sel[at:min(at+stretchWords, len(sel))].Count()
-		rows += n
-		if n > 0 {
-			stretches++
+		if n := sel[at:min(at+stretchWords, len(sel))].Count(); n > 0 {
+			if spare += n - below; spare >= (len(sel)-at)/stretchWords*below {
+				return false // whatever the other stretches have
+			}
 		}
 	}
-	return rows, stretches
+	return spare < 0
 }
 
 // stretchRange returns the rows, relative to the block, of words lo..hi-1.

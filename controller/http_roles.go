@@ -233,6 +233,9 @@ func (d *roleDoc) role(old *pb.User) (u *pb.User, err error) {
 		u.ValidUntilMicros = max(until.UnixMicro(), 1)
 	}
 	u.Attributes = access.Attributes(d.Attributes)
+	if err := access.CheckAttributes(u.Attributes); err != nil {
+		return nil, invalid("%v", err)
+	}
 	for _, name := range d.MemberOf {
 		access.Join(u, cmp.Or(access.MembershipOf(old, name), &pb.Membership{Role: name}))
 	}

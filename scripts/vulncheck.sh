@@ -3,7 +3,7 @@
 # judged by its modules, and so more strictly.
 #   scripts/vulncheck.sh [--change]
 # The database comes as a module, so that nothing but a Go proxy is needed. With --change, as in `make integration`, only
-# what a change can mend fails: the database is of a fixed day, and weaknesses of the Go that this machine has are only told.
+# what a change can mend fails: the database is of a fixed day, and Go is judged by the release that go.mod names.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 binary=$(realpath "${ALLUVIUM:-bin/alluvium}") version=v1.10.0 day=latest
@@ -33,9 +33,12 @@ grep -q '^  Module: google.golang.org/grpc' <<< "$control" || fail "known weakne
 status=0
 found=$(scan "$symbols") || status=$?
 if [ "${1:-}" = --change ] && [ $status = 3 ] && ! grep -q '^  Module: ' <<< "$found"; then
-  echo "No dependency has a known weakness in what is called. WARNING: the Go that has built the binary has" \
-    "$(grep -c '^Vulnerability #' <<< "$found"); build with $(sed -n 's/^ *Fixed in: .*@go/go/p' <<< "$found" | sort -V | tail -1) or newer."
-  exit 0
+  named=$(sed -n 's/^toolchain //p' go.mod)
+  echo "WARNING: the Go that has built this binary has $(grep -c '^Vulnerability #' <<< "$found") known weaknesses in what is called." \
+    "The same functions in $named, which go.mod names and Go fetches unless GOTOOLCHAIN forbids it:"
+  sed -E 's/("goVersion":")go1[0-9.]*"/\1'"$named"'"/' "$symbols" > "$symbols.old"
+  scan "$symbols.old"
+  exit
 fi
 echo "$found"
 exit $status

@@ -297,6 +297,9 @@ func (s *Session) setAttribute(ctx context.Context, r *Result, role, name string
 			return err
 		}
 	}
+	if err := access.CheckAttributes(attributes); err != nil {
+		return sqlerr.New(sqlerr.InvalidParameter, "%v", err)
+	}
 	u.Attributes = attributes
 	return e.apply(ctx)
 }

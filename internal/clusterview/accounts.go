@@ -21,8 +21,11 @@ func (v *View) Superuser(p *auth.Principal) bool {
 	return access.Superuser(func(name string) *pb.User { return users[name] }, p)
 }
 
+// Role returns a user or another role, nil for none.
+func (v *View) Role(name string) *pb.User { return v.State().Users[name] }
+
 // Disabled implements auth.Disablers.
-func (v *View) Disabled(name string) bool { return v.State().Users[name].GetNoLogin() }
+func (v *View) Disabled(name string) bool { return v.Role(name).GetNoLogin() }
 
 // NoUsers tells that the cluster is known to have no user who logs in.
 func (v *View) NoUsers() bool {

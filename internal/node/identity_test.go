@@ -121,6 +121,7 @@ func TestWaysToLogIn(t *testing.T) {
 	t.Run("OIDC", v.checkOIDC)
 	t.Run("LDAP", v.checkLDAP)
 	t.Run("certificates", v.checkCertificates)
+	t.Run("lock-out", v.checkLockOut) // while there is one administrator
 	t.Run("emergency", v.checkEmergency)
 	t.Run("tokens", v.checkTokens)
 	t.Run("rows", v.checkRows)

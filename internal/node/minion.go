@@ -28,7 +28,7 @@ func StartMinion(ctx context.Context, cfg Config) (*Node, error) {
 	}
 	m, err := n.startMinion(ctx, client, l)
 	if err == nil {
-		n.equip(m.Gate())
+		n.equip(m.Gate(), m.View().Role, client.Propose)
 		n.serveHTTP(l, "minion", m)
 	}
 	return n.started1(m, err)

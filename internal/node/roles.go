@@ -103,7 +103,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	}
 	n.report(meter, c.Propose)
 	n.addHealth("controller", c.Health)
-	n.equip(c.Gate())
+	n.equip(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
 	n.serveHTTP(httpL, "controller", c)
 	n.serveGRPC(grpcL, false, c.RegisterGRPC)
 	return c, nil
@@ -202,7 +202,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 		Files:  copyFiles{n.s3Options(), n.cfg.CopyDir},
 		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
 	})
-	n.equip(b.Gate())
+	n.equip(b.Gate(), b.View().Role, ctl.Propose)
 	b.Start(pgL)
 	n.onClose(func(ctx context.Context) {
 		b.Drain(ctx)
@@ -306,7 +306,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		s.Close()
 	})
 	n.addHealth("server", s.Health)
-	n.equip(s.Gate())
+	n.equip(s.Gate(), s.View().Role, ctl.Propose)
 	n.auditLogins(inst.Id, s.Gate(), s.View(), ctl)
 	n.serveHTTP(httpL, "server", s)
 	n.serveGRPC(grpcL, true, func(g *grpc.Server) { s.RegisterGRPC(g) })

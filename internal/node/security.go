@@ -7,10 +7,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/identity"
+	"github.com/alluviumdb/alluvium/internal/metering"
 )
 
 // EmergencyFile is the name of the emergency way in within a data folder.
@@ -38,13 +42,34 @@ func (n *Node) secure() (err error) {
 	return nil
 }
 
-// equip gives the gate of a role the ways in of this process, before the role listens.
-func (n *Node) equip(g *auth.Gate) {
+// equip gives the gate of a role the ways in of this process, before the role listens. find returns a role of
+// the cluster, nil for none.
+func (n *Node) equip(g *auth.Gate, find func(name string) *pb.User, propose metering.Propose) {
 	g.Trust(n.providers)
 	g.Observe(func(a auth.Attempt) error {
 		n.noteLogin(a)
 		return nil
 	})
+	g.LockBy(auth.Lock{
+		Limit: func(user string) int { return access.FailureLimit(find, user) },
+		Shut:  func(ctx context.Context, user string) error { return n.lockOut(ctx, find(user), propose) },
+	})
+}
+
+// lockOut gives a user NOLOGIN. The controllers refuse that for the last administrator.
+func (n *Node) lockOut(ctx context.Context, u *pb.User, propose metering.Propose) error {
+	if u == nil {
+		return nil // dropped meanwhile
+	}
+	locked := proto.CloneOf(u)
+	locked.NoLogin = true
+	_, err := propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: locked, Checked: true, Before: u}}})
+	if err != nil {
+		n.log.Warn("a user has had too many wrong passwords, and cannot be locked out", "user", u.Name, "err", err)
+		return err
+	}
+	n.log.Warn("a user is locked out for too many wrong passwords: ALTER ROLE … LOGIN lets it in again", "user", u.Name)
+	return nil
 }
 
 func (n *Node) noteLogin(a auth.Attempt) {

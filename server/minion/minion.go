@@ -138,6 +138,9 @@ func (m *Minion) Handler() http.Handler { return http.NotFoundHandler() }
 // Gate tells who may come in over HTTP.
 func (m *Minion) Gate() *auth.Gate { return m.gate }
 
+// View returns what the minion knows of the cluster.
+func (m *Minion) View() *clusterview.View { return m.view }
+
 // Health reports the minion's components; it is ready once it has asked for work.
 func (m *Minion) Health() (map[string]string, bool) {
 	m.mu.Lock()

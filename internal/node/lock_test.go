@@ -1,0 +1,55 @@
+package node
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+)
+
+func (v *vouched) checkLockOut(t *testing.T) {
+	sql := func(text, want string) { v.call(t, asAdmin, "POST /sql", fmt.Sprintf(`{"sql":%q}`, text), want) }
+	connect := func(user, password string) (*pgx.Conn, error) {
+		return pgx.Connect(t.Context(), v.pgURL(user, password, ""))
+	}
+	guess := func(user string, times int) {
+		for range times {
+			if _, err := connect(user, "guessed"); !strings.Contains(fmt.Sprint(err), "28P01") {
+				t.Fatalf("a wrong password: %v", err)
+			}
+		}
+	}
+	sql("CREATE ROLE tellers; CREATE USER teller PASSWORD 'the right one' IN ROLE tellers; CREATE USER robot PASSWORD 'the right one'", "200 ")
+	sql("ALTER ROLE tellers SET attribute.failed_login_limit = 'few'", "22023")
+	sql("ALTER ROLE tellers SET attribute.failed_login_limit = 3", "200 ")
+	right := v.pgURL("teller", "the right one", "")
+	v.wire(t, right, "SELECT user_attribute('failed_login_limit')", "3")
+	open, err := connect("teller", "the right one")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer open.Close(t.Context())
+
+	for range 2 { // a login begins the count anew
+		guess("teller", 2)
+		v.wire(t, right, whoAmI, "I am teller.")
+	}
+	guess("robot", 4)
+	guess("teller", 3)
+	endsWith(t, open, "may no longer log in")
+	v.wire(t, right, whoAmI, "28P01")
+	v.wire(t, v.pgURL("robot", "the right one", ""), whoAmI, "I am robot.")
+
+	sql("ALTER ROLE teller LOGIN", "200 ")
+	v.wire(t, right, whoAmI, "I am teller.")
+	for range 3 { // at another process, by HTTP
+		v.call(t, basicLogin("teller", "guessed"), "GET /tables", "", "401 ")
+	}
+	v.wire(t, right, whoAmI, "28P01")
+
+	sql("ALTER ROLE admin SET attribute.failed_login_limit = 1", "200 ")
+	v.wire(t, v.pgURL("admin", testPassword, ""), "SELECT user_attribute('failed_login_limit')", "1")
+	guess("admin", 2) // the last administrator stays
+	sql("ALTER ROLE admin RESET attribute.failed_login_limit", "200 ")
+}

@@ -14,6 +14,8 @@ const (
 	// FormatVectors is the version from which on columns may have a vector index. Older readers
 	// ignore it, but refuse the config that asks for it.
 	FormatVectors = 4
+	// FormatSketches is the version from which on vector indexes have sketches, for which older readers refuse them.
+	FormatSketches = 5
 	// FormatVersion is the newest version that this program reads and writes.
-	FormatVersion = FormatVectors
+	FormatVersion = FormatSketches
 )

@@ -212,7 +212,7 @@ func (b *builder) column(p *plan, d *data) error {
 func (b *builder) add(d *data, p *plan) error {
 	e, err := encode(d, p)
 	if err == nil && b.cfg.has(segment.FormatVectors) {
-		err = e.vector(b.ctx, d, p)
+		err = e.vector(b.ctx, d, p, b.cfg.has(segment.FormatSketches))
 	}
 	if err != nil {
 		return err

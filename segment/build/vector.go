@@ -23,7 +23,7 @@ func planVector(f *schema.Field, ix *schema.IndexingConfig) (*schema.VectorIndex
 }
 
 // vector writes the vector index of a column. That takes far longer than all else, and ends with ctx.
-func (e *encoded) vector(ctx context.Context, d *data, p *plan) error {
+func (e *encoded) vector(ctx context.Context, d *data, p *plan, sketches bool) error {
 	if p.vector == nil || d.allNull {
 		return nil
 	}
@@ -36,6 +36,6 @@ func (e *encoded) vector(ctx context.Context, d *data, p *plan) error {
 	case err != nil:
 		return err
 	}
-	e.buffer(format.RoleVector, b.Append(nil))
+	e.buffer(format.RoleVector, b.Append(nil, sketches))
 	return nil
 }

@@ -148,14 +148,17 @@ func (g *Graph) checkSketches() error {
 	return nil
 }
 
-// Append appends the bytes of the graph to dst.
-func (g *Graph) Append(dst []byte) []byte {
+// Append appends the bytes of the graph to dst. Without sketches they are of version 1, which all readers know.
+func (g *Graph) Append(dst []byte, sketches bool) []byte {
+	written, sketched := 1, []byte(nil)
+	if sketches {
+		written, sketched = version, encoding.Bytes(g.sketches)
+	}
 	var head []byte
-	for _, word := range []int{version, int(g.distance), len(g.centre), g.links, int(g.entry), len(g.upper)} {
+	for _, word := range []int{written, int(g.distance), len(g.centre), g.links, int(g.entry), len(g.upper)} {
 		head = binary.LittleEndian.AppendUint32(head, uint32(word))
 	}
-	parts := [][]byte{head, encoding.Bytes(g.centre), encoding.Bytes(g.rows), encoding.Bytes(g.codes), encoding.Bytes(g.base), encoding.Bytes(g.upper),
-		encoding.Bytes(g.sketches)}
+	parts := [][]byte{head, encoding.Bytes(g.centre), encoding.Bytes(g.rows), encoding.Bytes(g.codes), encoding.Bytes(g.base), encoding.Bytes(g.upper), sketched}
 	size := 0
 	for _, p := range parts {
 		size += padded(len(p))

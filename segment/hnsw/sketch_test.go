@@ -1,7 +1,6 @@
 package hnsw
 
 import (
-	"encoding/binary"
 	"errors"
 	"math"
 	"math/rand/v2"
@@ -119,9 +118,7 @@ func TestStoredSketches(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	old := slices.Clone(buf[:len(buf)-padded(8*len(g.sketches))])
-	binary.LittleEndian.PutUint32(old, 1)
-	if first, err := Open(old, docs); err != nil || !slices.Equal(first.sketches, g.sketches) {
+	if first, err := Open(g.Append(nil, false), docs); err != nil || !slices.Equal(first.sketches, g.sketches) {
 		t.Errorf("version 1 gets other sketches, or the error %v", err)
 	}
 	g.sketches[len(g.sketches)-1] ^= 1

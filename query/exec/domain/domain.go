@@ -55,6 +55,17 @@ type Codes struct {
 	// ascends tells that the code of every id is one more than the id.
 	Ascends bool
 	used    uint64 // domain.shares at the last use
+	// open tells that the code of NULL is left out, for a Source without any. Those of further ids can then be appended
+	// while others read these.
+	open bool
+}
+
+// ids returns the codes without that of NULL.
+func (t *Codes) ids() []uint32 {
+	if t.open {
+		return t.ByID
+	}
+	return slices.Clip(t.ByID[:len(t.ByID)-1])
 }
 
 // NewCodes makes a table of the code of each id and, last, that of NULL.
@@ -74,6 +85,7 @@ type Source struct {
 	Identity *segment.Identity
 	Values   *segment.Values
 	Ordered  bool // values ascend with the id, bytewise
+	NoNulls  bool // no row is NULL, and the code of NULL may be left out
 }
 
 // Share returns a dictionary of at least the values of all dicts and the codes
@@ -176,7 +188,7 @@ func (ds *Cache) Dictionaries() int {
 func (d *domain) knows(dicts []Source) bool {
 	for i := range dicts {
 		t := d.tables[dicts[i].Identity]
-		if t == nil || len(t.ByID) <= dicts[i].Values.N {
+		if t == nil || len(t.ids()) < dicts[i].Values.N {
 			return false
 		}
 	}
@@ -205,21 +217,22 @@ func (d *domain) table(of *Source) *Codes {
 	t := d.tables[of.Identity]
 	switch {
 	case t == nil:
-		t = NewCodes(d.lookUp(make([]uint32, 0, n+1), of.Values))
-	case len(t.ByID) <= n: // the dictionary has grown
-		codes := append(make([]uint32, 0, n+1), t.ByID[:len(t.ByID)-1]...)
-		t = NewCodes(d.lookUp(codes, of.Values))
-	case len(t.ByID) > n+1: // an older view of it
-		codes := append(make([]uint32, 0, n+1), t.ByID[:n]...)
-		t.used = d.shares
-		return NewCodes(append(codes, 0))
+		t = NewCodes(append(d.lookUp(make([]uint32, 0, n+1), of.Values), 0))
+	case len(t.ids()) < n: // the dictionary has grown, as that of a consuming segment does between any two queries
+		t = &Codes{ByID: d.lookUp(t.ids(), of.Values), open: true}
 	}
 	t.used = d.shares
 	d.tables[of.Identity] = t
-	return t
+	switch {
+	case !t.open && len(t.ids()) == n:
+		return t
+	case of.NoNulls:
+		return &Codes{ByID: t.ByID[:n:n], open: true}
+	}
+	return NewCodes(append(t.ByID[:n:n], 0))
 }
 
-// lookUp appends the codes of the values from len(codes) on, and that of NULL.
+// lookUp appends the codes of the values from len(codes) on.
 func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
 	_ = vals.Each(len(codes), vals.N, func(_ int, v *column.Vector) error { // never fails
 		for i := range v.N {
@@ -227,7 +240,7 @@ func (d *domain) lookUp(codes []uint32, vals *segment.Values) []uint32 {
 		}
 		return nil
 	})
-	return append(codes, 0)
+	return codes
 }
 
 // expire drops the codes of segments that seem to be gone, when there are many

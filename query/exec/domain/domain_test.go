@@ -150,3 +150,23 @@ func TestDomainConcurrently(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+// TestGrowingDictionary asks for newer and older views of one dictionary, with and without NULLs, and looks at what it got only in the end.
+func TestGrowingDictionary(t *testing.T) {
+	ds, identity := New(cache.New(2<<20)), new(segment.Identity)
+	var checks []func()
+	for i, n := range []int{5, 100, 101, 102, 50, 103, 103, 104, 5, 0, 300, 104} {
+		of := Source{Identity: identity, Values: segment.ValuesOf(wordsOf(0, n)), NoNulls: i%3 != 0}
+		dict, tables := ds.Share(Key{Type: schema.Text}, []Source{of}, true, never)
+		checks = append(checks, func() {
+			if table := tables[0]; of.NoNulls && table.open {
+				checkCodes(t, dict, NewCodes(append(table.ByID, 0)), of.Values)
+			} else {
+				checkCodes(t, dict, table, of.Values)
+			}
+		})
+	}
+	for _, check := range checks {
+		check()
+	}
+}

@@ -119,7 +119,7 @@ func (c *codeCollector) leave() {
 	clear(c.ids)
 }
 
-// add takes the ids of a chunk; that of NULL is the last of the table.
+// add takes the ids of a chunk; that of NULL, if a row is, is the last of the table.
 func (c *codeCollector) add(groups, ids []uint32) {
 	switch c.mode {
 	case collectSingle:

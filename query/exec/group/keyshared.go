@@ -75,7 +75,7 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 		}
 		c := sp.Cols[s.Col]
 		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
-		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered})
+		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
 	}
 	if len(dicts) == 0 {
 		return nil, nil

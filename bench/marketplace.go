@@ -35,7 +35,7 @@ type MarketplaceOptions struct {
 const (
 	marketUsers, marketAddresses = 1_000_000, 1 << 16
 	// marketRetention is how long the stand-in keeps records, which it does in memory.
-	marketRetention = 20 * time.Second
+	marketRetention = 10 * time.Second
 	// askEvery is the pause between the starts of two queries of a kind.
 	askEvery = 100 * time.Millisecond
 )

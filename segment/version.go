@@ -16,6 +16,8 @@ const (
 	FormatVectors = 4
 	// FormatSketches is the version from which on vector indexes have sketches, for which older readers refuse them.
 	FormatSketches = 5
+	// FormatPages is the version from which on the blocks of consuming segments may have compressed pages.
+	FormatPages = 5
 	// FormatVersion is the newest version that this program reads and writes.
 	FormatVersion = FormatSketches
 )

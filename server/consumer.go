@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/bits"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -158,6 +159,7 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 	if err != nil {
 		return err
 	}
+	cfg.Format = s.segmentFormat()
 	j, live, rows, err := s.openRows(seg, cfg)
 	if err != nil {
 		return err
@@ -462,7 +464,7 @@ func (c *consumer) due() string {
 		return "memory"
 	case c.live.Rows() >= uint32(flushRows(cfg)):
 		return "rows"
-	case c.live.PackedBytes() >= flushBytes(cfg):
+	case c.live.PackedBytes() >= flushBytes(cfg, c.seg.Partition):
 		return "bytes"
 	case c.seg.Partition == api.WritePartition && c.records >= maxWriteBlocks:
 		return "blocks"
@@ -479,17 +481,23 @@ func flushRows(cfg *schema.StreamConfig) int {
 	return schema.DefaultFlushRows
 }
 
-func flushBytes(cfg *schema.StreamConfig) int64 {
+// flushBytes differs by partition unless the table says it. Those of a stream fill at one pace, and would else all be
+// built in the same minute.
+func flushBytes(cfg *schema.StreamConfig, partition uint32) int64 {
 	if cfg.FlushBytes > 0 {
 		return cfg.FlushBytes
 	}
-	return schema.DefaultFlushBytes
+	if partition == api.WritePartition {
+		return schema.DefaultFlushBytes
+	}
+	// The bits in reverse spread the first n numbers evenly, whatever n is.
+	return schema.DefaultFlushBytes - schema.DefaultFlushBytes*int64(bits.Reverse8(uint8(partition)))/512
 }
 
 // beyond tells whether the segment is past times its thresholds.
 func (c *consumer) beyond(times int) bool {
 	cfg := c.stream()
-	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg)
+	return c.full || int64(c.live.Rows()) >= int64(times)*int64(flushRows(cfg)) || c.live.PackedBytes() >= int64(times)*flushBytes(cfg, c.seg.Partition)
 }
 
 // take decodes a batch, makes its rows visible together with its offset, and

@@ -146,12 +146,7 @@ func eachField(message []byte, visit func(field) error) error {
 
 // Pack returns an aggregate of records.
 func Pack(records []Record) []byte {
-	const around = 16 // about the bytes of a record beside its data
-	size := 0
-	for _, r := range records {
-		size += len(r.Data) + around
-	}
-	out, body := []byte(magic), make([]byte, 0, size)
+	out := []byte(magic)
 	var one []byte
 	indexes := map[protowire.Number]map[string]uint64{fieldKey: {}, fieldHashKey: {}}
 	refer := func(table, by protowire.Number, key []byte) {
@@ -163,16 +158,23 @@ func Pack(records []Record) []byte {
 		}
 		one = protowire.AppendVarint(protowire.AppendTag(one, by, protowire.VarintType), i)
 	}
-	for _, r := range records {
-		one = one[:0]
+	const around = 16 // about the bytes of a record beside its data
+	heads, size := make([][2]int, len(records)), md5.Size
+	for i, r := range records { // the tables of keys come first
+		heads[i][0] = len(one)
 		refer(fieldKey, fieldKeyIndex, r.Key)
 		if r.HashKey != nil {
 			refer(fieldHashKey, fieldHashKeyIndex, r.HashKey)
 		}
-		one = appendBytes(one, fieldData, r.Data)
-		body = appendBytes(body, fieldRecord, one)
+		one = protowire.AppendVarint(protowire.AppendTag(one, fieldData, protowire.BytesType), uint64(len(r.Data)))
+		heads[i][1], size = len(one), size+around+len(r.Data)
 	}
-	out = append(slices.Grow(out, len(body)+md5.Size), body...)
+	out = slices.Grow(out, size)
+	for i, r := range records {
+		head := one[heads[i][0]:heads[i][1]]
+		out = protowire.AppendVarint(protowire.AppendTag(out, fieldRecord, protowire.BytesType), uint64(len(head)+len(r.Data)))
+		out = append(append(out, head...), r.Data...)
+	}
 	sum := md5.Sum(out[len(magic):])
 	return append(out, sum[:]...)
 }

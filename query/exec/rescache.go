@@ -31,6 +31,9 @@ const (
 	maxLeafAnswers, maxLeafParts = 8, 4
 	// costPartGroup is about what it costs to build and merge a group of a part.
 	costPartGroup = 150 * time.Nanosecond
+	// windowChurn is how many times its cost the part of a window must save: it is built anew, while a query waits,
+	// whenever a segment enters or leaves.
+	windowChurn = 8
 	// refusedRuns is the number of runs after which parts of a leaf are tried
 	// again.
 	refusedRuns = 64

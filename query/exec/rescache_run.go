@@ -66,14 +66,31 @@ func (r *cachedRun) worthPart(seen *sight, again bool, c *coverage) bool {
 	case len(c.parts) > 0:
 		return true
 	}
-	cheap := time.Duration(seen.rows)*costPartGroup <= seen.took || r.e.results.minTime < 0
+	cost := time.Duration(seen.rows) * costPartGroup
+	if r.windowed {
+		cost *= windowChurn
+	}
+	cheap := float64(cost) <= float64(seen.took)*r.sealedShare() || r.e.results.minTime < 0
 	return again && cheap && (c.known || len(r.tail) > 0)
+}
+
+// sealedShare returns the share of the rows that parts can stand for.
+func (r *cachedRun) sealedShare() float64 {
+	rows := func(segs []segment.Segment) (n float64) {
+		for _, s := range segs {
+			n += float64(s.NumDocs())
+		}
+		return n
+	}
+	sealed := rows(r.sealed)
+	return sealed / max(sealed+rows(r.tail), 1)
 }
 
 // churnedDearly tells that segments of parts are replaced, and that these take
 // enough time for a part of each.
 func churnedDearly(cache *resultCache, seen *sight, c *coverage) bool {
-	return c.churned && seen.perSegment() >= cache.minTime
+	cheap := time.Duration(seen.rows)*costPartGroup <= seen.perSegment() || cache.minTime < 0
+	return c.churned && cheap && seen.perSegment() >= cache.minTime
 }
 
 // runBuilding runs the leaf and leaves a part of all sealed segments in the

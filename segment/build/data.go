@@ -29,6 +29,9 @@ type data struct {
 	// manyValues tells that there are more distinct values than the plan's
 	// limit: no dictionary needs to be tried.
 	manyValues bool
+
+	chunks   []byte // see chunked
+	chunksOf *column.Vector
 }
 
 func rawInt64s(v []int64) *data {

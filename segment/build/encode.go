@@ -90,6 +90,11 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		d.materialise()
 		return false, nil
 	}
+	if d.dict == nil && !d.manyValues {
+		if needless, err := d.needlessDictionary(p); needless || err != nil {
+			return false, err
+		}
+	}
 	limit := p.cardinalityLimit(d.n)
 	if d.manyValues || d.dict == nil && !d.buildDictionary(limit) {
 		return false, nil
@@ -188,7 +193,7 @@ func rawSize(d *data, p *plan) (int, error) {
 		}
 		return encoding.DecimalBytes * d.n, nil
 	case schema.KindBytes:
-		b, err := encoding.AppendChunked(nil, v, p.codec)
+		b, err := d.chunked(p)
 		return len(b), err
 	}
 	return 0, nil
@@ -273,7 +278,7 @@ func (e *encoded) raw(d *data, p *plan) error {
 		e.buffer(format.RoleForward, encoding.AppendIntervals(nil, v.Intervals[:d.n]))
 	case schema.KindBytes:
 		m.Encoding = segment.EncodingChunked
-		b, err := encoding.AppendChunked(nil, v, p.codec)
+		b, err := d.chunked(p)
 		if err != nil {
 			return err
 		}

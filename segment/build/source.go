@@ -74,10 +74,15 @@ func loadColumn(c segment.Column, n int) (*data, error) {
 func loadValues(d *data, c segment.Column) error {
 	d.values = column.New(d.typ, 0)
 	var block column.Vector
-	for from := 0; from < d.n; from += segment.BlockRows {
-		if err := c.Read(uint32(from), min(segment.BlockRows, d.n-from), &block); err != nil {
+	step := segment.BlockRows
+	if d.typ.Kind() == schema.KindBytes {
+		step /= 16 // a block of documents has tens of megabytes
+	}
+	for from := 0; from < d.n; from += step {
+		if err := c.Read(uint32(from), min(step, d.n-from), &block); err != nil {
 			return err
 		}
+		reserveData(d.values, len(block.Data), from+block.N, d.n)
 		if err := appendRows(d.values, block.Flatten()); err != nil {
 			return err
 		}
@@ -91,6 +96,16 @@ func loadValues(d *data, c segment.Column) error {
 		}
 	}
 	return nil
+}
+
+// reserveData makes room for more bytes in v, which with them has some of all rows, and for the others if they are like
+// these. Growing by little steps would copy documents five times.
+func reserveData(v *column.Vector, more, some, all int) {
+	const trusted = 256 << 20 // the first rows may be by far the longest
+	if need := len(v.Data) + more; need > cap(v.Data) {
+		guess := float64(need) * (1 + 1.05*float64(all-some)/float64(some))
+		v.Data = append(make([]byte, 0, min(max(int(guess), need+len(v.Data)/4), 2*need+trusted)), v.Data...)
+	}
 }
 
 // usedValues returns the values that occur in ids, in their order, and

@@ -81,16 +81,18 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 		return nil, segment.Unsupportedf("sorting by a multi-value column")
 	}
 	if st.codec != "" {
-		if _, err := encoding.ParseCodec(st.codec); err != nil {
+		codec, err := encoding.ParseCodec(st.codec)
+		if err != nil {
 			return nil, err
 		}
+		st.pages = st.pages && codec != encoding.CodecNone
 	}
 	w := &columnWriter{columnInfo: columnInfo{id: f.ID, name: f.Name, typ: f.Type}, storage: st}
 	if w.wantsDictionary() {
 		w.dict = newDict(f.Type)
 	}
 	if w.dict == nil {
-		w.raw = newRaw(f.Type)
+		w.raw = w.newRaw()
 		if w.raw == nil {
 			return nil, fmt.Errorf("type %s cannot be stored", f.Type)
 		}
@@ -133,8 +135,8 @@ func int64Slot(v *column.Vector) *[]int64     { return &v.Int64s }
 func float32Slot(v *column.Vector) *[]float32 { return &v.Float32s }
 func float64Slot(v *column.Vector) *[]float64 { return &v.Float64s }
 
-func newRaw(t schema.Type) rawWriter {
-	switch t.Kind() {
+func (w *columnWriter) newRaw() rawWriter {
+	switch w.typ.Kind() {
 	case schema.KindBool:
 		return newFixedWriter(1, boolCode)
 	case schema.KindInt32:
@@ -150,9 +152,9 @@ func newRaw(t schema.Type) rawWriter {
 	case schema.KindInterval:
 		return newFixedWriter(16, intervalCode)
 	case schema.KindBytes:
-		return newBytesWriter()
+		return newBytesWriter(w.storage.pages)
 	case schema.KindList:
-		return &listWriter{typ: t}
+		return &listWriter{typ: w.typ}
 	}
 	return nil
 }
@@ -303,8 +305,11 @@ func (w *columnWriter) closeBlock(scratch []uint32) {
 	var held, packed int64
 	if w.raw != nil {
 		p.zone = w.raw.zone()
+		if w.storage.pages {
+			packed = w.raw.packedBytes()
+		}
 		p.vals, held = w.raw.close()
-		packed = held
+		packed = max(packed, held)
 	} else {
 		held, packed = w.closeIDs(p, scratch[:segment.BlockRows])
 	}
@@ -391,7 +396,7 @@ func (w *columnWriter) chooseEncoding(last *part) {
 	if 2*fresh <= given && w.dict.packedBytes() <= maxDictBytes {
 		return
 	}
-	w.raw = newRaw(w.typ)
+	w.raw = w.newRaw()
 	w.ids16, w.ids32 = nil, nil
 }
 

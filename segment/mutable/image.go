@@ -152,7 +152,7 @@ func readPart(r *frame.Reader, t schema.Type, fresh bool) (*part, error) {
 	var err error
 	if r.Uint() == 0 {
 		p.zone = readZone(r)
-		p.vals, err = readValues(r, t)
+		p.vals, err = readValues(r, t, fresh)
 		return p, err
 	}
 	p.lo, p.hi = uint32(r.Uint()), uint32(r.Uint())
@@ -175,7 +175,7 @@ func readZone(r *frame.Reader) *zone {
 }
 
 // readValues reads the raw values of a closed block.
-func readValues(r *frame.Reader, t schema.Type) (values, error) {
+func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 	switch t.Kind() {
 	case schema.KindInt32:
 		return openInts(r.Array(), int32Slot)
@@ -191,6 +191,9 @@ func readValues(r *frame.Reader, t schema.Type) (values, error) {
 	v, err := readVector(r, t)
 	if err != nil {
 		return nil, err
+	}
+	if v.N == 0 && t.Kind() == schema.KindBytes {
+		return readPages(r, fresh)
 	}
 	if v.N != segment.BlockRows {
 		return nil, segment.Corruptf("block of %d rows", v.N)

@@ -66,6 +66,9 @@ type Config struct {
 	// TimeColumn is the id of the table's time column. Zero means the one that
 	// the table's config names, if any.
 	TimeColumn uint32
+	// Format is the newest form that all servers know (segment.FormatVersion), so that one which goes back to its
+	// earlier release can read its blocks; zero means the newest that there is.
+	Format uint32
 }
 
 // Commit says what a publication covers. All counts are of this commit alone.
@@ -130,7 +133,9 @@ func New(cfg Config) (*Segment, error) {
 	}
 	for i := range cfg.Table.Schema.Fields {
 		f := &cfg.Table.Schema.Fields[i]
-		w, err := newColumnWriter(f, storageOf(cfg.Table, f))
+		st := storageOf(cfg.Table, f)
+		st.pages = st.pages && (cfg.Format == 0 || cfg.Format >= segment.FormatPages)
+		w, err := newColumnWriter(f, st)
 		if err != nil {
 			return nil, fmt.Errorf("column %q: %w", f.Name, err)
 		}
@@ -163,14 +168,17 @@ type storage struct {
 	inverted     bool
 	sorted       bool   // only sealed segments are sorted
 	codec        string // and compressed
+	pages        bool   // but for documents: they are large, and slower to parse than to decompress
 }
 
 func storageOf(t *schema.Table, f *schema.Field) storage {
+	document := f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB
 	if t.Config == nil {
-		return storage{}
+		return storage{pages: document}
 	}
 	ix := &t.Config.Indexing
 	return storage{
+		pages:        document,
 		dictionary:   slices.Contains(ix.Dictionary, f.Name) || f.Type.ID == schema.TypeSymbol,
 		noDictionary: slices.Contains(ix.NoDictionary, f.Name),
 		inverted:     slices.Contains(ix.Inverted, f.Name),

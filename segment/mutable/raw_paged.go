@@ -3,6 +3,9 @@ package mutable
 import (
 	"math"
 	"slices"
+	"sync"
+
+	"github.com/pierrec/lz4/v4"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/segment"
@@ -12,33 +15,73 @@ import (
 
 // pageBytes is the size of the pieces that the bytes of a block are kept in. A block of documents has tens of megabytes: as
 // one array that doubles it would take up to three times that, and all partitions would stop at once to copy it.
-const pageBytes = 128 << 10
+const pageBytes = 32 << 10
 
-// pagedValues are bytesValues whose data lies in pages. All but the last have pageBytes; a value may lie in several.
+// pagedValues are bytesValues whose data lies in pages. A value may lie in several.
 type pagedValues struct {
 	offsets []uint32
-	pages   [][]byte
+	full    [][]byte // those that are shorter than pageBytes are blocks of LZ4
+	last    []byte   // what follows them, which is never compressed
+}
+
+// unpacked is the memory for a compressed page, which its reader keeps while it needs further parts of it.
+type unpacked struct {
+	page  uint32 // + 1, 0 for none
+	bytes [pageBytes]byte
+}
+
+var unpackeds = sync.Pool{New: func() any { return new(unpacked) }}
+
+func newUnpacked() *unpacked {
+	u := unpackeds.Get().(*unpacked)
+	u.page = 0
+	return u
+}
+
+// unpack tells whether a compressed page was whole.
+func (u *unpacked) unpack(page []byte) bool {
+	n, err := lz4.UncompressBlock(page, u.bytes[:])
+	return err == nil && n == pageBytes
+}
+
+// page returns the bytes of page k, which may lie in u.
+func (p *pagedValues) page(k uint32, u *unpacked) []byte {
+	switch {
+	case int(k) == len(p.full):
+		return p.last
+	case len(p.full[k]) == pageBytes:
+		return p.full[k]
+	case u.page != k+1:
+		if u.page = k + 1; !u.unpack(p.full[k]) {
+			panic("mutable: a page that was written or checked here cannot be decompressed")
+		}
+	}
+	return u.bytes[:]
 }
 
 // appendData appends the bytes [from, to) of the data.
-func (p *pagedValues) appendData(dst []byte, from, to uint32) []byte {
+func (p *pagedValues) appendData(dst []byte, from, to uint32, u *unpacked) []byte {
 	dst = slices.Grow(dst, int(to-from))
 	for from < to {
 		at := from % pageBytes
 		n := min(to-from, pageBytes-at)
-		dst, from = append(dst, p.pages[from/pageBytes][at:at+n]...), from+n
+		dst, from = append(dst, p.page(from/pageBytes, u)[at:at+n]...), from+n
 	}
 	return dst
 }
 
 func (p *pagedValues) read(from, n int, dst *column.Vector) {
+	u := newUnpacked()
+	defer unpackeds.Put(u)
 	appendOffsets(dst, p.offsets[from:from+n+1])
-	dst.Data = p.appendData(dst.Data, p.offsets[from], p.offsets[from+n])
+	dst.Data = p.appendData(dst.Data, p.offsets[from], p.offsets[from+n], u)
 }
 
 func (p *pagedValues) gather(docs []uint32, base uint32, dst *column.Vector) {
+	u := newUnpacked()
+	defer unpackeds.Put(u)
 	for _, doc := range docs {
-		dst.Data = p.appendData(dst.Data, p.offsets[doc-base], p.offsets[doc-base+1])
+		dst.Data = p.appendData(dst.Data, p.offsets[doc-base], p.offsets[doc-base+1], u)
 		dst.Offsets = append(dst.Offsets, uint32(len(dst.Data)))
 	}
 	dst.N += len(docs)
@@ -46,91 +89,130 @@ func (p *pagedValues) gather(docs []uint32, base uint32, dst *column.Vector) {
 
 func (p *pagedValues) match(uint32, int, segment.ValueRange, column.Bitmap) bool { return false }
 
-// put implements closedValues, with the bytes of putVector.
+// put implements closedValues. Unless a page is compressed it writes the bytes of putVector, and else a vector
+// without rows in their place, and the pages.
 func (p *pagedValues) put(w *frame.Writer) {
-	w.Uint(uint64(len(p.offsets) - 1))
-	w.Array(nil) // the NULLs are the part's
+	if !slices.ContainsFunc(p.full, func(page []byte) bool { return len(page) < pageBytes }) {
+		w.Uint(uint64(len(p.offsets) - 1))
+		w.Array(nil) // the NULLs are the part's
+		w.Array(encoding.Bytes(p.offsets))
+		w.Array(append(slices.Clip(p.full), p.last)...)
+		return
+	}
+	(&bytesValues{offsets: []uint32{0}}).put(w)
 	w.Array(encoding.Bytes(p.offsets))
-	w.Array(p.pages...)
+	w.Uint(uint64(len(p.full)))
+	for _, page := range p.full {
+		w.Array(page)
+	}
+	w.Array(p.last)
 }
 
-// bytesWriter keeps the open block of raw text or bytes. Its pages have their whole length, whatever is filled.
+// readPages reads the pages that put wrote. They are decompressed on trial unless they were made just now.
+func readPages(r *frame.Reader, fresh bool) (*pagedValues, error) {
+	u := newUnpacked()
+	defer unpackeds.Put(u)
+	p := &pagedValues{offsets: encoding.View[uint32](r.Array())}
+	p.full = make([][]byte, r.Count())
+	for k := range p.full {
+		if p.full[k] = r.Array(); len(p.full[k]) != pageBytes && !fresh && !u.unpack(p.full[k]) {
+			return nil, segment.Corruptf("page %d of a block cannot be decompressed", k)
+		}
+	}
+	p.last = r.Array()
+	v := &column.Vector{Offsets: p.offsets}
+	if checkOffsets(v, len(p.full)*pageBytes+len(p.last)) != segment.BlockRows || p.offsets[0] != 0 || len(p.last) >= pageBytes {
+		return nil, segment.Corruptf("block of %d offsets and %d pages", len(p.offsets), len(p.full))
+	}
+	return p, r.Err()
+}
+
+// bytesWriter keeps the open block of raw text or bytes. Its last page has its whole length, whatever is filled.
 type bytesWriter struct {
 	pagedValues
-	reader *pagedValues
+	compresses bool
+	fullBytes  int64
+	reader     *pagedValues
 }
 
-func newBytesWriter() *bytesWriter {
-	w := &bytesWriter{}
+func newBytesWriter(compresses bool) *bytesWriter {
+	w := &bytesWriter{compresses: compresses}
 	w.offsets = append(make([]uint32, 0, initialRows+1), 0)
 	return w
 }
 
-// size returns the bytes that are filled.
+// size returns the bytes of all values.
 func (w *bytesWriter) size() int { return int(w.offsets[len(w.offsets)-1]) }
-
-// room returns the bytes of all pages.
-func (w *bytesWriter) room() int {
-	if len(w.pages) == 0 {
-		return 0
-	}
-	return (len(w.pages)-1)*pageBytes + len(w.pages[len(w.pages)-1])
-}
 
 // fits tells that n more bytes can be addressed by the block's offsets.
 func (w *bytesWriter) fits(n int) bool { return uint64(w.size())+uint64(n) <= math.MaxUint32 }
 
 func (w *bytesWriter) append(v *column.Vector, from, n int) {
-	first, at := v.Offsets[from], w.size()
-	data := v.Data[first:v.Offsets[from+n]]
-	w.reserve(n, at+len(data))
-	shift := uint32(at) - first
-	for _, end := range v.Offsets[from+1 : from+n+1] {
-		w.offsets = append(w.offsets, end+shift)
-	}
-	for len(data) > 0 {
-		done := copy(w.pages[at/pageBytes][at%pageBytes:], data)
-		data, at = data[done:], at+done
-	}
-}
-
-// reserve makes room for n more values, with which the data has size bytes. The first page grows, so that small tables stay small.
-func (w *bytesWriter) reserve(n, size int) {
 	if cap(w.offsets)-len(w.offsets) < n {
 		w.offsets, w.reader = grow(w.offsets, n, segment.BlockRows+1), nil
 	}
-	if room := w.room(); room < min(size, pageBytes) {
-		var first []byte
-		if room > 0 {
-			first = w.pages[0]
+	first, at := v.Offsets[from], w.size()%pageBytes
+	shift := uint32(w.size()) - first
+	for _, end := range v.Offsets[from+1 : from+n+1] {
+		w.offsets = append(w.offsets, end+shift)
+	}
+	for data := v.Data[first:v.Offsets[from+n]]; len(data) > 0; {
+		w.reserve(min(at+len(data), pageBytes))
+		done := copy(w.last[at:], data)
+		if data, at = data[done:], (at+done)%pageBytes; at == 0 {
+			w.turn()
 		}
-		first = grow(first, min(size, pageBytes)-room, pageBytes)
-		w.pages, w.reader = [][]byte{first[:cap(first)]}, nil // readers keep the old list
 	}
-	for w.room() < size {
-		w.pages, w.reader = append(w.pages, make([]byte, pageBytes)), nil
+}
+
+// reserve gives the last page at least a size. The first one grows, so that small tables stay small.
+func (w *bytesWriter) reserve(size int) {
+	if size <= len(w.last) {
+		return
 	}
+	if len(w.full) > 0 {
+		size = pageBytes
+	}
+	w.last, w.reader = grow(w.last, size-len(w.last), pageBytes), nil
+	w.last = w.last[:cap(w.last)]
+}
+
+// turn puts the last page, which is full, to the others: compressed if that saves half. Readers keep the old one.
+func (w *bytesWriter) turn() {
+	page := w.last
+	if w.compresses {
+		u := newUnpacked()
+		defer unpackeds.Put(u)
+		if n, err := lz4.CompressBlock(page, u.bytes[:pageBytes/2], nil); n > 0 && err == nil {
+			page = slices.Clone(u.bytes[:n])
+		}
+	}
+	w.full, w.last, w.reader = append(w.full, page), nil, nil
+	w.fullBytes += int64(cap(page))
 }
 
 func (w *bytesWriter) values() values {
 	if w.reader == nil {
-		w.reader = &pagedValues{offsets: w.offsets[:cap(w.offsets)], pages: w.pages}
+		w.reader = &pagedValues{offsets: w.offsets[:cap(w.offsets)], full: w.full, last: w.last}
 	}
 	return w.reader
 }
 
 // close keeps the arrays as they are, but for the part of the last page that is not filled.
 func (w *bytesWriter) close() (values, int64) {
-	full, size := &pagedValues{offsets: w.offsets, pages: slices.Clone(w.pages)}, w.size()
-	if last := len(full.pages) - 1; size < w.room() {
-		full.pages[last] = slices.Clone(full.pages[last][:size-last*pageBytes])
-	}
-	w.offsets, w.pages, w.reader = append(make([]uint32, 0, segment.BlockRows+1), 0), nil, nil
-	return full, int64(cap(full.offsets))*4 + int64(size)
+	w.last = slices.Clone(w.last[:w.size()%pageBytes])
+	closed, held := w.pagedValues, w.heldBytes()
+	*w = bytesWriter{compresses: w.compresses}
+	w.offsets = append(make([]uint32, 0, segment.BlockRows+1), 0)
+	return &closed, held
 }
 
 func (w *bytesWriter) zone() *zone { return nil }
 
-func (w *bytesWriter) heldBytes() int64 { return int64(cap(w.offsets))*4 + int64(w.room()) }
+func (w *bytesWriter) heldBytes() int64 {
+	const sliceBytes = 24
+	return int64(4*cap(w.offsets)+sliceBytes*cap(w.full)+cap(w.last)) + w.fullBytes
+}
 
+// packedBytes counts values as they are: a build has all of a column in memory like that.
 func (w *bytesWriter) packedBytes() int64 { return int64(len(w.offsets))*4 + int64(w.size()) }

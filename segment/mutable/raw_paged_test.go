@@ -2,43 +2,116 @@ package mutable
 
 import (
 	"bytes"
+	"cmp"
+	"fmt"
 	"math/rand/v2"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/encoding"
 	"github.com/alluviumdb/alluvium/segment/frame"
 )
 
-// TestPages has values that end with a page, lie in several, and are empty.
+// TestPages has values that end with a page, lie in several, and are empty; every other one can be compressed.
 func TestPages(t *testing.T) {
-	for _, sizes := range [][]int{{0, 0}, {3, 2000, 0, 70_000}, {pageBytes, 0, pageBytes}, {1, pageBytes - 1, 5, 3*pageBytes + 7, 0, 9}} {
-		all, w, random := column.New(schema.Bytea, 0), newBytesWriter(), rand.NewChaCha8([32]byte{})
-		var readers []values
-		for i, size := range sizes {
-			value := make([]byte, size)
-			random.Read(value)
-			all.AppendBytes(value)
-			w.append(all, i, 1)
-			readers = append(readers, w.values())
-		}
-		closed, _ := w.close()
-		w.append(all, all.N-1, 1) // the next block
-		for rows, r := range append(readers, closed) {
-			for i := range min(rows+1, all.N) {
-				got := column.New(schema.Bytea, 0)
-				r.read(0, i+1, got)
-				r.gather([]uint32{uint32(i) + 7}, 7, got)
-				if got.N != i+2 || !bytes.Equal(got.Bytes(i), all.Bytes(i)) || !bytes.Equal(got.Bytes(i+1), all.Bytes(i)) {
-					t.Errorf("sizes %v: reader %d has another value %d", sizes, rows, i)
+	for _, sizes := range [][]int{{0, 0}, {3, 2000, 0, 70_000}, {pageBytes, 0, pageBytes, pageBytes}, {1, pageBytes - 1, 5, 3*pageBytes + 7, 0, 9}} {
+		for _, compresses := range []bool{false, true} {
+			all, w, random := column.New(schema.Bytea, 0), newBytesWriter(compresses), rand.NewChaCha8([32]byte{})
+			var readers []values
+			for i, size := range sizes {
+				value := bytes.Repeat([]byte("abcdefg"), size)[:size]
+				if i%2 == 0 {
+					random.Read(value)
+				}
+				all.AppendBytes(value)
+				w.append(all, i, 1)
+				readers = append(readers, w.values())
+			}
+			for all.N < segment.BlockRows {
+				all.AppendBytes(nil)
+			}
+			w.append(all, len(sizes), all.N-len(sizes))
+			closed, _ := w.close()
+			w.append(all, 1, 1) // the next block
+			image := imageOf(closed)
+			stored, err := readImage(image)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for rows, r := range append(readers, closed, stored) {
+				for i := range min(rows+1, len(sizes)) {
+					got := column.New(schema.Bytea, 0)
+					r.read(0, i+1, got)
+					r.gather([]uint32{uint32(i) + 7}, 7, got)
+					if got.N != i+2 || !bytes.Equal(got.Bytes(i), all.Bytes(i)) || !bytes.Equal(got.Bytes(i+1), all.Bytes(i)) {
+						t.Errorf("sizes %v, compressed %v: reader %d has another value %d", sizes, compresses, rows, i)
+					}
 				}
 			}
+			plain := imageOf(&bytesValues{offsets: all.Offsets, data: all.Data})
+			if shrinks := compresses && len(all.Data) > 0; shrinks && len(image) >= len(plain) || !shrinks && !bytes.Equal(image, plain) {
+				t.Errorf("sizes %v, compressed %v: a frame of %d bytes, that of a vector has %d", sizes, compresses, len(image), len(plain))
+			}
 		}
-		var got, want frame.Writer
-		closed.(closedValues).put(&got)
-		if putVector(&want, all); !bytes.Equal(got.Bytes(), want.Bytes()) {
-			t.Errorf("sizes %v: the frame differs from that of a vector", sizes)
+	}
+}
+
+func imageOf(v values) []byte {
+	var w frame.Writer
+	v.(closedValues).put(&w)
+	return encoding.AlignedCopy(w.Bytes())
+}
+
+func readImage(image []byte) (values, error) {
+	r, _, err := frame.Next(image, false)
+	if err != nil {
+		return nil, err
+	}
+	return readValues(r, schema.JSON, false)
+}
+
+// TestDamagedPages changes each byte of the directory and of the pages: what is not refused can be read.
+func TestDamagedPages(t *testing.T) {
+	all, w := column.New(schema.JSON, 0), newBytesWriter(true)
+	for i := range segment.BlockRows {
+		all.AppendString("10"[:1+i/60_000])
+	}
+	w.append(all, 0, all.N)
+	closed, _ := w.close()
+	image, refused := imageOf(closed), 0
+	rest := len(closed.(*pagedValues).last)
+	for at := range len(image) - rest {
+		if at > 64 && at < 4*all.N {
+			continue // offsets
+		}
+		image[at] ^= 0x11
+		if v, err := readImage(image); err == nil {
+			v.read(0, all.N, column.New(schema.JSON, 0))
+		} else {
+			refused++
+		}
+		image[at] ^= 0x11
+	}
+	if refused < 100 {
+		t.Errorf("only %d were refused", refused)
+	}
+}
+
+func TestPagesWaitForTheirFormat(t *testing.T) {
+	table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "doc", Type: schema.JSON}}}}
+	docs := column.New(schema.JSON, 0)
+	for i := range 1000 {
+		docs.AppendBytes(fmt.Appendf(nil, `{"n": %01000d}`, i))
+	}
+	for format, small := range map[uint32]bool{0: true, segment.FormatPages: true, segment.FormatPages - 1: false} {
+		s, err := New(Config{Table: table, Format: format})
+		if err == nil {
+			err = cmp.Or(s.Append(&column.Batch{N: docs.N, Cols: []*column.Vector{docs}}), s.Commit(Commit{}))
+		}
+		if size := int64(len(docs.Data)); err != nil || (s.Bytes() < size/2) != small || s.PackedBytes() < size {
+			t.Errorf("format %d: %d bytes held and %d counted of %d: %v", format, s.Bytes(), s.PackedBytes(), size, err)
 		}
 	}
 }

@@ -67,7 +67,7 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 	}
 	switch {
 	case p.ids == nil && w.raw == nil:
-		w.raw = newRaw(w.typ)
+		w.raw = w.newRaw()
 	case p.ids != nil && w.inverted:
 		w.reindex(p, scratch[:segment.BlockRows])
 	}

@@ -1,13 +1,10 @@
 package kinesisfake
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"net/http"
-	"sync"
 	"time"
 
 	"github.com/aws/smithy-go/eventstream"
@@ -38,7 +35,7 @@ type childShard struct {
 }
 
 type shardEvent struct {
-	Records                    []readRecord
+	Records                    []readRecord `json:"-"` // writePayload adds them
 	MillisBehindLatest         int64
 	ContinuationSequenceNumber *string
 	ChildShards                []childShard `json:",omitempty"`
@@ -195,25 +192,4 @@ func (st *stream) children(parent *shard) (out []childShard) {
 		out = append(out, c)
 	}
 	return out
-}
-
-var payloads = sync.Pool{New: func() any { return new(bytes.Buffer) }}
-
-// send writes one message of an event stream.
-func send(w http.ResponseWriter, class, kindHeader, kind string, body any) error {
-	var m eventstream.Message
-	m.Headers.Set(eventstream.MessageTypeHeader, eventstream.StringValue(class))
-	m.Headers.Set(kindHeader, eventstream.StringValue(kind))
-	m.Headers.Set(eventstream.ContentTypeHeader, eventstream.StringValue(contentType))
-	buf := payloads.Get().(*bytes.Buffer)
-	defer payloads.Put(buf)
-	buf.Reset()
-	if err := json.NewEncoder(buf).Encode(body); err != nil {
-		return err
-	}
-	m.Payload = buf.Bytes()
-	if err := eventstream.NewEncoder().Encode(w, m); err != nil {
-		return err
-	}
-	return http.NewResponseController(w).Flush()
 }

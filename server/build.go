@@ -71,7 +71,9 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	meta := *src.Metadata()
 	meta.CreatedMicros, meta.SealedMicros, meta.EndOffset = seg.CreatedMicros, seg.EndedMicros, string(seg.EndOffset)
 	meta.Table, meta.TableID, meta.Consuming = t.Def.Name, t.Def.ID, false
-	if _, err := build.Segment(ctx, s.cfg.FS, path, src, build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.segmentFormat()}); err != nil {
+	polite := s.newDeference()
+	cfg := build.Config{Table: table, Meta: &meta, StarTrees: startree.Compiler{}, Format: s.segmentFormat(), Yield: polite.yield}
+	if _, err := build.Segment(ctx, s.cfg.FS, path, src, cfg); err != nil {
 		return err
 	}
 	file, err := immutable.Open(s.cfg.FS, path, immutable.Options{})
@@ -89,7 +91,7 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	took := time.Since(start)
 	s.metrics.steps.WithLabelValues(stepBuild).Observe(took.Seconds())
-	s.cfg.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: took.Seconds()})
+	s.cfg.Meter.Add(t.Def, &pb.UsageCounts{IngestSeconds: (took - polite.waited).Seconds()})
 	s.log.Info("segment built", "table", t.Name, "segment", seg.Name, "rows", seg.Rows, "bytes", file.SizeBytes(), "took", took)
 	return nil
 }

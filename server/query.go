@@ -76,6 +76,8 @@ func (s *Server) execute(ctx context.Context, end context.CancelCauseFunc, f *pl
 		defer s.fitDecrypted(ctx, f, segs)()
 	}
 	defer releaseAll(segs)
+	s.leaves.Add(1)
+	defer s.leaves.Add(-1)
 	var st stats.Leaf
 	err = segment.Guard(func() (err error) {
 		st, err = s.runLeaf(ctx, end, f, segs, emit)

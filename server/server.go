@@ -230,6 +230,7 @@ type Server struct {
 	beatNow chan struct{}
 
 	health healthBoard
+	leaves atomic.Int64 // that are being run
 	// The slots bound background work, so that it leaves the cores to queries
 	// and consumers.
 	buildSlots, loadSlots, uploadSlots, rebuildSlots, reindexSlots, warmSlots, peerSlots, keySlots chan struct{}

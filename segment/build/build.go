@@ -36,6 +36,18 @@ type Config struct {
 	// Format is the newest form of segments that all who may read the file know
 	// (segment.FormatVersion); zero means the newest that there is.
 	Format uint32
+	// Yield, unless it is nil, is called between pieces of work, most of which take some milliseconds, and may hold
+	// the build up. With Ahead two goroutines call it.
+	Yield func()
+}
+
+// yielder is Config.Yield.
+type yielder func()
+
+func (y yielder) yield() {
+	if y != nil {
+		y()
+	}
 }
 
 // has tells whether the file may have what came with a version of the format.
@@ -56,7 +68,7 @@ func Segment(ctx context.Context, fsys vfs.FS, path string, src segment.Segment,
 	if cfg.Meta == nil {
 		cfg.Meta = src.Metadata()
 	}
-	return write(ctx, fsys, path, segmentSource{src}, cfg)
+	return write(ctx, fsys, path, segmentSource{src, cfg.Yield}, cfg)
 }
 
 // source gives the rows of a build, column by column.
@@ -75,7 +87,7 @@ func write(ctx context.Context, fsys vfs.FS, path string, src source, cfg Config
 		return Result{}, err
 	}
 	for i := range plans {
-		plans[i].packTexts = cfg.has(segment.FormatTexts)
+		plans[i].packTexts, plans[i].yielder = cfg.has(segment.FormatTexts), cfg.Yield
 	}
 	trees, err := starTreePlan(cfg)
 	if err != nil {
@@ -197,7 +209,7 @@ func (b *builder) finishMeta() {
 
 // column hashes, reorders and writes one column.
 func (b *builder) column(p *plan, d *data) error {
-	d.hashRows(p.field.ID, b.sums)
+	d.hashRows(p, b.sums)
 	if b.perm != nil {
 		d.reorder(b.perm)
 	}

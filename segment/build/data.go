@@ -147,8 +147,9 @@ func zeroRow(v *column.Vector, i int) {
 
 // hashRows adds the column's cells to the row sums, per dictionary value where
 // there is a dictionary.
-func (d *data) hashRows(id uint32, sums *segment.RowSummer) {
-	h := segment.NewCellHasher(id)
+func (d *data) hashRows(p *plan, sums *segment.RowSummer) {
+	p.yield()
+	h := segment.NewCellHasher(p.field.ID)
 	if d.allNull {
 		sums.AddAll(h.Null())
 		return
@@ -170,6 +171,7 @@ func (d *data) hashRows(id uint32, sums *segment.RowSummer) {
 		part := d.values.Slice(from, min(d.n, from+step))
 		h.Vector(part, cells[:part.N])
 		sums.AddCells(from, cells[:part.N])
+		p.yield()
 	}
 	var cell [1]uint64
 	d.eachNull(func(i int) {

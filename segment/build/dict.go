@@ -113,7 +113,7 @@ func largerScale(v vector, a, b uint32) bool {
 
 // buildDictionary turns the values form into the dictionary form (in order of
 // first occurrence) if there are at most limit distinct values.
-func (d *data) buildDictionary(limit int) bool {
+func (d *data) buildDictionary(p *plan, limit int) bool {
 	e := newDictEncoder(d.typ)
 	ids := make([]uint32, 0, d.n)
 	nulls := d.nullBits()
@@ -121,7 +121,7 @@ func (d *data) buildDictionary(limit int) bool {
 	for from := 0; from < d.n; from += step {
 		part := d.values.Slice(from, min(d.n, from+step))
 		ids = e.encode(part, nulls, from, ids)
-		if e.values.N > limit {
+		if p.yield(); e.values.N > limit {
 			return false
 		}
 	}

@@ -59,7 +59,7 @@ func encode(d *data, p *plan) (*encoded, error) {
 	if err != nil {
 		return nil, err
 	}
-	if dict {
+	if p.yield(); dict {
 		err = e.dictionary(d, p)
 	} else {
 		err = e.raw(d, p)
@@ -67,6 +67,7 @@ func encode(d *data, p *plan) (*encoded, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.yield()
 	return e, e.indexes(d, p)
 }
 
@@ -96,7 +97,7 @@ func useDictionary(d *data, p *plan) (bool, error) {
 		}
 	}
 	limit := p.cardinalityLimit(d.n)
-	if d.manyValues || d.dict == nil && !d.buildDictionary(limit) {
+	if d.manyValues || d.dict == nil && !d.buildDictionary(p, limit) {
 		return false, nil
 	}
 	if d.dict.N == 1 {

@@ -74,7 +74,7 @@ func (m *merged) load(f *schema.Field) (*data, error) {
 	a := newAccumulator(&m.plans[at])
 	a.expect(m.n)
 	for i, p := range m.pieces {
-		d, err := segmentSource{p}.load(f)
+		d, err := segmentSource{seg: p}.load(f)
 		if err != nil {
 			return nil, err
 		}
@@ -119,7 +119,7 @@ func (m *merged) seqs() ([]int64, error) {
 	}
 	out := make([]int64, 0, m.n)
 	for i, p := range m.pieces {
-		seqs, err := segmentSource{p}.seqs()
+		seqs, err := segmentSource{seg: p}.seqs()
 		if err != nil {
 			return nil, err
 		}

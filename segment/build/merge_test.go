@@ -82,7 +82,7 @@ func cells(t *testing.T, s segment.Segment, def *schema.Table) []string {
 			out[r] += fmt.Sprintf("%v|", v.Value(r))
 		}
 	}
-	seqs, err := segmentSource{s}.seqs()
+	seqs, err := segmentSource{seg: s}.seqs()
 	if err != nil {
 		t.Fatal(err)
 	}

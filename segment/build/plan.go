@@ -13,6 +13,7 @@ import (
 
 // plan is how one column shall be stored.
 type plan struct {
+	yielder
 	field         *schema.Field
 	sorted        bool // the sort column
 	inverted      bool

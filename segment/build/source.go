@@ -11,7 +11,10 @@ import (
 )
 
 // segmentSource reads the columns of a segment, consuming or immutable.
-type segmentSource struct{ seg segment.Segment }
+type segmentSource struct {
+	seg segment.Segment
+	yielder
+}
 
 func (s segmentSource) rows() int { return int(s.seg.NumDocs()) }
 
@@ -20,7 +23,7 @@ func (s segmentSource) load(f *schema.Field) (*data, error) {
 	if err != nil || c == nil {
 		return nil, err
 	}
-	d, err := loadColumn(c, s.rows())
+	d, err := s.loadColumn(c)
 	if err != nil {
 		return nil, fmt.Errorf("column %q: %w", f.Name, err)
 	}
@@ -46,7 +49,7 @@ func (s segmentSource) seqs() ([]int64, error) {
 	if err != nil || c == nil {
 		return nil, err
 	}
-	d, err := loadColumn(c, s.rows())
+	d, err := s.loadColumn(c)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +57,8 @@ func (s segmentSource) seqs() ([]int64, error) {
 	return d.values.Int64s, nil
 }
 
-func loadColumn(c segment.Column, n int) (*data, error) {
+func (s segmentSource) loadColumn(c segment.Column) (*data, error) {
+	n := s.rows()
 	d := &data{typ: c.Meta().Type, n: n}
 	if nulls := c.Nulls(); nulls != nil {
 		d.nulls = nulls.Clone()
@@ -68,10 +72,10 @@ func loadColumn(c segment.Column, n int) (*data, error) {
 		d.dict = usedValues(dict.Values().Whole(), d.ids, d.nullBits())
 		return d, nil
 	}
-	return d, loadValues(d, c)
+	return d, s.loadValues(d, c)
 }
 
-func loadValues(d *data, c segment.Column) error {
+func (s segmentSource) loadValues(d *data, c segment.Column) error {
 	d.values = column.New(d.typ, 0)
 	var block column.Vector
 	step := segment.BlockRows
@@ -79,6 +83,7 @@ func loadValues(d *data, c segment.Column) error {
 		step /= 16 // a block of documents has tens of megabytes
 	}
 	for from := 0; from < d.n; from += step {
+		s.yield()
 		if err := c.Read(uint32(from), min(step, d.n-from), &block); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package encoding
 import (
 	"encoding/binary"
 	"math"
+	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -232,6 +233,11 @@ func (c *Chunked) cached(i int) (*chunk, error) {
 // AppendChunked appends values as compressed chunks. NULL rows are written as
 // empty values.
 func AppendChunked(dst []byte, v *column.Vector, codec Codec) ([]byte, error) {
+	return AppendChunkedYielding(dst, v, codec, func() {})
+}
+
+// AppendChunkedYielding is AppendChunked that calls yield after every few megabytes.
+func AppendChunkedYielding(dst []byte, v *column.Vector, codec Codec, yield func()) ([]byte, error) {
 	var entries []chunkEntry
 	var raw, body []byte
 	for from := 0; from < v.N; {
@@ -241,12 +247,17 @@ func AppendChunked(dst []byte, v *column.Vector, codec Codec) ([]byte, error) {
 		}
 		e := chunkEntry{Offset: uint64(len(body)), First: uint32(from), LenWidth: lenWidth(maxLen)}
 		raw = appendChunk(raw[:0], v, from, to, e.LenWidth)
+		if cap(body)-len(body) < 2*len(raw) {
+			body = slices.Grow(body, len(body)+2*len(raw)) // by quarters, as append grows, all would be copied five times
+		}
 		var used Codec
 		if body, used, err = codec.compress(body, raw); err != nil {
 			return nil, err
 		}
 		e.Raw, e.Bytes, e.Codec = uint32(len(raw)), uint32(uint64(len(body))-e.Offset), uint8(used)
-		entries = append(entries, e)
+		if entries = append(entries, e); len(entries)%64 == 0 {
+			yield()
+		}
 		from = to
 	}
 	head := make([]byte, chunkHead)

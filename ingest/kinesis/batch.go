@@ -3,6 +3,7 @@ package kinesis
 import (
 	"crypto/md5"
 	"math/big"
+	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
@@ -79,6 +80,7 @@ func (c *batcher) next() *ingest.RawBatch {
 func (c *batcher) add(b *ingest.RawBatch, origins []origin, r *types.Record, number uint32) []origin {
 	arrival := aws.ToTime(r.ApproximateArrivalTimestamp).UnixMicro()
 	users, aggregated := c.unpack(r)
+	b.Records, origins = slices.Grow(b.Records, len(users)), slices.Grow(origins, len(users))
 	for i := c.skipped(r); i < uint32(len(users)); i++ {
 		if u := &users[i]; !aggregated || c.hashKeys.holds(u) {
 			b.Records = append(b.Records, ingest.Record{Key: u.Key, Value: u.Data, Timestamp: arrival})

@@ -95,10 +95,14 @@ func (c *Column) GatherIDs(docs []uint32, dst []uint32) {
 // gatherRows is the number of rows that gather hands on at once.
 const gatherRows = 512
 
+// gatherRoom has the memory for them, which cannot lie on the stack: it is handed to interfaces.
+var gatherRoom = sync.Pool{New: func() any { return new([gatherRows]uint32) }}
+
 // gather calls f for runs of documents within one block, given as rows of the
 // block; at is the index of the first in docs.
 func (c *Column) gather(docs []uint32, f func(p *part, rows []uint32, at int)) {
-	var rows [gatherRows]uint32
+	rows := gatherRoom.Get().(*[gatherRows]uint32)
+	defer gatherRoom.Put(rows)
 	for at := 0; at < len(docs); {
 		k := docs[at] / segment.BlockRows
 		base := k * segment.BlockRows

@@ -1,12 +1,15 @@
 package filter
 
 import (
+	"math"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // lazyDictRows is the number of dictionary values up to which a condition is
@@ -118,9 +121,33 @@ func lookupDict(c *scan.Column, i int, e plan.Expr, neg bool) (idSet, bool) {
 		return set, true
 	}
 	if !c.Ordered {
-		return idSet{}, false
+		return unorderedSet(c.Values, cmp)
 	}
 	return orderedSet(c, cmp, size), true
+}
+
+// unorderedSet is the ids of a range comparison in a dictionary of whole numbers, such as the times of a consuming segment.
+// Comparing all is so quick that nothing is kept: the bound of "the last minutes" never comes again.
+func unorderedSet(values *segment.Values, cmp comparison) (idSet, bool) {
+	kind := values.Kind()
+	if kind != schema.KindInt32 && kind != schema.KindInt64 {
+		return idSet{}, false
+	}
+	lo, hi := cmp.v.I, int64(math.MaxInt64)
+	if cmp.op == "<=" || cmp.op == ">" {
+		lo, hi = math.MinInt64, cmp.v.I
+	}
+	v, b := values.Whole(), column.NewBitmap(values.N)
+	if kind == schema.KindInt32 {
+		kernel.MatchInt32(v.Int32s[:v.N], int32(max(lo, math.MinInt32)), int32(min(hi, math.MaxInt32)), b)
+	} else {
+		kernel.MatchInt64(v.Int64s[:v.N], lo, hi, b)
+	}
+	set := bitSet(uint32(v.N), b)
+	if cmp.op == "<" || cmp.op == ">" {
+		set = set.complement()
+	}
+	return set, true
 }
 
 // exactLookup reports whether equal values of a kind have equal bytes, so that

@@ -44,7 +44,7 @@ const (
 type market struct {
 	MarketplaceOptions
 	records *demo.Records
-	samples [][]byte // records of the example
+	samples []marketSample
 	fake    *kinesisfake.Server
 	sent    atomic.Int64
 	bytes   int64
@@ -115,8 +115,12 @@ func (m *market) open(ctx context.Context) (ddl string, err error) {
 	}
 	e := all[slices.IndexFunc(all, func(e *demo.Example) bool { return e.Name == "marketplace" })]
 	m.records = &e.Records[0]
-	if m.samples, err = m.records.Lines(); err != nil {
+	lines, err := m.records.Lines()
+	if err != nil {
 		return "", err
+	}
+	for _, line := range lines {
+		m.samples = append(m.samples, sampleOf(line))
 	}
 	if m.fake, err = kinesisfake.Start(); err != nil {
 		return "", err
@@ -182,9 +186,9 @@ func (m *market) send(ctx context.Context, end time.Time) error {
 			time.Sleep(5 * time.Millisecond)
 			continue
 		}
-		key := strconv.FormatInt(n, 10)
+		key, at := strconv.FormatInt(n, 10), now.UTC().Format("2006-01-02T15:04:05.000Z")
 		for i := range packed {
-			packed[i] = kpl.Record{Key: []byte(key), Data: m.appendRecord(packed[i].Data[:0], n, now)}
+			packed[i] = kpl.Record{Key: []byte(key), Data: m.samples[n%int64(len(m.samples))].appendRecord(packed[i].Data[:0], at)}
 			m.bytes += int64(len(packed[i].Data))
 			n++
 		}
@@ -196,19 +200,27 @@ func (m *market) send(ctx context.Context, end time.Time) error {
 	return ctx.Err()
 }
 
-// appendRecord appends a record of the example with the time of now, one of many users, and a request of its own.
-func (m *market) appendRecord(dst []byte, n int64, now time.Time) []byte {
+// marketSample is what stays of a record of the example: the text before its time, between its user and its request, and behind that.
+type marketSample struct{ head, middle, tail []byte }
+
+func sampleOf(record []byte) marketSample {
 	const request = `"request": "`
-	sample := m.samples[n%int64(len(m.samples))]
-	at, item, id := bytes.Index(sample, []byte(`"at"`)), bytes.Index(sample, []byte(`"item"`)), bytes.Index(sample, []byte(request))+len(request)
-	user := rand.N(marketUsers)
-	dst = now.UTC().AppendFormat(append(append(dst, sample[:at]...), `"at": "`...), "2006-01-02T15:04:05.000Z")
-	dst = appendAddress(fmt.Appendf(dst, `", "user": {"id": %d, "email": "user%[1]d@example.com", "ip": "`, user))
-	dst = append(append(dst, `"}, `...), sample[item:id]...)
-	return append(fmt.Appendf(dst, "%016x", rand.Uint64()), sample[id+16:]...)
+	at, item, id := bytes.Index(record, []byte(`"at"`)), bytes.Index(record, []byte(`"item"`)), bytes.Index(record, []byte(request))+len(request)
+	return marketSample{record[:at], record[item:id], record[id+16:]}
+}
+
+// appendRecord appends the record with a time, one of many users, and a request of its own.
+func (s *marketSample) appendRecord(dst []byte, at string) []byte {
+	user := strconv.Itoa(rand.N(marketUsers))
+	dst = append(dst, s.head...)
+	for _, text := range [...]string{`"at": "`, at, `", "user": {"id": `, user, `, "email": "user`, user, `@example.com", "ip": "`} {
+		dst = append(dst, text...)
+	}
+	dst = append(append(appendAddress(dst), `"}, `...), s.middle...)
+	return append(strconv.AppendUint(dst, rand.Uint64()|1<<63, 16), s.tail...)
 }
 
 func appendAddress(dst []byte) []byte {
-	a := rand.N(marketAddresses)
-	return fmt.Appendf(dst, "10.0.%d.%d", a>>8, a&255)
+	a := rand.Int64N(marketAddresses)
+	return strconv.AppendInt(append(strconv.AppendInt(append(dst, "10.0."...), a>>8, 10), '.'), a&255, 10)
 }

@@ -127,6 +127,9 @@ type denseStep struct {
 	table  []uint32
 	linear bool
 	stride uint32
+	// cold tells that the table was not read yet; touched keeps loads whose values nobody needs.
+	cold    bool
+	touched uint32
 }
 
 func newGroupTable(p *tablePlan, r *scan.Reader) *groupTable {
@@ -180,6 +183,7 @@ func (t *groupTable) open(sp *scan.Segment) {
 
 func (s *denseStep) open(k *keyReader, stride uint32) {
 	s.stride, s.linear = stride, k.ascends()
+	s.cold = !s.linear && stride == 1
 	if s.linear {
 		return
 	}
@@ -195,6 +199,14 @@ func (s *denseStep) open(k *keyReader, stride uint32) {
 
 // apply puts the parts of the ids into the index, or adds them to it.
 func (s *denseStep) apply(index, ids []uint32, first bool) {
+	// Where rows are about to hit most cache lines of a table, reading it in order first is several times as quick as to wait for each.
+	const line = 16
+	if s.cold && len(ids)*line*2 >= len(s.table) {
+		s.cold = false
+		for i := 0; i < len(s.table); i += line {
+			s.touched += s.table[i]
+		}
+	}
 	switch {
 	case s.linear && first:
 		kernel.SetScaled(index, ids, s.stride, s.stride)

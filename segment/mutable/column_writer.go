@@ -49,6 +49,7 @@ type columnInfo struct {
 	name     string
 	typ      schema.Type
 	inverted bool
+	pages    bool // as in storage
 }
 
 // columnState is a column as of one commit.
@@ -87,7 +88,7 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 		}
 		st.pages = st.pages && codec != encoding.CodecNone
 	}
-	w := &columnWriter{columnInfo: columnInfo{id: f.ID, name: f.Name, typ: f.Type}, storage: st}
+	w := &columnWriter{columnInfo: columnInfo{id: f.ID, name: f.Name, typ: f.Type, pages: st.pages}, storage: st}
 	if w.wantsDictionary() {
 		w.dict = newDict(f.Type)
 	}
@@ -152,7 +153,7 @@ func (w *columnWriter) newRaw() rawWriter {
 	case schema.KindInterval:
 		return newFixedWriter(16, intervalCode)
 	case schema.KindBytes:
-		return newBytesWriter(w.storage.pages)
+		return newBytesWriter(w.pages)
 	case schema.KindList:
 		return &listWriter{typ: w.typ}
 	}
@@ -305,7 +306,7 @@ func (w *columnWriter) closeBlock(scratch []uint32) {
 	var held, packed int64
 	if w.raw != nil {
 		p.zone = w.raw.zone()
-		if w.storage.pages {
+		if w.pages {
 			packed = w.raw.packedBytes()
 		}
 		p.vals, held = w.raw.close()

@@ -193,7 +193,7 @@ func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 		return nil, err
 	}
 	if v.N == 0 && t.Kind() == schema.KindBytes {
-		return readPages(r, fresh)
+		return readPages(r, segment.BlockRows, fresh)
 	}
 	if v.N != segment.BlockRows {
 		return nil, segment.Corruptf("block of %d rows", v.N)

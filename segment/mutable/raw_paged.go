@@ -99,6 +99,10 @@ func (p *pagedValues) put(w *frame.Writer) {
 		w.Array(append(slices.Clip(p.full), p.last)...)
 		return
 	}
+	p.putPages(w)
+}
+
+func (p *pagedValues) putPages(w *frame.Writer) {
 	(&bytesValues{offsets: []uint32{0}}).put(w)
 	w.Array(encoding.Bytes(p.offsets))
 	w.Uint(uint64(len(p.full)))
@@ -108,8 +112,8 @@ func (p *pagedValues) put(w *frame.Writer) {
 	w.Array(p.last)
 }
 
-// readPages reads the pages that put wrote. They are decompressed on trial unless they were made just now.
-func readPages(r *frame.Reader, fresh bool) (*pagedValues, error) {
+// readPages reads the pages of some rows. They are decompressed on trial unless they were made just now.
+func readPages(r *frame.Reader, rows int, fresh bool) (*pagedValues, error) {
 	u := newUnpacked()
 	defer unpackeds.Put(u)
 	p := &pagedValues{offsets: encoding.View[uint32](r.Array())}
@@ -121,10 +125,35 @@ func readPages(r *frame.Reader, fresh bool) (*pagedValues, error) {
 	}
 	p.last = r.Array()
 	v := &column.Vector{Offsets: p.offsets}
-	if checkOffsets(v, len(p.full)*pageBytes+len(p.last)) != segment.BlockRows || p.offsets[0] != 0 || len(p.last) >= pageBytes {
+	if checkOffsets(v, len(p.full)*pageBytes+len(p.last)) != rows || p.offsets[0] != 0 || len(p.last) >= pageBytes {
 		return nil, segment.Corruptf("block of %d offsets and %d pages", len(p.offsets), len(p.full))
 	}
 	return p, r.Err()
+}
+
+// putDocuments is putVector for rows of a column that is kept in compressed pages.
+func putDocuments(w *frame.Writer, v *column.Vector) {
+	if len(v.Data) < pageBytes {
+		putVector(w, v)
+		return
+	}
+	pages := newBytesWriter(true)
+	pages.append(v, 0, v.N)
+	pages.last = pages.last[:pages.size()%pageBytes]
+	pages.putPages(w)
+	w.Array(encoding.Bytes([]uint64(v.Nulls)))
+}
+
+// readDocuments gives v, which was read without rows, those that putDocuments wrote behind it.
+func readDocuments(r *frame.Reader, rows int, v *column.Vector) error {
+	pages, err := readPages(r, rows, false)
+	if err != nil {
+		return err
+	}
+	*v = *column.New(v.Type, rows)
+	pages.read(0, rows, v)
+	v.Nulls = encoding.View[uint64](r.Array())
+	return r.Err()
 }
 
 // bytesWriter keeps the open block of raw text or bytes. Its last page has its whole length, whatever is filled.

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -105,6 +106,7 @@ func TestPagesWaitForTheirFormat(t *testing.T) {
 	for i := range 1000 {
 		docs.AppendBytes(fmt.Appendf(nil, `{"n": %01000d}`, i))
 	}
+	docs.AppendNull()
 	for format, small := range map[uint32]bool{0: true, segment.FormatPages: true, segment.FormatPages - 1: false} {
 		s, err := New(Config{Table: table, Format: format})
 		if err == nil {
@@ -112,6 +114,14 @@ func TestPagesWaitForTheirFormat(t *testing.T) {
 		}
 		if size := int64(len(docs.Data)); err != nil || (s.Bytes() < size/2) != small || s.PackedBytes() < size {
 			t.Errorf("format %d: %d bytes held and %d counted of %d: %v", format, s.Bytes(), s.PackedBytes(), size, err)
+		}
+		var w frame.Writer
+		if err := s.Snapshot().PutRows(&w, 0, new(column.Batch)); err != nil || (w.Size() < int64(len(docs.Data)/2)) != small {
+			t.Errorf("format %d: a frame of %d bytes: %v", format, w.Size(), err)
+		}
+		got := openRows(t, s, s.Snapshot())[0].Cols[0]
+		if !bytes.Equal(got.Data, docs.Data) || !slices.Equal(got.Offsets, docs.Offsets) || !got.IsNull(1000) || got.IsNull(999) {
+			t.Errorf("format %d: other rows come out of the frame", format)
 		}
 	}
 }

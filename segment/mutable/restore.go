@@ -139,8 +139,12 @@ func (v *View) PutRows(w *frame.Writer, from uint32, buf *column.Batch) error {
 		return err
 	}
 	w.Uint(uint64(buf.N))
-	for _, c := range buf.Cols {
-		putVector(w, c)
+	for i, c := range buf.Cols {
+		if v.st.cols[i].pages {
+			putDocuments(w, c)
+		} else {
+			putVector(w, c)
+		}
 	}
 	return nil
 }
@@ -151,7 +155,7 @@ func (v *View) ReadRows(from uint32, n int, buf *column.Batch) error {
 	for len(buf.Cols) < len(v.st.cols) {
 		buf.Cols = append(buf.Cols, new(column.Vector))
 	}
-	buf.N = n
+	buf.N, buf.Cols = n, buf.Cols[:len(v.st.cols)]
 	for i := range v.st.cols {
 		if err := v.st.column(i).Read(from, n, buf.Cols[i]); err != nil {
 			return err
@@ -165,6 +169,9 @@ func ReadRows(r *frame.Reader, s *schema.Schema) (*column.Batch, error) {
 	b := &column.Batch{N: int(min(r.Uint(), maxRows))}
 	for _, f := range s.Fields {
 		v, err := readVector(r, f.Type)
+		if err == nil && v.N == 0 && b.N > 0 && f.Type.Kind() == schema.KindBytes {
+			err = readDocuments(r, b.N, v)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -115,7 +115,7 @@ func benchMarketplace() *cobra.Command {
 	}
 	cmd.Flags().IntVar(&o.Rate, "rate", 27_778, "records per second")
 	cmd.Flags().IntVar(&o.Shards, "shards", 36, "shards of the stream; at AWS each takes 1 MB a second")
-	cmd.Flags().DurationVar(&o.Length, "length", 2*time.Minute, "how long records come; the stand-in keeps them all in memory")
+	cmd.Flags().DurationVar(&o.Length, "length", 345*time.Second, "how long records come; segments are built from the third minute on")
 	cmd.Flags().DurationVar(&o.Window, "window", 5*time.Minute, "how far back sign-ups are counted")
 	return cmd
 }

@@ -10,6 +10,7 @@ kafka_port=18092 s3_port=18070 kinesis_port=18567
 cleanup() {
   set +e
   [ -n "${console:-}" ] && wait "$console" 2> /dev/null
+  [ -n "${encryption:-}" ] && wait "$encryption" 2> /dev/null
   [ -n "${demo:-}" ] && kill "$demo" 2> /dev/null && wait "$demo" 2> /dev/null
   scripts/kafka.sh stop "$work/kafka" $kafka_port > /dev/null 2>&1
   scripts/versitygw.sh stop "$work/s3" $s3_port > /dev/null 2>&1
@@ -74,12 +75,12 @@ scripts/pg-clients.sh
 step "logins: OpenLDAP, certificates, tokens"
 scripts/identity-check.sh "$work/identity"
 
-step "encryption at rest with KMS and S3 of moto; known weaknesses of dependencies"
-scripts/encryption.sh
+step "known weaknesses; the HTTP API against its own document; beside them, as it mostly waits, encryption with KMS and S3 of moto"
+scripts/encryption.sh > "$work/encryption.log" 2>&1 &
+encryption=$!
 scripts/vulncheck.sh --change
-
-step "the HTTP API against its own document"
 scripts/openapi-check.sh "$work/openapi"
+wait $encryption || { cat "$work/encryption.log"; exit 1; }
 
 step "ways to deploy"
 scripts/deploy-check.sh

@@ -100,7 +100,7 @@ func BenchmarkNearest(b *testing.B) {
 
 // BenchmarkConsuming searches a consuming segment whose index lacks nearly as many rows as it may.
 func BenchmarkConsuming(b *testing.B) {
-	const lacking = 120
+	const lacking = 31
 	source := hnswtest.NewClusters(*clusters, dimensions, spread)
 	vectors, asked := source.Draw(*rows, 1), source.Draw(queries, 2)
 	all := batchOf(vectors)

@@ -17,7 +17,7 @@ const (
 	vectorStart = 1024
 	// vectorLag is the number of rows that a vector index may lack before it is extended. Queries
 	// compare these with their vector one by one.
-	vectorLag = 128
+	vectorLag = 32
 	// vectorStep is the number of rows that are inserted while searches wait.
 	vectorStep = 8
 )

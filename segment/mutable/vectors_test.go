@@ -53,7 +53,7 @@ func TestVectorIndexFollowsQueries(t *testing.T) {
 		covers(few, 0)
 		bytes := s.Bytes()
 		covers(grow(vectorStart+5), vectorStart+5)
-		covers(grow(vectorStart+50), vectorStart+5)
+		covers(grow(vectorStart+4+vectorLag), vectorStart+5)
 		covers(grow(vectorStart+5+vectorLag), vectorStart+5+vectorLag)
 		covers(grow(3*vectorStart), 3*vectorStart)
 		covers(few, vectorStart-1)

@@ -337,7 +337,7 @@ func (x *idNode) fixNulls(nulls, hit column.Bitmap) {
 	}
 }
 
-// gather looks at the n rows of sel only.
+// gather looks at the rows of sel only.
 func (x *idNode) gather(run *Run, b scan.Block, sel column.Bitmap) {
 	if run.pos == nil {
 		run.pos = run.r.Buf.Uint32s(2 * scan.ChunkRows)

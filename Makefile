@@ -45,10 +45,10 @@ run: build
 # One pass vets and tests: two would compile everything twice. Some packages wait more
 # than they compute, so one more than there are cores runs at a time.
 test: ui ui-test
-	$(GO) test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=all -tags invariants $(PKGS)
+	$(GO) test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=all $(PKGS)
 
 race:
-	$(GO) test -race -tags invariants $(PKGS)
+	$(GO) test -race $(PKGS)
 
 # With the integration tests, which `make test` does not compile.
 lint:

@@ -1,38 +1,21 @@
-// Package invariants holds checks that run in test builds (build tag
-// `invariants`) and cost nothing in production. It imports nothing of this
-// module.
+// Package invariants provides assertions that are active only in test binaries.
+//
+// The switch is a variable instead of a build tag so that `make run` and `make test` share their
+// compiled packages. A tag would recompile every package that depends on this one.
 package invariants
 
 import (
 	"fmt"
-	"sync/atomic"
+	"testing"
 )
 
-// CloseChecker finds objects that are closed twice or used after Close. Embed
-// it and call Close and AssertOpen. Without the build tag both do nothing but
-// keep one atomic flag.
-type CloseChecker struct{ closed atomic.Bool }
+// Enabled reports whether the process is a test binary. Guard expensive checks with it.
+var Enabled = testing.Testing()
 
-// Close marks the object as closed. A second call panics under `invariants`.
-func (c *CloseChecker) Close() {
-	if c.closed.Swap(true) && Enabled {
-		panic("invariants: closed twice")
-	}
-}
-
-// Closed reports whether Close was called.
-func (c *CloseChecker) Closed() bool { return c.closed.Load() }
-
-// AssertOpen panics under `invariants` when the object was closed.
-func (c *CloseChecker) AssertOpen() {
-	if Enabled && c.closed.Load() {
-		panic("invariants: used after close")
-	}
-}
-
-// Check panics under `invariants` when ok is false.
-func Check(ok bool, format string, args ...any) {
-	if Enabled && !ok {
-		panic("invariants: " + fmt.Sprintf(format, args...))
+// Violated reports a broken invariant that the caller can survive. It panics in a test binary and
+// does nothing in production.
+func Violated(format string, args ...any) {
+	if Enabled {
+		panic("invariant violated: " + fmt.Sprintf(format, args...))
 	}
 }

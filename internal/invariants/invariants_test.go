@@ -2,27 +2,17 @@ package invariants
 
 import "testing"
 
-// panics reports whether f panics.
-func panics(f func()) (did bool) {
-	defer func() { did = recover() != nil }()
-	f()
-	return false
+func TestViolatedPanicsInTests(t *testing.T) {
+	defer func() {
+		if got, want := recover(), "invariant violated: bad 1"; got != want {
+			t.Errorf("panic is %v, want %q", got, want)
+		}
+	}()
+	Violated("bad %d", 1)
 }
 
-func TestCloseChecker(t *testing.T) {
-	var c CloseChecker
-	c.AssertOpen()
-	c.Close()
-	if !c.Closed() {
-		t.Error("not closed")
-	}
-	if panics(c.Close) != Enabled || panics(c.AssertOpen) != Enabled {
-		t.Errorf("misuse panics: want %v", Enabled)
-	}
-}
-
-func TestCheck(t *testing.T) {
-	if panics(func() { Check(true, "fine") }) || panics(func() { Check(false, "bad %d", 1) }) != Enabled {
-		t.Errorf("Check panics: want %v", Enabled)
-	}
+func TestViolatedIsSilentInProduction(t *testing.T) {
+	Enabled = false
+	defer func() { Enabled = true }()
+	Violated("bad %d", 1)
 }

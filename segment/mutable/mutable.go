@@ -346,7 +346,9 @@ func (s *Segment) Snapshot() *View { return newView(s.state.Load()) }
 // that were appended but not published are dropped from what readers, and so
 // the sealed file, will ever see.
 func (s *Segment) Seal() {
-	invariants.Check(!s.sealed.Load(), "segment %s sealed twice", s.cfg.Name)
+	if s.sealed.Load() {
+		invariants.Violated("segment %s sealed twice", s.cfg.Name)
+	}
 	s.sealed.Store(true)
 }
 

@@ -147,5 +147,7 @@ func (v *View) Retain() bool {
 // Release implements segment.Segment.
 func (v *View) Release() {
 	n := v.refs.Add(-1)
-	invariants.Check(n >= 0, "view of segment %s released too often", v.st.seg.cfg.Name)
+	if n < 0 {
+		invariants.Violated("view of segment %s released too often", v.st.seg.cfg.Name)
+	}
 }

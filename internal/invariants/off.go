@@ -1,6 +1,0 @@
-//go:build !invariants
-
-package invariants
-
-// Enabled tells that expensive checks run in this build.
-const Enabled = false

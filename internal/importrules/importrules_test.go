@@ -37,6 +37,7 @@ var rules = []rule{
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
+	{"internal/testutil", nil},
 	{"internal/obs", nil},
 	{"internal/auth", nil},
 	{"internal/certs", nil},

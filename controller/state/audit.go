@@ -26,7 +26,7 @@ func (s *State) AuditHead() *pb.AuditHead { return s.auditHead }
 // AuditBlocks iterates over the blocks of the audit trail, from the one that has an entry on.
 func (s *State) AuditBlocks(from uint64) iter.Seq[*pb.AuditBlock] {
 	return func(yield func(*pb.AuditBlock) bool) {
-		for _, b := range s.audit.m.From(text(indexKey(from))) {
+		for _, b := range s.audit.from(indexKey(from)) {
 			if !yield(b) {
 				return
 			}

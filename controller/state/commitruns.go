@@ -40,7 +40,7 @@ func (s *State) keepRun(r *pb.CommitRun) {
 
 // runOf returns the run with a commit, nil if the state has that whole or not at all.
 func (s *State) runOf(number uint64) *pb.CommitRun {
-	for _, r := range s.runs.m.From(text(indexKey(number))) {
+	for _, r := range s.runs.from(indexKey(number)) {
 		if r.First <= number {
 			return r
 		}

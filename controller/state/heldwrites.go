@@ -47,7 +47,7 @@ func (t *tx) giveUp(p *pb.Partition) {
 	}
 	below := p.Kept[need-1].Below
 	var filed []*pb.WriteBlock
-	for _, b := range t.blocks.m.From(text(blockKey(p.TableId, p.HeldFrom))) {
+	for _, b := range t.blocks.from(blockKey(p.TableId, p.HeldFrom)) {
 		if b.TableId != p.TableId || b.FirstSeq >= below {
 			break
 		}

@@ -32,7 +32,7 @@ func (t *tx) keysStand(tab *pb.Table, w *pb.KeyWrites) error {
 		return nil
 	}
 	taken, others := w.Written < p.GetKeysFrom(), p.GetWritten()-t.own[tab.Id]
-	for _, k := range t.keys.m.From(text(blockKey(tab.Id, w.Written))) {
+	for _, k := range t.keys.from(blockKey(tab.Id, w.Written)) {
 		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
 			break
 		}
@@ -56,7 +56,7 @@ func (t *tx) keepKeys(p *pb.Partition, k *pb.WrittenKeys) {
 	t.keys.set(blockKey(k.TableId, k.FirstSeq), k)
 	p.KeysKept += weightOfKeys(k)
 	var gone []*pb.WrittenKeys
-	for _, old := range t.keys.m.From(text(tableKey(k.TableId))) {
+	for _, old := range t.keys.from(tableKey(k.TableId)) {
 		if p.KeysKept <= maxKeptKeys || old == k {
 			break
 		}

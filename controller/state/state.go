@@ -81,12 +81,21 @@ type text string
 // Compare implements treemap.Key.
 func (t text) Compare(o text) int { return strings.Compare(string(t), string(o)) }
 
-// table is a persistent sorted map from text keys. The zero value is empty.
+// table is a persistent sorted map with string keys. The zero value is empty.
+//
+// The values are stored as interfaces so that all tables share one instantiation of treemap.Map.
+// The compiler repeats every instantiation that State refers to in each package that imports
+// State, which made these packages several times more expensive to compile.
 type table[V any] struct {
-	m treemap.Map[text, V]
+	m treemap.Map[text, any]
 }
 
-func (t table[V]) get(key string) (v V, ok bool) { return t.m.Get(text(key)) }
+func (t table[V]) get(key string) (v V, ok bool) {
+	if stored, ok := t.m.Get(text(key)); ok {
+		return stored.(V), true
+	}
+	return v, false
+}
 
 func (t table[V]) len() int { return t.m.Len() }
 
@@ -94,11 +103,18 @@ func (t *table[V]) set(key string, v V) { t.m = t.m.Set(text(key), v) }
 
 func (t *table[V]) delete(key string) { t.m = t.m.Delete(text(key)) }
 
-// all iterates in key order over the keys with a prefix.
+// from iterates in key order over the entries whose key is at least start.
+func (t table[V]) from(start string) iter.Seq2[string, V] {
+	return func(yield func(string, V) bool) {
+		t.m.From(text(start))(func(k text, v any) bool { return yield(string(k), v.(V)) })
+	}
+}
+
+// all iterates in key order over the entries whose key has the prefix.
 func (t table[V]) all(prefix string) iter.Seq2[string, V] {
 	return func(yield func(string, V) bool) {
-		for k, v := range t.m.From(text(prefix)) {
-			if !strings.HasPrefix(string(k), prefix) || !yield(string(k), v) {
+		for k, v := range t.from(prefix) {
+			if !strings.HasPrefix(k, prefix) || !yield(k, v) {
 				return
 			}
 		}

@@ -24,7 +24,7 @@ import (
 // JobLoads iterates over the attempts at units of a job, oldest first.
 func (s *State) JobLoads(job uint64) iter.Seq[*pb.Load] {
 	return func(yield func(*pb.Load) bool) {
-		for _, l := range s.loads.m.From(text(indexKey(job))) {
+		for _, l := range s.loads.from(indexKey(job)) {
 			if l.Job == job && !yield(l) {
 				return
 			}

@@ -194,7 +194,7 @@ func (t *tx) releaseBlocks(seg *pb.Segment) {
 // dropBlocks forgets the blocks of a table's rows from a number on up to another.
 func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 	var gone []*pb.WriteBlock
-	for _, b := range t.blocks.m.From(text(blockKey(tableID, from))) {
+	for _, b := range t.blocks.from(blockKey(tableID, from)) {
 		if b.TableId != tableID || b.FirstSeq >= to {
 			break
 		}
@@ -255,7 +255,7 @@ func (t *tx) endWritten(tab *pb.Table, reason string) {
 	ended.Status = pb.SegmentStatus_SEGMENT_ENDED
 	ended.EndOffset, ended.EndOffsetText = api.WriteOffset(written), api.WriteOffsetText(written)
 	ended.Rows = written - seg.FirstSeq
-	for _, b := range t.blocks.m.From(text(blockKey(tab.Id, seg.FirstSeq))) {
+	for _, b := range t.blocks.from(blockKey(tab.Id, seg.FirstSeq)) {
 		if b.TableId != tab.Id {
 			break
 		}

@@ -26,7 +26,7 @@ type fleet struct {
 }
 
 func startFleet(ctx context.Context, servers int, cores float64) (*fleet, error) {
-	exe, err := os.Executable()
+	exe, err := ServerBinary()
 	if err != nil {
 		return nil, err
 	}

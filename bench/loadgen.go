@@ -64,7 +64,7 @@ func runLoad(ctx context.Context, j loadJob) (r loadResult, err error) {
 	if err != nil {
 		return r, err
 	}
-	cmd := exec.CommandContext(ctx, exe, "bench", "load")
+	cmd := exec.CommandContext(ctx, exe, "load")
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(in), os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

@@ -34,10 +34,9 @@ type store struct {
 	startedIn time.Duration
 }
 
-// startStore starts the running binary as `standalone` in an empty folder and
-// waits until it is ready.
+// startStore starts `alluvium standalone` in an empty directory and waits until it is ready.
 func startStore(ctx context.Context, extra ...string) (*store, error) {
-	exe, err := os.Executable()
+	exe, err := ServerBinary()
 	if err != nil {
 		return nil, err
 	}

@@ -22,7 +22,7 @@ func streamFor(ctx context.Context, addr string) (broker string, stop func(), er
 	if err != nil {
 		return "", nil, err
 	}
-	cmd := exec.CommandContext(ctx, exe, "bench", "kfake")
+	cmd := exec.CommandContext(ctx, exe, "kfake")
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return "", nil, err

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# `alluvium bench remote` with what it needs: an S3 server, and DuckDB with its extension httpfs. Arguments go to the
+# `alluvium-bench remote` with what it needs: an S3 server, and DuckDB with its extension httpfs. Arguments go to the
 # benchmark. DuckDB fetches the extension itself; where micromamba is, conda-forge's build of both is taken.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -16,4 +16,4 @@ python=$conda/bin/python
 
 export AWS_ACCESS_KEY_ID=alluvium AWS_SECRET_ACCESS_KEY=alluvium-secret AWS_REGION=us-east-1
 s3=$(scripts/versitygw.sh start "$work" "$port")
-"${ALLUVIUM:-bin/alluvium}" bench remote --s3 "$s3" --python "$python" "$@"
+bin/alluvium-bench remote --s3 "$s3" --python "$python" "$@"

@@ -87,11 +87,11 @@ scripts/deploy-check.sh
 
 step "answers beside DuckDB and ClickHouse"
 python=$(scripts/peers.sh)
-bin/alluvium bench flat --quick --python "$python" --cache "$work/bench"
-bin/alluvium bench hits --quick --python "$python" --cache "$work/bench"
-bin/alluvium bench ssb --joined --quick --python "$python" --cache "$work/bench"
-bin/alluvium bench tpcds --quick --runs 1 --peer duckdb --maker "$(scripts/tpcds.sh)" --python "$python" --cache "$work/bench"
-bin/alluvium bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --python "$python" --cache "$work/bench"
+bin/alluvium-bench flat --quick --python "$python" --cache "$work/bench"
+bin/alluvium-bench hits --quick --python "$python" --cache "$work/bench"
+bin/alluvium-bench ssb --joined --quick --python "$python" --cache "$work/bench"
+bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(scripts/tpcds.sh)" --python "$python" --cache "$work/bench"
+bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --python "$python" --cache "$work/bench"
 
 step "kill loops: streams, batch loads, indexes of a live table; two releases in one cluster"
 export CLUSTER_S3=versitygw

@@ -40,7 +40,7 @@ run "the audit trail through kill -9 (30 kills)" go test -tags integration -coun
 run "changing rows while servers come and go (20 rounds)" go test -tags integration -count=1 -timeout 60m ./internal/clustertest -run ChangingRows -changing-rounds 20
 run "S3, SQS, KMS and STS of moto" scripts/s3-moto.sh
 run "encryption at rest: KMS of moto, Vault, kill -9, a restore" scripts/encryption.sh
-run "pages of the console with 10,000 tables and a million segments" bin/alluvium bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
+run "pages of the console with 10,000 tables and a million segments" bin/alluvium-bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
 run "logins at Keycloak, in a browser" scripts/keycloak-check.sh "$(mktemp -d)"
 run "Trino with its Pinot connector" scripts/trino-check.sh "$(mktemp -d)"
 run "Superset over pinotdb" scripts/superset-check.sh "$(mktemp -d)"

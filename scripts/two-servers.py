@@ -1,6 +1,6 @@
 """TPC-H on two servers beside one process with all roles, on the same machine.
 
-    bin/alluvium bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --cache DIR   # makes the data, and is no part of this
+    bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --cache DIR   # makes the data, and is no part of this
     .tools/python/bin/python scripts/two-servers.py --data DIR/tpch
 
 Prints a Markdown table: the least processor time and wall time of several runs in ms, taken in turn, and whether both

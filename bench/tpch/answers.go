@@ -9,7 +9,7 @@ import (
 // AnswersScale is the scale factor that Answers belong to.
 const AnswersScale = 0.01
 
-// answers are made by `alluvium bench tpch --sf 0.01 --answers bench/tpch/answers.json`.
+// answers are made by `alluvium-bench tpch --sf 0.01 --answers bench/tpch/answers.json`.
 //
 //go:embed answers.json
 var answers []byte

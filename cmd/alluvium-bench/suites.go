@@ -16,8 +16,7 @@ import (
 // suiteFunc runs a benchmark that compares engines.
 type suiteFunc func(context.Context, io.Writer, bench.Options) error
 
-// benchSuites are the benchmarks that load generated tables into this binary
-// and its peers.
+// benchSuites are the benchmarks that load generated tables into Alluvium and its peers.
 func benchSuites() []*cobra.Command {
 	return []*cobra.Command{
 		benchSSB(),
@@ -247,7 +246,7 @@ func benchControllers() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "cluster", Short: "Controllers with the state of a large cluster, and simulated servers: memory, delay of changes, failover", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if o.Program, err = os.Executable(); err != nil {
+			if o.Program, err = bench.ServerBinary(); err != nil {
 				return err
 			}
 			r, err := bench.Controllers(cmd.Context(), cmd.ErrOrStderr(), o)

@@ -8,14 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/bench"
 )
 
-func newBench() *cobra.Command {
-	cmd := &cobra.Command{Use: "bench", Short: "Measure this binary on this machine; figures are printed as Markdown"}
-	cmd.AddCommand(benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), &cobra.Command{
+// benchKfake serves the Kafka stand-in from its own process, so that its CPU time is not charged
+// to the process under test.
+func benchKfake() *cobra.Command {
+	return &cobra.Command{
 		Use: "kfake", Short: "Serve an in-memory Kafka stand-in for the other benchmarks", Hidden: true, Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.ServeKfake(cmd.Context()) },
-	})
-	cmd.AddCommand(append(benchSuites(), benchKernels(), benchLevels(), benchQPS(), benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchLoad(), benchControllers(), benchScale(), benchRemote())...)
-	return cmd
+	}
 }
 
 func benchIngest() *cobra.Command {

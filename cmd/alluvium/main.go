@@ -57,7 +57,7 @@ func newRoot() *cobra.Command {
 	root.PersistentFlags().String("simd", "auto", "vector instructions that may be used: auto, off, avx2, avx512")
 	root.AddCommand(
 		newStandalone(), newController(), newBroker(), newServer(), newMinion(),
-		newIngest(), newApply(), newImportPinot(), newCompare(), newTable(), newSchema(), newUser(), newJob(), newTask(), newRebalance(), newInstance(), newTenant(), newSegment(), newBench(), newDemo(), newRestore(), newVersion(), newPreStop(), newSize(), newSQL(),
+		newIngest(), newApply(), newImportPinot(), newCompare(), newTable(), newSchema(), newUser(), newJob(), newTask(), newRebalance(), newInstance(), newTenant(), newSegment(), newDemo(), newRestore(), newVersion(), newPreStop(), newSize(), newSQL(),
 		newAudit(), newPrivacy(), newBackup(), newClone(), newBranch(),
 	)
 	root.AddCommand(newHealth(), newRollout(), newCerts(), newToken(), newEmergency())

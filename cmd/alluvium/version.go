@@ -52,8 +52,9 @@ func chooseKernels(root *cobra.Command) {
 		if err != nil {
 			return err
 		}
+		// Child processes, such as those of `alluvium demo`, inherit the limit.
 		if err := os.Setenv(settings.EnvName("simd"), limit); err != nil {
-			return err // benchmarks start processes that take the same
+			return err
 		}
 		return simd.Choose(limit)
 	}

@@ -58,7 +58,7 @@ func BenchmarkLoadSSB(b *testing.B) {
 }
 
 // BenchmarkLoadHits loads page views from the file that ALLUVIUM_BENCH_HITS names, as
-// "alluvium bench hits" leaves them in its cache.
+// "alluvium-bench hits" leaves them in its cache.
 func BenchmarkLoadHits(b *testing.B) {
 	path := os.Getenv("ALLUVIUM_BENCH_HITS")
 	if path == "" {

@@ -8,10 +8,11 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"strconv"
 	"strings"
 	"time"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -42,7 +43,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	conn, err := pgx.Connect(ctx, address)
+	conn, err := pgconn.Connect(ctx, address)
 	if err != nil {
 		return fmt.Errorf("%w; --sql says where a broker listens for SQL", err)
 	}
@@ -65,7 +66,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	if message == "" {
 		message = inputNames(in.inputs)
 	}
-	if _, err := conn.Exec(ctx, "COMMIT MESSAGE "+quotedText(message)+" TOKEN "+quotedText(token)); err != nil {
+	if err := conn.Exec(ctx, "COMMIT MESSAGE "+quoteText(message)+" TOKEN "+quoteText(token)).Close(); err != nil {
 		return err
 	}
 	commit, err := commitOf(ctx, conn, token)
@@ -78,9 +79,13 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 }
 
 // commitOf returns the commit with a token, 0 if there is none.
-func commitOf(ctx context.Context, conn *pgx.Conn, token string) (commit int64, err error) {
-	err = conn.QueryRow(ctx, "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1", token).Scan(&commit)
-	return commit, err
+func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, error) {
+	const query = "SELECT coalesce(max(commit), 0) FROM system.commits WHERE token = $1"
+	result := conn.ExecParams(ctx, query, [][]byte{[]byte(token)}, nil, nil, nil).Read()
+	if result.Err != nil {
+		return 0, result.Err
+	}
+	return strconv.ParseInt(string(result.Rows[0][0]), 10, 64)
 }
 
 // sqlAddress returns where a broker takes SQL: as --sql says, else at the host of the controller.
@@ -96,16 +101,14 @@ func (in *ingestion) sqlAddress() (string, error) {
 	return f.dsn(nil)
 }
 
-func quotedText(s string) string { return "'" + strings.ReplaceAll(s, "'", "''") + "'" }
-
 // copyRows sends the rows of all inputs in a transaction that stays open.
-func (in *ingestion) copyRows(ctx context.Context, conn *pgx.Conn) (int64, error) {
-	if _, err := conn.Exec(ctx, "BEGIN"); err != nil {
+func (in *ingestion) copyRows(ctx context.Context, conn *pgconn.PgConn) (int64, error) {
+	if err := conn.Exec(ctx, "BEGIN").Close(); err != nil {
 		return 0, err
 	}
 	var cols []string
 	for _, f := range in.table.Shown().Schema.Fields {
-		cols = append(cols, pgx.Identifier{f.Name}.Sanitize())
+		cols = append(cols, quoteName(f.Name))
 	}
 	rows, w := io.Pipe()
 	done := make(chan error, 1)
@@ -114,11 +117,11 @@ func (in *ingestion) copyRows(ctx context.Context, conn *pgx.Conn) (int64, error
 		w.CloseWithError(err)
 		done <- err
 	}()
-	to := pgx.Identifier{schema.PublicSchema, in.table.Name}
+	to := quoteName(schema.PublicSchema) + "." + quoteName(in.table.Name)
 	if space, name := schema.SplitSchema(in.table.Name); space != "" {
-		to = pgx.Identifier{space, name}
+		to = quoteName(space) + "." + quoteName(name)
 	}
-	tag, err := conn.PgConn().CopyFrom(ctx, rows, "COPY "+to.Sanitize()+" ("+strings.Join(cols, ", ")+") FROM STDIN")
+	tag, err := conn.CopyFrom(ctx, rows, "COPY "+to+" ("+strings.Join(cols, ", ")+") FROM STDIN")
 	rows.CloseWithError(err) // which ends the writer
 	if e := <-done; e != nil && !errors.Is(e, io.ErrClosedPipe) && !errors.Is(e, err) {
 		err = e // the cause of the other

@@ -1,4 +1,10 @@
 version: "2"
+run:
+  # Also check the integration tests, which `make test` does not compile.
+  build-tags: [integration]
+issues:
+  max-issues-per-linter: 0
+  max-same-issues: 0
 linters:
   default: none
   enable: [govet, staticcheck, errorlint, revive, unused, unconvert, godot, depguard]

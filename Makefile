@@ -1,60 +1,112 @@
-# Verbs of daily work. `make run` and `make test` are all that a newcomer needs.
+# `make run` and `make test` are all that a newcomer needs. CONTRIBUTING.md describes the other targets.
 
 GO        ?= go
 BIN       := bin/alluvium
-PKGS      := ./...
+PKGS      ?= ./...
+TESTFLAGS ?=
+FUZZTIME  ?= 10s
 UI        := controller/ui/app
 UI_BUILT  := controller/ui/dist/index.html
-# The kernels' vector twins need this experiment; a plain `go build` works
-# without it, and `make GOEXPERIMENT= test` tests that build.
+export GO
+
+GO_PROBLEM := $(shell GO=$(GO) scripts/prerequisites.sh go)
+ifneq ($(GO_PROBLEM),)
+$(error $(GO_PROBLEM))
+endif
+NODE_PROBLEM := $(shell scripts/prerequisites.sh node)
+
+# Every target compiles with the same settings, so each package is compiled once for `make run`,
+# `make test` and the scripts. -trimpath also lets all clones share the build cache.
+#
+# The SIMD kernels need this experiment. A plain `go build` works without it, and
+# `make GOEXPERIMENT= test` tests that build.
 export GOEXPERIMENT ?= simd
-# Without the paths of the checkout in them, builds are the same everywhere and all clones share Go's cache.
+export CGO_ENABLED ?= 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS 2> /dev/null) -trimpath
-FUZZTIME  ?= 10s
 
-.PHONY: build no-ui run test race lint fuzz-short fuzz bench integration chaos cluster-up cluster-down vulncheck nightly generate ui ui-test ui-shots tools clean sqllogic release image deploy-check
+# These dependencies are expensive to optimize, and neither queries nor ingestion spend time in them:
+# they are unused (imported by pqarrow and Arrow), or do a little work per network round trip.
+# Releases optimize everything.
+UNOPTIMIZED := github.com/apache/arrow/go/v17/arrow/compute/... github.com/apache/arrow/go/v17/arrow/flight/... \
+	github.com/goccy/go-json/... github.com/bufbuild/protocompile/... github.com/go-ldap/... \
+	$(patsubst %,github.com/aws/aws-sdk-go-v2/service/%,s3 kms sqs sts sso ssooidc signin)
 
-# Without Node the binary has no web pages, works all the same, and / says how to add them.
-HAS_NODE := $(shell node -p 'parseInt(process.versions.node) >= 20' 2> /dev/null)
+# DEBUG=1 keeps symbols and DWARF for debuggers and perf. Stack traces and pprof work without them.
+ifndef DEBUG
+GOFLAGS += -gcflags=all=-dwarf=false $(patsubst %,'-gcflags=%=-dwarf=false -N -l',$(UNOPTIMIZED))
+STRIP := -s -w
+endif
 
-build: $(if $(filter true,$(HAS_NODE)),ui,no-ui)
-	@echo "Compiling: some minutes the first time, seconds later"
-	@GO=$(GO) scripts/build.sh $(BIN)
+# The compiler is a quarter faster when it collects garbage less often. The programs and tests that
+# it builds must not inherit these settings.
+FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 
-no-ui:
-	@[ -f $(UI_BUILT) ] || echo "Node.js 20 or newer is not installed: the web pages are left out, all else works"
+# Many tests wait more than they compute, so one more package than there are cores runs at a time.
+# `make lint` runs vet, which on an empty cache would analyze every dependency.
+GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
+.PHONY: build run modules bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
+	chaos vulncheck nightly release image deploy-check cluster-up cluster-down generate clean
+
+# The console and the Go modules are downloaded at the same time.
+build:
+	@$(MAKE) --silent --no-print-directory -j2 ui modules
+	@$(FAST_GC) scripts/build.sh $(BIN) "$(STRIP)"
+
+run: build
+	@$(BIN) standalone --demo --data-dir data
+
+modules:
+	@$(GO) list -deps ./cmd/alluvium 2>&1 > /dev/null | awk '!/^go: downloading/ { print } /^go: downloading/ && !n++ { print "Downloading Go modules" }'
+
+bench-tools: build
+	@$(FAST_GC) $(GO) build -ldflags "$(STRIP)" -o bin/alluvium-bench ./cmd/alluvium-bench
+
+ifeq ($(NODE_PROBLEM),)
 ui: $(UI_BUILT)
-
-$(UI_BUILT): $(shell find $(UI)/src -type f) $(UI)/index.html $(UI)/package-lock.json $(UI)/vite.config.ts
-	@echo "Building the web pages: half a minute"
-	@cd $(UI) && npm ci --no-audit --no-fund --silent && rm -rf ../dist/assets && npm run --silent build
 
 ui-test: ui
 	cd $(UI) && npm test --silent
+else
+ui:
+	@echo "Skipping the web console; everything else works. To include it, $(NODE_PROBLEM)."
 
-# Pictures of every page into docs/ui, taken while the browser tests run.
+ui-test: ui
+endif
+
+$(UI)/node_modules/.package-lock.json: $(UI)/package-lock.json
+	@cd $(UI) && npm ci --no-audit --no-fund --loglevel=error > /dev/null
+
+$(UI_BUILT): $(shell find $(UI)/src -type f) $(UI)/index.html $(UI)/vite.config.ts $(UI)/node_modules/.package-lock.json
+	@echo "Building the web console"
+	@cd $(UI) && rm -rf ../dist/assets && npm run --silent build -- --logLevel warn
+
+# Writes a screenshot of every page to docs/ui while the browser tests run.
 ui-shots: build
 	mkdir -p docs/ui
 	UI_SHOTS=$(CURDIR)/docs/ui scripts/demo-check.sh $$(mktemp -d)
 	UI_SHOTS=$(CURDIR)/docs/ui scripts/console-check.sh $$(mktemp -d)
 
-run: build
-	@$(BIN) standalone --demo --data-dir data
+# The fast tests of every package.
+test: ui-test
+	$(GO_TEST) -short $(PKGS)
 
-# One pass vets and tests: two would compile everything twice. Some packages wait more
-# than they compute, so one more than there are cores runs at a time.
-test: ui ui-test
-	$(GO) test -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=all $(PKGS)
+# The fast and the slow tests.
+test-all: ui-test
+	$(GO_TEST) -timeout 20m $(PKGS)
 
-race:
-	$(GO) test -race $(PKGS)
+# The race detector, on the packages that import a synchronization package. RACEFLAGS= adds the
+# slow tests.
+RACEFLAGS ?= -short
+CONCURRENT_PKGS = $(GO) list -f '{{.ImportPath}}{{range .Imports}} {{.}}{{end}}' $(PKGS) | awk '/ (golang.org\/x\/)?sync( |\/|$$)/ { print $$1 }'
+race: export CGO_ENABLED = 1
+race: ui
+	$(GO_TEST) -race $(RACEFLAGS) -timeout 60m $$($(CONCURRENT_PKGS))
 
-# With the integration tests, which `make test` does not compile.
+# gofmt, vet, staticcheck and the other linters of .golangci.yml; then the GitHub workflows.
 lint:
-	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$unformatted" ] || { echo "gofmt: $$unformatted"; exit 1; }
-	$(GO) vet -tags integration $(PKGS)
-	$(GO) tool staticcheck -tags integration $(PKGS)
+	$$($(FAST_GC) scripts/go-tool.sh golangci-lint) run $(PKGS)
+	$$(scripts/go-tool.sh actionlint) .github/workflows/*.yml
 
 # Each fuzzer for FUZZTIME; `make fuzz` is the long form.
 fuzz-short:
@@ -63,11 +115,12 @@ fuzz-short:
 fuzz:
 	scripts/fuzz.sh 60s
 
-bench: build
+bench: bench-tools
 	scripts/bench.sh
 
-integration: build
-	scripts/integration.sh
+# Tests against real services and clients. SUITES="cluster deploy" selects suites.
+integration: bench-tools
+	scripts/integration.sh $(SUITES)
 
 # The public corpus of sqllogictest, or any folder of such files: make sqllogic CORPUS=dir.
 # EVERY=20 runs one file of twenty; without CORPUS it is the project's own files.
@@ -81,7 +134,8 @@ chaos: build
 vulncheck: build
 	scripts/vulncheck.sh
 
-nightly: build
+# The long runs; they take hours.
+nightly: bench-tools
 	scripts/nightly.sh
 
 # Archives, packages, bills of materials and checksums in dist/: make release PLATFORMS=linux/arm64 VERSION=1.0.0

@@ -1,6 +1,6 @@
-// Package bench measures the store from outside: it starts real processes of
-// the binary, feeds them by a stream, asks them over the wire, and writes the
-// figures as Markdown. Peers run in the same session on the same data.
+// Package bench measures Alluvium from the outside: it starts alluvium processes, feeds them from a
+// stream, queries them over the network and reports the results as Markdown. Peer databases are
+// measured in the same run on the same data. cmd/alluvium-bench is its command line.
 package bench
 
 import (

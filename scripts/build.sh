@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
-# Builds the binary and says how far it is: the first time everything that it is made of is fetched and compiled,
-# which takes minutes. usage: scripts/build.sh BINARY
+# Builds the alluvium binary and reports progress, because the first build takes minutes.
+#   scripts/build.sh OUTPUT [LDFLAGS]
 set -euo pipefail
 cd "$(dirname "$0")/.."
 go=${GO:-go}
-command -v "$go" > /dev/null || { echo "Go is missing: https://go.dev/dl has it" >&2; exit 1; }
 
-# progress TOTAL shows every fiftieth line about a package or module, and all others as they are.
-progress() {
-  awk -v total="$1" '
-    /^go: downloading/ { if (++fetched % 25 == 0) { print "  " fetched " modules fetched"; fflush() } next }
-    /^[^ :#]+$/ { if (++built % 50 == 0) { print "  " built " of at most " total " packages compiled"; fflush() } next }
-    { print; fflush() }' >&2
-}
-packages=$({ "$go" list -deps ./cmd/alluvium | wc -l; } 2> >(progress 0))
-"$go" build -v -o "$1" ./cmd/alluvium 2>&1 | progress "$packages"
+total=$("$go" list -deps ./cmd/alluvium | wc -l)
+compiled=0
+echo "Compiling (a few minutes the first time, seconds afterwards)"
+# With -v, go build prints the path of each package that it compiles. Other lines are errors.
+"$go" build -v -ldflags "${2:-}" -o "$1" ./cmd/alluvium 2>&1 | while IFS= read -r line; do
+  if [[ $line == *[\ :#]* ]]; then
+    echo "$line" >&2
+  elif ((++compiled % 100 == 0)); then
+    echo "  $compiled of at most $((total)) packages compiled"
+  fi
+done

@@ -1,101 +1,123 @@
 #!/usr/bin/env bash
-# The store against the real things: Apache Kafka, a Kinesis stand-in, an S3
-# server, psql, headless Chromium; and the kill loop over a whole cluster.
-# Installs what it needs into .tools (and, as root, Debian packages).
+# Tests against real services and clients. Installs what it needs into .tools and, as root, from
+# Debian's packages. Run it through `make integration`, which builds the binaries first.
+#   scripts/integration.sh [SUITE...]     default: all suites
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. scripts/steps.sh
+
+all_suites=(sources demo examples pgclients identity api deploy peers cluster)
 
 work=$(mktemp -d)
-kafka_port=18092 s3_port=18070 kinesis_port=18567
-cleanup() {
-  set +e
-  [ -n "${console:-}" ] && wait "$console" 2> /dev/null
-  [ -n "${encryption:-}" ] && wait "$encryption" 2> /dev/null
-  [ -n "${demo:-}" ] && kill "$demo" 2> /dev/null && wait "$demo" 2> /dev/null
-  scripts/kafka.sh stop "$work/kafka" $kafka_port > /dev/null 2>&1
-  scripts/versitygw.sh stop "$work/s3" $s3_port > /dev/null 2>&1
-  scripts/kinesis-local.sh stop "$work/kinesis" $kinesis_port > /dev/null 2>&1
-  rm -rf "$work"
-}
-trap cleanup EXIT
-
-step() { printf '\n== %s (%ss)\n' "$1" "$SECONDS"; }
-
-# need COMMAND PACKAGE installs a Debian package when its command is missing.
-need() {
-  command -v "$1" > /dev/null && return 0
-  [ "$(id -u)" = 0 ] || { echo "$1 is missing: install the package $2" >&2; exit 1; }
-  apt-get update -qq && apt-get install -y -qq "$2" > /dev/null
-}
-
-step "tools"
-need psql postgresql-client
-need chromium chromium
-need curl curl
-need nft nftables
-DEBIAN_FRONTEND=noninteractive need /usr/sbin/slapd slapd
-need mvn maven
-need python3 python3
-python3 -c 'import ensurepip, venv' 2> /dev/null || { apt-get update -qq && apt-get install -y -qq python3-venv > /dev/null; }
-(cd controller/ui/app && [ -d node_modules ] || npm ci --no-audit --no-fund --silent)
-
-step "Kafka, Kinesis, S3"
+trap 'rm -rf "$work"' EXIT
 export AWS_ACCESS_KEY_ID=alluvium AWS_SECRET_ACCESS_KEY=alluvium-secret AWS_REGION=us-east-1
-scripts/kafka.sh start "$work/kafka" $kafka_port
-scripts/versitygw.sh start "$work/s3" $s3_port alluvium
-scripts/kinesis-local.sh start "$work/kinesis" $kinesis_port
-export ALLUVIUM_TEST_KAFKA=127.0.0.1:$kafka_port
-export ALLUVIUM_TEST_KINESIS=http://127.0.0.1:$kinesis_port
-export ALLUVIUM_TEST_S3=http://127.0.0.1:$s3_port ALLUVIUM_TEST_S3_KEY=alluvium ALLUVIUM_TEST_S3_SECRET=alluvium-secret
 
-step "sources and deep store"
-go test -tags integration -count=1 -timeout 8m ./ingest/kafka ./ingest/kinesis ./internal/objstore ./server/...
-ALLUVIUM_TEST_ICEBERG=$(scripts/iceberg.sh)
-export ALLUVIUM_TEST_ICEBERG
-go test -tags integration -count=1 -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./internal/node
+go_test() { go test -tags integration -vet=off -count=1 "$@"; }
 
-step "temporal tables against their model"
-go test -count=1 -timeout 4m -run TestResolve ./segment/temporal -programmes 2000
-go test -count=1 -timeout 4m -run TestTemporalModel ./internal/node -temporal-programmes 60
+# concurrently BACKGROUND FOREGROUND runs two commands at the same time and fails if either fails.
+# BACKGROUND should be the one that mostly waits. Its output is printed after FOREGROUND's.
+concurrently() {
+  local log status=0 pid
+  log=$(mktemp -p "$work")
+  "$1" > "$log" 2>&1 &
+  pid=$!
+  # Waiting for a job keeps errexit active inside it; calling it before "||" would not.
+  "$2" &
+  wait $! || status=$?
+  wait $pid || status=$?
+  cat "$log"
+  return $status
+}
 
-step "demo: psql, the UI, Pinot's clients"
-go test -tags integration -count=1 -timeout 2m -run PSQL ./broker/pgwire
-UI_SHOTS=${UI_SHOTS:-} scripts/demo-check.sh "$work/demo"
-scripts/pinot-clients.sh "$work/pinot"
+install_packages() {
+  local missing=()
+  command -v psql > /dev/null || missing+=(postgresql-client)
+  command -v chromium > /dev/null || missing+=(chromium)
+  command -v curl > /dev/null || missing+=(curl)
+  command -v nft > /dev/null || missing+=(nftables)
+  command -v javac > /dev/null || missing+=(default-jdk-headless)
+  command -v mvn > /dev/null || missing+=(maven)
+  [ -x /usr/sbin/slapd ] || missing+=(slapd)
+  python3 -c 'import ensurepip, venv' 2> /dev/null || missing+=(python3-venv)
+  [ ${#missing[@]} != 0 ] || return 0
+  [ "$(id -u)" = 0 ] || { echo "The integration tests need these Debian packages: ${missing[*]}" >&2; return 1; }
+  apt-get update -qq
+  DEBIAN_FRONTEND=noninteractive apt-get install -y -qq "${missing[@]}" > /dev/null
+}
 
-step "examples, and the commands of the pages; beside them, as it mostly waits, the console of a cluster"
-scripts/console-check.sh "$work/console" > "$work/console.log" 2>&1 &
-console=$!
-scripts/examples.sh
-wait $console || { cat "$work/console.log"; exit 1; }
+stop_services() {
+  scripts/kafka.sh stop "$work/kafka" || true
+  scripts/versitygw.sh stop "$work/s3" || true
+  scripts/kinesis-local.sh stop "$work/kinesis" || true
+}
 
-step "tools of PostgreSQL"
-scripts/pg-clients.sh
+# Stream sources and the deep store, against Apache Kafka, a Kinesis emulator and an S3 server.
+suite_sources() {
+  trap stop_services EXIT
+  ALLUVIUM_TEST_KAFKA=$(scripts/kafka.sh start "$work/kafka" 18092)
+  ALLUVIUM_TEST_S3=$(scripts/versitygw.sh start "$work/s3" 18070 alluvium)
+  ALLUVIUM_TEST_KINESIS=$(scripts/kinesis-local.sh start "$work/kinesis" 18567)
+  ALLUVIUM_TEST_ICEBERG=$(scripts/iceberg.sh)
+  export ALLUVIUM_TEST_KAFKA ALLUVIUM_TEST_S3 ALLUVIUM_TEST_KINESIS ALLUVIUM_TEST_ICEBERG
+  export ALLUVIUM_TEST_S3_KEY=$AWS_ACCESS_KEY_ID ALLUVIUM_TEST_S3_SECRET=$AWS_SECRET_ACCESS_KEY
+  go_test -timeout 8m -run '^TestReal' ./ingest/kafka ./ingest/kinesis ./internal/objstore ./server
+  go_test -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./internal/node
+}
 
-step "logins: OpenLDAP, certificates, tokens"
-scripts/identity-check.sh "$work/identity"
+# The demo through psql, a browser and Pinot's clients.
+suite_demo() {
+  go_test -timeout 2m -run PSQL ./broker/pgwire
+  scripts/demo-check.sh "$work/demo"
+  scripts/pinot-clients.sh "$work/pinot"
+}
 
-step "known weaknesses; the HTTP API against its own document; beside them, as it mostly waits, encryption with KMS and S3 of moto"
-scripts/encryption.sh > "$work/encryption.log" 2>&1 &
-encryption=$!
-scripts/vulncheck.sh --change
-scripts/openapi-check.sh "$work/openapi"
-wait $encryption || { cat "$work/encryption.log"; exit 1; }
+# The examples, the commands in the documentation, and the console of a cluster.
+suite_examples() { concurrently check_console scripts/examples.sh; }
+check_console() { scripts/console-check.sh "$work/console"; }
 
-step "ways to deploy"
-scripts/deploy-check.sh
+# PostgreSQL drivers and tools.
+suite_pgclients() { scripts/pg-clients.sh; }
 
-step "answers beside DuckDB and ClickHouse"
-python=$(scripts/peers.sh)
-bin/alluvium-bench flat --quick --python "$python" --cache "$work/bench"
-bin/alluvium-bench hits --quick --python "$python" --cache "$work/bench"
-bin/alluvium-bench ssb --joined --quick --python "$python" --cache "$work/bench"
-bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(scripts/tpcds.sh)" --python "$python" --cache "$work/bench"
-bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb --python "$python" --cache "$work/bench"
+# Logins through OpenLDAP, certificates and tokens.
+suite_identity() { scripts/identity-check.sh "$work/identity"; }
 
-step "kill loops: streams, batch loads, indexes of a live table; two releases in one cluster"
-export CLUSTER_S3=versitygw
-go test -tags integration -count=1 -timeout 35m -v \
-  -run 'TestKillLoop|TestKillsDuringInserts|TestLoads|TestUpgrade|TestRollingUpgrade|TestRestore|TestMoves|TestMerges|TestSnapshots|TestChangingRows|TestAutoscaling|TestExamplesThroughKills|TestChaos' ./internal/clustertest
+# Known vulnerabilities, the HTTP API against its OpenAPI document, and encryption at rest.
+suite_api() { concurrently scripts/encryption.sh check_api; }
+check_api() {
+  scripts/vulncheck.sh --change
+  scripts/openapi-check.sh "$work/openapi"
+}
 
-step "done"
+# The Helm chart, the CDK stack and the other ways to deploy.
+suite_deploy() { scripts/deploy-check.sh; }
+
+# Query results compared with DuckDB, ClickHouse and Hyper.
+suite_peers() {
+  local common python
+  python=$(scripts/peers.sh)
+  common=(--python "$python" --cache "$work/bench")
+  bin/alluvium-bench flat --quick "${common[@]}"
+  bin/alluvium-bench hits --quick "${common[@]}"
+  bin/alluvium-bench ssb --joined --quick "${common[@]}"
+  bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(scripts/tpcds.sh)" "${common[@]}"
+  bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb "${common[@]}"
+}
+
+# Clusters of real processes that are killed, upgraded, restored and partitioned.
+suite_cluster() {
+  CLUSTER_S3=versitygw go_test -timeout 35m -v \
+    -run 'TestKillLoop|TestKillsDuringInserts|TestLoads|TestUpgrade|TestRollingUpgrade|TestRestore|TestMoves|TestMerges|TestSnapshots|TestChangingRows|TestAutoscaling|TestExamplesThroughKills|TestChaos' ./internal/clustertest
+}
+
+[ $# -gt 0 ] || set -- "${all_suites[@]}"
+for suite; do
+  declare -F "suite_$suite" > /dev/null || { echo "Unknown suite \"$suite\"; the suites are: ${all_suites[*]}" >&2; exit 2; }
+done
+node_problem=$(scripts/prerequisites.sh node)
+[ -z "$node_problem" ] || { echo "The integration tests need Node.js: $node_problem" >&2; exit 1; }
+
+step "integration: packages" install_packages
+for suite; do
+  step "integration: $suite" "suite_$suite"
+done
+print_durations

@@ -7,7 +7,8 @@ cd "$(dirname "$0")/.."
 dir=$1 port=${2:-18260}
 alluvium=${ALLUVIUM:-bin/alluvium}
 mkdir -p "$dir"
-[ -x "$dir/venv/bin/schemathesis" ] || { python3 -m venv "$dir/venv" && "$dir/venv/bin/pip" install -q 'schemathesis>=4,<5'; }
+venv=.tools/schemathesis
+[ -x $venv/bin/schemathesis ] || { python3 -m venv $venv && $venv/bin/pip install -q 'schemathesis>=4,<5'; }
 
 ALLUVIUM_ADMIN_PASSWORD=openapi "$alluvium" standalone --demo --data-dir "$dir/data" --controller-addr 127.0.0.1:$port --pg-addr 127.0.0.1:$((port + 1)) \
   --broker-addr 127.0.0.1:$((port + 2)) --controller-grpc-addr 127.0.0.1:$((port + 3)) --raft-addr 127.0.0.1:$((port + 4)) \
@@ -35,7 +36,7 @@ END
 # Users and the change of the log level stay out: the run would lock itself out, or
 # write a log of everything. Nothing is deleted, so that the others find it. Logical tables answer
 # 501 to the methods that the document leaves out, as Pinot's operations do that do not exist here.
-"$dir/venv/bin/schemathesis" --config-file "$dir/schemathesis.toml" run "http://127.0.0.1:$port/openapi.json" --auth admin:openapi --seed 1 --max-examples "${EXAMPLES:-2}" \
+$venv/bin/schemathesis --config-file "$dir/schemathesis.toml" run "http://127.0.0.1:$port/openapi.json" --auth admin:openapi --seed 1 --max-examples "${EXAMPLES:-2}" \
   --phases examples,coverage,fuzzing --workers 2 --suppress-health-check all --request-timeout 30 --generation-database none \
   --exclude-path-regex '^/(users|loggers|logicalTables)' --exclude-method DELETE \
   --checks status_code_conformance,content_type_conformance,response_schema_conformance,not_a_server_error

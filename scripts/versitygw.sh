@@ -5,8 +5,6 @@
 # Keys: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY (alluvium / alluvium-secret).
 set -euo pipefail
 cd "$(dirname "$0")/.."
-version=v1.8.0
-bin=$PWD/.tools/bin/versitygw
 
 # running tells whether the process of an earlier start is alive.
 running() { [ -f "$1/pid" ] && kill -0 "$(cat "$1/pid")" 2> /dev/null; }
@@ -14,13 +12,8 @@ running() { [ -f "$1/pid" ] && kill -0 "$(cat "$1/pid")" 2> /dev/null; }
 listening() { (exec 3<> "/dev/tcp/127.0.0.1/$1") 2> /dev/null; }
 
 start() {
-  local dir=$1 port=$2 bucket=${3:-alluvium}
-  if command -v versitygw > /dev/null; then
-    bin=$(command -v versitygw)
-  elif [ ! -x "$bin" ]; then
-    mkdir -p "$(dirname "$bin")"
-    GOBIN=$(dirname "$bin") go install "github.com/versity/versitygw/cmd/versitygw@$version"
-  fi
+  local dir=$1 port=$2 bucket=${3:-alluvium} bin
+  bin=$(command -v versitygw || scripts/go-tool.sh versitygw)
   # A folder at the root is a bucket.
   mkdir -p "$dir/data/$bucket" "$dir/meta"
   dir=$(cd "$dir" && pwd)

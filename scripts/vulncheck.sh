@@ -6,11 +6,14 @@
 # what a change can mend fails: the database is of a fixed day, and Go is judged by the release that go.mod names.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-binary=$(realpath "${ALLUVIUM:-bin/alluvium}") version=v1.10.0 day=latest
+day=latest
 [ "${1:-}" = --change ] && day=v0.0.0-20261105234957-e22db6528018
-tool=$PWD/.tools/govulncheck-$version/govulncheck
-export GOFLAGS=-trimpath
-[ -x "$tool" ] || GOBIN=$(dirname "$tool") go install golang.org/x/vuln/cmd/govulncheck@$version
+tool=$(scripts/go-tool.sh govulncheck)
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+# bin/alluvium is stripped, so link a binary with symbols unless ALLUVIUM names one.
+binary=${ALLUVIUM:-$work/alluvium}
+[ -n "${ALLUVIUM:-}" ] || go build -ldflags=-w -o "$binary" ./cmd/alluvium
 fail() { echo "NOT SCANNED: $*" >&2; exit 1; }
 module=$(go mod download -json "golang.org/x/vulndb@${VULNDB:-$day}") || fail "the database cannot be fetched: $module"
 database=$(sed -n 's/^\t"Dir": "\(.*\)",$/\1/p' <<< "$module")
@@ -19,8 +22,7 @@ scan() { "$tool" -mode binary -db "file://$database/data/osv" "$1"; }
 
 # An experiment makes the version of Go one that the tool cannot read, such as go1.26.0-X:simd, and it then finds
 # nothing in the standard library.
-symbols=$(mktemp)
-trap 'rm -f "$symbols" "$symbols.old"' EXIT
+symbols=$work/symbols
 "$tool" -mode extract "$binary" | sed -E 's/("go1[0-9.]*)-X:[a-z0-9,]*"/\1"/' > "$symbols"
 
 # The tool is as silent about what it cannot read as about what is sound. So it must first find the weaknesses that the

@@ -1,0 +1,43 @@
+# Runs the same make targets as .ci/run, one job for each.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  check:
+    name: make ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 70
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [test, lint, test-all, race, integration]
+    # The integration suites install Debian 12 packages and create firewall rules as root.
+    container:
+      image: buildpack-deps:bookworm
+      options: --init --cap-add=NET_ADMIN
+    env:
+      TESTFLAGS: -count=1
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # The rolling upgrade test builds an earlier commit.
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 22
+      - run: make ${{ matrix.target }}

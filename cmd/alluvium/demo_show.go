@@ -93,10 +93,7 @@ func (s *show) start(ctx context.Context, rate int) (end func(), err error) {
 	f.standalone(&cobra.Command{}) // for the defaults
 	f.logLevel = "error"
 	cfg := &f.cfg
-	cfg.DataDir, cfg.CopyDir, cfg.Demo, cfg.DemoStream = filepath.Join(s.dir, "data"), filepath.Join(s.dir, "files"), true, node.DemoStream{Kind: node.NoStream}
-	if s.e.Live {
-		cfg.DemoStream = node.DemoStream{Kind: "kafka", Rate: rate}
-	}
+	cfg.DataDir, cfg.CopyDir, cfg.Demo = filepath.Join(s.dir, "data"), filepath.Join(s.dir, "files"), true
 	for _, addr := range []*string{&cfg.ControllerAddr, &cfg.BrokerAddr, &cfg.PGAddr} {
 		*addr = freeAddr(*addr)
 	}
@@ -109,8 +106,13 @@ func (s *show) start(ctx context.Context, rate int) (end func(), err error) {
 		return func() {}, err
 	}
 	end = s.node.Close
-	stream := s.node.Addr("demo-stream")
-	if !s.e.Live {
+	var stream string
+	if s.e.Live {
+		live := demo.LiveOptions{Kind: demo.KindKafka, Rate: rate}
+		if stream, err = demo.StartLive(ctx, s.node, cfg.DataDir, live, cfg.Logger); err != nil {
+			return end, err
+		}
+	} else {
 		var close func()
 		if stream, close, err = s.e.Serve(ctx, cfg.CopyDir); err != nil {
 			return end, err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
@@ -147,15 +148,18 @@ func (f *roleFlags) standalone(cmd *cobra.Command) {
 
 func newStandalone() *cobra.Command {
 	f := &roleFlags{}
+	var live demo.LiveOptions
 	cmd := &cobra.Command{
 		Use: "standalone", Short: "Run all roles in one process", Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, startStandalone(cmd.OutOrStdout())) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return f.run(cmd, startStandalone(cmd.OutOrStdout(), live))
+		},
 	}
 	f.standalone(cmd)
 	cmd.Flags().BoolVar(&f.cfg.Demo, "demo", false, "add a stream with generated events; loopback needs no password unless one is set")
-	cmd.Flags().StringVar(&f.cfg.DemoStream.Kind, "stream", "kafka", "stream of the demo: kafka (embedded) or kinesis")
-	cmd.Flags().StringVar(&f.cfg.DemoStream.Endpoint, "stream-endpoint", "", "Kinesis endpoint for --stream kinesis")
-	cmd.Flags().IntVar(&f.cfg.DemoStream.Rate, "demo-rate", 3000, "events per second of the demo")
+	cmd.Flags().StringVar(&live.Kind, "stream", demo.KindKafka, "stream of the demo: kafka (embedded) or kinesis")
+	cmd.Flags().StringVar(&live.Endpoint, "stream-endpoint", "", "Kinesis endpoint for --stream kinesis")
+	cmd.Flags().IntVar(&live.Rate, "demo-rate", 3000, "events per second of the demo")
 	return cmd
 }
 

@@ -16,12 +16,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/node"
 )
 
-// startStandalone starts all roles. A demo tells where it is, and has a dashboard.
-func startStandalone(out io.Writer) func(context.Context, node.Config) (*node.Node, error) {
+// startStandalone starts all roles. With --demo it then starts the demo stream, installs the
+// demo's dashboard and prints where to connect.
+func startStandalone(out io.Writer, live demo.LiveOptions) func(context.Context, node.Config) (*node.Node, error) {
 	return func(ctx context.Context, cfg node.Config) (*node.Node, error) {
 		n, err := node.StartStandalone(ctx, cfg)
 		if err != nil || !cfg.Demo {
 			return n, err
+		}
+		if _, err := demo.StartLive(ctx, n, cfg.DataDir, live, cfg.Logger); err != nil {
+			n.Close()
+			return nil, err
 		}
 		scheme, addr, _ := strings.Cut(n.URL("controller-addr"), "://")
 		base := scheme + "://" + fromHere(addr)

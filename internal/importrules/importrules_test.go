@@ -124,8 +124,10 @@ func TestImports(t *testing.T) {
 	}
 }
 
-// TestBrokerWithoutLeafExecutor looks at everything that a broker is built of.
-func TestBrokerWithoutLeafExecutor(t *testing.T) {
+// dependencies returns a package of this module and everything that it imports, directly or
+// indirectly, outside its tests.
+func dependencies(t *testing.T, root string) map[string]bool {
+	t.Helper()
 	imports := map[string][]string{}
 	for _, p := range packages(t) {
 		imports[p.ImportPath] = p.Imports
@@ -141,7 +143,27 @@ func TestBrokerWithoutLeafExecutor(t *testing.T) {
 			visit(imp)
 		}
 	}
-	visit(module + "broker")
+	visit(module + root)
+	return seen
+}
+
+// TestNodeWithoutDemo keeps the demo, with its embedded Kafka broker and its example data, out of
+// the package that runs the roles. The command starts the demo on top of a running node.
+func TestNodeWithoutDemo(t *testing.T) {
+	seen := dependencies(t, "internal/node")
+	if !seen[module+"controller"] {
+		t.Error("internal/node does not use controller: this test checks the wrong package")
+	}
+	for path := range seen {
+		if matchesAny(strings.TrimPrefix(path, module), []string{"internal/demo", "examples/"}) {
+			t.Errorf("internal/node pulls in %s", path)
+		}
+	}
+}
+
+// TestBrokerWithoutLeafExecutor looks at everything that a broker is built of.
+func TestBrokerWithoutLeafExecutor(t *testing.T) {
+	seen := dependencies(t, "broker")
 	if !seen[module+"query/rel"] {
 		t.Error("the broker does not use query/rel: this test looks at the wrong package")
 	}

@@ -17,7 +17,6 @@ import (
 // all roles share the process.
 func BenchmarkAudit(b *testing.B) {
 	cfg := testConfig(b.TempDir())
-	cfg.DemoStream.Kind = NoStream
 	n, err := StartStandalone(b.Context(), cfg)
 	if err != nil {
 		b.Fatal(err)

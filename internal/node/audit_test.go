@@ -32,7 +32,6 @@ func configure(t *testing.T, n *Node, conn *pgx.Conn, name, value string) {
 
 func quietNode(t *testing.T, change ...func(*Config)) (*Node, *pgx.Conn) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Kind = NoStream
 	for _, f := range change {
 		f(&cfg)
 	}

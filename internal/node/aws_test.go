@@ -41,7 +41,6 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	fake.AddRole(role, "agreed")
 
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream = DemoStream{Kind: NoStream}
 	n := start(t, cfg)
 	t.Cleanup(n.Close)
 	conn := connect(t, n)
@@ -117,7 +116,7 @@ func TestSCRAMBySQL(t *testing.T) {
 	}
 	t.Cleanup(c.Close)
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream, cfg.SecretEnv = DemoStream{Kind: NoStream}, []string{"KAFKA_"}
+	cfg.SecretEnv = []string{"KAFKA_"}
 	n := start(t, cfg)
 	t.Cleanup(n.Close)
 	conn := connect(t, n)

@@ -30,7 +30,6 @@ func scripted(t *testing.T, conn *pgx.Conn, script string) {
 // Constraints between rows hold, whoever writes.
 func TestConstraints(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
 	defer n.Close()
 	conn, other := connect(t, n), connect(t, n)
@@ -276,7 +275,6 @@ COMMIT`)
 // Many keyed rows in one transaction are looked for one by one and staged together.
 func TestManyKeyedInserts(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
 	defer n.Close()
 	setup := connect(t, n)

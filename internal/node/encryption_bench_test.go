@@ -25,7 +25,7 @@ const timedRows = 1_000_000
 
 func newTimed(b *testing.B, key string) *timed {
 	cfg := testConfig(b.TempDir())
-	if cfg.DemoStream.Kind = NoStream; key != "" {
+	if key != "" {
 		cfg.Encryption.ClusterKey, cfg.Encryption.Dir = "file:"+key, b.TempDir()
 		if err := os.WriteFile(filepath.Join(cfg.Encryption.Dir, key), bytes.Repeat([]byte("1"), 64), 0o600); err != nil {
 			b.Fatal(err)

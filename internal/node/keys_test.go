@@ -11,7 +11,6 @@ import (
 // A primary key holds, whoever writes at the same time and in whatever way.
 func TestPrimaryKey(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
 	defer n.Close()
 	conn := connect(t, n)
@@ -100,7 +99,6 @@ func TestPrimaryKey(t *testing.T) {
 // told so.
 func TestPrimaryKeyRaces(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
 	defer n.Close()
 	conn := connect(t, n)

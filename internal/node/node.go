@@ -21,6 +21,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
@@ -74,8 +75,8 @@ type Config struct {
 	SecretEnv, SecretDirs []string
 	// ProtectMetrics lets only users read metrics.
 	ProtectMetrics bool
-	Demo           bool
-	DemoStream     DemoStream
+	// Demo lets loopback clients in without a password until one is set.
+	Demo bool
 	// ClusterCerts is the folder of certificates for all listeners, and ClusterTLS the
 	// certs.Mode of their use.
 	ClusterCerts, ClusterTLS string
@@ -120,16 +121,6 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// DemoStream says where the demo's events come from.
-type DemoStream struct {
-	Kind     string // kafka (embedded), kinesis or NoStream
-	Endpoint string // kinesis
-	Rate     int    // events per second
-}
-
-// NoStream is the kind of a demo that makes neither a stream nor a table.
-const NoStream = "none"
-
 // Node is a process: roles that are started and stopped together.
 type Node struct {
 	cfg      Config
@@ -138,7 +129,9 @@ type Node struct {
 	ofBroker *prometheus.Registry // the metrics that registry lacks
 	started  time.Time
 	// standalone tells that all roles share this process and its data folder.
-	standalone     bool
+	standalone bool
+	// controller and controllerHTTP are nil in a process without a controller.
+	controller     *controller.Controller
 	controllerHTTP net.Listener
 	// memory is what the statements of all roles share.
 	memory *resource.Pool
@@ -181,6 +174,12 @@ func (n *Node) onClose(f func(context.Context)) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closers = append(n.closers, f)
+}
+
+// OnClose ties the lifetime of a service that the caller started to the node. Close calls stop
+// after LeaveTime has passed and before it stops any role.
+func (n *Node) OnClose(stop func()) {
+	n.onClose(func(context.Context) { stop() })
 }
 
 // onLeave adds what tells others that a role is about to stop.
@@ -248,8 +247,7 @@ func (n *Node) listen(name, addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Addr returns the address that a listener, named by its flag, has; "demo-stream" is the embedded
-// stream of a demo.
+// Addr returns the address that a listener, named by its flag, has.
 func (n *Node) Addr(flag string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -17,6 +17,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/simd"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -25,7 +26,7 @@ func testConfig(dir string) Config {
 	const any = "127.0.0.1:0"
 	return Config{
 		DataDir: dir, ControllerAddr: any, ControllerGRPCAddr: any, RaftAddr: any, BrokerAddr: any, PGAddr: any,
-		ServerAddr: any, ServerHTTPAddr: any, Demo: true, DemoStream: DemoStream{Kind: "kafka", Rate: 2000},
+		ServerAddr: any, ServerHTTPAddr: any, Demo: true,
 		DrainTime: 5 * time.Second, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 }
@@ -37,6 +38,14 @@ func start(t testing.TB, cfg Config) *Node {
 		t.Fatal(err)
 	}
 	return n
+}
+
+// startDemo starts the demo stream and its table web_transactions, as `standalone --demo` does.
+func startDemo(t *testing.T, n *Node, eventsPerSecond int) {
+	t.Helper()
+	if _, err := demo.StartLive(t.Context(), n, n.cfg.DataDir, demo.LiveOptions{Rate: eventsPerSecond}, n.log); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // patience is how long a test waits for what is certain to come, on a machine that
@@ -106,6 +115,7 @@ func get(t *testing.T, url string) (int, string) {
 func TestStandaloneDemo(t *testing.T) {
 	dir := t.TempDir()
 	n := start(t, testConfig(dir))
+	startDemo(t, n, 2000)
 	before := waitRows(t, n, 500)
 	t.Run("SQL", func(t *testing.T) { checkSQL(t, n) })
 	t.Run("Pinot HTTP", func(t *testing.T) { checkPinot(t, n) })
@@ -122,6 +132,7 @@ func TestStandaloneDemo(t *testing.T) {
 
 	n = start(t, cfg)
 	defer n.Close()
+	startDemo(t, n, 2000)
 	after := waitRows(t, n, before)
 	t.Logf("%d rows before the restart, %d after", before, after)
 }

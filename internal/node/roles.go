@@ -101,6 +101,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	if err := c.Start(ctx); err != nil {
 		return nil, err
 	}
+	n.controller = c
 	n.report(meter, c.Propose)
 	n.addHealth("controller", c.Health)
 	n.equip(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)

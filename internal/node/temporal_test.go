@@ -15,7 +15,6 @@ var temporalProgrammes = flag.Int("temporal-programmes", 6, "random histories of
 // between, and compares what was known when with the model of such tables.
 func TestTemporalModel(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
 	defer n.Close()
 	conn := connect(t, n)

@@ -75,7 +75,6 @@ func (w *world) checkKnown(tagged int) {
 // after it, and after a restart.
 func TestTemporalForgets(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
 	page := readPage(t, "../../docs/temporal.md")
 	_, page, _ = strings.Cut(page, "\n## Forgetting")

@@ -310,7 +310,7 @@ func runIndices(t *testing.T, n *Node) (auditor string) {
 
 func TestTemporal(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Rate, cfg.CopyDir = 1, t.TempDir()
+	cfg.CopyDir = t.TempDir()
 	n := start(t, cfg)
 	runPage(t, connect(t, n), "../../docs/temporal.md")
 	runPage(t, connect(t, n), "testdata/temporal.md")

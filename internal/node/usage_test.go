@@ -9,7 +9,6 @@ import (
 // What a process has counted reaches the controllers when it stops, and outlives them.
 func TestUsage(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Kind = NoStream
 	n := start(t, cfg)
 	defer func() { n.Close() }()
 	conn := connect(t, n)
@@ -49,7 +48,6 @@ func TestUsage(t *testing.T) {
 
 func TestUsageOfFailedQueries(t *testing.T) {
 	cfg := testConfig(t.TempDir())
-	cfg.DemoStream.Kind = NoStream
 	n := start(t, cfg)
 	defer func() { n.Close() }()
 	conn := connect(t, n)

@@ -58,8 +58,9 @@ func sqlState(err error) string {
 func TestWrites(t *testing.T) {
 	dir := t.TempDir()
 	cfg := testConfig(dir)
-	cfg.DemoStream.Rate, cfg.CopyDir = 100, filepath.Join(dir, "files")
+	cfg.CopyDir = filepath.Join(dir, "files")
 	n := start(t, cfg)
+	startDemo(t, n, 100)
 	makeTable(t, n, "notes")
 	conn := connect(t, n)
 	ctx := context.Background()
@@ -129,6 +130,7 @@ func TestWrites(t *testing.T) {
 	before := one[int64](t, conn, "SELECT count(*) FROM notes")
 	n = restart(t, n, &cfg)
 	defer n.Close()
+	startDemo(t, n, 100)
 	conn = connect(t, n)
 	if after := one[int64](t, conn, "SELECT count(*) FROM notes"); after != before {
 		t.Errorf("%d rows after a restart, %d before", after, before)

@@ -5,6 +5,7 @@
 package minion
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -188,9 +189,13 @@ func (m *Minion) beat(registered *bool) error {
 	return err
 }
 
+// minLeaseBackoff is the wait after the first failed request for work. It doubles up to Config.Poll.
+const minLeaseBackoff = 10 * time.Millisecond
+
 // lease asks for work whenever there is room for it.
 func (m *Minion) lease() {
 	kinds := slices.Sorted(maps.Keys(executors))
+	var backoff time.Duration // zero unless the last request failed
 	for m.ctx.Err() == nil {
 		m.mu.Lock()
 		r := &pb.LeaseUnitsRequest{ProtocolVersion: api.ProtocolVersion, InstanceId: m.cfg.Instance.Id, Kinds: kinds,
@@ -205,6 +210,11 @@ func (m *Minion) lease() {
 			m.mu.Lock()
 			m.contact = err
 			m.mu.Unlock()
+			// The minion is not ready until a request succeeds, and the first one usually fails
+			// because the controllers are still electing a leader.
+			if backoff = min(max(2*backoff, minLeaseBackoff), m.cfg.Poll); err == nil {
+				backoff = 0
+			}
 			for _, u := range res.GetUnits() {
 				m.begin(u)
 				got++
@@ -214,7 +224,7 @@ func (m *Minion) lease() {
 			continue
 		}
 		select {
-		case <-time.After(m.cfg.Poll):
+		case <-time.After(cmp.Or(backoff, m.cfg.Poll)):
 		case <-m.wake:
 		case <-m.ctx.Done():
 		}

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"regexp"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -18,33 +17,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
-
-const (
-	testPassword = "correct horse"
-	testSecret   = "cluster-secret-of-the-test"
-)
-
-// guarded starts all roles with a password and a cluster secret.
-func guarded(t testing.TB, change func(*Config)) *Node {
-	t.Helper()
-	cfg := testConfig(t.TempDir())
-	cfg.Demo, cfg.AdminPassword, cfg.Secret = false, testPassword, testSecret
-	cfg.Flags = map[string]string{"pg-addr": cfg.PGAddr}
-	cfg.CommandLine = []string{"alluvium", "standalone"}
-	if change != nil {
-		change(&cfg)
-	}
-	n := start(t, cfg)
-	t.Cleanup(n.Close)
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if _, ready := n.Health(); ready {
-			return n
-		}
-	}
-	t.Fatal("not ready")
-	return nil
-}
 
 var httpFlags = []string{"controller-addr", "broker-addr", "server-http-addr"}
 
@@ -68,6 +42,7 @@ var pathParam = regexp.MustCompile(`\{\w+\}`)
 
 // TestNothingWithoutCredentials asks every route of every role.
 func TestNothingWithoutCredentials(t *testing.T) {
+	t.Parallel()
 	n := guarded(t, nil)
 	var doc struct {
 		Paths map[string]map[string]any
@@ -108,7 +83,7 @@ func TestNothingWithoutCredentials(t *testing.T) {
 		}
 		long, _ := http.NewRequest("GET", "http://"+n.Addr(flag)+"/health", nil)
 		long.Header.Set("X-Long", strings.Repeat("x", 1<<17))
-		if res, err := http.DefaultClient.Do(long); err == nil { // else the connection was closed before it was sent
+		if res, err := httpClient.Do(long); err == nil { // else the connection was closed before it was sent
 			if res.Body.Close(); res.StatusCode != http.StatusRequestHeaderFieldsTooLarge {
 				t.Errorf("a header of 128 kB at %s: %s", flag, res.Status)
 			}
@@ -120,6 +95,7 @@ func TestNothingWithoutCredentials(t *testing.T) {
 }
 
 func TestProtectedMetrics(t *testing.T) {
+	t.Parallel()
 	n := guarded(t, func(c *Config) { c.ProtectMetrics = true })
 	for _, flag := range httpFlags {
 		if status, _ := ask(t, n, flag, "GET /metrics", func(*http.Request) {}); status != 401 {
@@ -133,7 +109,7 @@ func TestProtectedMetrics(t *testing.T) {
 
 // TestRolesProveTheSecret calls the roles as a local process that knows it not.
 func TestRolesProveTheSecret(t *testing.T) {
-	n := guarded(t, nil)
+	n := sharedNode(t)
 	for _, secret := range []string{"", "guess"} {
 		c, err := api.Dial([]string{n.Addr("controller-grpc-addr")}, secret)
 		if err != nil {
@@ -151,8 +127,9 @@ func TestRolesProveTheSecret(t *testing.T) {
 }
 
 // TestSilentConnections holds many connections open at every port and expects
-// that nobody else is kept out.
+// that nobody else is kept out. It asserts a deadline, so it does not run in parallel.
 func TestSilentConnections(t *testing.T) {
+	testutil.Slow(t)
 	n := guarded(t, nil)
 	for _, flag := range []string{"pg-addr", "controller-addr", "broker-addr", "controller-grpc-addr", "raft-addr"} {
 		for range 700 {
@@ -193,7 +170,7 @@ func ask(t testing.TB, n *Node, flag, route string, change func(*http.Request)) 
 		t.Fatal(err)
 	}
 	change(req)
-	res, err := http.DefaultClient.Do(req)
+	res, err := httpClient.Do(req)
 	if err != nil {
 		t.Fatalf("%s at %s: %v", route, flag, err)
 	}
@@ -243,9 +220,10 @@ func TestStreamSecretsStaySecret(t *testing.T) {
 			"streamType":"kafka","stream.kafka.topic.name":"t","stream.kafka.broker.list":"127.0.0.1:1",`+props+`}}}`)
 	}
 	var health string
-	for end := time.Now().Add(patience); !strings.Contains(health, "security.protocol") && time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
+	awaitText(t, "security.protocol", func() string {
 		_, health = ask(t, n, "server-http-addr", "GET /health?format=json", admin)
-	}
+		return health
+	})
 	if !strings.Contains(health, "********") {
 		t.Errorf("the stream's fault is not told: %s", health)
 	}
@@ -294,24 +272,4 @@ func allSystemTables(t *testing.T, n *Node) string {
 		}
 	}
 	return out.String()
-}
-
-// syncBuffer is a buffer that a log is written to while it is read.
-type syncBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-// Write implements io.Writer.
-func (s *syncBuffer) Write(p []byte) (int, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.Write(p)
-}
-
-// String returns what was written.
-func (s *syncBuffer) String() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.b.String()
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 )
@@ -16,32 +15,22 @@ import (
 // BenchmarkAudit asks a small query, with another key each time, without the audit trail and with it. Clients and
 // all roles share the process.
 func BenchmarkAudit(b *testing.B) {
-	cfg := testConfig(b.TempDir())
-	n, err := StartStandalone(b.Context(), cfg)
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer n.Close()
+	n := start(b, testConfig(b))
 	conns := make([]*pgx.Conn, 32)
 	for i := range conns {
-		if conns[i], err = pgx.Connect(b.Context(), "postgres://admin@"+n.Addr("pg-addr")+"/alluvium?sslmode=disable"); err != nil {
-			b.Fatal(err)
-		}
-		defer conns[i].Close(context.Background())
+		conns[i] = connect(b, n)
 	}
 	if got := answer(conns[0], "CREATE TABLE t (k int, v int); INSERT INTO t SELECT i % 1000, i FROM generate_series(1, 10000) i"); strings.Contains(got, "ERROR") {
 		b.Fatal(got)
 	}
 	for i, mode := range [][4]string{{"off", "none", "strict", "-"}, {"excepted", "all", "strict", "admin"}, {"buffered", "all", "buffered", "-"}, {"strict", "all", "strict", "-"}} {
 		retention := fmt.Sprintf("%dd", i+1) // tells that the broker has the settings
-		res, err := http.Post("http://"+n.Addr("controller-addr")+"/cluster/configs", "application/json", strings.NewReader(fmt.Sprintf(
+		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/cluster/configs", "application/json", strings.NewReader(fmt.Sprintf(
 			`{"alluvium.audit.events": %q, "alluvium.audit.mode": %q, "alluvium.audit.except_users": %q, "alluvium.audit.retention": %q}`, mode[1], mode[2], mode[3], retention)))
 		if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
 			b.Fatal(res, err)
 		}
-		for answer(conns[0], "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.audit.retention'") != retention {
-			time.Sleep(time.Millisecond)
-		}
+		awaitAnswer(b, conns[0], "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.audit.retention'", retention)
 		for _, clients := range []int{1, len(conns)} {
 			b.Run(fmt.Sprintf("%s/clients=%d", mode[0], clients), func(b *testing.B) { askOften(b, conns[:clients]) })
 		}

@@ -19,28 +19,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
 	"github.com/alluviumdb/alluvium/internal/pages"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // configure sets a cluster setting and waits until the broker has it.
 func configure(t *testing.T, n *Node, conn *pgx.Conn, name, value string) {
 	t.Helper()
 	post(t, n, "/cluster/configs", fmt.Sprintf(`{%q: %q}`, name, value))
-	within(t, "the broker knows "+name, func() bool {
-		return answer(conn, fmt.Sprintf("SELECT count(*) FROM system.cluster_settings WHERE name = '%s' AND value = '%s'", name, value)) == "1"
-	})
+	awaitAnswer(t, conn, fmt.Sprintf("SELECT value FROM system.cluster_settings WHERE name = '%s'", name), value)
 }
 
 func quietNode(t *testing.T, change ...func(*Config)) (*Node, *pgx.Conn) {
-	cfg := testConfig(t.TempDir())
+	cfg := testConfig(t)
 	for _, f := range change {
 		f(&cfg)
 	}
 	n := start(t, cfg)
-	t.Cleanup(func() { n.Close() })
 	return n, connect(t, n)
 }
 
 func TestAudit(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	n, auditor := quietNode(t)
 	configure(t, n, auditor, audit.SettingEvents, "all")
 	t.Run("page", func(t *testing.T) {
@@ -113,7 +113,7 @@ func repeatedAnswers(t *testing.T, n *Node, auditor *pgx.Conn) {
 		note(answer(conn, sql))
 	}
 	note(fmt.Sprint(one[int64](t, conn, "SELECT count(*) FROM rates WHERE k > $1 AND vf < $2", 90, "2025-01-01")))
-	res, err := http.Post("http://"+n.Addr("broker-addr")+"/query/sql", "application/json", strings.NewReader(`{"sql": "SELECT k FROM rates ORDER BY k"}`))
+	res, err := httpClient.Post("http://"+n.Addr("broker-addr")+"/query/sql", "application/json", strings.NewReader(`{"sql": "SELECT k FROM rates ORDER BY k"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func repeatedAnswers(t *testing.T, n *Node, auditor *pgx.Conn) {
 
 func auditedRefusals(t *testing.T, n *Node) {
 	post(t, n, "/users", `{"username":"root","password":"of the root","role":"ADMIN"}`)
-	res, err := http.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+"/users", "application/json", strings.NewReader(`{"username":"ann","password":"ann's own","role":"USER"}`))
+	res, err := httpClient.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+"/users", "application/json", strings.NewReader(`{"username":"ann","password":"ann's own","role":"USER"}`))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func auditedRefusals(t *testing.T, n *Node) {
 		return "postgres://" + user + "@" + n.Addr("pg-addr") + "/alluvium?sslmode=disable"
 	}
 	root := dial(t, url("root:of%20the%20root"))
-	within(t, "the broker knows ann", func() bool { return answer(root, "SELECT count(*) FROM pg_roles WHERE rolname = 'ann'") == "1" })
+	awaitAnswer(t, root, "SELECT count(*) FROM pg_roles WHERE rolname = 'ann'", "1")
 	if _, err := pgx.Connect(t.Context(), url("eve:guess")); err == nil {
 		t.Fatal("eve is in")
 	}
@@ -172,14 +172,14 @@ func auditedRefusals(t *testing.T, n *Node) {
 // quotasOfRoles needs the users that the test of refusals has made.
 func quotasOfRoles(t *testing.T, n *Node, root, ann *pgx.Conn) {
 	call := func(path, body string) {
-		res, err := http.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+path, "application/json", strings.NewReader(body))
+		res, err := httpClient.Post("http://root:of%20the%20root@"+n.Addr("controller-addr")+path, "application/json", strings.NewReader(body))
 		if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
 			t.Fatal(path, res, err)
 		}
 	}
 	call("/cluster/configs", `{"alluvium.quota.q": "role=alluvium_auditor; queries=1/1d; storage=1"}`)
 	call("/tables/plain/forceCommit", "")
-	within(t, "the table of an auditor is full", func() bool { return answer(root, "INSERT INTO plain VALUES (1)") == "ERROR 53400" })
+	awaitAnswer(t, root, "INSERT INTO plain VALUES (1)", "ERROR 53400") // the auditor's table is full
 	script(t, root, "INSERT INTO people VALUES (1)", "SELECT * FROM plain", "SELECT * FROM plain")
 	script(t, ann, "SELECT * FROM plain")
 	if got := answer(ann, "SELECT * FROM plain"); got != "ERROR 53400" {
@@ -201,13 +201,19 @@ func (c *copied) add(t *testing.T, line []byte) {
 	}
 }
 
-func (c *copied) reaches(seq uint64) bool {
+// checkComplete returns an error unless the receiver has all entries up to seq.
+func (c *copied) checkComplete(seq uint64) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.v.First.Seq == 1 && c.v.Last.Seq >= seq
+	if c.v.First.Seq != 1 || c.v.Last.Seq < seq {
+		return fmt.Errorf("the receiver has entries %d to %d, want 1 to %d", c.v.First.Seq, c.v.Last.Seq, seq)
+	}
+	return nil
 }
 
 func TestAuditIsSentOn(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	s3 := s3test.Start(t, "logs")
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(3, "trail"))
 	if err != nil {
@@ -220,21 +226,21 @@ func TestAuditIsSentOn(t *testing.T) {
 	var bySyslog, byKafka copied
 	post(t, n, "/cluster/configs", fmt.Sprintf(`{"alluvium.audit.send.siem": "syslog+tcp://%s", "alluvium.audit.send.bus": "kafka://%s/trail", "alluvium.audit.send.vault": "s3://logs/audit"}`,
 		syslogInto(t, &bySyslog), kafka.ListenAddrs()[0]))
-	within(t, "S3 has the first entries", func() bool { return len(s3.Keys("logs", "audit/")) > 0 })
+	awaitText(t, "audit/", func() string { return fmt.Sprint(s3.Keys("logs", "audit/")) })
 	if key := s3.Keys("logs", "audit/")[0]; !strings.Contains(key, "/00000000000000000001-") {
 		t.Error(key)
 	}
 	script(t, conn, "DROP TABLE a")
 	last := uint64(one[int64](t, conn, "SELECT max(seq) FROM system.audit WHERE action = 'DROP TABLE'"))
-	within(t, "syslog has all", func() bool { return bySyslog.reaches(last) })
+	testutil.Eventually(t, func() error { return bySyslog.checkComplete(last) })
 	cl, err := kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...), kgo.ConsumeTopics("trail"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
-	for !byKafka.reaches(last) {
+	for byKafka.checkComplete(last) != nil {
 		if cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) { byKafka.add(t, r.Value) }); ctx.Err() != nil {
 			t.Fatalf("Kafka has the entries up to %d of %d", byKafka.v.Last.Seq, last)
 		}

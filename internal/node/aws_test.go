@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/ingest/kpl"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // statementOf returns the block of SQL that begins so on the page about Kinesis and MSK.
@@ -24,6 +25,7 @@ func statementOf(t *testing.T, start string) string {
 // TestKinesisOfAnotherAccount reads aggregates of an on-demand stream with a role and by fan-out, while the
 // stream reshards and permissions come and go.
 func TestKinesisOfAnotherAccount(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	const role = "arn:aws:iam::123456789012:role/reader"
 	fake, err := kinesisfake.Start()
@@ -40,9 +42,7 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	arn := fake.Give("clicks", "123456789012")
 	fake.AddRole(role, "agreed")
 
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	t.Cleanup(n.Close)
+	n := start(t, testConfig(t))
 	conn := connect(t, n)
 	create := strings.Replace(statementOf(t, "CREATE TABLE clicks"), ");", fmt.Sprintf(`, stream.flush_rows = 1000, stream.endpoint = '%s', stream.sts_endpoint = '%[1]s',
 		stream.access_key = 'own-key', stream.secret_key = 'own-secret', stream.role_arn = '%s', stream.external_id = 'agreed')`, fake.URL(), role), 1)
@@ -67,11 +67,11 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	}
 	until := func(query string, args ...any) {
 		t.Helper()
-		eventually(t, conn, fmt.Sprintf(query, args...), func() {})
+		awaitAnswer(t, conn, fmt.Sprintf(query, args...), "t")
 	}
 	allRows := func() {
 		t.Helper()
-		until("SELECT count(*) = %d AND count(DISTINCT page) = %[1]d FROM clicks", rows)
+		awaitAnswer(t, conn, "SELECT count(*), count(DISTINCT page) FROM clicks", fmt.Sprintf("%d|%[1]d", rows))
 	}
 	const reads = " FROM system.stream_reads WHERE stream = 'clicks'"
 	until("SELECT pushed_shards = 4 AND polled_shards = 0" + reads)
@@ -109,18 +109,18 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 }
 
 func TestSCRAMBySQL(t *testing.T) {
+	testutil.Slow(t)
 	t.Setenv("KAFKA_PASSWORD", "s3cret")
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"), kfake.EnableSASL(), kfake.Superuser("SCRAM-SHA-512", "alluvium", "s3cret"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
-	cfg := testConfig(t.TempDir())
+	cfg := testConfig(t)
 	cfg.SecretEnv = []string{"KAFKA_"}
 	n := start(t, cfg)
-	t.Cleanup(n.Close)
 	conn := connect(t, n)
 	create := regexp.MustCompile(`b-1\.[^']*`).ReplaceAllString(statementOf(t, "CREATE TABLE orders"), c.ListenAddrs()[0])
 	script(t, conn, strings.Replace(create, "SASL_SSL", "SASL_PLAINTEXT", 1))
-	eventually(t, conn, "SELECT heard_at IS NOT NULL FROM system.consumers", func() {})
+	awaitAnswer(t, conn, "SELECT heard_at IS NOT NULL FROM system.consumers", "t")
 }

@@ -5,11 +5,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // s3Cluster is a standalone process whose deep store is the bucket deep, beside a bucket in.
@@ -49,13 +49,12 @@ func (c *s3Cluster) is(sql string, want int64) {
 
 func (c *s3Cluster) until(what string, done func() (bool, any)) {
 	c.t.Helper()
-	for end := time.Now().Add(2 * patience); ; time.Sleep(20 * time.Millisecond) {
-		if ok, seen := done(); ok {
-			return
-		} else if time.Now().After(end) {
-			c.t.Fatalf("%s: %v", what, seen)
+	testutil.EventuallyWithin(c.t, taskTimeout, func() error {
+		if ok, seen := done(); !ok {
+			return fmt.Errorf("waiting until %s: %v", what, seen)
 		}
-	}
+		return nil
+	})
 }
 
 // A clone is of one moment, whatever transactions do meanwhile, and its keys are unique.

@@ -6,10 +6,14 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestWideRecords reads a batch whose unnested rows are too large to be made at once.
 func TestWideRecords(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	brokers, produce := topicsOf(t, "wide")
 	var records []*kgo.Record
 	for i := range 9 {

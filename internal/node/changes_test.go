@@ -21,6 +21,7 @@ type salesRow struct {
 // outside of blocks, and compares the table with a list. Meanwhile others see each transaction
 // whole. Segments are sealed on the way, and in the end everything starts again.
 func TestChangedRows(t *testing.T) {
+	t.Parallel()
 	c := newBatchCluster(t)
 	load := c.begin(`{"key":"files","mode":"append"}`)
 	c.stage(load, "day1", 98, 1, day(1)) // 14 of each city

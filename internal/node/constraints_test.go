@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strings"
 	"sync"
@@ -29,9 +28,7 @@ func scripted(t *testing.T, conn *pgx.Conn, script string) {
 
 // Constraints between rows hold, whoever writes.
 func TestConstraints(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer n.Close()
+	n := sharedNode(t)
 	conn, other := connect(t, n), connect(t, n)
 	f := func(want, sql string) {
 		t.Helper()
@@ -256,14 +253,9 @@ COMMIT`)
 	})
 	t.Run("files", func(t *testing.T) { // nobody looks at rows that come so
 		for _, table := range []string{"jobs", "c"} {
-			res, err := http.Post("http://"+n.Addr("controller-addr")+"/v1/tables/"+table+"/loads", "application/json", strings.NewReader(`{"key":"k","mode":"append"}`))
-			if err != nil {
-				t.Fatal(err)
-			}
-			body, _ := io.ReadAll(res.Body)
-			res.Body.Close()
-			if res.StatusCode != http.StatusBadRequest || !strings.Contains(string(body), "has keys, which files could break") {
-				t.Errorf("files for %s: %s %s", table, res.Status, body)
+			status, body := callAs(t, n, "controller-addr", "admin", "POST /v1/tables/"+table+"/loads", `{"key":"k","mode":"append"}`)
+			if status != http.StatusBadRequest || !strings.Contains(body, "has keys, which files could break") {
+				t.Errorf("files for %s: %d %s", table, status, body)
 			}
 		}
 		for _, key := range []string{"PRIMARY KEY", "UNIQUE", "REFERENCES jobs"} {
@@ -274,9 +266,7 @@ COMMIT`)
 
 // Many keyed rows in one transaction are looked for one by one and staged together.
 func TestManyKeyedInserts(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer n.Close()
+	n := sharedNode(t)
 	setup := connect(t, n)
 	scripted(t, setup, "CREATE TABLE many (id int PRIMARY KEY, who text UNIQUE)")
 	var wg sync.WaitGroup

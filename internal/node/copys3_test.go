@@ -13,14 +13,13 @@ import (
 
 // TestIceberg runs the page about tables of Iceberg, and lets DuckDB and pyiceberg read them as it says.
 func TestIceberg(t *testing.T) {
-	cfg := testConfig(t.TempDir())
+	cfg := testConfig(t)
 	cfg.S3Endpoint = os.Getenv("ALLUVIUM_TEST_S3")
 	python := os.Getenv("ALLUVIUM_TEST_ICEBERG")
 	if cfg.S3Endpoint == "" || python == "" {
 		t.Skip("ALLUVIUM_TEST_S3 names no endpoint, or ALLUVIUM_TEST_ICEBERG no Python")
 	}
 	n := start(t, cfg)
-	defer n.Close()
 	lake := fmt.Sprintf("s3://alluvium/lake/%d", time.Now().UnixNano())
 	const page = "../../docs/iceberg.md"
 	runText(t, connect(t, n), strings.ReplaceAll(readPage(t, page), "s3://lake", lake))
@@ -31,13 +30,12 @@ func TestIceberg(t *testing.T) {
 
 // TestCopyS3 copies a table to and from prefixes of a bucket.
 func TestCopyS3(t *testing.T) {
-	cfg := testConfig(t.TempDir())
+	cfg := testConfig(t)
 	cfg.S3Endpoint = os.Getenv("ALLUVIUM_TEST_S3")
 	if cfg.S3Endpoint == "" {
 		t.Skip("ALLUVIUM_TEST_S3 names no endpoint")
 	}
 	n := start(t, cfg)
-	defer n.Close()
 	makeTable(t, n, "notes")
 	checkCopyFiles(t, connect(t, n), fmt.Sprintf("s3://alluvium/copies/%d", time.Now().UnixNano()))
 }

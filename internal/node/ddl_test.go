@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,6 +44,7 @@ func answer(conn *pgx.Conn, sql string) string {
 // TestDefinitions runs the scripts of testdata/ddl: what clients send to make and change
 // tables, views and the rest, and the answers, which stand below each statement behind "> ".
 func TestDefinitions(t *testing.T) {
+	t.Parallel()
 	n := guarded(t, nil)
 	files, err := filepath.Glob("testdata/ddl/*.sql")
 	if err != nil || len(files) == 0 {
@@ -56,7 +56,7 @@ func TestDefinitions(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			conn := dial(t, fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", strings.ReplaceAll(testPassword, " ", "%20"), n.Addr("pg-addr")))
+			conn := connect(t, n)
 			runScript(t, conn, string(text))
 		})
 	}

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // timed is a standalone whose seals and scans are measured.
@@ -24,33 +26,17 @@ type timed struct {
 const timedRows = 1_000_000
 
 func newTimed(b *testing.B, key string) *timed {
-	cfg := testConfig(b.TempDir())
+	cfg := testConfig(b)
 	if key != "" {
 		cfg.Encryption.ClusterKey, cfg.Encryption.Dir = "file:"+key, b.TempDir()
 		if err := os.WriteFile(filepath.Join(cfg.Encryption.Dir, key), bytes.Repeat([]byte("1"), 64), 0o600); err != nil {
 			b.Fatal(err)
 		}
 	}
-	n, err := StartStandalone(b.Context(), cfg)
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(n.Close)
-	t := &timed{Node: n, b: b}
-	t.await(func() bool {
-		t.conn, err = pgx.Connect(b.Context(), "postgres://admin@"+n.Addr("pg-addr")+"/alluvium?sslmode=disable")
-		return err == nil
-	})
+	n := start(b, cfg)
+	t := &timed{Node: n, b: b, conn: connect(b, n)}
 	t.exec(`SET result_cache = off; CREATE TABLE t (id bigint, city text, url text, amount float8, n int)`)
 	return t
-}
-
-func (t *timed) await(done func() bool) {
-	for end := time.Now().Add(patience); !done(); time.Sleep(50 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.b.Fatal("it does not get ready")
-		}
-	}
 }
 
 func (t *timed) exec(sql string) {
@@ -86,11 +72,16 @@ func (t *timed) seal() {
 	t.exec(fmt.Sprintf(`INSERT INTO t SELECT i, 'city ' || i %% 900, 'https://example.com/' || md5((i * 7919 %% 200003)::text), i * 7919 %% 100003 / 7.0, i * 31 %% 5000
 		FROM generate_series(1::bigint, %d) i; SELECT count(*) FROM t`, timedRows))
 	before, uploads := t.sealing()
-	res, err := http.Post("http://"+t.Addr("controller-addr")+"/tables/t/forceCommit", "", nil)
+	res, err := httpClient.Post("http://"+t.Addr("controller-addr")+"/tables/t/forceCommit", "", nil)
 	if err != nil || res.Body.Close() != nil || res.StatusCode != http.StatusOK {
 		t.b.Fatal(res, err)
 	}
-	t.await(func() bool { _, now := t.sealing(); return now > uploads })
+	testutil.Eventually(t.b, func() error {
+		if _, now := t.sealing(); now == uploads {
+			return fmt.Errorf("the server still reports %d uploads", now)
+		}
+		return nil
+	})
 	after, _ := t.sealing()
 	t.seals = append(t.seals, after-before)
 }

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -18,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
 // process is a standalone of the built program, which the helpers of nodes can talk to.
@@ -31,18 +31,13 @@ func newProcess(t *testing.T, flags ...string) *process {
 	if os.Getenv("ALLUVIUM_TEST_BINARY") == "" {
 		t.Skip("ALLUVIUM_TEST_BINARY names no program: scripts/encryption.sh does")
 	}
-	n := &Node{addrs: map[string]string{}}
+	n := &Node{addrs: map[string]string{}, cfg: Config{DataDir: t.TempDir()}}
 	for _, flag := range []string{"controller-addr", "controller-grpc-addr", "raft-addr", "broker-addr", "pg-addr", "server-addr", "server-http-addr"} {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer l.Close()
-		n.addrs[flag] = l.Addr().String()
+		n.addrs[flag] = testport.Reserve(t)
 	}
-	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", batchPassword)
+	t.Setenv("ALLUVIUM_ADMIN_PASSWORD", testPassword)
 	t.Setenv("ALLUVIUM_CLUSTER_SECRET", strings.Repeat("secret", 5))
-	p := &process{s3Cluster: &s3Cluster{batchCluster: &batchCluster{Node: n, t: t, cfg: Config{DataDir: t.TempDir()}}}, flags: flags}
+	p := &process{s3Cluster: &s3Cluster{batchCluster: &batchCluster{Node: n, t: t}}, flags: flags}
 	t.Cleanup(p.kill)
 	return p
 }
@@ -63,7 +58,7 @@ func (p *process) start(more ...string) {
 		p.t.Fatal(err)
 	}
 	p.until("it listens", func() (bool, any) {
-		res, err := http.Get("http://" + p.Addr("broker-addr") + "/health/liveness")
+		res, err := httpClient.Get("http://" + p.Addr("broker-addr") + "/health/liveness")
 		return err == nil && res.Body.Close() == nil, err
 	})
 	p.conn = p.connect()

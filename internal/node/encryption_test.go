@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/keyring/keyfake"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // marker is in every row of the tables that are encrypted.
@@ -124,6 +125,8 @@ func (s *secrets) locked(key, state string) {
 }
 
 func TestEncryption(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	fake := keyfake.Start(t, "cluster", "first", "second")
 	s := newSecrets(&s3Cluster{batchCluster: newBatchClusterWith(t, func(cfg *Config) {
 		cfg.Encryption = Encryption{DecryptedBytes: 1, Config: keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL,
@@ -187,6 +190,8 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 
 // No view and no clone outlasts the key of a table, and views follow it to another one.
 func TestEncryptionOfViews(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	fake := keyfake.Start(t, "cluster", "first", "second", "other", "chosen")
 	c := &s3Cluster{batchCluster: newBatchClusterWith(t, func(cfg *Config) {
 		cfg.Encryption.Config = keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL, CheckEvery: 50 * time.Millisecond}
@@ -243,6 +248,7 @@ RESET SESSION AUTHORIZATION
 
 // Without a key the same search finds rows, and no table gets one.
 func TestNoEncryption(t *testing.T) {
+	t.Parallel()
 	c := &s3Cluster{batchCluster: newBatchCluster(t)}
 	c.conn = c.connect()
 	c.exec(`INSERT INTO sales (city, ts) VALUES ('` + marker + `', '2024-01-01')`)
@@ -257,6 +263,7 @@ func TestNoEncryption(t *testing.T) {
 
 // Who keeps the keys and who operates the cluster can each do theirs, and not the other's.
 func TestEncryptionRoles(t *testing.T) {
+	t.Parallel()
 	fake := keyfake.Start(t, "cluster", "k")
 	n := guarded(t, func(cfg *Config) {
 		cfg.Encryption.Config = keyring.Config{ClusterKey: "aws-kms:cluster", KMSEndpoint: fake.URL}

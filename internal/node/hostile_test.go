@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // programText finds what only a reader of the program's source understands.
@@ -31,6 +33,8 @@ const oddQuery = "?type=%00&sql=select&queryOptions=x&timeout=x&crc=zz&segments=
 // TestAnswersToNonsense sends an administrator's nonsense to every route of
 // every role and expects answers for people.
 func TestAnswersToNonsense(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	n := guarded(t, nil)
 	admin := func(r *http.Request) { r.SetBasicAuth("admin", testPassword) }
 	var doc struct {
@@ -66,7 +70,7 @@ func TestAnswersToNonsense(t *testing.T) {
 // TestHostileStarts opens connections with bytes that no client sends, at every
 // port, and expects that the process goes on and answers no nonsense.
 func TestHostileStarts(t *testing.T) {
-	n := guarded(t, nil)
+	n := sharedNode(t)
 	rng := rand.New(rand.NewPCG(1, 2))
 	startup := func(code uint32, text string) string {
 		b := binary.BigEndian.AppendUint32(nil, uint32(len(text)+8))

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const salesStream = `{"tableName":"sales","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
@@ -21,18 +23,19 @@ const salesStream = `{"tableName":"sales","tableType":"REALTIME","segmentsConfig
 // produceDays sends 100 rows for each of some days, as batchCluster.segment has them.
 func produceDays(t *testing.T, broker string, days ...int) {
 	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic("sales"))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic("sales"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer cl.Close()
 	for _, d := range days {
+		var records []*kgo.Record
 		for r := range 100 {
 			at := time.UnixMicro(day(d) + int64(r)).UTC().Format("2006-01-02 15:04:05.000000")
-			rec := &kgo.Record{Value: fmt.Appendf(nil, `{"city":"city %d","n":1,"ts":%q}`, r%7, at)}
-			if err := cl.ProduceSync(t.Context(), rec).FirstErr(); err != nil {
-				t.Fatal(err)
-			}
+			records = append(records, &kgo.Record{Partition: int32(r % 2), Value: fmt.Appendf(nil, `{"city":"city %d","n":1,"ts":%q}`, r%7, at)})
+		}
+		if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
@@ -40,6 +43,8 @@ func produceDays(t *testing.T, broker string, days ...int) {
 // TestHybridTable has files up to day 3, a stream from day 2 on, and a task that moves
 // what is sealed to the files. Whatever happens, each row is seen once.
 func TestHybridTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "sales"))
 	if err != nil {
 		t.Fatal(err)
@@ -67,7 +72,7 @@ func TestHybridTable(t *testing.T) {
 	conn := c.connect()
 	move := func(until int) {
 		t.Helper()
-		for end := time.Now().Add(patience); ; time.Sleep(100 * time.Millisecond) {
+		testutil.Eventually(t, func() error {
 			status, raw := c.try("GET", "/tasks/RealtimeToOfflineSegmentsTask/sales_REALTIME/metadata", nil)
 			var mark struct {
 				SimpleFields struct {
@@ -75,13 +80,11 @@ func TestHybridTable(t *testing.T) {
 				}
 			}
 			if status == http.StatusOK && json.Unmarshal(raw, &mark) == nil && mark.SimpleFields.WatermarkMs >= day(until)/1000 {
-				return
+				return nil
 			}
-			if time.Now().After(end) {
-				t.Fatalf("rows are not moved up to day %d: %d %s", until, status, raw)
-			}
-			c.try("POST", "/v1/tasks", []byte(`{"type":"RealtimeToOfflineSegmentsTask","table":"sales"}`)) // refused while one runs
-		}
+			c.try("POST", "/v1/tasks", []byte(`{"type":"RealtimeToOfflineSegmentsTask","table":"sales"}`)) // rejected while one runs
+			return fmt.Errorf("rows are not moved up to day %d: %d %s", until, status, raw)
+		})
 	}
 	move(6)
 	if got := one[int64](t, conn, `SELECT count(*) FROM "sales_OFFLINE"`); got != 500 {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/identity/identitytest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // vouched is a cluster with every way of logging in. Only its controller and its broker are asked.
@@ -104,7 +105,7 @@ func (v *vouched) token(t *testing.T, login, request string) (made struct{ Token
 // endsWith waits until the broker ends a session that does nothing.
 func endsWith(t *testing.T, conn *pgx.Conn, want string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
 	if _, err := conn.WaitForNotification(ctx); !strings.Contains(fmt.Sprint(err), want) {
 		t.Errorf("the session ended with %v, want %q", err, want)
@@ -117,6 +118,8 @@ const (
 )
 
 func TestWaysToLogIn(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	v := newVouched(t)
 	t.Run("OIDC", v.checkOIDC)
 	t.Run("LDAP", v.checkLDAP)

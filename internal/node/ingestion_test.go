@@ -12,11 +12,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // topicsOf starts a Kafka with topics of one partition, and returns its address and what writes to it.
@@ -51,6 +53,7 @@ func (c *batchCluster) audited(table string) {
 
 // TestAvroOfTwoTopics reads Avro by a registry that is away for a while, and changes the transforms meanwhile.
 func TestAvroOfTwoTopics(t *testing.T) {
+	t.Parallel()
 	brokers, produce := topicsOf(t, "eu", "us")
 	var away atomic.Bool
 	registry := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -117,6 +120,8 @@ func TestAvroOfTwoTopics(t *testing.T) {
 }
 
 func TestAggregatedTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	brokers, produce := topicsOf(t, "moves")
 	c := newBatchCluster(t)
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
@@ -141,6 +146,8 @@ func TestAggregatedTable(t *testing.T) {
 // TestAggregatesOfFewSegments has tables in Pinot's documents whose segments are too few for a merge. Their metrics
 // have Pinot's answers before and after rows are combined, also where a record lacks a value.
 func TestAggregatesOfFewSegments(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	brokers, produce := topicsOf(t, "tills")
 	c := newBatchCluster(t)
 	create := func(name, metrics, indexing, ingestion string) {
@@ -187,9 +194,9 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 
 // TestDimensionTable has a table follow its files while queries look its rows up.
 func TestDimensionTable(t *testing.T) {
-	c := newBatchCluster(t)
-	c.cfg.CopyDir = t.TempDir()
-	c.restart()
+	testutil.Slow(t)
+	t.Parallel()
+	c := newBatchClusterWith(t, func(cfg *Config) { cfg.CopyDir = t.TempDir() })
 	write := func(name, text string) {
 		t.Helper()
 		path := filepath.Join(c.cfg.CopyDir, name)
@@ -219,9 +226,13 @@ func TestDimensionTable(t *testing.T) {
 	c.eventually(groups, 2)
 
 	write("teams/b.csv", "id,wins\n2,100\n")
-	for got := int64(36); got == 36; {
+	// No pause between the queries: each is a chance to see a half-refreshed table.
+	for got, deadline := int64(36), time.Now().Add(testutil.Timeout); got == 36; {
 		if got = one[int64](t, conn, points); got != 36 && got != 306 {
 			t.Fatalf("%d points while the table is refreshed", got)
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("the table is not refreshed: %d points, want 306", got)
 		}
 	}
 	write("teams/c.csv", "id,wins\n3,1000\n")

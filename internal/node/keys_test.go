@@ -10,9 +10,7 @@ import (
 
 // A primary key holds, whoever writes at the same time and in whatever way.
 func TestPrimaryKey(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer n.Close()
+	n := sharedNode(t)
 	conn := connect(t, n)
 	ctx := context.Background()
 	f := func(sql, wantState string, args ...any) {
@@ -98,9 +96,7 @@ func TestPrimaryKey(t *testing.T) {
 // Clients that insert the same keys at the same time: each key is there once, and one client was
 // told so.
 func TestPrimaryKeyRaces(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer n.Close()
+	n := sharedNode(t)
 	conn := connect(t, n)
 	ctx := context.Background()
 	if _, err := conn.Exec(ctx, "CREATE TABLE raced (id int PRIMARY KEY, n int)"); err != nil {

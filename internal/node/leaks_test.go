@@ -7,7 +7,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -51,11 +50,7 @@ func TestPoliciesBehindViewsOfPinot(t *testing.T) {
 		}
 	}
 	ann := login(t, n, "ann")
-	for end := time.Now().Add(patience); answer(ann, "SELECT * FROM copied") != "4711"; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the view is not filled")
-		}
-	}
+	awaitAnswer(t, ann, "SELECT * FROM copied", "4711")
 	run(t, admin, "CREATE MATERIALIZED VIEW again WITH (refresh = manual) AS SELECT * FROM copied", "CREATE MASK amounts ON pay (amount) AS NULL")
 	for _, table := range []string{"copied", "again"} {
 		if got := answer(ann, "SELECT * FROM "+table); got != "ERROR 42501" {

@@ -8,6 +8,7 @@ import (
 	"io"
 	"mime/multipart"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -38,21 +40,16 @@ const salesTable = `{"tableName":"sales",
 type batchCluster struct {
 	*Node
 	t   *testing.T
-	cfg Config
 	def *schema.Table
 }
 
-const batchPassword = "batch"
+// sharedCluster is sharedNode with the helpers of batchCluster. It has no table sales.
+func sharedCluster(t *testing.T) *batchCluster { return &batchCluster{Node: sharedNode(t), t: t} }
 
-func newBatchCluster(t *testing.T) *batchCluster { return newBatchClusterWith(t, func(*Config) {}) }
+func newBatchCluster(t *testing.T) *batchCluster { return newBatchClusterWith(t, nil) }
 
 func newBatchClusterWith(t *testing.T, change func(*Config)) *batchCluster {
-	cfg := testConfig(t.TempDir())
-	change(&cfg)
-	cfg.Demo, cfg.AdminPassword = false, batchPassword
-	c := &batchCluster{t: t, cfg: cfg}
-	c.Node = start(t, cfg)
-	t.Cleanup(func() { c.Close() })
+	c := &batchCluster{Node: guarded(t, change), t: t}
 	c.do("POST", "/tableConfigs", []byte(salesTable), nil)
 	msg := &pb.Table{}
 	var raw json.RawMessage
@@ -70,21 +67,7 @@ func newBatchClusterWith(t *testing.T, change func(*Config)) *batchCluster {
 // restart starts the roles again over the same data and addresses.
 func (c *batchCluster) restart() {
 	c.t.Helper()
-	c.Node = restart(c.t, c.Node, &c.cfg)
-}
-
-// restart starts the roles of a node again over the same data and addresses, which are part
-// of the names that the cluster knows them by.
-func restart(t *testing.T, n *Node, cfg *Config) *Node {
-	t.Helper()
-	for flag, addr := range map[string]*string{
-		"controller-addr": &cfg.ControllerAddr, "controller-grpc-addr": &cfg.ControllerGRPCAddr, "raft-addr": &cfg.RaftAddr,
-		"broker-addr": &cfg.BrokerAddr, "pg-addr": &cfg.PGAddr, "server-addr": &cfg.ServerAddr, "server-http-addr": &cfg.ServerHTTPAddr,
-	} {
-		*addr = n.Addr(flag)
-	}
-	n.Close()
-	return start(t, *cfg)
+	c.Node = restart(c.t, c.Node)
 }
 
 func (c *batchCluster) do(method, path string, body []byte, out any) {
@@ -98,27 +81,18 @@ func (c *batchCluster) do(method, path string, body []byte, out any) {
 	}
 }
 
-func (c *batchCluster) try(method, path string, body []byte) (int, []byte) {
+// try sends a request to the controller as admin. It retries only while the controller is starting.
+func (c *batchCluster) try(method, path string, body []byte) (status int, raw []byte) {
 	c.t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		req, err := http.NewRequest(method, "http://"+c.Addr("controller-addr")+path, bytes.NewReader(body))
-		if err != nil {
-			c.t.Fatal(err)
+	testutil.Eventually(c.t, func() error {
+		var text string
+		status, text = callAs(c.t, c.Node, "controller-addr", "admin", method+" "+path, string(body))
+		if raw = []byte(text); status == http.StatusServiceUnavailable {
+			return fmt.Errorf("%s %s: %d %s", method, path, status, raw)
 		}
-		req.SetBasicAuth("admin", batchPassword)
-		res, err := http.DefaultClient.Do(req)
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		raw, err := io.ReadAll(res.Body)
-		res.Body.Close()
-		if err != nil {
-			c.t.Fatal(err)
-		}
-		if starting := res.StatusCode == http.StatusServiceUnavailable; !starting || time.Now().After(end) {
-			return res.StatusCode, raw
-		}
-	}
+		return nil
+	})
+	return status, raw
 }
 
 // uploadCSV loads a file through the controller.
@@ -128,7 +102,7 @@ func uploadCSV(t testing.TB, controller, table, csv string) {
 	part, _ := form.CreateFormFile("file", "rows.csv") // memory does not fail
 	io.WriteString(part, csv)
 	form.Close()
-	res, err := http.Post("http://admin:"+batchPassword+"@"+controller+"/ingestFromFile?tableNameWithType="+table, form.FormDataContentType(), &body)
+	res, err := httpClient.Post("http://"+url.UserPassword("admin", testPassword).String()+"@"+controller+"/ingestFromFile?tableNameWithType="+table, form.FormDataContentType(), &body)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -193,21 +167,24 @@ func (c *batchCluster) commit(load uint64, segments int) {
 
 func (c *batchCluster) connect() *pgx.Conn {
 	c.t.Helper()
-	return dial(c.t, "postgres://admin:"+batchPassword+"@"+c.Addr("pg-addr")+"/alluvium?sslmode=disable")
+	return connect(c.t, c.Node)
 }
 
 // eventually waits until a query has an answer.
 func (c *batchCluster) eventually(sql string, want int64) {
 	c.t.Helper()
 	conn := c.connect()
-	var got int64
-	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if err = conn.QueryRow(context.Background(), sql).Scan(&got); err == nil && got == want {
-			return
+	defer conn.Close(context.Background())
+	testutil.Eventually(c.t, func() error {
+		var got int64
+		if err := conn.QueryRow(context.Background(), sql).Scan(&got); err != nil {
+			return fmt.Errorf("%s: %w", sql, err)
 		}
-	}
-	c.t.Fatalf("%s: %d, want %d; %v", sql, got, want, err)
+		if got != want {
+			return fmt.Errorf("%s: got %d, want %d", sql, got, want)
+		}
+		return nil
+	})
 }
 
 // watch asks two queries over and over until stop, and fails the test for an
@@ -238,17 +215,20 @@ func (c *batchCluster) watch(allowed ...int64) (stop func()) {
 			}
 		})
 	}
-	return func() {
-		c.t.Helper()
+	stop = sync.OnceFunc(func() {
 		ended.Store(true)
 		wg.Wait()
 		c.t.Logf("%d queries", asked.Load())
-	}
+	})
+	c.t.Cleanup(stop) // after a failure, the queries must end before their connections close
+	return stop
 }
 
 // Loads appear whole, and take the place of others whole, under queries that
 // never fail.
 func TestLoadsAreAtomicForQueries(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	c := newBatchCluster(t)
 	const parts, rows = 6, 500
 	var last int64
@@ -283,6 +263,7 @@ func TestLoadsAreAtomicForQueries(t *testing.T) {
 
 // A range of time is replaced, and queries of a range read only what it holds.
 func TestReplaceRangeAndPruning(t *testing.T) {
+	t.Parallel()
 	c := newBatchCluster(t)
 	load := c.begin(`{"key":"all","mode":"append"}`)
 	for d := 1; d <= 4; d++ {
@@ -312,6 +293,7 @@ func TestReplaceRangeAndPruning(t *testing.T) {
 // What is loaded, and what is staged, is there after a restart; a file that was
 // damaged on the server's disk is fetched again.
 func TestLoadsSurviveRestarts(t *testing.T) {
+	t.Parallel()
 	c := newBatchCluster(t)
 	load := c.begin(`{"key":"first","mode":"append"}`)
 	c.stage(load, "a", 100, 1, day(1))
@@ -349,20 +331,23 @@ func (c *batchCluster) damage(name string) {
 	}
 }
 
+// segmentFiles returns the paths of the segment files below dir.
+func segmentFiles(dir string) (paths []string) {
+	filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
+		if err == nil && !d.IsDir() && filepath.Ext(path) == ".seg" {
+			paths = append(paths, path)
+		}
+		return nil
+	})
+	return paths
+}
+
 func eventuallyEmpty(t *testing.T, dir string) {
 	t.Helper()
-	var left []string
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		left = nil
-		filepath.WalkDir(dir, func(path string, d os.DirEntry, err error) error {
-			if err == nil && !d.IsDir() && filepath.Ext(path) == ".seg" {
-				left = append(left, path)
-			}
-			return nil
-		})
-		if len(left) == 0 {
-			return
+	testutil.Eventually(t, func() error {
+		if left := segmentFiles(dir); len(left) > 0 {
+			return fmt.Errorf("files are left: %v", left)
 		}
-	}
-	t.Errorf("files are left: %v", left)
+		return nil
+	})
 }

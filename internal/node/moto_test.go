@@ -65,7 +65,7 @@ func (m *moto) key() string {
 	m.must(nil, err)
 	req.Header = http.Header{"X-Amz-Target": {"TrentService.CreateKey"}, "Content-Type": {"application/x-amz-json-1.1"},
 		"Authorization": {"AWS4-HMAC-SHA256 Credential=k/20240101/" + motoRegion + "/kms/aws4_request, SignedHeaders=host, Signature=0"}}
-	res, err := http.DefaultClient.Do(req)
+	res, err := httpClient.Do(req)
 	m.must(nil, err)
 	defer res.Body.Close()
 	var out struct{ KeyMetadata struct{ Arn string } }

@@ -4,134 +4,41 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
-	"io"
-	"log/slog"
-	"net/http"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/simd"
-	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func testConfig(dir string) Config {
-	const any = "127.0.0.1:0"
-	return Config{
-		DataDir: dir, ControllerAddr: any, ControllerGRPCAddr: any, RaftAddr: any, BrokerAddr: any, PGAddr: any,
-		ServerAddr: any, ServerHTTPAddr: any, Demo: true,
-		DrainTime: 5 * time.Second, Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
-	}
-}
-
-func start(t testing.TB, cfg Config) *Node {
-	t.Helper()
-	n, err := StartStandalone(context.Background(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return n
-}
-
-// startDemo starts the demo stream and its table web_transactions, as `standalone --demo` does.
-func startDemo(t *testing.T, n *Node, eventsPerSecond int) {
-	t.Helper()
-	if _, err := demo.StartLive(t.Context(), n, n.cfg.DataDir, demo.LiveOptions{Rate: eventsPerSecond}, n.log); err != nil {
-		t.Fatal(err)
-	}
-}
-
-// patience is how long a test waits for what is certain to come, on a machine that
-// is busy with other things as well.
-const patience = time.Minute
-
-func connect(t *testing.T, n *Node) *pgx.Conn {
-	t.Helper()
-	return dial(t, "postgres://admin@"+n.Addr("pg-addr")+"/alluvium?sslmode=disable")
-}
-
-// dial connects as clients do: again while the broker says that it starts.
-func dial(t testing.TB, url string) *pgx.Conn {
-	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(20 * time.Millisecond) {
-		conn, err := pgx.Connect(context.Background(), url)
-		var refused *pgconn.PgError
-		if errors.As(err, &refused) && refused.Code == sqlerr.CannotConnectNow && time.Now().Before(end) {
-			continue
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { conn.Close(context.Background()) })
-		return conn
-	}
-}
-
-func one[T any](t *testing.T, conn *pgx.Conn, sql string, args ...any) (v T) {
-	t.Helper()
-	if err := conn.QueryRow(context.Background(), sql, args...).Scan(&v); err != nil {
-		t.Fatalf("%s: %v", sql, err)
-	}
-	return v
-}
-
-// waitRows waits until the demo table has at least want rows.
-func waitRows(t *testing.T, n *Node, want int64) int64 {
+// waitRows waits until the demo table has at least want rows, and returns how many it has.
+func waitRows(t *testing.T, n *Node, want int64) (count int64) {
 	t.Helper()
 	conn := connect(t, n)
-	var count int64
-	var err error
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		err = conn.QueryRow(context.Background(), "SELECT count(*) FROM web_transactions").Scan(&count)
-		if err == nil && count >= want {
-			return count
+	testutil.Eventually(t, func() error {
+		err := conn.QueryRow(t.Context(), "SELECT count(*) FROM web_transactions").Scan(&count)
+		if err == nil && count < want {
+			err = fmt.Errorf("web_transactions has %d rows, want at least %d", count, want)
 		}
-	}
-	t.Fatalf("%d rows, want at least %d; last error %v", count, want, err)
-	return 0
-}
-
-func get(t *testing.T, url string) (int, string) {
-	t.Helper()
-	res, err := http.Get(url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	raw, err := io.ReadAll(res.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return res.StatusCode, string(raw)
+		return err
+	})
+	return count
 }
 
 func TestStandaloneDemo(t *testing.T) {
-	dir := t.TempDir()
-	n := start(t, testConfig(dir))
+	testutil.Slow(t)
+	t.Parallel()
+	n := start(t, testConfig(t))
 	startDemo(t, n, 2000)
 	before := waitRows(t, n, 500)
 	t.Run("SQL", func(t *testing.T) { checkSQL(t, n) })
 	t.Run("Pinot HTTP", func(t *testing.T) { checkPinot(t, n) })
 	t.Run("operations", func(t *testing.T) { checkOperations(t, n) })
-	// The same addresses again: an instance is known by its own.
-	cfg := testConfig(dir)
-	for flag, addr := range map[string]*string{
-		"controller-addr": &cfg.ControllerAddr, "controller-grpc-addr": &cfg.ControllerGRPCAddr, "raft-addr": &cfg.RaftAddr,
-		"broker-addr": &cfg.BrokerAddr, "pg-addr": &cfg.PGAddr, "server-addr": &cfg.ServerAddr, "server-http-addr": &cfg.ServerHTTPAddr,
-	} {
-		*addr = n.Addr(flag)
-	}
-	n.Close()
 
-	n = start(t, cfg)
-	defer n.Close()
+	n = restart(t, n)
 	startDemo(t, n, 2000)
 	after := waitRows(t, n, before)
 	t.Logf("%d rows before the restart, %d after", before, after)
@@ -167,7 +74,7 @@ func checkSQL(t *testing.T, n *Node) {
 func checkPinot(t *testing.T, n *Node) {
 	body := []byte(`{"sql":"SELECT department, COUNT(*) FROM web_transactions GROUP BY department ORDER BY COUNT(*) DESC"}`)
 	for _, url := range []string{"http://" + n.Addr("broker-addr") + "/query/sql", "http://" + n.Addr("controller-addr") + "/sql"} {
-		res, err := http.Post(url, "application/json", bytes.NewReader(body))
+		res, err := httpClient.Post(url, "application/json", bytes.NewReader(body))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -186,15 +93,12 @@ func checkPinot(t *testing.T, n *Node) {
 func checkOperations(t *testing.T, n *Node) {
 	f := func(flag, path string, want string) {
 		t.Helper()
-		var status int
-		var body string
-		for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-			status, body = get(t, "http://"+n.Addr(flag)+path)
-			if status == 200 && strings.Contains(body, want) {
-				return
+		testutil.Eventually(t, func() error {
+			if status, body := get(t, "http://"+n.Addr(flag)+path); status != 200 || !strings.Contains(body, want) {
+				return fmt.Errorf("%s%s: %d %.300s, want %q in it", flag, path, status, body, want)
 			}
-		}
-		t.Errorf("%s%s: %d %.300s", flag, path, status, body)
+			return nil
+		})
 	}
 	for _, flag := range []string{"controller-addr", "broker-addr", "server-http-addr"} {
 		f(flag, "/health", "OK")
@@ -207,10 +111,9 @@ func checkOperations(t *testing.T, n *Node) {
 }
 
 func TestDataDirIsLocked(t *testing.T) {
-	dir := t.TempDir()
-	cfg := testConfig(dir)
-	n := start(t, cfg)
-	defer n.Close()
+	t.Parallel()
+	cfg := ephemeralConfig(t.TempDir())
+	start(t, cfg)
 	if _, err := StartStandalone(context.Background(), cfg); err == nil || !strings.Contains(err.Error(), "in use") {
 		t.Errorf("a second process on the same data folder: %v", err)
 	}
@@ -218,7 +121,8 @@ func TestDataDirIsLocked(t *testing.T) {
 
 // A process with a controller makes a secret and keeps it; others ask for it.
 func TestClusterSecretOfTheDataFolder(t *testing.T) {
-	cfg := testConfig(t.TempDir())
+	t.Parallel()
+	cfg := ephemeralConfig(t.TempDir())
 	read := func() string {
 		n := start(t, cfg)
 		defer n.Close()
@@ -248,7 +152,7 @@ func TestClusterSecretOfTheDataFolder(t *testing.T) {
 			t.Errorf("%s without a secret: %v", name, err)
 		}
 	}
-	cfg = testConfig(t.TempDir())
+	cfg = ephemeralConfig(t.TempDir())
 	cfg.Controllers = []string{"127.0.0.1:1"}
 	f("broker", func() (*Node, error) { return StartBroker(t.Context(), cfg) })
 	f("server", func() (*Node, error) { return StartServer(t.Context(), cfg) })
@@ -257,7 +161,8 @@ func TestClusterSecretOfTheDataFolder(t *testing.T) {
 }
 
 func TestWithoutPasswordNothingStarts(t *testing.T) {
-	cfg := testConfig(t.TempDir())
+	t.Parallel()
+	cfg := testConfig(t)
 	cfg.Demo = false
 	if n, err := StartStandalone(context.Background(), cfg); err == nil {
 		n.Close()

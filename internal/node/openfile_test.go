@@ -13,7 +13,6 @@ import (
 )
 
 func TestOpenFile(t *testing.T) {
-	s3test.Credentials(t)
 	s3, dir := s3test.Start(t, "in"), t.TempDir()
 	s3.Put("in", "a b/x", "object")
 	if err := os.WriteFile(filepath.Join(dir, "x"), []byte("file"), 0o600); err != nil {

@@ -16,6 +16,7 @@ const visitsTable = `{"tableName":"visits",
 
 // A loaded file is divided by partition, and a query for a key asks for one segment.
 func TestLoadedPartitionsArePruned(t *testing.T) {
+	t.Parallel()
 	t.Run("clear", func(t *testing.T) { checkPruned(t, newBatchCluster(t)) })
 	t.Run("encrypted", func(t *testing.T) {
 		kms := keyfake.Start(t, "cluster")

@@ -10,9 +10,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var policyAttempts = flag.Int("policy-attempts", 600, "random statements that try to see through a policy")
@@ -21,6 +22,8 @@ var policyAttempts = flag.Int("policy-attempts", 600, "random statements that tr
 // Both must get the same answers and the same errors by every way that a statement can take, though the hidden rows and values are
 // made to break each function that the statements use.
 func TestPoliciesHold(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	n := guarded(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE USER ann PASSWORD '"+testPassword+"'", "ALTER ROLE ann SET attribute.desk = 'd1'",
@@ -90,6 +93,7 @@ func TestPoliciesOfMembers(t *testing.T) {
 
 // What can be made slow for chosen values is not computed for those of hidden rows; all else keeps the dictionaries.
 func TestPoliciesByTheClock(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	n := guarded(t, nil)
 	admin := login(t, n, "admin")
@@ -132,11 +136,14 @@ func makeGuarded(t *testing.T, n *Node, admin *pgx.Conn, name, policy string) {
 		"CREATE MATERIALIZED VIEW "+name+"_tree AS SELECT desk, n, digits, count(*), sum(id) FROM "+name+" GROUP BY 1, 2, 3")
 	for i, sql := range []string{rows(1, 600, mixed), rows(1000, 1000, "'d2'")} {
 		run(t, admin, sql)
-		for end := time.Now().Add(patience); one[int](t, admin, "SELECT count(*) FROM system.segments WHERE state = 'DURABLE' AND table_name LIKE '"+name+"\\_%'") <= i; time.Sleep(10 * time.Millisecond) {
-			if callAs(t, n, "controller-addr", "admin", "POST /tables/"+name+"/forceCommit", ""); time.Now().After(end) {
-				t.Fatal("nothing is sealed")
+		testutil.Eventually(t, func() error {
+			sealed := one[int](t, admin, "SELECT count(*) FROM system.segments WHERE state = 'DURABLE' AND table_name LIKE '"+name+"\\_%'")
+			if sealed > i {
+				return nil
 			}
-		}
+			callAs(t, n, "controller-addr", "admin", "POST /tables/"+name+"/forceCommit", "")
+			return fmt.Errorf("%s has %d durable segments, want %d", name, sealed, i+1)
+		})
 	}
 	run(t, admin, rows(601, 700, mixed), "CREATE VIEW "+name+"_view AS SELECT * FROM "+name, "CREATE MATERIALIZED VIEW "+name+"_kept AS SELECT * FROM "+name,
 		"CREATE TABLE IF NOT EXISTS seen.t AS SELECT id, desk, n, digits, left(word, 1) AS word FROM "+name+" WHERE desk = 'd1'",

@@ -7,7 +7,7 @@ import (
 
 // Rows of a temporal table find each other by the key as it is stored.
 func TestTreatedKey(t *testing.T) {
-	c := &s3Cluster{batchCluster: newBatchCluster(t)}
+	c := &s3Cluster{batchCluster: sharedCluster(t)}
 	c.conn = c.connect()
 	cut := func(column string) string {
 		return `(config = '{"ingestionConfig":{"privacyConfigs":[{"columnName":"` + column + `","treatment":"TRUNCATE","length":2}]}}')`

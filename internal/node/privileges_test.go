@@ -4,26 +4,19 @@ import (
 	"context"
 	"errors"
 	"flag"
-	"fmt"
 	"io"
 	"net/http"
-	"net/url"
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var postgres = flag.String("postgres", "", "an empty database alluvium of PostgreSQL, as its superuser admin: the answers of testdata/access/postgres.sql are checked there")
-
-// login connects as a user whose password is that of the tests.
-func login(t testing.TB, n *Node, user string) *pgx.Conn {
-	t.Helper()
-	return dial(t, fmt.Sprintf("postgres://%s@%s/alluvium?sslmode=disable", url.UserPassword(user, testPassword), n.Addr("pg-addr")))
-}
 
 func run(t testing.TB, conn *pgx.Conn, statements ...string) {
 	t.Helper()
@@ -44,6 +37,7 @@ func callAs(t testing.TB, n *Node, flag, user, route, body string) (int, string)
 }
 
 func TestPrivileges(t *testing.T) {
+	t.Parallel()
 	for _, name := range []string{"postgres", "own"} {
 		t.Run(name, func(t *testing.T) {
 			text, err := os.ReadFile("testdata/access/" + name + ".sql")
@@ -60,6 +54,7 @@ func TestPrivileges(t *testing.T) {
 
 // TestRightsChange changes what a user may do while its session is open.
 func TestRightsChange(t *testing.T) {
+	t.Parallel()
 	n := guarded(t, nil)
 	admin := login(t, n, "admin")
 	run(t, admin, "CREATE TABLE t AS SELECT i AS id, 'secret ' || i AS word FROM generate_series(1, 100000) i", "ALTER TABLE t ADD CHECK (id > 0)",
@@ -102,15 +97,17 @@ func TestRightsChange(t *testing.T) {
 	f("EXECUTE rows", "ERROR 42501")
 	f("EXECUTE change", "ERROR 42501")
 	run(t, admin, "ALTER ROLE ann NOLOGIN")
-	for end := time.Now().Add(patience); ann.Ping(context.Background()) == nil; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the session of a disabled user goes on")
+	testutil.Eventually(t, func() error {
+		if ann.Ping(context.Background()) == nil {
+			return errors.New("the session of a disabled user is still open")
 		}
-	}
+		return nil
+	})
 }
 
 // TestRolesOverHTTP makes roles by the three ways beside SQL, and lets each kind of user call the controller.
 func TestRolesOverHTTP(t *testing.T) {
+	t.Parallel()
 	n := guarded(t, nil)
 	f := func(user, route, body string, want int, says string) {
 		t.Helper()

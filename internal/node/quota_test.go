@@ -3,9 +3,13 @@ package node
 import (
 	"fmt"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestQuotas(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	n, admin := quietNode(t)
 	script(t, admin, "CREATE TABLE big (n int, s text)", "INSERT INTO big SELECT i, md5(i::text) FROM generate_series(1, 50000) i",
 		"CREATE TABLE small (n int)", "INSERT INTO small VALUES (1)")
@@ -41,13 +45,15 @@ func TestQuotas(t *testing.T) {
 
 	configure(t, n, admin, "alluvium.quota.disk", "table=big; storage=1KB")
 	post(t, n, "/tables/big/forceCommit", "")
-	within(t, "the table is full", func() bool { return answer(admin, "INSERT INTO big VALUES (0, '')") == "ERROR 53400" })
+	awaitAnswer(t, admin, "INSERT INTO big VALUES (0, '')", "ERROR 53400") // the table is full
 	script(t, admin, "INSERT INTO small VALUES (2)", "TRUNCATE big")
-	within(t, "there is room again", func() bool { return answer(admin, "INSERT INTO big VALUES (0, '')") == "INSERT 0 1" })
+	awaitAnswer(t, admin, "INSERT INTO big VALUES (0, '')", "INSERT 0 1") // there is room again
 }
 
 // Work is charged however it ends, whether the server is in the broker's process or in another one.
 func TestQuotasChargeWhatEndsEarly(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	t.Run("standalone", func(t *testing.T) {
 		n := guarded(t, nil)
 		chargedEarly(t, n, n)
@@ -60,7 +66,7 @@ func TestQuotasChargeWhatEndsEarly(t *testing.T) {
 
 func chargedEarly(t *testing.T, controller, broker *Node) {
 	conn := login(t, broker, "admin")
-	within(t, "a server takes the table", func() bool { return answer(conn, "CREATE TABLE IF NOT EXISTS big (n int, s text)") == "CREATE TABLE" })
+	awaitAnswer(t, conn, "CREATE TABLE IF NOT EXISTS big (n int, s text)", "CREATE TABLE") // a server takes the table
 	run(t, conn, "INSERT INTO big SELECT i, md5(i::text) FROM generate_series(1, 50000) i")
 	for i, c := range []struct{ how, sql string }{
 		{"an error", "SELECT sum(1 / (n - 49999)) FROM big"},
@@ -72,13 +78,14 @@ func chargedEarly(t *testing.T, controller, broker *Node) {
 		awaitText(t, "200", func() string {
 			return httpSay(t, tlsWeb(nil), "POST", controller.URL("controller-addr")+"/cluster/configs", "Bearer "+testSecret, fmt.Sprintf(`{"alluvium.quota.q": %q}`, quota))
 		})
-		within(t, "the broker knows the quota", func() bool {
-			return answer(conn, "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.quota.q'") == quota
-		})
-		within(t, "work is charged that ends by "+c.how, func() bool { // a timeout may come before any
+		awaitAnswer(t, conn, "SELECT value FROM system.cluster_settings WHERE name = 'alluvium.quota.q'", quota)
+		testutil.Eventually(t, func() error { // a timeout may come before any work
 			answer(conn, c.sql)
 			answer(conn, "ROLLBACK")
-			return answer(conn, "SELECT count(*) FROM system.quotas WHERE measure = 'cpu' AND remaining < 0") == "1"
+			if err := checkAnswer(conn, "SELECT count(*) FROM system.quotas WHERE measure = 'cpu' AND remaining < 0", "1"); err != nil {
+				return fmt.Errorf("work that ends by %s is not charged: %w", c.how, err)
+			}
+			return nil
 		})
 		if got := answer(conn, "SELECT count(*) FROM big"); got != "ERROR 53400" {
 			t.Errorf("after %s: %s", c.how, got)

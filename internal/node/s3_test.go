@@ -7,11 +7,13 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestS3 runs its parts side by side: they mostly wait for rounds of the leader.
 func TestS3(t *testing.T) {
-	s3test.Credentials(t)
+	testutil.Slow(t)
+	t.Parallel()
 	for name, part := range map[string]func(*testing.T){
 		"encryption by table": encryptionByTable, "a prefix as a source": prefixAsSource,
 		"a clone under writes": cloneUnderWrites, "a branch of a prefix": branchOfPrefix,

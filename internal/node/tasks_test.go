@@ -10,7 +10,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
+
+// taskTimeout bounds the wait for a background task, or for the deletion of files.
+const taskTimeout = 2 * testutil.Timeout
 
 // task begins a task and waits until it is done.
 func (c *batchCluster) task(path, body string) (pieces int) {
@@ -25,14 +30,17 @@ func (c *batchCluster) task(path, body string) (pieces int) {
 	if res.Job == nil {
 		c.t.Fatalf("%s: there is nothing to do", body)
 	}
-	for end := time.Now().Add(2 * patience); res.Job.Status == "RUNNING"; time.Sleep(50 * time.Millisecond) {
-		var job struct{ ID, Status, Error string }
-		c.do("GET", "/v1/jobs/"+res.Job.ID, nil, &job)
-		*res.Job = job
-		if time.Now().After(end) {
-			break
+	testutil.EventuallyWithin(c.t, taskTimeout, func() error {
+		var raw json.RawMessage
+		c.do("GET", "/v1/jobs/"+res.Job.ID, nil, &raw)
+		if err := json.Unmarshal(raw, res.Job); err != nil {
+			c.t.Fatal(err)
 		}
-	}
+		if res.Job.Status == "RUNNING" {
+			return fmt.Errorf("the task %s is still running: %s", body, raw) // dumpOnFailure adds its subtasks
+		}
+		return nil
+	})
 	if res.Job.Status != "DONE" {
 		c.t.Fatalf("%s %s is %s: %s", res.Job.ID, body, res.Job.Status, res.Job.Error)
 	}
@@ -74,6 +82,8 @@ func (c *batchCluster) visibleSegments() int {
 // Segments of a batch table are merged, rolled up, written anew and purged while
 // queries run: each sees all rows as they were before or after.
 func TestTasksUnderQueries(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	c := newBatchCluster(t)
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s","alluvium.load.retired.keep":"1s"}`), nil)
 	load := c.begin(`{"key":"all","mode":"append"}`)

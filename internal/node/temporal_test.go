@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
@@ -14,11 +15,10 @@ var temporalProgrammes = flag.Int("temporal-programmes", 6, "random histories of
 // TestTemporalModel writes random histories of temporal tables, takes them back, seals segments in
 // between, and compares what was known when with the model of such tables.
 func TestTemporalModel(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer n.Close()
+	t.Parallel()
+	n := start(t, testConfig(t))
 	conn := connect(t, n)
-	for seed := range uint64(*temporalProgrammes) {
+	for seed := range uint64(testutil.Scale(2, *temporalProgrammes)) {
 		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, nil)
 		for i := range 3 + int(seed*7%4) {
 			h.Step(t)
@@ -34,6 +34,8 @@ func TestTemporalModel(t *testing.T) {
 // TestTemporalMerged merges the segments of random histories, and compares what was known when with the model, also after
 // further commits and rollbacks.
 func TestTemporalMerged(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	c := newBatchCluster(t)
 	c.do("POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off","alluvium.merge.age":"0s"}`), nil)
 	conn := c.connect()
@@ -43,8 +45,12 @@ func TestTemporalMerged(t *testing.T) {
 		for one[int64](t, conn, "SELECT count(*)"+sealed) < 10 {
 			h.Step(t)
 			c.do("POST", "/tables/"+h.Name+"/forceCommit", nil, nil)
-			eventually(t, conn, "SELECT (SELECT coalesce(sum(rows), 0)"+sealed+") = (SELECT count(*) FROM "+h.Name+" FOR SYSTEM_TIME EVENTS)", func() {
-				c.try("POST", "/tables/"+h.Name+"/forceCommit", nil) // a segment ends with what its server has read by then
+			testutil.Eventually(t, func() error {
+				err := checkAnswer(conn, "SELECT (SELECT count(*) FROM "+h.Name+" FOR SYSTEM_TIME EVENTS) - (SELECT coalesce(sum(rows), 0)"+sealed+")", "0")
+				if err != nil {
+					c.try("POST", "/tables/"+h.Name+"/forceCommit", nil) // a segment ends with what its server has read by then
+				}
+				return err
 			})
 		}
 		if n := c.task("/v1/tasks", `{"type":"MergeRollupTask","table":"`+h.Name+`"}`); n != 1 {

@@ -1,39 +1,23 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
-)
 
-// eventually waits for a query whose only value is true.
-func eventually(t *testing.T, conn *pgx.Conn, query string, also func()) {
-	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(50 * time.Millisecond) {
-		var ok bool
-		err := conn.QueryRow(context.Background(), query).Scan(&ok)
-		switch {
-		case err == nil && ok:
-			return
-		case time.Now().After(end):
-			t.Fatalf("%s: %v, %v", query, ok, err)
-		}
-		also()
-	}
-}
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
 
 // leaveOut has the rows go that a table has forgotten, and waits for it.
 func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 	t.Helper()
 	post(t, n, "/tables/"+table+"/forceCommit", "")
 	begin := func() {
-		res, err := http.Post("http://"+n.Addr("controller-addr")+"/v1/tasks", "application/json", strings.NewReader(`{"type": "ForgetTask", "table": "`+table+`"}`))
+		res, err := httpClient.Post("http://"+n.Addr("controller-addr")+"/v1/tasks", "application/json", strings.NewReader(`{"type": "ForgetTask", "table": "`+table+`"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -43,7 +27,13 @@ func leaveOut(t *testing.T, n *Node, conn *pgx.Conn, table string) {
 		}
 	}
 	begin()
-	eventually(t, conn, "SELECT EXISTS (SELECT FROM system.commits WHERE removed_rows > 0 AND '"+table+"' = ANY (tables))", begin)
+	testutil.Eventually(t, func() error {
+		err := checkAnswer(conn, "SELECT EXISTS (SELECT FROM system.commits WHERE removed_rows > 0 AND '"+table+"' = ANY (tables))", "t")
+		if err != nil {
+			begin()
+		}
+		return err
+	})
 }
 
 // catchUp notes commits that changed nothing.
@@ -74,8 +64,9 @@ func (w *world) checkKnown(tagged int) {
 // TestTemporalForgets: a table that forgets answers all that it still knows as before, and nothing else: before the rows go and
 // after it, and after a restart.
 func TestTemporalForgets(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
+	testutil.Slow(t)
+	t.Parallel()
+	n := start(t, testConfig(t))
 	page := readPage(t, "../../docs/temporal.md")
 	_, page, _ = strings.Cut(page, "\n## Forgetting")
 	page, _, _ = strings.Cut(page, "\n## From a stream")
@@ -87,7 +78,7 @@ func TestTemporalForgets(t *testing.T) {
 	w.exec("DROP TABLE world", "TM007")
 	w.exec("DROP TABLE world CASCADE", "TM007")
 	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
-	eventually(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", func() {})
+	awaitAnswer(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", "t")
 	w.exec("EXPIRE world", "")
 	w.horizon = int(one[int64](t, w.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
 	w.catchUp()
@@ -108,10 +99,9 @@ func TestTemporalForgets(t *testing.T) {
 	checkForgottenFacts(t, w.conn)
 	w.checkTimesOfRows(tagged)
 	checkHeldByOldName(t, w.conn)
-	n = restart(t, n, &cfg)
-	defer n.Close()
+	n = restart(t, n)
 	w.conn = connect(t, n)
-	eventually(t, w.conn, "SELECT count(*) >= 0 FROM world", func() {})
+	awaitAnswer(t, w.conn, "SELECT count(*) >= 0 FROM world", "t")
 	w.checkKnown(tagged)
 	check()
 }

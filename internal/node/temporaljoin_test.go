@@ -3,7 +3,6 @@ package node
 import (
 	"strings"
 	"testing"
-	"time"
 )
 
 // checkLookUps joins a temporal table with many rows that look up what was true, and known, at their time: the same
@@ -30,11 +29,7 @@ INSERT INTO looks SELECT i, CASE WHEN i % 9 > 0 THEN i % 55 END, DATE '2024-01-0
 	for _, table := range []string{"ticks", "looks"} {
 		post(t, n, "/tables/"+table+"/forceCommit", "")
 	}
-	for end := time.Now().Add(patience); ask("SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL") != "2\n"; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatal("the rows were not sealed")
-		}
-	}
+	awaitAnswer(t, conn, "SELECT count(*) FROM system.segments WHERE (table_name LIKE 'ticks%' OR table_name LIKE 'looks%') AND uri IS NOT NULL", "2")
 	f := func(near, plain string) {
 		t.Helper()
 		for _, cols := range []string{"l.n, t.v", "l.n, t.v, t.vf, t.vt"} {

@@ -10,12 +10,12 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/pages"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // answers runs statements and returns their rows, a line each.
@@ -309,7 +309,9 @@ func runIndices(t *testing.T, n *Node) (auditor string) {
 }
 
 func TestTemporal(t *testing.T) {
-	cfg := testConfig(t.TempDir())
+	testutil.Slow(t)
+	t.Parallel()
+	cfg := testConfig(t)
 	cfg.CopyDir = t.TempDir()
 	n := start(t, cfg)
 	runPage(t, connect(t, n), "../../docs/temporal.md")
@@ -320,14 +322,12 @@ func TestTemporal(t *testing.T) {
 	runText(t, connect(t, n), auditor)
 	w := checkWorld(t, n, 1, 40)
 
-	n = restart(t, n, &cfg) // nothing is lost, and nothing else
-	defer n.Close()
+	n = restart(t, n) // nothing is lost, and nothing else
 	w.conn = connect(t, n)
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if _, err := answers(w.conn, "SELECT count(*) FROM rates; SELECT count(*) FROM world; SELECT count(*) FROM constituents"); err == nil {
-			break // the server has taken up its segments
-		}
-	}
+	testutil.Eventually(t, func() error { // until the server has loaded its segments
+		_, err := answers(w.conn, "SELECT count(*) FROM rates; SELECT count(*) FROM world; SELECT count(*) FROM constituents")
+		return err
+	})
 	runText(t, w.conn, auditor)
 	for at := range w.commits {
 		w.compare(fmt.Sprintf("SELECT k, v, vf, vt FROM world FOR SYSTEM_TIME AS OF VERSION %d", w.first+at), w.commits[at])

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/demo"
 	"github.com/alluviumdb/alluvium/internal/pages"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // checkStream carries out what pages say of streams: records are sent as they stand there, statements are
@@ -54,7 +55,7 @@ func checkStream(t *testing.T, n *Node) {
 // kind sent.
 func runStreamed(t *testing.T, conn *pgx.Conn, page string, kafka *kfake.Cluster, kind string, send func(line string) error) {
 	t.Helper()
-	ask := pages.Action{Patience: patience, Do: func(_ context.Context, sql string) (string, error) {
+	ask := pages.Action{Patience: testutil.Timeout, Do: func(_ context.Context, sql string) (string, error) {
 		return answers(conn, strings.ReplaceAll(sql, "localhost:9092", kafka.ListenAddrs()[0]))
 	}}
 	for _, b := range pages.Blocks(readPage(t, page)) {

@@ -8,29 +8,20 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
-
-// awaitAnswer waits until a query has an answer.
-func awaitAnswer(t *testing.T, conn *pgx.Conn, sql, want string) {
-	t.Helper()
-	for end := time.Now().Add(patience); answer(conn, sql) != want; time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("%s: %s, want %s", sql, answer(conn, sql), want)
-		}
-	}
-}
 
 // TestTiers asks the same of a table before and after it went into the deep store, behind a cache
 // that has room for little of it. With ALLUVIUM_TEST_S3 that is a bucket.
 func TestTiers(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	cfg.Demo, cfg.AdminPassword, cfg.BlockMemoryBytes, cfg.BlockDiskBytes = false, batchPassword, 64<<10, 64<<10
+	testutil.Slow(t)
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.Demo, cfg.AdminPassword, cfg.BlockMemoryBytes, cfg.BlockDiskBytes = false, testPassword, 64<<10, 64<<10
 	if cfg.S3Endpoint = os.Getenv("ALLUVIUM_TEST_S3"); cfg.S3Endpoint != "" {
 		cfg.DeepStore = fmt.Sprintf("s3://alluvium/tiers/%d", time.Now().UnixNano())
 	}
-	c := &batchCluster{t: t, cfg: cfg, Node: start(t, cfg)}
-	defer c.Close()
+	c := &batchCluster{t: t, Node: start(t, cfg)}
 	conn := c.connect()
 	runScript(t, conn, `
 CREATE TABLE visits (at timestamp, id bigint, city text, note text, tags text[], amount numeric(10,2), doc jsonb)

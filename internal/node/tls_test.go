@@ -96,20 +96,6 @@ func httpSay(t *testing.T, c *http.Client, method, url, login, body string) stri
 	return fmt.Sprint(res.StatusCode, " ", string(text), " ", err)
 }
 
-// awaitText asks until the answer has a text in it: other processes learn of changes a moment later.
-func awaitText(t *testing.T, want string, ask func() string) {
-	t.Helper()
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		got := ask()
-		if strings.Contains(got, want) {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("got %.600q, want %q", got, want)
-		}
-	}
-}
-
 // rolesApart starts each role as a process of its own would, and returns them by name.
 func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
 	nodes, deep := map[string]*Node{}, "file://"+t.TempDir()
@@ -117,8 +103,8 @@ func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
 		name  string
 		start func(context.Context, Config) (*Node, error)
 	}{{"controller", StartController}, {"server", StartServer}, {"minion", StartMinion}, {"broker", StartBroker}} {
-		cfg := testConfig(t.TempDir())
-		cfg.Demo, cfg.AdminPassword, cfg.Secret, cfg.DeepStore, cfg.MinionAddr = false, testPassword, testSecret, deep, "127.0.0.1:0"
+		cfg := ephemeralConfig(t.TempDir())
+		cfg.Demo, cfg.AdminPassword, cfg.Secret, cfg.DeepStore = false, testPassword, testSecret, deep
 		if c := nodes["controller"]; c != nil {
 			cfg.Controllers = []string{c.Addr("controller-grpc-addr")}
 		}
@@ -128,11 +114,9 @@ func rolesApart(t *testing.T, change func(*Config)) map[string]*Node {
 			t.Fatal(err)
 		}
 		t.Cleanup(n.Close)
+		dumpOnFailure(t, n)
+		awaitReady(t, n)
 		nodes[role.name] = n
-		awaitText(t, "ready: true", func() string {
-			components, ready := n.Health()
-			return fmt.Sprint(components, " ready: ", ready)
-		})
 	}
 	return nodes
 }
@@ -169,6 +153,7 @@ func (r closingReader) Read(p []byte) (int, error) {
 }
 
 func TestTLSOnEveryListener(t *testing.T) {
+	t.Parallel()
 	p := newPKI(t)
 	nodes := rolesApart(t, func(c *Config) { c.ClusterCerts = p.roles() })
 	listeners := map[string]string{}

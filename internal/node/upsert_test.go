@@ -10,11 +10,15 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestUpsertTable makes a table by SQL that shows the latest state of orders, and has its
 // segments sealed, merged and read again while queries run: each sees every order once.
 func TestUpsertTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders"))
 	if err != nil {
 		t.Fatal(err)

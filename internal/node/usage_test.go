@@ -8,9 +8,8 @@ import (
 
 // What a process has counted reaches the controllers when it stops, and outlives them.
 func TestUsage(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer func() { n.Close() }()
+	t.Parallel()
+	n := start(t, testConfig(t))
 	conn := connect(t, n)
 	script(t, conn, "CREATE TABLE a (n int)", "CREATE TABLE b (n int)", "CREATE TABLE unused (n int)",
 		"INSERT INTO a SELECT generate_series(1, 5000)", "INSERT INTO b VALUES (7)",
@@ -20,7 +19,7 @@ func TestUsage(t *testing.T) {
 	const sums = `SELECT string_agg(concat_ws(' ', table_name, tenant, queries, ingested), ', ' ORDER BY table_name) FROM (
 		SELECT table_name, tenant, sum(queries) AS queries, sum(ingested_rows) AS ingested FROM system.usage GROUP BY 1, 2) AS sums`
 	for range 2 { // rows that are taken up again are not counted again
-		n = restart(t, n, &cfg)
+		n = restart(t, n)
 		conn = connect(t, n)
 		if got, want := one[string](t, conn, sums), "a DefaultTenant 2 5000, b DefaultTenant 1 1"; got != want {
 			t.Errorf("%s, want %s", got, want)
@@ -47,16 +46,15 @@ func TestUsage(t *testing.T) {
 }
 
 func TestUsageOfFailedQueries(t *testing.T) {
-	cfg := testConfig(t.TempDir())
-	n := start(t, cfg)
-	defer func() { n.Close() }()
+	t.Parallel()
+	n := start(t, testConfig(t))
 	conn := connect(t, n)
 	script(t, conn, "CREATE TABLE a (n int)", "INSERT INTO a SELECT generate_series(1, 5000)")
 	if got := answer(conn, "SELECT sum(1 / (n - 5000)) FROM a WHERE n % 2 = 0"); got != "ERROR 22012" {
 		t.Fatal(got)
 	}
 	conn.Close(t.Context())
-	n = restart(t, n, &cfg)
+	n = restart(t, n)
 	const used = "SELECT sum(queries), sum(query_cpu_seconds) > 0, sum(values_read) > 0 FROM system.usage WHERE user_name = 'admin'"
 	if got := answer(connect(t, n), used); got != "1|t|t" {
 		t.Error(got)

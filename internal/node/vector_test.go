@@ -8,20 +8,19 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestVectorIndexOfALiveTable adds the index to rows that are sealed already, and deletes the nearest of them.
 func TestVectorIndexOfALiveTable(t *testing.T) {
-	c := newBatchClusterWith(t, func(cfg *Config) { cfg.CopyDir = t.TempDir() })
+	c := sharedCluster(t)
 	var rows strings.Builder
 	for i := range 3000 {
 		fmt.Fprintf(&rows, `{"id":%d,"v":[%d,%d]}`+"\n", i, i%50, i/50)
 	}
 	dir := filepath.Join(c.cfg.CopyDir, "items")
-	if err := errors.Join(os.Mkdir(dir, 0o750), os.WriteFile(filepath.Join(dir, "a.json"), []byte(rows.String()), 0o600)); err != nil {
+	if err := errors.Join(os.MkdirAll(dir, 0o750), os.WriteFile(filepath.Join(dir, "a.json"), []byte(rows.String()), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	c.do("POST", "/schemas", []byte(`{"schemaName":"items","dimensionFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"FLOAT","singleValueField":false}]}`), nil)
@@ -56,16 +55,13 @@ func TestVectorIndexOfALiveTable(t *testing.T) {
 		}
 	}
 	finds("{110,160,111}")
-	for end := time.Now().Add(patience); ; time.Sleep(10 * time.Millisecond) {
-		rows, _ := conn.Query(t.Context(), "EXPLAIN ANALYZE "+nearest)
-		lines, err := pgx.CollectRows(rows, pgx.RowTo[string])
-		if strings.Contains(strings.Join(lines, "\n"), "vector index (graph") {
-			break
+	awaitText(t, "vector index (graph", func() string {
+		plan, err := answers(conn, "EXPLAIN ANALYZE "+nearest)
+		if err != nil {
+			t.Fatal(err)
 		}
-		if err != nil || time.Now().After(end) {
-			t.Fatalf("the index is not used: %v, %v", lines, err)
-		}
-	}
+		return plan
+	})
 	finds("{110,160,111}")
 	script(t, conn, "DELETE FROM items WHERE id IN (110, 111)", "INSERT INTO items VALUES (-1, '{10,2.3}')")
 	finds("{-1,160,109}")
@@ -77,7 +73,8 @@ func TestVectorIndexOfALiveTable(t *testing.T) {
 
 // TestMaterializedViewOfPinot has a table follow the answer of its query.
 func TestMaterializedViewOfPinot(t *testing.T) {
-	c := newBatchCluster(t)
+	testutil.Slow(t)
+	c := sharedCluster(t)
 	conn := c.connect()
 	script(t, conn, "CREATE TABLE flights (day int, delay int)", "INSERT INTO flights SELECT i % 50, i FROM generate_series(1, 100) i")
 	c.do("POST", "/schemas", []byte(`{"schemaName":"daily","dimensionFieldSpecs":[{"name":"ts","dataType":"TIMESTAMP"},{"name":"delays","dataType":"LONG"}]}`), nil)
@@ -109,7 +106,7 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 
 // TestAllReasonsAtOnce has faults that the reader, the schema, the query engine and the cluster find.
 func TestAllReasonsAtOnce(t *testing.T) {
-	c := newBatchCluster(t)
+	c := sharedCluster(t)
 	c.do("POST", "/schemas", []byte(`{"schemaName":"bad","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`), nil)
 	status, raw := c.try("POST", "/tables", []byte(`{"tableName":"bad_OFFLINE","segmentsConfig":{"replication":"3"},
 		"fieldConfigList":[{"name":"a","indexType":"VECTOR","properties":{"vectorDistanceFunction":"HAMMING"}}],

@@ -5,11 +5,12 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // fact is the newest row of a key.
@@ -109,6 +110,8 @@ func (f *facts) write() string {
 // TestWritableUpsertTable lets a stream and SQL change the rows of one table in turns, which must show what a map has,
 // also after seals and a restart.
 func TestWritableUpsertTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "facts", "sums"))
 	if err != nil {
 		t.Fatal(err)
@@ -136,7 +139,7 @@ func TestWritableUpsertTable(t *testing.T) {
 			if err := cl.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
 				t.Fatal(err)
 			}
-			within(t, "the stream is in the table", func() bool { return one[string](t, conn, shown) == f.text() })
+			awaitValue(t, conn, shown, f.text())
 		} else {
 			sql := f.write()
 			script(t, conn, sql)
@@ -154,19 +157,18 @@ func TestWritableUpsertTable(t *testing.T) {
 	conn.Close(t.Context())
 	c.restart()
 	conn = c.connect()
-	within(t, "the rows are there after a restart", func() bool {
-		var got string
-		return conn.QueryRow(t.Context(), shown).Scan(&got) == nil && got == f.text()
-	})
+	awaitAnswer(t, conn, shown, f.text())
 }
 
-func within(t *testing.T, what string, ok func() bool) {
+// awaitValue is awaitAnswer for a query that must not fail in the meantime.
+func awaitValue(t *testing.T, conn *pgx.Conn, sql, want string) {
 	t.Helper()
-	for end := time.Now().Add(patience); !ok(); time.Sleep(10 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within %v: %s", patience, what)
+	testutil.Eventually(t, func() error {
+		if got := one[string](t, conn, sql); got != want {
+			return fmt.Errorf("%s: got %q, want %q", sql, got, want)
 		}
-	}
+		return nil
+	})
 }
 
 // refusedWrites: what cannot be right says so.
@@ -217,7 +219,7 @@ func partialWrites(t *testing.T, conn *pgx.Conn, cl *kgo.Client, with string) {
 		t.Fatal(err)
 	}
 	const shown = "SELECT coalesce(string_agg(concat_ws(' ', k, a, b, n), ', ' ORDER BY k), '') FROM sums"
-	within(t, "the record is there", func() bool { return one[string](t, conn, shown) == "1 x y 5" })
+	awaitValue(t, conn, shown, "1 x y 5")
 	for _, q := range []struct{ sql, want string }{
 		{"INSERT INTO sums (k, n) VALUES (1, 2), (2, 1)", "1 x y 7, 2 1"},
 		{"UPDATE sums SET a = 'z' WHERE k = 1", "1 z y 7, 2 1"},

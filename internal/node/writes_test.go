@@ -33,7 +33,7 @@ func makeTable(t *testing.T, n *Node, name string) {
 
 func post(t *testing.T, n *Node, path, body string) {
 	t.Helper()
-	res, err := http.Post("http://"+n.Addr("controller-addr")+path, "application/json", strings.NewReader(body))
+	res, err := httpClient.Post("http://"+n.Addr("controller-addr")+path, "application/json", strings.NewReader(body))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -43,22 +43,10 @@ func post(t *testing.T, n *Node, path, body string) {
 	}
 }
 
-// sqlState returns the SQLSTATE of an error, "" without one.
-func sqlState(err error) string {
-	var e *pgconn.PgError
-	if errors.As(err, &e) {
-		return e.Code
-	}
-	if err != nil {
-		return err.Error()
-	}
-	return ""
-}
-
 func TestWrites(t *testing.T) {
-	dir := t.TempDir()
-	cfg := testConfig(dir)
-	cfg.CopyDir = filepath.Join(dir, "files")
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.CopyDir = filepath.Join(cfg.DataDir, "files")
 	n := start(t, cfg)
 	startDemo(t, n, 100)
 	makeTable(t, n, "notes")
@@ -128,8 +116,7 @@ func TestWrites(t *testing.T) {
 	old := checkSnapshots(t, n, 1)
 	manyInserts(t, n)
 	before := one[int64](t, conn, "SELECT count(*) FROM notes")
-	n = restart(t, n, &cfg)
-	defer n.Close()
+	n = restart(t, n)
 	startDemo(t, n, 100)
 	conn = connect(t, n)
 	if after := one[int64](t, conn, "SELECT count(*) FROM notes"); after != before {

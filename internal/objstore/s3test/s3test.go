@@ -49,12 +49,12 @@ func Start(t testing.TB, buckets ...string) *Server {
 	return s
 }
 
-// Credentials puts keys into the environment for the time of a test. A test whose subtests run in
-// parallel calls it before them, since they must not.
+// Credentials puts AWS keys into the environment for the time of a test, unless it has some. The
+// server accepts any keys. Parallel tests cannot change the environment, so their TestMain or
+// parent test must set the keys.
 func Credentials(t testing.TB) {
-	const key = "s3test"
-	if os.Getenv("AWS_ACCESS_KEY_ID") != key {
-		t.Setenv("AWS_ACCESS_KEY_ID", key)
+	if os.Getenv("AWS_ACCESS_KEY_ID") == "" {
+		t.Setenv("AWS_ACCESS_KEY_ID", "s3test")
 		t.Setenv("AWS_SECRET_ACCESS_KEY", "s")
 	}
 }

@@ -8,11 +8,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestFromPinot runs the commands of docs/from-pinot.md. Each is followed there by lines of what it prints.
 func TestFromPinot(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	in, pinot := install(t), startPinot(t)
 	page, err := os.ReadFile("../../docs/from-pinot.md")
@@ -25,26 +27,25 @@ func TestFromPinot(t *testing.T) {
 		"queries.sql", filepath.Join(in.dir, "queries.sql"), "segments/few", "../../ingest/pinotseg/testdata/few")
 	f := func(command string, want ...string) {
 		t.Helper()
-		for end := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+		run := func() error {
 			cmd := program(t.Context(), strings.Fields(addresses.Replace(command))...)
 			cmd.Env = append(cmd.Env, "ALLUVIUM_CONTROLLER="+ours, "ALLUVIUM_BROKER=http://"+in.addrs["broker-addr"], "ALLUVIUM_PINOT_AUTHORIZATION="+pinotLogin)
 			out, _ := cmd.CombinedOutput()
-			lacking := ""
 			for _, w := range want {
 				for piece := range strings.SplitSeq(w, "…") {
 					if !strings.Contains(strings.Join(strings.Fields(string(out)), " "), strings.Join(strings.Fields(piece), " ")) {
-						lacking = piece
+						return fmt.Errorf("%s lacks %q:\n%s", command, piece, out)
 					}
 				}
 			}
-			// Rows take their time, and so does a new server; what changes something is done once.
-			if lacking == "" {
-				t.Logf("%s\n%s", command, out)
-				return
-			} else if strings.Contains(command, "--yes") || time.Now().After(end) {
-				t.Errorf("%s lacks %q:\n%s", command, lacking, out)
-				return
-			}
+			t.Logf("%s\n%s", command, out)
+			return nil
+		}
+		// Rows take their time, and so does a new server. A command that changes something runs once.
+		if !strings.Contains(command, "--yes") {
+			testutil.Eventually(t, run)
+		} else if err := run(); err != nil {
+			t.Error(err)
 		}
 	}
 	same := func(queries ...string) {
@@ -94,7 +95,7 @@ func TestFromPinot(t *testing.T) {
 	pinot.noFiles.Store(false)
 	f(imports+"--table moved --segments --yes", "copies 2 rows of 1 OFFLINE", "copies 4 rows of 2 REALTIME", "0 made, 0 refused")
 	sum("moved", 15)
-	in.startTask("RealtimeToOfflineSegmentsTask", "moved", func() bool { return in.rowsOf("moved_OFFLINE") == 4 })
+	in.startTask("RealtimeToOfflineSegmentsTask", "moved", "moved_OFFLINE", 4)
 	sum("moved", 15)
 
 	f(imports+"--table stock,history --yes", "history: made", "stock: made")
@@ -118,15 +119,17 @@ func TestFromPinot(t *testing.T) {
 	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot fails")
 }
 
-// startTask asks for a task again and again, until it has done enough.
-func (in *installation) startTask(kind, table string, done func() bool) {
+// startTask requests a task on a table again and again, until the table target has want rows.
+func (in *installation) startTask(kind, table, target string, want int) {
 	in.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
-		status, answer := postAs(in.t, "admin", testPassword, "http://"+in.addrs["controller-addr"]+"/v1/tasks", map[string]string{"type": kind, "table": table})
-		if time.Now().After(end) {
-			in.t.Fatalf("%s is not done with %s: %d %s", kind, table, status, answer)
+	testutil.EventuallyWithin(in.t, 2*testutil.Timeout, func() error {
+		got := in.rowsOf(target)
+		if got == want {
+			return nil
 		}
-	}
+		status, answer := postAs(in.t, "admin", testPassword, "http://"+in.addrs["controller-addr"]+"/v1/tasks", map[string]string{"type": kind, "table": table})
+		return fmt.Errorf("%s has %d rows, want %d; the last request for a %s got %d %s", target, got, want, kind, status, answer)
+	})
 }
 
 func (in *installation) rowsOf(table string) int {

@@ -3,12 +3,14 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"strings"
 	"testing"
-	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestRolesOfPinotUsers(t *testing.T) {
@@ -41,7 +43,7 @@ func postAs(t *testing.T, user, password, url string, doc any) (status int, answ
 	req, _ := http.NewRequestWithContext(t.Context(), http.MethodPost, url, bytes.NewReader(body))
 	req.Header.Set("Content-Type", "application/json")
 	req.SetBasicAuth(user, password)
-	res, err := http.DefaultClient.Do(req)
+	res, err := httpClient.Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,11 +67,12 @@ func sameRights(t *testing.T, pinot, broker, file string) {
 	}
 	for _, line := range strings.Fields(string(raw)) {
 		user, password, _ := strings.Cut(line, ":")
-		for end := time.Now().Add(time.Minute); !reads(broker, user, password, "pg_namespace"); time.Sleep(50 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("the broker does not hear of %s", user)
+		testutil.Eventually(t, func() error {
+			if !reads(broker, user, password, "pg_namespace") {
+				return fmt.Errorf("the broker does not know the user %s", user)
 			}
-		}
+			return nil
+		})
 		for _, table := range []string{"orders", "archive", "stock"} {
 			if there := reads(pinot, user, user, table); there != reads(broker, user, password, table) {
 				t.Errorf("%s reads %s in Pinot: %v, and here the opposite", user, table, there)

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // ingestAsProposed is the command for the table orders with what the files
@@ -18,6 +20,8 @@ func (in *installation) ingestAsProposed(args ...string) *exec.Cmd {
 
 // The same command loads what is new in a folder, and nothing twice.
 func TestIngestOfAGrowingFolder(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	if err := os.Mkdir(filepath.Join(in.dir, "f"), 0o755); err != nil {
 		t.Fatal(err)
@@ -40,6 +44,8 @@ func TestIngestOfAGrowingFolder(t *testing.T) {
 // A sample that misleads is no reason to fail, and a first load that fails
 // leaves nothing.
 func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	var b strings.Builder
 	b.WriteString("id,at\n")
@@ -64,6 +70,8 @@ func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
 
 // What is left out of a load is named and shows in the exit code.
 func TestIngestNamesWhatIsLeftOut(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("f", 1, 10, 0)
 	in.write("f/extra.json", []byte(`{"id":11,"city":"x","discount":5}`))
@@ -75,6 +83,8 @@ func TestIngestNamesWhatIsLeftOut(t *testing.T) {
 
 // A value that does not fit costs its row, in any format. Files of which no row fits replace nothing.
 func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("f", 2, 100, 0)
 	in.write("schema.json", []byte(`{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"INT","notNull":true},

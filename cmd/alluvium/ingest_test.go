@@ -4,17 +4,22 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime"
+	"slices"
+	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -24,6 +29,8 @@ import (
 	"github.com/alluviumdb/alluvium/bench/data"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
 // asProgram makes the test binary the program itself, so that tests can start
@@ -35,8 +42,16 @@ func TestMain(m *testing.M) {
 		main()
 		os.Exit(0)
 	}
+	// Most tests wait for other processes, so more of them than there are cores can run at once.
+	// -parallel on the command line still wins.
+	flag.Set("test.parallel", strconv.Itoa(2*runtime.GOMAXPROCS(0)))
 	os.Exit(m.Run())
 }
+
+// httpClient has its own transport, because closing any httptest.Server closes connections of
+// http.DefaultTransport that a parallel test is about to use. It reuses no connection, because
+// tests kill the process at the other end.
+var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
 
 // installation is a standalone process with a folder of Parquet files.
 type installation struct {
@@ -44,77 +59,79 @@ type installation struct {
 	dir   string
 	addrs map[string]string
 	proc  *exec.Cmd
+	log   bytes.Buffer // of all starts; read it only while the process is not running
 }
 
 const testPassword = "ingest-test"
 
 func program(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, os.Args[0], args...)
-	cmd.Env = append(os.Environ(), asProgram+"=1", "ALLUVIUM_ADMIN_PASSWORD="+testPassword, "ALLUVIUM_USER=admin", "ALLUVIUM_PASSWORD="+testPassword)
+	cmd.Env = append(os.Environ(), asProgram+"=1", "ALLUVIUM_ADMIN_PASSWORD="+testPassword, "ALLUVIUM_USER=admin", "ALLUVIUM_PASSWORD="+testPassword,
+		"PRIVACY_KEY=a key of sixteen bytes or more")
 	return cmd
 }
 
+// install starts an installation. If the test fails, it logs the end of the process's log.
 func install(t *testing.T) *installation {
 	t.Helper()
-	in := &installation{t: t, dir: t.TempDir(), addrs: map[string]string{}}
-	for _, flag := range []string{"controller-addr", "raft-addr", "controller-grpc-addr", "broker-addr", "pg-addr", "server-addr", "server-http-addr"} {
-		in.addrs[flag] = reserve(t)
-	}
+	in := newInstallation(t)
 	in.start()
-	t.Cleanup(func() { in.kill() })
 	return in
 }
 
-var reserved sync.Map // ports that were given out
-
-// reserve returns an address for a process to listen at. Its port is below those that
-// the system gives to connections meanwhile.
-func reserve(t *testing.T) string {
-	t.Helper()
-	for range 1000 {
-		addr := fmt.Sprintf("127.0.0.1:%d", 12_000+rand.IntN(18_000))
-		if _, taken := reserved.LoadOrStore(addr, true); taken {
-			continue
-		}
-		if l, err := net.Listen("tcp", addr); err == nil {
-			l.Close()
-			return addr
-		}
+// newInstallation returns an installation that has not started yet.
+func newInstallation(t *testing.T) *installation {
+	in := &installation{t: t, dir: t.TempDir(), addrs: map[string]string{}}
+	for _, flag := range []string{"controller-addr", "raft-addr", "controller-grpc-addr", "broker-addr", "pg-addr", "server-addr", "server-http-addr"} {
+		in.addrs[flag] = testport.Reserve(t)
 	}
-	t.Fatal("no free port")
-	return ""
+	t.Cleanup(func() {
+		in.kill()
+		if log := in.log.Bytes(); t.Failed() {
+			const maxLogBytes = 8 << 10
+			t.Logf("log of the standalone process:\n%s", log[max(0, len(log)-maxLogBytes):])
+		}
+	})
+	return in
 }
 
-// start starts the process and waits until it is ready.
-func (in *installation) start() {
+// start starts the process and waits until its controller, broker and server are ready.
+func (in *installation) start(flags ...string) {
 	in.t.Helper()
-	args := []string{"standalone", "--data-dir", filepath.Join(in.dir, "data")}
+	args := append([]string{"standalone", "--data-dir", filepath.Join(in.dir, "data")}, flags...)
 	for flag, addr := range in.addrs {
 		args = append(args, "--"+flag, addr)
 	}
-	in.proc = program(context.Background(), args...)
-	var log bytes.Buffer
-	in.proc.Stdout, in.proc.Stderr = &log, &log
-	if err := in.proc.Start(); err != nil {
+	proc := program(context.Background(), args...)
+	proc.Stdout, proc.Stderr = &in.log, &in.log
+	if err := proc.Start(); err != nil {
 		in.t.Fatal(err)
 	}
-	for range 600 {
-		if res, err := http.Get("http://" + in.addrs["controller-addr"] + "/health"); err == nil {
-			res.Body.Close()
-			if res.StatusCode == http.StatusOK {
-				return
-			}
-		}
-		time.Sleep(25 * time.Millisecond)
+	in.proc = proc
+	for _, flag := range []string{"controller-addr", "broker-addr", "server-http-addr"} {
+		testutil.Eventually(in.t, func() error {
+			return probe(in.t.Context(), httpClient, []string{"http://" + in.addrs[flag]}, "/health/readiness", false)
+		})
 	}
-	in.kill()
-	in.t.Fatalf("not ready:\n%s", &log)
+	// A server is ready before it has registered, and until then no table can be created.
+	api := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	api.http.Transport = httpClient.Transport
+	testutil.Eventually(in.t, func() error {
+		var list struct{ Instances []string }
+		err := api.do(in.t.Context(), "GET", "/instances", nil, &list)
+		if err == nil && !strings.Contains(fmt.Sprint(list.Instances), "Server_") {
+			err = fmt.Errorf("no server among the instances %v", list.Instances)
+		}
+		return err
+	})
 }
 
 // kill ends the process with SIGKILL.
 func (in *installation) kill() {
-	in.proc.Process.Signal(syscall.SIGKILL)
-	in.proc.Wait()
+	if in.proc != nil {
+		in.proc.Process.Signal(syscall.SIGKILL)
+		in.proc.Wait()
+	}
 }
 
 const ordersConfig = `{"tableName":"orders","tableType":"OFFLINE","segmentsConfig":{"replication":"1"},
@@ -201,17 +218,13 @@ func (in *installation) run(cmd *exec.Cmd, code int, want ...string) string {
 // count checks the number and the sum of the rows.
 func (in *installation) count(rows int64) {
 	in.t.Helper()
-	var got, distinct int64
-	var err error
-	for range 200 {
-		if got, distinct, err = in.ask(); err == nil && got == rows {
-			break
+	testutil.Eventually(in.t, func() error {
+		got, distinct, err := in.ask()
+		if err == nil && got != rows {
+			err = fmt.Errorf("%d rows (%d distinct), want %d", got, distinct, rows)
 		}
-		time.Sleep(25 * time.Millisecond)
-	}
-	if err != nil || got != rows {
-		in.t.Fatalf("%d rows (%d distinct), want %d; %v", got, distinct, rows, err)
-	}
+		return err
+	})
 }
 
 func (in *installation) ask() (rows, distinct int64, err error) {
@@ -239,7 +252,7 @@ func (in *installation) loads() []testLoad {
 		in.t.Fatal(err)
 	}
 	req.SetBasicAuth("admin", testPassword)
-	res, err := http.DefaultClient.Do(req)
+	res, err := httpClient.Do(req)
 	if err != nil {
 		return nil
 	}
@@ -258,18 +271,42 @@ func (in *installation) loads() []testLoad {
 // awaitStaged waits until a load has so many segments.
 func (in *installation) awaitStaged(n int) {
 	in.t.Helper()
-	for range 4000 {
-		for _, l := range in.loads() {
-			if l.Segments >= n {
-				return
-			}
+	testutil.Eventually(in.t, func() error {
+		loads := in.loads()
+		if !slices.ContainsFunc(loads, func(l testLoad) bool { return l.Segments >= n }) {
+			return fmt.Errorf("no load with %d segments: %v", n, loads)
 		}
-		time.Sleep(5 * time.Millisecond)
+		return nil
+	})
+}
+
+// killIngest runs the ingest command until it has staged n segments, and kills it. A proxy holds
+// back all later uploads, so the load cannot finish before the kill.
+func (in *installation) killIngest(n int, args ...string) {
+	in.t.Helper()
+	controller := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: in.addrs["controller-addr"]})
+	controller.Transport = httpClient.Transport
+	var uploads atomic.Int64
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut && strings.Contains(r.URL.Path, "/segments/") && uploads.Add(1) > int64(n) {
+			io.Copy(io.Discard, r.Body) // the server notices a disconnect only after the body
+			<-r.Context().Done()
+			return
+		}
+		controller.ServeHTTP(w, r)
+	}))
+	defer proxy.Close()
+	cmd := in.ingest(append([]string{"--controller", proxy.URL}, args...)...)
+	if err := cmd.Start(); err != nil {
+		in.t.Fatal(err)
 	}
-	in.t.Fatalf("no load with %d segments: %v", n, in.loads())
+	defer cmd.Wait()
+	defer cmd.Process.Kill()
+	in.awaitStaged(n)
 }
 
 func TestIngest(t *testing.T) {
+	t.Parallel()
 	in := install(t)
 	dir := in.files("first", 3, 1000, 0)
 	in.run(in.ingest(dir), 0, "table orders_OFFLINE created", `loaded 3,000 rows in \d+ segments?, [\d.]+ kB, [\d.]+ s, [\d,]+ rows/s`)
@@ -295,6 +332,8 @@ func TestIngest(t *testing.T) {
 
 // TestIngestIntoTemporalTable: files are one commit, and the same files are committed once.
 func TestIngestIntoTemporalTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	in.write("a.csv", []byte("k,v,vf,vt\n1,\"a\tb\\c\",2024-01-01,2024-02-01\n1,,2024-02-01,\n"))
 	in.write("b.jsonl", []byte(`{"k":2,"v":"line\none","vf":"2024-01-01","other":1}`+"\n"))
@@ -328,6 +367,8 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 }
 
 func TestIngestRefusals(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("files", 1, 10, 0)
 	f := func(want string, args ...string) {
@@ -349,6 +390,8 @@ func TestIngestRefusals(t *testing.T) {
 // A file that breaks off in the middle fails the load, and nothing of the other
 // files is seen.
 func TestIngestOfACorruptFile(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("files", 8, 2000, 0)
 	bad := filepath.Join(dir, "part-005.parquet")
@@ -375,16 +418,12 @@ func TestIngestOfACorruptFile(t *testing.T) {
 
 // A command that is killed goes on where it was when it is given again.
 func TestIngestGoesOnAfterKill(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("files", 24, 4000, 0)
 	args := []string{"--rows-per-segment", "2000", "--workers", "1", dir}
-	first := in.ingest(args...)
-	if err := first.Start(); err != nil {
-		t.Fatal(err)
-	}
-	in.awaitStaged(4)
-	first.Process.Signal(syscall.SIGKILL)
-	first.Wait()
+	in.killIngest(4, args...)
 	if loads := in.loads(); len(loads) != 1 || loads[0].Status != "OPEN" {
 		t.Fatalf("the load was over before the kill: %v", loads)
 	}
@@ -399,16 +438,12 @@ func TestIngestGoesOnAfterKill(t *testing.T) {
 // A table that changed is no reason to load files twice, and none to mix
 // segments of two definitions.
 func TestIngestOfAChangedTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("files", 24, 4000, 0)
 	args := []string{"--rows-per-segment", "2000", "--workers", "1", dir}
-	first := in.ingest(args...)
-	if err := first.Start(); err != nil {
-		t.Fatal(err)
-	}
-	in.awaitStaged(2)
-	first.Process.Signal(syscall.SIGKILL)
-	first.Wait()
+	in.killIngest(2, args...)
 	in.putTable(strings.Replace(ordersConfig, `{"inv`, `{"bloomFilterColumns":["city"],"inv`, 1))
 	in.run(in.ingest(args...), 0, `was changed since load \d+ began`, "loaded 96,000 rows in 48 segments")
 	in.putTable(ordersConfig)
@@ -428,6 +463,8 @@ func (in *installation) putTable(config string) {
 // Controller, broker and server are killed under a running command, which
 // waits for them and goes on.
 func TestIngestOutlivesTheCluster(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	in := install(t)
 	dir := in.files("files", 24, 4000, 0)
 	cmd := in.ingest("--rows-per-segment", "2000", "--workers", "1", dir)

@@ -16,6 +16,7 @@ import (
 
 // TestPreStop runs the hook for pods that come back and for one that does not.
 func TestPreStop(t *testing.T) {
+	t.Parallel()
 	api := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		set := map[string]string{
 			"alluvium-server": `{"spec":{"replicas":3}}`,

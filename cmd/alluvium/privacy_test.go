@@ -10,11 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // shop is an installation with a topic, whose tables know people by customer and by a hashed email.
@@ -44,11 +45,12 @@ func (s *shop) exec(statements ...string) {
 // until waits for what a function tells to be the wanted text.
 func (s *shop) until(what, want string, tell func() string) {
 	s.t.Helper()
-	for end := time.Now().Add(3 * time.Minute); tell() != want; time.Sleep(25 * time.Millisecond) {
-		if time.Now().After(end) {
-			s.t.Fatalf("%s: %s, want %s", what, tell(), want)
+	testutil.EventuallyWithin(s.t, 3*testutil.Timeout, func() error {
+		if got := tell(); got != want {
+			return fmt.Errorf("%s: %s, want %s", what, got, want)
 		}
-	}
+		return nil
+	})
 }
 
 func (s *shop) ask(query string) (answer string) {
@@ -88,7 +90,6 @@ func (s *shop) privacy(code int, want string, args ...string) string {
 }
 
 func openShop(t *testing.T) *shop {
-	t.Setenv("PRIVACY_KEY", "a key of sixteen bytes or more")
 	s := &shop{installation: install(t)}
 	s.api = &client{base: "http://" + s.addrs["controller-addr"], user: "admin", password: testPassword}
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "clicks"))
@@ -115,6 +116,8 @@ func openShop(t *testing.T) *shop {
 var erasing = flag.Bool("erasing", false, "run TestPrivacy to its end, which waits for the files of five tables to be deleted")
 
 func TestPrivacy(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
 	s := openShop(t)
 	const annsPage = "/a-page-that-only-she-saw"
 	s.produce(`{"customer":4711,"email":"ann@example.org","zip":"10115","page":"`+annsPage+`"}`,

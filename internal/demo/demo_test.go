@@ -4,12 +4,18 @@ import (
 	"context"
 	"encoding/json"
 	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.uber.org/goleak"
+
+	"github.com/alluviumdb/alluvium/internal/testutil/testport"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -58,6 +64,32 @@ func TestAppendEventDoesNotAllocate(t *testing.T) {
 	}
 }
 
+// streamDir returns a data directory whose stream has a reserved port. By default the stream prefers
+// port 9092, which a concurrent test could take during a restart.
+func streamDir(t *testing.T) string {
+	t.Helper()
+	dir := t.TempDir()
+	_, port, _ := net.SplitHostPort(testport.Reserve(t))
+	if err := os.WriteFile(filepath.Join(dir, "port"), []byte(port), 0o640); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+func TestKeptPortIsStable(t *testing.T) {
+	dir := t.TempDir()
+	first, err := keptPort(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if l, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(first)); err == nil {
+		defer l.Close() // a second choice would now differ from the first
+	}
+	if second, err := keptPort(dir); err != nil || second != first {
+		t.Errorf("the port changed from %d to %d: %v", first, second, err)
+	}
+}
+
 func ends(t *testing.T, s *Stream) int64 {
 	t.Helper()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(s.Brokers()...))
@@ -75,7 +107,7 @@ func ends(t *testing.T, s *Stream) int64 {
 }
 
 func TestStreamSurvivesRestart(t *testing.T) {
-	dir := t.TempDir()
+	dir := streamDir(t)
 	ctx := context.Background()
 	open := func() *Stream {
 		t.Helper()
@@ -106,7 +138,7 @@ func TestStreamSurvivesRestart(t *testing.T) {
 
 func TestTrimDeletesOldRecords(t *testing.T) {
 	ctx := context.Background()
-	s, err := Start(ctx, Options{DataDir: t.TempDir(), Rate: -1, Logger: slog.Default()})
+	s, err := Start(ctx, Options{DataDir: streamDir(t), Rate: -1, Logger: slog.Default()})
 	if err != nil {
 		t.Fatal(err)
 	}

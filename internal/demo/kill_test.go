@@ -23,7 +23,7 @@ func TestAcknowledgedEventsSurviveKill9(t *testing.T) {
 		runUntilKilled(t, dir, filled)
 		return
 	}
-	dir := t.TempDir()
+	dir := streamDir(t)
 	var last int64
 	for run := range 2 {
 		acked := fillAndKill(t, dir)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestPaceKeepsTheRate(t *testing.T) {
@@ -63,7 +65,7 @@ func TestProduceReachesTheBroker(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	pctx, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
@@ -96,7 +98,7 @@ func TestProduceKinesis(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer fake.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	pctx, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
@@ -108,9 +110,12 @@ func TestProduceKinesis(t *testing.T) {
 	})
 	for range 2 { // a fault is waited out
 		before := fake.Calls("PutRecords")
-		for fake.Calls("PutRecords") < before+5 && ctx.Err() == nil {
-			time.Sleep(time.Millisecond)
-		}
+		testutil.Eventually(t, func() error {
+			if calls := fake.Calls("PutRecords") - before; calls < 5 {
+				return fmt.Errorf("%d calls of PutRecords, want 5", calls)
+			}
+			return nil
+		})
 		fake.Fail("PutRecords", 1, "InvalidSignatureException")
 	}
 	stop()

@@ -10,7 +10,7 @@ import (
 // TestOffsetsGoOnAfterTrim deletes all that is old and restarts: offsets must
 // go on where they stood, because tables hold them.
 func TestOffsetsGoOnAfterTrim(t *testing.T) {
-	ctx, dir := context.Background(), t.TempDir()
+	ctx, dir := context.Background(), streamDir(t)
 	open := func() *Stream {
 		t.Helper()
 		s, err := Start(ctx, Options{DataDir: dir, Rate: -1, Logger: slog.Default()})

@@ -7,8 +7,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // command runs the program against the installation and returns what it prints.
@@ -22,7 +20,6 @@ func (in *installation) command(stdin string, env []string, args ...string) (str
 }
 
 func TestUserCommands(t *testing.T) {
-	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
 	f := func(stdin, want string, env []string, args ...string) {

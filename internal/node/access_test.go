@@ -42,6 +42,7 @@ var pathParam = regexp.MustCompile(`\{\w+\}`)
 
 // TestNothingWithoutCredentials asks every route of every role.
 func TestNothingWithoutCredentials(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	n := guarded(t, nil)
 	var doc struct {

@@ -70,7 +70,9 @@ func TestAnswersToNonsense(t *testing.T) {
 // TestHostileStarts opens connections with bytes that no client sends, at every
 // port, and expects that the process goes on and answers no nonsense.
 func TestHostileStarts(t *testing.T) {
-	n := sharedNode(t)
+	testutil.Slow(t)
+	t.Parallel()
+	n := guarded(t, nil)
 	rng := rand.New(rand.NewPCG(1, 2))
 	startup := func(code uint32, text string) string {
 		b := binary.BigEndian.AppendUint32(nil, uint32(len(text)+8))

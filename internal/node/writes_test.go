@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const writtenSchema = `{"schemaName":"notes","enableColumnBasedNullHandling":true,
@@ -44,6 +45,7 @@ func post(t *testing.T, n *Node, path, body string) {
 }
 
 func TestWrites(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	cfg := testConfig(t)
 	cfg.CopyDir = filepath.Join(cfg.DataDir, "files")

@@ -163,6 +163,20 @@ func TestNodeWithoutDemo(t *testing.T) {
 	}
 }
 
+// TestProductionBinaryWithoutBenchmarks keeps the benchmarks in cmd/alluvium-bench, and test support
+// in the tests.
+func TestProductionBinaryWithoutBenchmarks(t *testing.T) {
+	seen := dependencies(t, "cmd/alluvium")
+	if !seen[module+"internal/node"] {
+		t.Error("cmd/alluvium does not use internal/node: this test checks the wrong package")
+	}
+	for path := range seen {
+		if matchesAny(strings.TrimPrefix(path, module), []string{"bench/", "internal/testutil/"}) {
+			t.Errorf("cmd/alluvium pulls in %s", path)
+		}
+	}
+}
+
 // TestBrokerWithoutLeafExecutor looks at everything that a broker is built of.
 func TestBrokerWithoutLeafExecutor(t *testing.T) {
 	seen := dependencies(t, "broker")

@@ -92,9 +92,8 @@ func start(t testing.TB, cfg Config) *Node {
 	return n
 }
 
-// awaitRegistered waits until the controller knows all roles of a standalone node. The roles
-// register concurrently, so the broker of a new cluster can accept a CREATE TABLE while there is
-// no server to check its stream or to hold its segments.
+// awaitRegistered waits until the controller knows all roles of a standalone node. StartStandalone
+// waits only for the server; the broker and the minion register in the background.
 func awaitRegistered(t testing.TB, n *Node) {
 	t.Helper()
 	testutil.Eventually(t, func() error {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/simd"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -108,6 +109,23 @@ func checkOperations(t *testing.T, n *Node) {
 	f("controller-addr", "/v1/tables/web_transactions/consuming", "CONSUMING")
 	f("controller-addr", "/v1/tables/web_transactions/audit", `"faults":[]`)
 	f("controller-addr", "/tables", "web_transactions")
+}
+
+// The controller asks a server to check the stream of a new table, so a standalone node must not
+// accept statements before its server has registered.
+func TestStandaloneStartsWithRegisteredServer(t *testing.T) {
+	t.Parallel()
+	n, err := StartStandalone(t.Context(), ephemeralConfig(t.TempDir()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	for instance := range n.controller.State().Instances() {
+		if instance.Role == pb.Role_ROLE_SERVER {
+			return
+		}
+	}
+	t.Errorf("no server has registered:\n%s", describe(n))
 }
 
 func TestDataDirIsLocked(t *testing.T) {

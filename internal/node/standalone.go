@@ -5,7 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/server"
 )
 
 // StartStandalone starts all roles in one process. The roles call each other directly.
@@ -27,6 +30,7 @@ func (n *Node) startStandalone(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.awaitServerRegistration(ctx, s)
 	if _, err := n.startBroker(c, scatter.Local{S: s}); err != nil {
 		return err
 	}
@@ -35,6 +39,28 @@ func (n *Node) startStandalone(ctx context.Context) error {
 	}
 	n.log.Info("ready to serve", "took", time.Since(n.started), "ui", n.URL("controller-addr"), "pg", n.cfg.PGAddr)
 	return nil
+}
+
+// serverRegistrationTimeout bounds awaitServerRegistration. A controller with peers may have no
+// quorum yet, and the process must still come up and report its health.
+const serverRegistrationTimeout = 10 * time.Second
+
+// awaitServerRegistration waits until the cluster state lists a server. Without one, the controller
+// would accept the first CREATE TABLE of a new cluster without checking the table's stream.
+func (n *Node) awaitServerRegistration(ctx context.Context, s *server.Server) {
+	ctx, cancel := context.WithTimeout(ctx, serverRegistrationTimeout)
+	defer cancel()
+	_, err := s.View().WaitFor(ctx, func(st *clusterview.State) bool {
+		for _, instance := range st.Instances {
+			if instance.Role == pb.Role_ROLE_SERVER {
+				return true
+			}
+		}
+		return false
+	})
+	if err != nil {
+		n.log.Warn("starting the broker although the server has not registered yet", "err", err)
+	}
 }
 
 // EnsureTable creates a table from Pinot's schema and table config documents unless the table

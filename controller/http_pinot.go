@@ -9,7 +9,7 @@ import (
 )
 
 // pinotRoutes are operations of Pinot's controller that its scripts and tools call.
-// docs/PINOT.md lists all of them; a test writes it from the routes.
+// docs/reference/pinot-controller-api.md lists all of them; a test writes it from the routes.
 func (c *Controller) pinotRoutes() []route {
 	return slices.Concat(
 		c.disableRoutes(),

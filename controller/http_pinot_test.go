@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/PINOT.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/pinot-controller-api.md anew")
 
 // pinotOp is one of Pinot's: a method and a path whose parameters are {}.
 type pinotOp struct{ method, path string }
@@ -38,7 +38,7 @@ func pinotOperations(t *testing.T) (out []pinotOp) {
 }
 
 // TestPinotOperations asks for each operation of Pinot's controller: it is there, or
-// says what to use in its place. docs/PINOT.md tells the same.
+// says what to use in its place. docs/reference/pinot-controller-api.md tells the same.
 func TestPinotOperations(t *testing.T) {
 	c := &Controller{}
 	routes := map[pinotOp]*route{}
@@ -59,38 +59,38 @@ func TestPinotOperations(t *testing.T) {
 			fmt.Fprintf(&doc, "| `%s %s` | %s |\n", rt.method, rt.path, rt.summary)
 		}
 	}
-	doc.WriteString("\n## Refused with 501\n\n| operations | what to do |\n|---|---|\n")
+	doc.WriteString("\n## Unsupported operations (HTTP 501)\n\n| Operations | Alternative |\n|---|---|\n")
 	for _, l := range lacking {
 		fmt.Fprintf(&doc, "| `%s` | %s |\n", strings.Join(l.ops, "`, `"), l.why)
 	}
-	const path = "../docs/PINOT.md"
+	const path = "../docs/reference/pinot-controller-api.md"
 	if *rewrite {
 		if err := os.WriteFile(path, doc.Bytes(), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if old, err := os.ReadFile(path); err != nil || !bytes.Equal(old, doc.Bytes()) {
-		t.Errorf("docs/PINOT.md is not what the routes say (%v): go test ./controller -run TestPinotOperations -rewrite", err)
+		t.Errorf("docs/reference/pinot-controller-api.md is not what the routes say (%v): go test ./controller -run TestPinotOperations -rewrite", err)
 	}
 }
 
-const pinotIntro = `# Pinot's controller operations
+const pinotIntro = `# Pinot controller API
 
-The controller answers the operations of Apache Pinot's controller at the same paths and in the same shapes, so that scripts,
-clients and autoscaling hooks go on working. ` + "`GET /openapi.json`" + ` has the types of parameters, bodies and answers.
-This page is made from the routes by a test.
+The controller implements Apache Pinot's controller API with the same paths and formats, so existing
+scripts, clients and autoscaling hooks continue to work. ` + "`GET /openapi.json`" + ` describes the
+parameters, request bodies and responses. This page is generated from the controller's routes.
 
-What differs everywhere:
+These differences apply to all operations:
 
-- Every call needs a user, and most of them a [privilege](access.md#privileges).
-- An answer has ` + "`warnings`" + ` where a parameter or key has no effect.
-- Errors are ` + "`{\"code\":…,\"error\":…}`" + ` with a sentence.
-- Nothing needs to be asked for that the cluster does by itself (reloads, brokers that follow their tags, uploads that failed):
-  such operations are accepted and tell how far that is.
+- Every call requires authentication, and most require a [privilege](../security/authorization.md#privileges).
+- A response includes ` + "`warnings`" + ` if a parameter or key has no effect.
+- Errors have the form ` + "`{\"code\":…,\"error\":…}`" + `.
+- The cluster reloads segments, updates brokers after tag changes and retries failed uploads
+  automatically. Requests for these actions are accepted and report the progress.
 
-## Served
+## Supported operations
 
-| operation | what it does |
+| Operation | Description |
 |---|---|
 `
 

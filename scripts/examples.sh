@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Every example, and every command of the pages in docs that are about a job: each over a store of its own, whose
-# answers must be those of the page.
+# Runs the examples and the commands in the documentation against temporary instances, and compares
+# the results with those shown on the pages. CONTRIBUTING.md describes which code blocks are run.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 alluvium=${ALLUVIUM:-bin/alluvium}
 log=$(mktemp)
-trap 'rm -f "$log"' EXIT
+combined=$(mktemp)
+trap 'rm -f "$log" "$combined"' EXIT
 
 # run WHAT ARGUMENTS… is quiet unless an answer is another one.
 run() {
@@ -13,10 +14,24 @@ run() {
   echo "$1 ok ($SECONDS s)"
 }
 
+# run_pages FILE… runs the pages in order against one instance, which saves a startup per page.
+# Pages that share an instance must not create tables with the same name.
+run_pages() {
+  cat "$@" > "$combined"
+  run "$*" web-transactions --page "$combined"
+}
+
 python3 examples/answers.py
-for page in load-files follow-a-topic connect-a-tool operate backup upgrade alerts access vectors; do
-  run "docs/$page.md" web-transactions --page "docs/$page.md"
-done
+run_pages README.md docs/getting-started/{quickstart,connect-clients}.md
+run_pages docs/concepts/{tables-and-segments,ingestion-guarantees,indexes}.md
+run_pages docs/ingestion/{kafka,files,insert-and-copy,rejected-records}.md
+run_pages docs/ingestion/{transforms,upsert-dedup-cdc,backfill-and-replay}.md
+run_pages docs/querying/{http-api,joins,window-functions,time-series,json-text-geospatial}.md \
+  docs/querying/{vectors,materialized-views,explain-and-tuning}.md
+run_pages docs/operations/{troubleshooting,monitoring,upgrade,scaling-and-rebalancing}.md \
+  docs/operations/{schema-changes,retention-and-tiering,deleting-data,compaction,workload-management}.md
+run_pages docs/operations/backup-restore.md
+run_pages docs/security/authorization.md
 for example in examples/*/; do
   run "$example" "$(basename "$example")"
 done

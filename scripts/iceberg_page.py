@@ -1,4 +1,4 @@
-"""Runs the lines of Python of docs/iceberg.md and compares what they print with the blocks behind them:
+"""Runs the lines of Python of docs/querying/iceberg.md and compares what they print with the blocks behind them:
 iceberg_page.py PAGE LAKE ENDPOINT, where LAKE is the address that s3://lake stands for."""
 
 import contextlib

@@ -132,7 +132,7 @@ func unrecorded(err error) error {
 	if err == nil {
 		return nil
 	}
-	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement is refused rather than left out of it. See docs/audit.md.")
+	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement is refused rather than left out of it. See docs/security/audit-log.md.")
 }
 
 // auditStarted is called when a statement has been carried out, or has begun to give or take rows.

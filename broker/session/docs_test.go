@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
-// TestSQLPage compares the lists of docs/SQL.md with the registries they are made of.
+// TestSQLPage compares the lists of docs/reference/sql.md with the registries they are made of.
 func TestSQLPage(t *testing.T) {
-	const path = "../../docs/SQL.md"
+	const path = "../../docs/reference/sql.md"
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -32,7 +32,7 @@ func TestSQLPage(t *testing.T) {
 		before, rest, ok := strings.Cut(page, begin)
 		_, after, ok2 := strings.Cut(rest, "<!-- end -->")
 		if !ok || !ok2 {
-			t.Fatalf("docs/SQL.md has no marks for %s", mark)
+			t.Fatalf("docs/reference/sql.md has no marks for %s", mark)
 		}
 		page = before + begin + list + "<!-- end -->" + after
 	}
@@ -43,7 +43,7 @@ func TestSQLPage(t *testing.T) {
 		return
 	}
 	if page != string(data) {
-		t.Error("docs/SQL.md is not what the registries say: go test ./broker/session -run TestSQLPage -rewrite")
+		t.Error("docs/reference/sql.md is not what the registries say: go test ./broker/session -run TestSQLPage -rewrite")
 	}
 }
 

@@ -228,7 +228,7 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 			}
 		case "connectionlimit":
 			if d.Arg.GetInteger().GetIval() >= 0 {
-				err = sqlerr.Unsupported("CONNECTION LIMIT").WithHint("Rules about statements bound how many of a user run at once: see docs/operate.md.")
+				err = sqlerr.Unsupported("CONNECTION LIMIT").WithHint("Rules about statements bound how many of a user run at once: see docs/operations/workload-management.md.")
 			}
 		default:
 			err = sqlerr.Unsupported("the option " + strings.ToUpper(d.Defname) + " of a role")

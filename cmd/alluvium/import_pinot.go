@@ -49,7 +49,7 @@ func newImportPinot() *cobra.Command {
 		Long: `Make the tables and tenants of a running Apache Pinot, whose controller is at URL, in this cluster, so that both read the same streams.
 
 Pinot is only read. Without --yes the command shows what it would do. Tables that exist here are left as they are, so that it can
-be run again. --segments also copies the rows of Pinot's sealed segments. See docs/from-pinot.md.
+be run again. --segments also copies the rows of Pinot's sealed segments. See docs/migration/from-pinot.md.
 
 Pinot's URL may be an argument instead; --controller is then this cluster, as for other commands.`,
 		// This runs before the environment fills in the flags, whose ALLUVIUM_CONTROLLER never means Pinot.

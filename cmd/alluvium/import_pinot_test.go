@@ -11,11 +11,11 @@ import (
 	"time"
 )
 
-// TestFromPinot runs the commands of docs/from-pinot.md. Each is followed there by lines of what it prints.
+// TestFromPinot runs the commands of docs/migration/from-pinot.md. Each is followed there by lines of what it prints.
 func TestFromPinot(t *testing.T) {
 	t.Parallel()
 	in, pinot := install(t), startPinot(t)
-	page, err := os.ReadFile("../../docs/from-pinot.md")
+	page, err := os.ReadFile("../../docs/migration/from-pinot.md")
 	if err != nil {
 		t.Fatal(err)
 	}

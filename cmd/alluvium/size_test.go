@@ -56,7 +56,7 @@ func TestSizeFollowsBenchmarks(t *testing.T) {
 }
 
 func TestSizeOfThePage(t *testing.T) {
-	page, err := os.ReadFile("../../docs/usage.md")
+	page, err := os.ReadFile("../../docs/operations/sizing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,6 +64,6 @@ func TestSizeOfThePage(t *testing.T) {
 	args, rest, _ := strings.Cut(rest, "\n```\n```\n")
 	want, _, _ := strings.Cut(rest, "```")
 	if got := sized(args); got != want {
-		t.Errorf("docs/usage.md does not have\n%s", got)
+		t.Errorf("docs/operations/sizing.md does not have\n%s", got)
 	}
 }

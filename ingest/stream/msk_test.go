@@ -192,7 +192,7 @@ func (m *msk) Throttled(uint32)                      {}
 // the stand-in in the place of its brokers and of Amazon's authority.
 func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	m.t.Helper()
-	page := string(must(os.ReadFile("../../docs/kinesis-and-msk.md")))
+	page := string(must(os.ReadFile("../../docs/ingestion/kinesis-msk.md")))
 	block := regexp.MustCompile("(?s)\n### " + heading + "\n.*?```json\n(.*?)```").FindStringSubmatch(page)[1]
 	cfg, _, _, _, err := schema.ParsePinotTable([]byte(`{"tableName": "t", "tableType": "REALTIME", "segmentsConfig": {"timeColumnName": "at"},
 		"tableIndexConfig": {` + strings.ReplaceAll(block, "/run/secrets", m.dir) + `}}`))

@@ -4,7 +4,7 @@
 // The cluster's state holds roles (pb.User), and objects of two kinds: an ACL for each thing that something
 // was granted on, and policies. A Model is all of that at one moment, Rights are what follows from it for one
 // login. Where PostgreSQL has a rule (chapters "Privileges", "Database Roles" and "Row Security Policies" of its
-// manual) it holds here; docs/access.md lists the differences. The package knows no SQL and no HTTP.
+// manual) it holds here; docs/security/authorization.md lists the differences. The package knows no SQL and no HTTP.
 package access
 
 import (

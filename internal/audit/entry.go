@@ -1,6 +1,6 @@
 // Package audit is the audit trail as all roles know it: what an entry says, which ones the cluster's
 // settings ask for, how a process makes them safe, and the chain of hashes that binds them. Where they
-// are kept is the controllers' business; see docs/audit.md.
+// are kept is the controllers' business; see docs/security/audit-log.md.
 package audit
 
 import (

@@ -51,7 +51,7 @@ func TestPolicy(t *testing.T) {
 	needed := neededActions(t)
 	for action, file := range needed {
 		if !slices.Contains(allowed, action) {
-			t.Errorf("%s needs %s: add it to deploy/aws/policy.json and docs/aws.md", file, action)
+			t.Errorf("%s needs %s: add it to deploy/aws/policy.json and docs/operations/aws.md", file, action)
 		}
 	}
 	for _, action := range allowed {
@@ -59,8 +59,8 @@ func TestPolicy(t *testing.T) {
 			t.Errorf("deploy/aws/policy.json allows %s, which no call needs", action)
 		}
 	}
-	if !strings.Contains(read(t, "docs/aws.md"), text) {
-		t.Error("docs/aws.md has another policy than deploy/aws/policy.json")
+	if !strings.Contains(read(t, "docs/operations/aws.md"), text) {
+		t.Error("docs/operations/aws.md has another policy than deploy/aws/policy.json")
 	}
 }
 

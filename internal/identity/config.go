@@ -25,7 +25,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 )
 
-// Config is the content of --identity-file; docs/identity.md describes it.
+// Config is the content of --identity-file; docs/security/authentication.md describes it.
 type Config struct {
 	OIDC         *OIDCConfig `yaml:"oidc"`
 	LDAP         *LDAPConfig `yaml:"ldap"`

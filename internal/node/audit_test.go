@@ -46,7 +46,7 @@ func TestAudit(t *testing.T) {
 	configure(t, n, auditor, audit.SettingEvents, "all")
 	t.Run("page", func(t *testing.T) {
 		conn := connect(t, n)
-		for _, b := range pages.Blocks(readPage(t, "../../docs/audit.md")) {
+		for _, b := range pages.Blocks(readPage(t, "../../docs/security/audit-log.md")) {
 			if b.Kind != "sql" {
 				continue
 			}

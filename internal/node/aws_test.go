@@ -18,7 +18,7 @@ import (
 // statementOf returns the block of SQL that begins so on the page about Kinesis and MSK.
 func statementOf(t *testing.T, start string) string {
 	t.Helper()
-	return regexp.MustCompile("(?s)```sql\n(" + start + ".*?)```").FindStringSubmatch(readPage(t, "../../docs/kinesis-and-msk.md"))[1]
+	return regexp.MustCompile("(?s)```sql\n(" + start + ".*?)```").FindStringSubmatch(readPage(t, "../../docs/ingestion/kinesis-msk.md"))[1]
 }
 
 // TestKinesisOfAnotherAccount reads aggregates of an on-demand stream with a role and by fan-out, while the

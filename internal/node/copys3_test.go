@@ -22,7 +22,7 @@ func TestIceberg(t *testing.T) {
 	n := start(t, cfg)
 	defer n.Close()
 	lake := fmt.Sprintf("s3://alluvium/lake/%d", time.Now().UnixNano())
-	const page = "../../docs/iceberg.md"
+	const page = "../../docs/querying/iceberg.md"
 	runText(t, connect(t, n), strings.ReplaceAll(readPage(t, page), "s3://lake", lake))
 	if out, err := exec.Command(python, "../../scripts/iceberg_page.py", page, lake, cfg.S3Endpoint).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -77,9 +77,9 @@ func TestTemporalForgets(t *testing.T) {
 	cfg := testConfig(t.TempDir())
 	cfg.DemoStream.Rate = 1
 	n := start(t, cfg)
-	page := readPage(t, "../../docs/temporal.md")
-	_, page, _ = strings.Cut(page, "\n## Forgetting")
-	page, _, _ = strings.Cut(page, "\n## From a stream")
+	page := readPage(t, "../../docs/querying/bitemporal.md")
+	_, page, _ = strings.Cut(page, "\n## History retention")
+	page, _, _ = strings.Cut(page, "\n## Ingest from a stream")
 	runText(t, connect(t, n), page)
 	w := checkWorld(t, n, 5, 24)
 	tagged := len(w.commits) / 3

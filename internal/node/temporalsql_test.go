@@ -312,7 +312,7 @@ func TestTemporal(t *testing.T) {
 	cfg := testConfig(t.TempDir())
 	cfg.DemoStream.Rate, cfg.CopyDir = 1, t.TempDir()
 	n := start(t, cfg)
-	runPage(t, connect(t, n), "../../docs/temporal.md")
+	runPage(t, connect(t, n), "../../docs/querying/bitemporal.md")
 	runPage(t, connect(t, n), "testdata/temporal.md")
 	checkHeldTable(t, n)
 	checkSnapshot(t, n)
@@ -335,9 +335,9 @@ func TestTemporal(t *testing.T) {
 	if got, err := answers(w.conn, "VERIFY rates; VERIFY g; VERIFY cols; VERIFY world; VERIFY constituents"); err != nil || strings.Count(got, "ok") != strings.Count(got, "\n") || got == "" {
 		t.Errorf("VERIFY: %v\n%s", err, got)
 	}
-	runText(t, w.conn, strings.ReplaceAll(readPage(t, "../../docs/iceberg.md"), "s3://lake", "file://"+cfg.CopyDir))
+	runText(t, w.conn, strings.ReplaceAll(readPage(t, "../../docs/querying/iceberg.md"), "s3://lake", "file://"+cfg.CopyDir))
 	checkCopies(t, w.conn, cfg.CopyDir)
-	runPage(t, w.conn, "../../docs/COST.md")
+	runPage(t, w.conn, "../../docs/operations/burst-cost.md")
 	checkLookUps(t, n)
 	checkStream(t, n)
 }

@@ -37,7 +37,8 @@ func TestUsage(t *testing.T) {
 		conn.Close(t.Context())
 	}
 	conn = connect(t, n)
-	for _, b := range pages.Blocks(readPage(t, "../../docs/usage.md")) {
+	page := readPage(t, "../../docs/operations/usage-and-cost.md") + readPage(t, "../../docs/operations/sizing.md")
+	for _, b := range pages.Blocks(page) {
 		if b.Kind != "sql" {
 			continue
 		}

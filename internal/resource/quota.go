@@ -15,7 +15,7 @@ const QuotaPrefix = "alluvium.quota."
 // Measure is something that queries use up over time.
 type Measure int
 
-// The measures, as docs/usage.md has them.
+// The measures, as docs/operations/usage-and-cost.md has them.
 const (
 	Queries  Measure = iota
 	CPU              // seconds

@@ -7,7 +7,7 @@ import (
 )
 
 // Temporal says that a table keeps all that was ever written to it: what is true when, and what was
-// known of it when (docs/temporal.md). It is `temporalConfig` of a table config.
+// known of it when (docs/querying/bitemporal.md). It is `temporalConfig` of a table config.
 type Temporal struct {
 	// Key are the columns that name what a row tells of.
 	Key []string

@@ -5,7 +5,7 @@ type State struct {
 	Code, Name, Meaning, Advice string
 }
 
-// States lists the SQLSTATEs that are raised, by code. docs/ERRORS.md is made of it.
+// States lists the SQLSTATEs that are raised, by code. docs/reference/error-codes.md is made of it.
 var States = []State{
 	{"00000", "successful_completion", "Nothing is wrong.", ""},
 	{"01000", "warning", "The statement had nothing to do; the message says why.", ""},
@@ -19,7 +19,7 @@ var States = []State{
 	{"08006", "connection_failure", "Another process of the cluster could not be reached.", "Try again; `system.instances` shows who is silent."},
 	{"08007", "transaction_resolution_unknown", "The connection to the cluster broke before it told whether the change happened.", "Look before you run it again."},
 	{"08P01", "protocol_violation", "A message is not of PostgreSQL's protocol.", "Look for what else speaks to this port, or for the driver's fault."},
-	{"0A000", "feature_not_supported", "The statement is right, but what it asks for does not exist here.", "The message names it; docs/SQL.md lists what there is."},
+	{"0A000", "feature_not_supported", "The statement is right, but what it asks for does not exist here.", "The message names it; docs/reference/sql.md lists what there is."},
 	{"0LP01", "invalid_grant_operation", "The privilege does not fit the object.", "Grant another one."},
 	{"21000", "cardinality_violation", "A subquery in an expression gave more than one row.", "Add LIMIT 1 or an aggregation."},
 	{"22000", "data_exception", "A value cannot be used so.", "The message names it."},

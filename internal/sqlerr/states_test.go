@@ -12,20 +12,20 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/ERRORS.md anew")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/error-codes.md anew")
 
-const errorsHead = `# Errors
+const errorsHead = `# Error codes
 
-Every error has one of PostgreSQL's SQLSTATEs, over the PostgreSQL wire and in the answers of ` + "`/query/sql`" + `. Texts may change, codes do not.
-This page is made of ` + "`internal/sqlerr/states.go`" + `.
+Every error has a SQLSTATE code, both over the PostgreSQL protocol and in responses from ` + "`/query/sql`" + `. Messages can change, but codes are stable.
+This page is generated from ` + "`internal/sqlerr/states.go`" + `.
 
 | SQLSTATE | Name | Meaning | What to do |
 |---|---|---|---|
 `
 
-// TestErrorsPage compares docs/ERRORS.md with the list.
+// TestErrorsPage compares docs/reference/error-codes.md with the list.
 func TestErrorsPage(t *testing.T) {
-	const page = "../../docs/ERRORS.md"
+	const page = "../../docs/reference/error-codes.md"
 	var b strings.Builder
 	b.WriteString(errorsHead)
 	for _, s := range States {
@@ -37,7 +37,7 @@ func TestErrorsPage(t *testing.T) {
 		}
 	}
 	if have, err := os.ReadFile(page); err != nil || string(have) != b.String() {
-		t.Errorf("docs/ERRORS.md is not what states.go says (%v): go test ./internal/sqlerr -rewrite", err)
+		t.Errorf("docs/reference/error-codes.md is not what states.go says (%v): go test ./internal/sqlerr -rewrite", err)
 	}
 	if !slices.IsSortedFunc(States, func(a, b State) int { return strings.Compare(a.Code, b.Code) }) {
 		t.Error("the list is not sorted by code")

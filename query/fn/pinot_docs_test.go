@@ -10,11 +10,11 @@ import (
 	"testing"
 )
 
-var rewritePage = flag.Bool("rewrite-page", false, "write the lists of docs/pinot-sql.md")
+var rewritePage = flag.Bool("rewrite-page", false, "write the lists of docs/migration/pinot-compatibility.md")
 
-// TestPinotPage compares the lists of docs/pinot-sql.md with what they are made of.
+// TestPinotPage compares the lists of docs/migration/pinot-compatibility.md with what they are made of.
 func TestPinotPage(t *testing.T) {
-	const path = "../../docs/pinot-sql.md"
+	const path = "../../docs/migration/pinot-compatibility.md"
 	data, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -39,6 +39,6 @@ func TestPinotPage(t *testing.T) {
 			t.Fatal(err)
 		}
 	} else if page != string(data) {
-		t.Error("docs/pinot-sql.md is not what the registry says: go test ./query/fn -run TestPinotPage -rewrite-page")
+		t.Error("docs/migration/pinot-compatibility.md is not what the registry says: go test ./query/fn -run TestPinotPage -rewrite-page")
 	}
 }

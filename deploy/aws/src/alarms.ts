@@ -14,7 +14,7 @@ function figure(metricName: string, statistic: "Minimum" | "Maximum") {
   return new cloudwatch.Metric({ namespace: "Alluvium", metricName, dimensionsMap: { Cluster: Aws.STACK_NAME }, statistic, period });
 }
 
-/** Alarms, which docs/aws.md explains, and a dashboard of them. */
+/** Alarms, which docs/operations/aws.md explains, and a dashboard of them. */
 export class Alarms extends Construct {
   readonly topic = new sns.Topic(this, "Topic");
   private readonly widgets: cloudwatch.IWidget[] = [];
@@ -44,7 +44,7 @@ export class Alarms extends Construct {
     const { LESS_THAN_THRESHOLD, GREATER_THAN_THRESHOLD } = cloudwatch.ComparisonOperator;
     const alarm = new cloudwatch.Alarm(this, name, {
       alarmName: `${Aws.STACK_NAME}-${name}`,
-      alarmDescription: `What to do: ${name} in docs/aws.md of Alluvium.`,
+      alarmDescription: `What to do: ${name} in docs/operations/aws.md of Alluvium.`,
       metric,
       comparisonOperator: when === "<" ? LESS_THAN_THRESHOLD : GREATER_THAN_THRESHOLD,
       threshold,

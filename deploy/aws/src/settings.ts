@@ -4,7 +4,7 @@ import * as path from "node:path";
 /** The folder deploy/, seen from build/. */
 export const deploy = path.join(__dirname, "..", "..");
 
-/** What can be set by `cdk deploy -c key=value`; docs/aws.md describes each. */
+/** What can be set by `cdk deploy -c key=value`; docs/operations/aws.md describes each. */
 const defaults = {
   name: "Alluvium",
   binary: path.join(deploy, "..", "dist", "linux_amd64", "alluvium"),

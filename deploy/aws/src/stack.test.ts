@@ -31,7 +31,7 @@ function synth(given: Record<string, unknown>) {
 }
 
 const { stack, template } = synth({});
-const docs = fs.readFileSync(path.join(deploy, "..", "docs", "aws.md"), "utf8");
+const docs = fs.readFileSync(path.join(deploy, "..", "docs", "operations", "aws.md"), "utf8");
 
 function all(type: string, prefix = "", t = template): [string, any][] {
   const found = Object.entries(t.findResources(`AWS::${type}`)).filter(([id]) => id.startsWith(prefix));

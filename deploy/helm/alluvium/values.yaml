@@ -14,11 +14,11 @@ s3Endpoint: ""
 # ever; that needs Helm to reach the cluster, which `helm template` and Argo CD do not.
 existingSecret: ""
 
-# TLS on every port, mutual between roles: a secret with ca.crt, tls.crt and tls.key (docs/tls.md). A cluster that runs
+# TLS on every port, mutual between roles: a secret with ca.crt, tls.crt and tls.key (docs/security/tls.md). A cluster that runs
 # gets there by three upgrades, with the modes allow, prefer and require.
 tls: {secret: "", mode: require}
 
-# A secret with identity.yaml (docs/identity.md) and the files that it names, below /etc/alluvium/identity.
+# A secret with identity.yaml (docs/security/authentication.md) and the files that it names, below /etc/alluvium/identity.
 identitySecret: ""
 
 serviceAccount:

@@ -199,8 +199,8 @@ test("a temporal table shows its commits, what changed, and both times of a key"
   await run("DROP TABLE e2e_rates");
 });
 
-test("the commands of docs/dashboards.md work", { skip: process.env.UI_PASSWORD && "they have no password" }, () => {
-  const page = readFileSync(new URL("../../../../docs/dashboards.md", import.meta.url), "utf8");
+test("the commands of docs/querying/dashboards.md work", { skip: process.env.UI_PASSWORD && "they have no password" }, () => {
+  const page = readFileSync(new URL("../../../../docs/querying/dashboards.md", import.meta.url), "utf8");
   const commands = [...page.matchAll(/```sh\n([\s\S]*?)```/g)].map((m) => m[1].replaceAll("http://127.0.0.1:9000", base));
   assert.ok(commands.length >= 3);
   for (const c of commands) execFileSync("bash", ["-ec", `curl() { command curl --fail-with-body "$@"; }\n${c}`]);

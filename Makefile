@@ -46,7 +46,7 @@ FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
 .PHONY: build run modules bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
-	chaos vulncheck nightly release image deploy-check cluster-up cluster-down generate clean
+	chaos vulncheck nightly docs release image deploy-check cluster-up cluster-down generate clean
 
 # The console and the Go modules are downloaded at the same time.
 build:
@@ -137,6 +137,10 @@ vulncheck: build
 # The long runs; they take hours.
 nightly: bench-tools
 	scripts/nightly.sh
+
+# Builds the documentation site in dist/docs and fails on broken links. Requires Python 3.11.
+docs:
+	scripts/docs.sh
 
 # Archives, packages, bills of materials and checksums in dist/: make release PLATFORMS=linux/arm64 VERSION=1.0.0
 release: ui

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/steps.sh
 
-all_suites=(sources demo examples pgclients identity api deploy peers cluster)
+all_suites=(sources demo examples docs pgclients identity api deploy peers cluster)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -74,6 +74,9 @@ suite_demo() {
 # The examples, the commands in the documentation, and the console of a cluster.
 suite_examples() { concurrently check_console scripts/examples.sh; }
 check_console() { scripts/console-check.sh "$work/console"; }
+
+# The documentation site and its links.
+suite_docs() { scripts/docs.sh; }
 
 # PostgreSQL drivers and tools.
 suite_pgclients() { scripts/pg-clients.sh; }

@@ -6,12 +6,12 @@ package rowpath
 import (
 	"fmt"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -79,7 +79,7 @@ func decodeAppend(b *testing.B, keep bool) {
 	b.SetBytes(int64(size / len(records)))
 	b.ReportAllocs()
 	b.ResetTimer()
-	before := processorTime()
+	before := testutil.CPUTime()
 	var s *mutable.Segment
 	var j *journal.Journal
 	var out ingest.Decoded
@@ -112,14 +112,5 @@ func decodeAppend(b *testing.B, keep bool) {
 		}
 	}
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "rows/s")
-	b.ReportMetric(float64(processorTime()-before)/float64(b.N), "cpu-ns/row")
-}
-
-// processorTime returns the user and system time of this process, ns.
-func processorTime() int64 {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return u.Utime.Nano() + u.Stime.Nano()
+	b.ReportMetric(float64(testutil.CPUTime()-before)/float64(b.N), "cpu-ns/row")
 }

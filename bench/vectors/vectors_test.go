@@ -13,12 +13,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -201,19 +201,12 @@ func search(b *testing.B, seg segment.Segment, asked [][]float32, f filter, want
 		run(i)
 		recall += hnswtest.Recall(found, want[i]) / checked
 	}
-	before := processorTime(b)
+	before := testutil.CPUTime()
 	for i := checked; b.Loop(); i++ {
 		run(i)
 	}
-	b.ReportMetric(float64(processorTime(b)-before)/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64(testutil.CPUTime()-before)/float64(b.N), "cpu-ns/op")
 	b.ReportMetric(recall, "recall")
-}
-
-// processorTime is what the process has used, in nanoseconds. Unlike the clock it does not count others on the machine.
-func processorTime(b *testing.B) int64 {
-	var u syscall.Rusage
-	must(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
-	return u.Utime.Nano() + u.Stime.Nano()
 }
 
 func must(b *testing.B, err error) {

@@ -12,12 +12,14 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -313,16 +315,16 @@ func TestListAndCancel(t *testing.T) {
 	done := make(chan *reply, 1)
 	go func() { done <- post(t, h, sqlBody{"sql": "SELECT * FROM stuck"}) }()
 	var running map[string]string
-	for range 1000 {
-		_, raw := call(h, "GET", "/queries", nil)
+	testutil.Eventually(t, func() error {
+		status, raw := call(h, "GET", "/queries", nil)
 		if err := json.Unmarshal(raw, &running); err != nil {
 			t.Fatal(err)
 		}
-		if len(running) > 0 {
-			break
+		if len(running) == 0 {
+			return fmt.Errorf("no query is running: status %d, %s", status, raw)
 		}
-		time.Sleep(time.Millisecond)
-	}
+		return nil
+	})
 	for id, sql := range running {
 		if sql != "SELECT * FROM stuck" {
 			t.Errorf("running %s", sql)
@@ -341,14 +343,16 @@ func TestListAndCancel(t *testing.T) {
 
 // TestClientHangsUp checks that a statement ends with its request.
 func TestClientHangsUp(t *testing.T) {
-	h := newHandler(t, testengine.New(t), nil)
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
-	defer cancel()
-	w := httptest.NewRecorder()
-	h.ServeHTTP(w, httptest.NewRequest("POST", "/query/sql", strings.NewReader(`{"sql":"SELECT * FROM stuck"}`)).WithContext(ctx))
-	if !strings.Contains(w.Body.String(), `"errorCode":503`) {
-		t.Errorf("answer %s", w.Body)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := newHandler(t, testengine.New(t), nil)
+		ctx, cancel := context.WithTimeout(context.Background(), 30*time.Millisecond)
+		defer cancel()
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, httptest.NewRequest("POST", "/query/sql", strings.NewReader(`{"sql":"SELECT * FROM stuck"}`)).WithContext(ctx))
+		if !strings.Contains(w.Body.String(), `"errorCode":503`) {
+			t.Errorf("answer %s", w.Body)
+		}
+	})
 }
 
 func FuzzRequest(f *testing.F) {

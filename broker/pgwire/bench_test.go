@@ -1,14 +1,12 @@
-//go:build unix
-
 package pgwire
 
 import (
 	"context"
-	"syscall"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // BenchmarkSimpleSelect runs a prepared statement over a small table through a
@@ -27,24 +25,15 @@ func BenchmarkSimpleSelect(b *testing.B) {
 			}
 			run() // prepares
 			b.ReportAllocs()
-			before := cpuTime(b)
+			before := testutil.CPUTime()
 			for b.Loop() {
 				run()
 			}
-			b.ReportMetric(float64((cpuTime(b)-before).Microseconds())/float64(b.N), "cpu-µs/op")
+			b.ReportMetric(float64((testutil.CPUTime()-before).Microseconds())/float64(b.N), "cpu-µs/op")
 		})
 	}
 	f("constant", "SELECT 1::int8")
 	f("row", "SELECT id FROM events WHERE product = $1", "shoes")
 	f("count", "SELECT count(*) FROM events WHERE id < $1", int64(3))
 	f("simple protocol", "SELECT id FROM events WHERE product = $1", pgx.QueryExecModeSimpleProtocol, "shoes")
-}
-
-func cpuTime(b *testing.B) time.Duration {
-	b.Helper()
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -15,10 +15,13 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // selfSigned makes a certificate for this host.
@@ -69,7 +72,7 @@ func TestRequireTLS(t *testing.T) {
 		defer close(done)
 		newConn(s, server).serve()
 	}()
-	client.SetDeadline(time.Now().Add(5 * time.Second))
+	client.SetDeadline(time.Now().Add(testutil.Timeout))
 	go client.Write(framed(startupPacket(0, "user", "admin", "database", "alluvium")))
 	if body := string(readUntil(t, client, 'E')); !strings.Contains(body, "28000") {
 		t.Errorf("answer %q", body)
@@ -90,7 +93,7 @@ func open(t testing.TB, s *Server) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(5 * time.Second))
+	nc.SetDeadline(time.Now().Add(testutil.Timeout))
 	return nc
 }
 
@@ -150,7 +153,7 @@ func TestBadStartups(t *testing.T) {
 
 func TestLoginSettings(t *testing.T) {
 	conn, err := dial(t, serve(t, newServer(t, nil)),
-		login+"&application_name=app&options=-c%20statement_timeout%3D700%20--timezone%3DAsia/Tokyo&unheard_of=1&client_encoding='utf-8'")
+		login+"&application_name=app&options=-c%20statement_timeout%3D70700%20--timezone%3DAsia/Tokyo&unheard_of=1&client_encoding='utf-8'")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -162,7 +165,7 @@ func TestLoginSettings(t *testing.T) {
 		}
 	}
 	f("application_name", "app")
-	f("statement_timeout", "700ms")
+	f("statement_timeout", "70700ms")
 	f("timezone", "Asia/Tokyo")
 	f("client_encoding", "UTF8")
 	for _, name := range []string{"server_version", "server_encoding", "client_encoding", "DateStyle", "IntervalStyle", "TimeZone",
@@ -175,65 +178,57 @@ func TestLoginSettings(t *testing.T) {
 }
 
 func TestIdleTransactionEnds(t *testing.T) {
-	conn := mustDial(t, serve(t, newServer(t, nil)))
-	fe := conn.PgConn().Frontend()
-	play(t, fe, "Q SET idle_in_transaction_session_timeout = 50")
-	time.Sleep(100 * time.Millisecond) // idle outside a transaction is no matter
-	if got := play(t, fe, "Q BEGIN"); !strings.Contains(got, "BEGIN") {
-		t.Fatal(got)
-	}
-	m, err := fe.Receive()
-	if e, ok := m.(*pgproto3.ErrorResponse); !ok || e.Code != "25P03" || e.Severity != "FATAL" {
-		t.Errorf("message %v, %v", m, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
+		play(t, fe, "Q SET idle_in_transaction_session_timeout = 50")
+		time.Sleep(100 * time.Millisecond) // idle outside a transaction is no matter
+		if got := play(t, fe, "Q BEGIN"); !strings.Contains(got, "BEGIN") {
+			t.Fatal(got)
+		}
+		m, err := fe.Receive()
+		if e, ok := m.(*pgproto3.ErrorResponse); !ok || e.Code != "25P03" || e.Severity != "FATAL" {
+			t.Errorf("message %v, %v", m, err)
+		}
+	})
 }
 
 // TestDrainOfABusyConnection lets a statement end, and cancels one that does
 // not.
 func TestDrainOfABusyConnection(t *testing.T) {
-	f := func(sql string, want ...string) {
-		t.Helper()
-		s := newServer(t, nil)
-		fe := mustDial(t, serve(t, s)).PgConn().Frontend()
-		fe.Send(&pgproto3.Query{String: sql})
-		if err := fe.Flush(); err != nil {
-			t.Fatal(err)
-		}
-		waitRunning(t, s)
-		ctx, cancel := context.WithTimeout(context.Background(), 400*time.Millisecond)
-		defer cancel()
-		drained := make(chan struct{})
-		go func() {
-			s.Drain(ctx)
-			close(drained)
-		}()
-		var got []string
-		for {
-			m, err := fe.Receive()
-			if err != nil {
-				break
+	synctest.Test(t, func(t *testing.T) {
+		f := func(sql string, want ...string) {
+			t.Helper()
+			s := newServer(t, nil)
+			fe := dialPipe(t, s).PgConn().Frontend()
+			fe.Send(&pgproto3.Query{String: sql})
+			if err := fe.Flush(); err != nil {
+				t.Fatal(err)
 			}
-			got = append(got, show(m))
+			synctest.Wait()
+			ctx, cancel := context.WithTimeout(context.Background(), 400*time.Millisecond)
+			defer cancel()
+			drained := make(chan struct{})
+			go func() {
+				s.Drain(ctx)
+				close(drained)
+			}()
+			var got []string
+			for {
+				m, err := fe.Receive()
+				if err != nil {
+					break
+				}
+				got = append(got, show(m))
+			}
+			<-drained
+			if strings.Join(got, "\n") != strings.Join(want, "\n") {
+				t.Errorf("%s: got %q, want %q", sql, got, want)
+			}
 		}
-		<-drained
-		if strings.Join(got, "\n") != strings.Join(want, "\n") {
-			t.Errorf("%s: got %q, want %q", sql, got, want)
-		}
-	}
-	const end = "FATAL 57P01 terminating connection due to administrator command"
-	f("SELECT pg_sleep(0.2)", "RowDescription pg_sleep:2278", "DataRow ", "CommandComplete SELECT 1", "ReadyForQuery I", end)
-	f("SELECT count(*) FROM stuck", "RowDescription count:20", end)
-}
-
-func waitRunning(t testing.TB, s *Server) {
-	t.Helper()
-	for range 500 {
-		if len(s.cfg.Engine.Running()) > 0 {
-			return
-		}
-		time.Sleep(2 * time.Millisecond)
-	}
-	t.Fatal("nothing runs")
+		const end = "FATAL 57P01 terminating connection due to administrator command"
+		f("SELECT pg_sleep(0.2)", "RowDescription pg_sleep:2278", "DataRow ", "CommandComplete SELECT 1", "ReadyForQuery I", end)
+		f("SELECT count(*) FROM stuck", "RowDescription count:20", end)
+	})
 }
 
 func TestCloseTellsIdleClients(t *testing.T) {
@@ -256,38 +251,39 @@ func (nopListener) Close() error { return nil }
 // TestCancelWhileWaitingForServers cancels a statement that waits, and checks
 // that the connection goes on and that a late or foreign key does nothing.
 func TestCancelWhileWaitingForServers(t *testing.T) {
-	s := newServer(t, nil)
-	addr := serve(t, s)
-	conn, other := mustDial(t, addr), mustDial(t, addr)
-	ctx := context.Background()
-	errs := make(chan error, 1)
-	go func() {
-		_, err := conn.Exec(ctx, "SELECT * FROM stuck")
-		errs <- err
-	}()
-	waitRunning(t, s)
-	if err := other.PgConn().CancelRequest(ctx); err != nil {
-		t.Fatal(err)
-	}
-	select {
-	case err := <-errs:
-		t.Fatalf("another session's key cancelled the statement: %v", err)
-	case <-time.After(50 * time.Millisecond):
-	}
-	start := time.Now()
-	if err := conn.PgConn().CancelRequest(ctx); err != nil {
-		t.Fatal(err)
-	}
-	if err := <-errs; sqlstate(err) != "57014" || time.Since(start) > time.Second {
-		t.Errorf("%v after %v", err, time.Since(start))
-	}
-	if err := conn.PgConn().CancelRequest(ctx); err != nil {
-		t.Fatal(err)
-	}
-	var one int
-	if err := conn.QueryRow(ctx, "SELECT 1").Scan(&one); err != nil || one != 1 {
-		t.Errorf("afterwards: %d, %v", one, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, nil)
+		conn, other := dialPipe(t, s), dialPipe(t, s)
+		ctx := context.Background()
+		errs := make(chan error, 1)
+		go func() {
+			_, err := conn.Exec(ctx, "SELECT * FROM stuck")
+			errs <- err
+		}()
+		synctest.Wait()
+		if err := other.PgConn().CancelRequest(ctx); err != nil {
+			t.Fatal(err)
+		}
+		select {
+		case err := <-errs:
+			t.Fatalf("another session's key cancelled the statement: %v", err)
+		case <-time.After(50 * time.Millisecond):
+		}
+		start := time.Now()
+		if err := conn.PgConn().CancelRequest(ctx); err != nil {
+			t.Fatal(err)
+		}
+		if err := <-errs; sqlstate(err) != "57014" || time.Since(start) > 0 {
+			t.Errorf("%v after %v", err, time.Since(start))
+		}
+		if err := conn.PgConn().CancelRequest(ctx); err != nil {
+			t.Fatal(err)
+		}
+		var one int
+		if err := conn.QueryRow(ctx, "SELECT 1").Scan(&one); err != nil || one != 1 {
+			t.Errorf("afterwards: %d, %v", one, err)
+		}
+	})
 }
 
 // TestTerminate ends sessions by SQL: one that runs a statement, one that waits in a

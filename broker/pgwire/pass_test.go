@@ -6,12 +6,12 @@ import (
 	"io"
 	"net"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5"
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestCancelAtAnotherBroker sends cancellations to a broker that has not the session, as a
@@ -19,36 +19,33 @@ import (
 func TestCancelAtAnotherBroker(t *testing.T) {
 	const secret = "what brokers know"
 	var home string
-	broker := func(number uint32, secret string) string {
+	broker := func(number uint32, secret string) (*Server, string) {
 		elsewhere := func(ctx context.Context, r session.CancelRequest) bool {
 			return session.BrokerOf(r.PID) != number && Peers{Secret: secret}.Cancel(ctx, home, r)
 		}
-		return serve(t, newServer(t, func(c *Config) {
+		s := newServer(t, func(c *Config) {
 			c.Secret = secret
 			c.Engine = testengine.New(t).Engine(session.Config{Number: number, Elsewhere: elsewhere})
-		}))
+		})
+		return s, serve(t, s)
 	}
-	home = broker(1, secret)
-	other, stranger := broker(2, secret), broker(3, "a guess")
+	homeServer, home := broker(1, secret)
+	_, other := broker(2, secret)
+	_, stranger := broker(3, "a guess")
 
 	conn := mustDial(t, home)
 	run := func(cancel func()) error {
 		t.Helper()
-		ctx, stop := context.WithTimeout(context.Background(), 20*time.Second)
+		ctx, stop := context.WithTimeout(context.Background(), testutil.Timeout)
 		defer stop()
 		ended := make(chan error, 1)
 		go func() {
 			_, err := conn.PgConn().Exec(ctx, "SELECT * FROM stuck").ReadAll()
 			ended <- err
 		}()
-		for {
-			select {
-			case err := <-ended:
-				return err
-			case <-time.After(20 * time.Millisecond):
-				cancel() // again, until the statement runs
-			}
-		}
+		waitRunning(t, homeServer)
+		cancel()
+		return <-ended
 	}
 	if err := run(func() { sendCancel(t, other, conn) }); sqlstate(err) != "57014" {
 		t.Errorf("a key at another broker: %v", err)

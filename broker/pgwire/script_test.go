@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgproto3"
@@ -247,16 +248,18 @@ func showError(m *pgproto3.ErrorResponse) string {
 // TestSuspendedPortalsStandStill checks that the statement timeout bounds each
 // turn of a portal, not the pauses of the client.
 func TestSuspendedPortalsStandStill(t *testing.T) {
-	fe := mustDial(t, serve(t, newServer(t, nil))).PgConn().Frontend()
-	play(t, fe, "Q BEGIN\nQ SET statement_timeout = 150")
-	first := play(t, fe, "P - - SELECT n FROM numbers\nB - -\nE - 1\nS")
-	time.Sleep(250 * time.Millisecond)
-	second := play(t, fe, "E - 1\nS")
-	if !strings.Contains(first, "PortalSuspended") || !strings.Contains(second, "PortalSuspended") {
-		t.Errorf("first\n%ssecond\n%s", first, second)
-	}
-	third := play(t, fe, "P - - SELECT n FROM stuck\nB - -\nE - 1\nS")
-	if !strings.Contains(third, "57014") {
-		t.Errorf("third\n%s", third)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		fe := dialPipe(t, newServer(t, nil)).PgConn().Frontend()
+		play(t, fe, "Q BEGIN\nQ SET statement_timeout = 150")
+		first := play(t, fe, "P - - SELECT n FROM numbers\nB - -\nE - 1\nS")
+		time.Sleep(250 * time.Millisecond)
+		second := play(t, fe, "E - 1\nS")
+		if !strings.Contains(first, "PortalSuspended") || !strings.Contains(second, "PortalSuspended") {
+			t.Errorf("first\n%ssecond\n%s", first, second)
+		}
+		third := play(t, fe, "P - - SELECT n FROM stuck\nB - -\nE - 1\nS")
+		if !strings.Contains(third, "57014") {
+			t.Errorf("third\n%s", third)
+		}
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"net"
@@ -18,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -71,7 +73,7 @@ func serve(t testing.TB, s *Server) string {
 
 func dial(t testing.TB, addr, options string) (*pgx.Conn, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	who, params, _ := strings.Cut(options, "?")
 	conn, err := pgx.Connect(ctx, "postgres://"+who+"@"+addr+"/alluvium?"+params)
@@ -90,6 +92,38 @@ func mustDial(t testing.TB, addr string) *pgx.Conn {
 		t.Fatal(err)
 	}
 	return conn
+}
+
+// dialPipe logs in over an in-memory connection, so that the server and the client can run inside
+// a synctest bubble. Cancel requests of the client use pipes too.
+func dialPipe(t testing.TB, s *Server) *pgx.Conn {
+	t.Helper()
+	cfg, err := pgx.ParseConfig("postgres://admin:secret@127.0.0.1/alluvium?sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.DialFunc = func(context.Context, string, string) (net.Conn, error) {
+		client, server := net.Pipe()
+		s.start(loopbackConn{server})
+		return client, nil
+	}
+	conn, err := pgx.ConnectConfig(t.Context(), cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close(context.Background()) })
+	return conn
+}
+
+// waitRunning waits until the server runs a statement.
+func waitRunning(t testing.TB, s *Server) {
+	t.Helper()
+	testutil.Eventually(t, func() error {
+		if len(s.cfg.Engine.Running()) == 0 {
+			return fmt.Errorf("no statement is running; sessions: %+v", s.cfg.Engine.Activities())
+		}
+		return nil
+	})
 }
 
 func sqlstate(err error) string {
@@ -227,33 +261,41 @@ func TestPortalSuspends(t *testing.T) {
 	}
 }
 
+// TestCancelAndTimeout interrupts a statement that computes. It runs in real time, because the
+// clock of a synctest bubble stands still while a goroutine computes.
 func TestCancelAndTimeout(t *testing.T) {
-	conn := mustDial(t, serve(t, newServer(t, nil)))
+	s := newServer(t, nil)
+	conn := mustDial(t, serve(t, s))
 	const long = "SELECT count(*) FROM generate_series(1, 100000) a, generate_series(1, 100000) b WHERE a + b = -1"
 	ctx := context.Background()
+	errs := make(chan error, 1)
 	go func() {
-		time.Sleep(100 * time.Millisecond)
-		conn.PgConn().CancelRequest(ctx)
+		_, err := conn.Exec(ctx, long)
+		errs <- err
 	}()
-	start := time.Now()
-	if _, err := conn.Exec(ctx, long); sqlstate(err) != "57014" || time.Since(start) > 2*time.Second {
-		t.Errorf("cancelled: %v after %v", err, time.Since(start))
-	}
-	if _, err := conn.Exec(ctx, "SET statement_timeout = 50"); err != nil {
+	waitRunning(t, s)
+	start := testutil.CPUTime()
+	if err := conn.PgConn().CancelRequest(ctx); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := conn.Exec(ctx, long); sqlstate(err) != "57014" {
+	err := <-errs
+	if used := testutil.CPUTime() - start; sqlstate(err) != "57014" || used > 2*time.Second {
+		t.Errorf("cancelled: %v after %v of CPU time", err, used)
+	}
+	// The error rolls the setting back, so the next statement has no timeout to miss.
+	if _, err := conn.Exec(ctx, "SET LOCAL statement_timeout = 50; "+long); sqlstate(err) != "57014" {
 		t.Errorf("timed out: %v", err)
 	}
-	if _, err := conn.Exec(ctx, "SELECT 1"); err != nil {
-		t.Errorf("afterwards: %v", err)
+	var timeout string
+	if err := conn.QueryRow(ctx, "SELECT current_setting('statement_timeout')").Scan(&timeout); err != nil || timeout != "0" {
+		t.Errorf("afterwards: statement_timeout %q, %v", timeout, err)
 	}
 }
 
 func TestDrain(t *testing.T) {
 	s := newServer(t, nil)
 	conn := mustDial(t, serve(t, s))
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	s.Drain(ctx)
 	if ctx.Err() != nil {
@@ -272,7 +314,7 @@ func rawConn(t testing.TB, s *Server) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { nc.Close() })
-	nc.SetDeadline(time.Now().Add(5 * time.Second))
+	nc.SetDeadline(time.Now().Add(testutil.Timeout))
 	p := startupPacket(0, "user", "admin", "database", "alluvium")
 	nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(p)+4)), p...))
 	readUntil(t, nc, 'Z')
@@ -335,7 +377,7 @@ func FuzzServe(f *testing.F) {
 			c := newConn(s, loopbackConn{server})
 			c.serve()
 		}()
-		client.SetDeadline(time.Now().Add(10 * time.Second))
+		client.SetDeadline(time.Now().Add(testutil.Timeout))
 		go io.Copy(io.Discard, client)
 		p := startupPacket(0, "user", "admin", "database", "alluvium", "statement_timeout", "200")
 		client.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(p)+4)), p...))
@@ -343,7 +385,7 @@ func FuzzServe(f *testing.F) {
 		client.Close()
 		select {
 		case <-done:
-		case <-time.After(10 * time.Second):
+		case <-time.After(testutil.Timeout):
 			t.Fatal("the connection hangs")
 		}
 	})

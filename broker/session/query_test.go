@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"go.uber.org/goleak"
@@ -17,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -227,47 +229,73 @@ func TestExplainAnalyze(t *testing.T) {
 	f("EXPLAIN ANALYZE SELECT 1 / (id - 1) FROM events", sqlerr.DivisionByZero)
 }
 
-func TestLimits(t *testing.T) {
-	e := testengine.New(t).Engine(session.Config{MaxStatementTime: 300 * time.Millisecond})
-	f := func(set, sql, code, text string) {
+const timeoutMessage = "canceling statement due to statement timeout"
+
+// longStatement returns a megabyte of SQL.
+func longStatement() string {
+	return "SELECT 1 WHERE " + strings.Repeat("1 = 1 AND ", 100_000) + "true"
+}
+
+// TestTimeoutInterruptsComputation runs in real time, because the clock of a synctest bubble stands
+// still while a goroutine computes.
+func TestTimeoutInterruptsComputation(t *testing.T) {
+	e := testengine.New(t).Engine(session.Config{})
+	f := func(timeout, sql string) {
 		t.Helper()
 		s := openSession(t, e, session.Options{})
-		if set != "" {
-			mustAsk(t, s, set)
+		mustAsk(t, s, "BEGIN; SET LOCAL statement_timeout = "+timeout)
+		start := testutil.CPUTime()
+		if _, err := ask(s, sql); sqlerr.Code(err) != sqlerr.QueryCanceled || !strings.Contains(err.Error(), timeoutMessage) {
+			t.Errorf("%.80s: %v, want a statement timeout", sql, err)
 		}
-		start := time.Now()
-		_, err := ask(s, sql)
-		if sqlerr.Code(err) != code || !strings.Contains(err.Error(), text) {
-			t.Errorf("%s after %q: %v, want SQLSTATE %s", sql, set, err, code)
+		if used := testutil.CPUTime() - start; used > 30*time.Second {
+			t.Errorf("%.80s ended after %v of CPU time", sql, used)
 		}
-		if took := time.Since(start); took > 30*time.Second {
-			t.Errorf("%s ended after %v", sql, took)
-		}
-		got, err := ask(s, "SELECT 1")
-		for err != nil && time.Since(start) < time.Minute { // it has the same few milliseconds, on a busy machine
-			got, err = ask(s, "SELECT 1")
-		}
-		if err != nil || strings.Join(got.rows, "\n") != "1" {
-			t.Errorf("afterwards: %v, %v", got, err)
+		// ROLLBACK removes the timeout, which any statement could miss on a loaded machine.
+		if got := mustAsk(t, s, "ROLLBACK; SELECT 1"); got != "1" {
+			t.Errorf("afterwards: %s", got)
 		}
 	}
-	const timeout = "canceling statement due to statement timeout"
-	f("SET statement_timeout = 50", "SELECT * FROM stuck", sqlerr.QueryCanceled, timeout)
-	f("SET statement_timeout = 50", "SELECT pg_sleep(100)", sqlerr.QueryCanceled, timeout)
-	f("SET statement_timeout = 50", "SELECT count(*) FROM numbers a, numbers b, numbers c WHERE a.n + b.n + c.n = -1", sqlerr.QueryCanceled, timeout)
-	f("SET statement_timeout = 50", "EXPLAIN ANALYZE SELECT * FROM stuck", sqlerr.QueryCanceled, timeout)
-	f("", "SELECT * FROM stuck", sqlerr.QueryCanceled, timeout)
-	f("SET statement_timeout = '1h'", "SELECT * FROM stuck", sqlerr.QueryCanceled, timeout)
-	f("SET memory_limit = '64kB'", "SELECT a.n FROM numbers a JOIN numbers b ON a.n = b.n ORDER BY a.n", sqlerr.OutOfMemory, "")
-	f("SET memory_limit = '64kB'", "SELECT n, count(*) FROM numbers GROUP BY n", sqlerr.OutOfMemory, "")
-	f("", "SELECT 1 / (id - 1) FROM events", sqlerr.DivisionByZero, "division")
-	// Parsing and planning have the time and the memory of the statement.
-	long := "SELECT 1 WHERE " + strings.Repeat("1 = 1 AND ", 100_000) + "true"
-	f("SET statement_timeout = 1", long, sqlerr.QueryCanceled, timeout)
-	f("SET memory_limit = '1MB'", long, sqlerr.OutOfMemory, "1 MB")
-	// Functions do not make what is beyond the limit.
-	f("SET memory_limit = '16MB'", "SELECT length(replace(repeat('x', 100000), 'x', repeat('y', 100000)))", sqlerr.OutOfMemory, "16 MB")
-	f("SET memory_limit = '16MB'", "SELECT repeat('x', 100000000 + id::int) FROM events", sqlerr.OutOfMemory, "16 MB")
+	f("50", "SELECT count(*) FROM numbers a, numbers b, numbers c WHERE a.n + b.n + c.n = -1")
+	f("1", longStatement()) // the timeout covers parsing and planning
+}
+
+// TestLimits runs on a virtual clock, so only statements that wait can time out.
+func TestLimits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := testengine.New(t).Engine(session.Config{MaxStatementTime: 300 * time.Millisecond})
+		f := func(set, sql, code, text string) {
+			t.Helper()
+			s := openSession(t, e, session.Options{})
+			if set != "" {
+				mustAsk(t, s, set)
+			}
+			start := time.Now()
+			_, err := ask(s, sql)
+			if sqlerr.Code(err) != code || !strings.Contains(err.Error(), text) {
+				t.Errorf("%s after %q: %v, want SQLSTATE %s", sql, set, err, code)
+			}
+			if took := time.Since(start); took > 300*time.Millisecond {
+				t.Errorf("%s ended after %v", sql, took)
+			}
+			if got, err := ask(s, "SELECT 1"); err != nil || strings.Join(got.rows, "\n") != "1" {
+				t.Errorf("afterwards: %v, %v", got, err)
+			}
+		}
+		f("SET statement_timeout = 50", "SELECT * FROM stuck", sqlerr.QueryCanceled, timeoutMessage)
+		f("SET statement_timeout = 50", "SELECT pg_sleep(100)", sqlerr.QueryCanceled, timeoutMessage)
+		f("SET statement_timeout = 50", "EXPLAIN ANALYZE SELECT * FROM stuck", sqlerr.QueryCanceled, timeoutMessage)
+		f("", "SELECT * FROM stuck", sqlerr.QueryCanceled, timeoutMessage)
+		f("SET statement_timeout = '1h'", "SELECT * FROM stuck", sqlerr.QueryCanceled, timeoutMessage)
+		f("SET memory_limit = '64kB'", "SELECT a.n FROM numbers a JOIN numbers b ON a.n = b.n ORDER BY a.n", sqlerr.OutOfMemory, "")
+		f("SET memory_limit = '64kB'", "SELECT n, count(*) FROM numbers GROUP BY n", sqlerr.OutOfMemory, "")
+		f("", "SELECT 1 / (id - 1) FROM events", sqlerr.DivisionByZero, "division")
+		// The memory limit covers parsing and planning.
+		f("SET memory_limit = '1MB'", longStatement(), sqlerr.OutOfMemory, "1 MB")
+		// Functions do not make what is beyond the limit.
+		f("SET memory_limit = '16MB'", "SELECT length(replace(repeat('x', 100000), 'x', repeat('y', 100000)))", sqlerr.OutOfMemory, "16 MB")
+		f("SET memory_limit = '16MB'", "SELECT repeat('x', 100000000 + id::int) FROM events", sqlerr.OutOfMemory, "16 MB")
+	})
 }
 
 // TestBlockedStatements are refused by the name of the rule.
@@ -386,75 +414,78 @@ func TestPartialResults(t *testing.T) {
 }
 
 func TestRunningAndCancel(t *testing.T) {
-	e := testengine.New(t).Engine(session.Config{})
-	s := openSession(t, e, session.Options{Remote: "here", Params: map[string]string{"application_name": "test"}})
-	errs := make(chan error)
-	go func() {
-		_, err := ask(s, "SELECT * FROM stuck")
-		errs <- err
-	}()
-	q := waitForQuery(t, e)
-	pid, _ := s.Key()
-	if q.SQL != "SELECT * FROM stuck" || q.PID != pid || q.User != "admin" || q.App != "test" || q.Remote != "here" {
-		t.Errorf("running %+v", q)
-	}
-	if e.Cancel("nothing", "") || e.Cancel(q.ID, "somebody else") || !e.Cancel(q.ID, "") {
-		t.Error("cancellation by id")
-	}
-	if err := <-errs; sqlerr.Code(err) != sqlerr.QueryCanceled || !strings.Contains(err.Error(), "user request") {
-		t.Errorf("error %v", err)
-	}
-	if n := len(e.Running()); n != 0 {
-		t.Errorf("%d statements still run", n)
-	}
-	go func() {
-		_, err := ask(s, "SELECT * FROM stuck")
-		errs <- err
-	}()
-	waitForQuery(t, e)
-	reader := openSession(t, e, session.Options{User: "bob", Reader: true})
-	if got := mustAsk(t, reader, fmt.Sprintf("SELECT pg_cancel_backend(%d), current_setting('is_superuser')", pid)); got != "f|off" {
-		t.Errorf("a reader cancels what is another's: %s", got)
-	}
-	other := openSession(t, e, session.Options{})
-	if got := mustAsk(t, other, fmt.Sprintf("SELECT pg_cancel_backend(%d)", pid)); got != "t" {
-		t.Errorf("pg_cancel_backend: %s", got)
-	}
-	if err := <-errs; sqlerr.Code(err) != sqlerr.QueryCanceled {
-		t.Errorf("error %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		e := testengine.New(t).Engine(session.Config{})
+		s := openSession(t, e, session.Options{Remote: "here", Params: map[string]string{"application_name": "test"}})
+		errs := make(chan error)
+		go func() {
+			_, err := ask(s, "SELECT * FROM stuck")
+			errs <- err
+		}()
+		q := waitForQuery(t, e)
+		pid, _ := s.Key()
+		if q.SQL != "SELECT * FROM stuck" || q.PID != pid || q.User != "admin" || q.App != "test" || q.Remote != "here" {
+			t.Errorf("running %+v", q)
+		}
+		if e.Cancel("nothing", "") || e.Cancel(q.ID, "somebody else") || !e.Cancel(q.ID, "") {
+			t.Error("cancellation by id")
+		}
+		if err := <-errs; sqlerr.Code(err) != sqlerr.QueryCanceled || !strings.Contains(err.Error(), "user request") {
+			t.Errorf("error %v", err)
+		}
+		if n := len(e.Running()); n != 0 {
+			t.Errorf("%d statements still run", n)
+		}
+		go func() {
+			_, err := ask(s, "SELECT * FROM stuck")
+			errs <- err
+		}()
+		waitForQuery(t, e)
+		reader := openSession(t, e, session.Options{User: "bob", Reader: true})
+		if got := mustAsk(t, reader, fmt.Sprintf("SELECT pg_cancel_backend(%d), current_setting('is_superuser')", pid)); got != "f|off" {
+			t.Errorf("a reader cancels what is another's: %s", got)
+		}
+		other := openSession(t, e, session.Options{})
+		if got := mustAsk(t, other, fmt.Sprintf("SELECT pg_cancel_backend(%d)", pid)); got != "t" {
+			t.Errorf("pg_cancel_backend: %s", got)
+		}
+		if err := <-errs; sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("error %v", err)
+		}
+	})
 }
 
+// waitForQuery returns the running statement once every goroutine of the bubble is blocked.
 func waitForQuery(t *testing.T, e *session.Engine) session.RunningQuery {
 	t.Helper()
-	for range 1000 {
-		if qs := e.Running(); len(qs) > 0 {
-			return qs[0]
-		}
-		time.Sleep(time.Millisecond)
+	synctest.Wait()
+	running := e.Running()
+	if len(running) == 0 {
+		t.Fatalf("no statement is running; sessions: %+v", e.Activities())
 	}
-	t.Fatal("nothing runs")
-	return session.RunningQuery{}
+	return running[0]
 }
 
 // TestCallerGoesAway ends the context that the caller gave, as an HTTP client
 // does that hangs up.
 func TestCallerGoesAway(t *testing.T) {
-	e := testengine.New(t).Engine(session.Config{})
-	s := openSession(t, e, session.Options{})
-	stmts, err := s.Parse("SELECT * FROM stuck")
-	if err != nil {
-		t.Fatal(err)
-	}
-	p, err := s.Prepare(context.Background(), &stmts[0], nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), 20*time.Millisecond, errors.New("gone"))
-	defer cancel()
-	if _, err := execute(ctx, s, p); sqlerr.Code(err) != sqlerr.QueryCanceled {
-		t.Errorf("error %v", err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		e := testengine.New(t).Engine(session.Config{})
+		s := openSession(t, e, session.Options{})
+		stmts, err := s.Parse("SELECT * FROM stuck")
+		if err != nil {
+			t.Fatal(err)
+		}
+		p, err := s.Prepare(context.Background(), &stmts[0], nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeoutCause(context.Background(), 20*time.Millisecond, errors.New("gone"))
+		defer cancel()
+		if _, err := execute(ctx, s, p); sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("error %v", err)
+		}
+	})
 }
 
 // TestManySessions runs statements of many sessions at once while tables

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/objstore/s3test"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -103,7 +104,7 @@ func (f *follower) read(n int) error {
 	for len(f.names) < n {
 		b, err := f.r.Fetch(ctx)
 		if err != nil {
-			return err
+			return fmt.Errorf("after %d of %d records: %w", len(f.names), n, err)
 		}
 		for i, rec := range b.Records {
 			var v struct{ N string }
@@ -155,10 +156,25 @@ func TestEachFinishedFileOnce(t *testing.T) {
 	}
 }
 
+// notify signals a channel of capacity 1 without blocking.
+func notify(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
 // Servers that look side by side agree on one order, in which no file is twice.
 func TestSourcesAgree(t *testing.T) {
 	w := newWorld(t)
 	const files = 60
+	listed := make(chan struct{}, 1)
+	w.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
+		if r.URL.Query().Has("list-type") {
+			notify(listed)
+		}
+		return false
+	})
 	var followers []*follower
 	var wg sync.WaitGroup
 	for range 3 {
@@ -171,8 +187,15 @@ func TestSourcesAgree(t *testing.T) {
 		})
 	}
 	for i := range files {
+		// One file for each listing, so that the sources see different sets of new files.
+		select {
+		case <-listed:
+		case <-time.After(testutil.Timeout):
+			t.Errorf("no source lists the bucket after %d of %d files", i, files)
+			wg.Wait()
+			return
+		}
 		w.put(fmt.Sprintf("p/%d.json", i*37%files), fmt.Sprint(i))
-		time.Sleep(2 * time.Millisecond)
 	}
 	wg.Wait()
 	for _, f := range followers {
@@ -316,16 +339,24 @@ func TestFaultsOfTheStore(t *testing.T) {
 type fakeQueue struct {
 	mu       sync.Mutex
 	messages map[string]string
+	sent     chan struct{} // signalled by send
 }
 
 func (q *fakeQueue) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	time.Sleep(5 * time.Millisecond)
-	q.mu.Lock()
-	defer q.mu.Unlock()
 	var in struct {
-		Entries []struct{ ReceiptHandle string }
+		WaitTimeSeconds int
+		Entries         []struct{ ReceiptHandle string }
 	}
 	json.NewDecoder(r.Body).Decode(&in)
+	if q.length() == 0 { // long polling
+		select {
+		case <-q.sent:
+		case <-r.Context().Done():
+		case <-time.After(time.Duration(in.WaitTimeSeconds) * time.Second):
+		}
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for _, e := range in.Entries {
 		delete(q.messages, e.ReceiptHandle)
 	}
@@ -336,14 +367,19 @@ func (q *fakeQueue) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	json.NewEncoder(w).Encode(map[string]any{"Messages": out})
 }
 
-func (q *fakeQueue) send(bodies ...string) (before int) {
+func (q *fakeQueue) send(bodies ...string) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	before = len(q.messages)
 	for _, b := range bodies {
 		q.messages[b] = b
 	}
-	return before
+	notify(q.sent)
+}
+
+func (q *fakeQueue) length() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.messages)
 }
 
 func notification(bucket, key string) string {
@@ -352,7 +388,7 @@ func notification(bucket, key string) string {
 
 func TestQueue(t *testing.T) {
 	w := newWorld(t)
-	q := &fakeQueue{messages: map[string]string{}}
+	q := &fakeQueue{messages: map[string]string{}, sent: make(chan struct{}, 1)}
 	srv := httptest.NewServer(q)
 	t.Cleanup(srv.Close)
 	w.put("p/old.json", "old")
@@ -368,7 +404,7 @@ func TestQueue(t *testing.T) {
 	f.expect("sns")
 	q.send(`{"detail-type":"Object Created","detail":{"bucket":{"name":"in"},"object":{"key":"p/bridge.json"}}}`)
 	f.expect("bridge")
-	if left := q.send(); left > 0 {
+	if left := q.length(); left > 0 {
 		t.Errorf("%d messages are left", left)
 	}
 }

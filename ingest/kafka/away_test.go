@@ -4,7 +4,6 @@ import (
 	"net"
 	"strconv"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
@@ -26,6 +25,7 @@ func persistent(t *testing.T, dir string, port int) *kfake.Cluster {
 // partition and starts it again: the reader goes on by itself, without a gap or
 // a repeated record.
 func TestBrokerAwayAndBack(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	c := persistent(t, dir, 0)
 	_, text, err := net.SplitHostPort(c.ListenAddrs()[0])
@@ -50,9 +50,7 @@ func TestBrokerAwayAndBack(t *testing.T) {
 		failed <- err
 		got <- batch
 	}()
-	for b.events.retryCount() == 0 && b.ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-	}
+	b.awaitRetry()
 	c = persistent(t, dir, port)
 	defer c.Close()
 	b.produce(5, 5)

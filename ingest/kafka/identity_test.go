@@ -3,12 +3,12 @@ package kafka
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // drop deletes the topic.
@@ -22,16 +22,10 @@ func (b *bed) drop() {
 // remake makes the topic; brokers refuse it for a moment after it was deleted.
 func (b *bed) remake(partitions int32) {
 	b.t.Helper()
-	for {
+	testutil.Eventually(b.t, func() error {
 		_, err := b.admin.CreateTopic(b.ctx, partitions, 1, nil, b.topic)
-		if err == nil {
-			break
-		}
-		if b.ctx.Err() != nil {
-			b.t.Fatal(err)
-		}
-		time.Sleep(10 * time.Millisecond)
-	}
+		return err
+	})
 	b.client.PurgeTopicsFromClient(b.topic)
 }
 

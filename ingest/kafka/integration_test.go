@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // realBed makes a topic on the broker that ALLUVIUM_TEST_KAFKA names.
@@ -76,14 +77,13 @@ func TestRealGrowthAndRetention(t *testing.T) {
 	expect(t, "retention", ms, keep)
 	count := func(want int) {
 		t.Helper()
-		for b.ctx.Err() == nil { // brokers learn of a change a moment later
+		testutil.Eventually(t, func() error { // brokers learn of a change a moment later
 			parts, err := b.src.Partitions(b.ctx)
-			if err == nil && len(parts) == want {
-				return
+			if err == nil && len(parts) != want {
+				return fmt.Errorf("%d partitions, want %d", len(parts), want)
 			}
-			time.Sleep(20 * time.Millisecond)
-		}
-		t.Fatalf("never saw %d partitions", want)
+			return err
+		})
 	}
 	count(2)
 	if _, err := b.admin.CreatePartitions(b.ctx, 1, b.topic); err != nil {

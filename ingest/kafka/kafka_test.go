@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -52,7 +53,7 @@ func newBed(t testing.TB, partitions int32, props map[string]string) *bed {
 // openBed opens a source and a test client over running brokers.
 func openBed(t testing.TB, brokers []string, topic string, props map[string]string) *bed {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	t.Cleanup(cancel)
 	b := &bed{t: t, ctx: ctx, brokers: brokers, topic: topic, events: &recorder{}}
 	var err error
@@ -167,6 +168,17 @@ func (r *recorder) retryCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.retries
+}
+
+// awaitRetry waits until the source has reported a retry.
+func (b *bed) awaitRetry() {
+	b.t.Helper()
+	testutil.Eventually(b.t, func() error {
+		if b.events.retryCount() == 0 {
+			return errors.New("the source has reported no retry")
+		}
+		return nil
+	})
 }
 
 func numbers(first, n int) []string {
@@ -428,6 +440,7 @@ func TestCompressedTopics(t *testing.T) {
 }
 
 func TestFetchErrorsAreRetried(t *testing.T) {
+	t.Parallel()
 	f := func(name string, fault error) {
 		t.Run(name, func(t *testing.T) {
 			b := newBed(t, 1, nil)
@@ -494,22 +507,17 @@ func TestBrokerAwayIsReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer r.Close()
-	ctx, cancel := context.WithTimeout(b.ctx, 3*time.Second)
+	ctx, cancel := context.WithCancel(b.ctx)
 	defer cancel()
-	done := make(chan struct{})
+	fetched := make(chan error, 1)
 	go func() {
-		defer close(done)
-		for ctx.Err() == nil && b.events.retryCount() == 0 {
-			time.Sleep(5 * time.Millisecond)
-		}
-		cancel()
+		_, err := r.Fetch(ctx)
+		fetched <- err
 	}()
-	if _, err := r.Fetch(ctx); ctx.Err() == nil {
-		t.Errorf("got %v", err)
-	}
-	<-done
-	if b.events.retryCount() == 0 {
-		t.Error("no retry was reported while no broker answers")
+	b.awaitRetry()
+	cancel()
+	if err := <-fetched; !errors.Is(err, context.Canceled) {
+		t.Errorf("Fetch returned %v, want it to retry until it is cancelled", err)
 	}
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestOptionsRefuse(t *testing.T) {
@@ -117,9 +118,20 @@ func TestMSKIAMUsesTheDefaultChain(t *testing.T) {
 	}
 }
 
+// loginTimeout bounds a login. The client retries a rejected login until its deadline, so only a
+// login that must succeed gets a timeout that is long enough for a loaded machine.
+func loginTimeout(succeeds bool) time.Duration {
+	if succeeds {
+		return testutil.Timeout
+	}
+	return testutil.Scale(time.Second/2, 2*time.Second)
+}
+
 func TestSASL(t *testing.T) {
+	t.Parallel()
 	for mechanism, module := range loginModules {
 		t.Run(mechanism, func(t *testing.T) {
+			t.Parallel()
 			c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, topic), kfake.EnableSASL(), kfake.Superuser(mechanism, "ann", "s3cret"))
 			if err != nil {
 				t.Fatal(err)
@@ -127,7 +139,7 @@ func TestSASL(t *testing.T) {
 			defer c.Close()
 			f := func(pass string, want bool) {
 				t.Helper()
-				ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
+				ctx, cancel := context.WithTimeout(context.Background(), loginTimeout(want))
 				defer cancel()
 				src, _, err := Open(ctx, &schema.StreamConfig{Topic: topic, Properties: map[string]string{
 					"stream.kafka.broker.list": c.ListenAddrs()[0], "security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": mechanism,
@@ -197,7 +209,7 @@ func TestTLSWithClientCertificate(t *testing.T) {
 		for i := 0; i < len(extra); i += 2 {
 			props[extra[i]] = extra[i+1]
 		}
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+		ctx, cancel := context.WithTimeout(context.Background(), loginTimeout(want))
 		defer cancel()
 		src, _, err := Open(ctx, &schema.StreamConfig{Topic: topic, Properties: props}, nil)
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // realBed makes a stream at the endpoint that ALLUVIUM_TEST_KINESIS names.
@@ -47,14 +48,14 @@ func realBed(t *testing.T, shards int32) *bed {
 // settle waits until the stream can be changed and written to.
 func (b *bed) settle() {
 	b.t.Helper()
-	for {
+	testutil.Eventually(b.t, func() error {
 		out, err := b.client.DescribeStreamSummary(b.ctx, &kinesis.DescribeStreamSummaryInput{StreamName: &b.stream})
 		b.must(err)
-		if out.StreamDescriptionSummary.StreamStatus == types.StreamStatusActive {
-			return
+		if status := out.StreamDescriptionSummary.StreamStatus; status != types.StreamStatusActive {
+			return fmt.Errorf("stream %s is %s", b.stream, status)
 		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return nil
+	})
 }
 
 func TestRealReadAndResume(t *testing.T) {
@@ -126,10 +127,10 @@ func TestRealFanOut(t *testing.T) {
 	byARN := *b
 	byARN.hub, byARN.stream = NewHub(), stream.arn
 	src := byARN.pushed(map[string]string{"endpoint": b.src.stream.endpoint})
-	for err = errNotActive; err != nil && b.ctx.Err() == nil; time.Sleep(100 * time.Millisecond) {
-		_, err = src.consumer.find(b.ctx, stream.identity)
-	}
-	b.must(err)
+	testutil.Eventually(t, func() error {
+		_, err := src.consumer.find(b.ctx, stream.identity)
+		return err
+	})
 	r := b.follow(src, trimHorizon)
 	values, first := b.read(r, 1)
 	expect(t, "values", values, numbers(0, 4))

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -61,7 +62,7 @@ func newBed(t testing.TB, shards int) *bed {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { fake.Close() })
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	t.Cleanup(cancel)
 	b := &bed{t: t, ctx: ctx, fake: fake, stream: "events", events: &recorder{}, clock: &clock{now: time.UnixMilli(startMillis)}}
 	fake.SetClock(b.clock.Now)

@@ -3,6 +3,7 @@ package kinesis
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestTrimmedRecordsAreReported(t *testing.T) {
@@ -98,6 +100,17 @@ func TestExplicitOffsetThatWasTrimmed(t *testing.T) {
 	expect(t, "values", values, numbers(2, 2))
 }
 
+// awaitRetries waits until the source has reported n retries in total.
+func (b *bed) awaitRetries(n int) {
+	b.t.Helper()
+	testutil.Eventually(b.t, func() error {
+		if got := b.events.retryCount(); got < n {
+			return fmt.Errorf("the source has reported %d retries, want %d", got, n)
+		}
+		return nil
+	})
+}
+
 func TestStreamMadeAnew(t *testing.T) {
 	b := newBed(t, 1)
 	b.put(0, 3)
@@ -105,9 +118,7 @@ func TestStreamMadeAnew(t *testing.T) {
 	_, err := b.client.DeleteStream(b.ctx, &kinesis.DeleteStreamInput{StreamName: &b.stream})
 	b.must(err)
 	r := b.open(0, trimHorizon)
-	for b.events.retryCount() == 0 && b.ctx.Err() == nil {
-		time.Sleep(time.Millisecond) // the stream is waited for
-	}
+	b.awaitRetries(1) // the reader waits for the stream
 	b.create(1)
 	b.put(10, 9)
 	values, _ := b.read(r, 9)
@@ -117,11 +128,9 @@ func TestStreamMadeAnew(t *testing.T) {
 	p, err := decodeOffset(last.Next)
 	b.must(err)
 	p.seq.Lsh(p.seq, 1)
-	stray := b.open(0, p.offset())
 	before := b.events.retryCount()
-	for b.events.retryCount() == before && b.ctx.Err() == nil {
-		time.Sleep(time.Millisecond)
-	}
+	stray := b.open(0, p.offset())
+	b.awaitRetries(before + 1)
 	ctx, cancel := context.WithTimeout(b.ctx, time.Millisecond)
 	defer cancel()
 	if _, err := stray.Fetch(ctx); !errors.Is(err, context.DeadlineExceeded) {

@@ -39,6 +39,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // msk stands in for a cluster of Amazon MSK with one record: brokers behind TLS, and
@@ -273,13 +274,17 @@ func TestMSKRefusals(t *testing.T) {
 			_, err := r.Fetch(ctx)
 			fetched <- err
 		}()
-		got := ""
-		for ; !strings.Contains(got, want) && ctx.Err() == nil; time.Sleep(5 * time.Millisecond) {
+		testutil.Eventually(t, func() error {
+			var got string
 			m.set(func() { got = fmt.Sprint(m.fault) })
-		}
+			if !strings.Contains(got, want) {
+				return fmt.Errorf("the source reported %q, want %q", got, want)
+			}
+			return nil
+		})
 		m.set(mend)
 		if err := <-fetched; err != nil {
-			t.Fatalf("%v; it told %s, want %s", err, got, want)
+			t.Fatalf("the reader did not recover from %q: %v", want, err)
 		}
 	}
 	allow := func() { m.key, m.denied = "MACHINE", nothing }

@@ -63,7 +63,7 @@ var rules = []rule{
 	{"internal/pages", nil},
 	{"internal/sqllogic", nil},
 	{"internal/simd", nil},
-	{"internal/simd/simdtest", []string{"internal/simd"}},
+	{"internal/simd/simdtest", []string{"internal/simd", "internal/testutil"}},
 
 	// The interfaces that queries and storage share.
 	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/jsonmatch", "internal/fulltext", "internal/geo"}},

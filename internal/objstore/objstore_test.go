@@ -16,6 +16,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws/retry"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/johannesboyne/gofakes3"
 	"github.com/johannesboyne/gofakes3/backend/s3mem"
 )
@@ -223,6 +225,11 @@ func faultyS3(t *testing.T, n int32, status int, code string) Store {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.Close() })
+	// Keep the number of attempts, but not the SDK's seconds of backoff between them.
+	client := &s.(*s3Store).client
+	client.Store(s3.New(client.Load().Options(), func(o *s3.Options) {
+		o.Retryer = retry.AddWithMaxBackoffDelay(o.Retryer, time.Millisecond)
+	}))
 	return s
 }
 
@@ -233,9 +240,7 @@ func TestS3Faults(t *testing.T) {
 	}
 	f := func(status int, code string, transient bool) {
 		t.Helper()
-		ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
-		defer cancel()
-		err := faultyS3(t, 1000, status, code).Put(ctx, "k", strings.NewReader("abc"), 3)
+		err := put(faultyS3(t, 1000, status, code))
 		if err == nil || IsTransient(err) != transient {
 			t.Errorf("%d %s: %v", status, code, err)
 		}

@@ -1,47 +1,56 @@
 package objstore
 
 import (
+	"bufio"
+	"context"
 	"errors"
 	"io"
+	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
 // A store that hangs is given up, one that is slow is not.
 func TestImpatient(t *testing.T) {
-	const limit = time.Second
-	done := make(chan struct{})
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/hangs" {
-			select {
-			case <-done:
-			case <-r.Context().Done():
+	synctest.Test(t, func(t *testing.T) {
+		const limit = time.Second
+		serve := func(conn net.Conn) {
+			defer conn.Close()
+			r, err := http.ReadRequest(bufio.NewReader(conn))
+			if err != nil {
+				t.Error(err)
+				return
 			}
-			return
+			if r.URL.Path == "/hangs" {
+				io.Copy(io.Discard, conn) // until the client gives up
+				return
+			}
+			io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 8\r\n\r\n")
+			for range 8 {
+				time.Sleep(limit / 5)
+				io.WriteString(conn, "x")
+			}
 		}
-		for range 8 {
-			time.Sleep(limit / 5)
-			w.Write([]byte("x"))
-			http.NewResponseController(w).Flush()
+		tr := impatient(&http.Transport{DialContext: func(context.Context, string, string) (net.Conn, error) {
+			client, server := net.Pipe()
+			go serve(server)
+			return client, nil
+		}}, limit)
+		defer tr.CloseIdleConnections()
+		c := &http.Client{Transport: tr}
+		if _, err := c.Get("http://store/hangs"); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a store that hangs: %v", err)
 		}
-	}))
-	defer srv.Close()
-	defer close(done)
-	tr := impatient(&http.Transport{}, limit)
-	defer tr.CloseIdleConnections()
-	c := &http.Client{Transport: tr}
-	if _, err := c.Get(srv.URL + "/hangs"); !errors.Is(err, os.ErrDeadlineExceeded) {
-		t.Errorf("a store that hangs: %v", err)
-	}
-	res, err := c.Get(srv.URL + "/slow")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer res.Body.Close()
-	if b, err := io.ReadAll(res.Body); err != nil || len(b) != 8 {
-		t.Errorf("a slow store: %q, %v", b, err)
-	}
+		res, err := c.Get("http://store/slow")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer res.Body.Close()
+		if b, err := io.ReadAll(res.Body); err != nil || len(b) != 8 {
+			t.Errorf("a slow store: %q, %v", b, err)
+		}
+	})
 }

@@ -2,6 +2,7 @@ package resource
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -36,24 +37,17 @@ func TestUsage(t *testing.T) {
 }
 
 func TestTurnsTellWaiting(t *testing.T) {
-	turns := NewTurns(1)
-	done := make(chan struct{})
-	turns.take(done, standing{})
-	go func() {
-		for !turns.anyoneWaits() {
-			time.Sleep(time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		turns := NewTurns(1)
+		done := make(chan struct{})
+		turns.take(done, standing{})
+		go func() {
+			time.Sleep(20 * time.Millisecond)
+			turns.give()
+		}()
+		turns.take(done, standing{})
+		if w := turns.waitedFor(); w != 20*time.Millisecond {
+			t.Errorf("waited %s", w)
 		}
-		time.Sleep(20 * time.Millisecond)
-		turns.give()
-	}()
-	turns.take(done, standing{})
-	if w := turns.waitedFor(); w < 15*time.Millisecond {
-		t.Errorf("waited %s", w)
-	}
-}
-
-func (t *Turns) anyoneWaits() bool {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return len(t.waiting) > 0
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -201,13 +202,13 @@ func BenchmarkTimestampIndex(b *testing.B) {
 		b.Run(fmt.Sprint(g), func(b *testing.B) {
 			seg := timeSegment(b, 1_000_000, 1, g...)
 			leaf := timeLeaf(b, nil, trunc(b, fn.Postgres, "date_trunc", "day", 1))
-			e, cpu := New(Config{Workers: -1}), cpuTime()
+			e, cpu := New(Config{Workers: -1}), testutil.CPUTime()
 			for b.Loop() {
 				if _, err := e.RunLeaf(testContext(), leaf, []segment.Segment{seg}, Options{}, func(*column.Batch) error { return nil }); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-cpu).Nanoseconds())/1e6/float64(b.N), "cpu-ms/op")
+			b.ReportMetric(float64((testutil.CPUTime()-cpu).Nanoseconds())/1e6/float64(b.N), "cpu-ms/op")
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -142,13 +143,13 @@ func BenchmarkRange(b *testing.B) {
 				leaf := rangeLeaf(filter)
 				leaf.Output, leaf.Aggregate = nil, true
 				b.Run(fmt.Sprintf("indexed=%v/%s/%.2f%%", indexed, name, float64(share)/1e4), func(b *testing.B) {
-					e, cpu := New(Config{Workers: -1}), cpuTime()
+					e, cpu := New(Config{Workers: -1}), testutil.CPUTime()
 					for b.Loop() {
 						if _, err := e.RunLeaf(testContext(), leaf, []segment.Segment{seg}, Options{}, func(*column.Batch) error { return nil }); err != nil {
 							b.Fatal(err)
 						}
 					}
-					b.ReportMetric(float64((cpuTime()-cpu).Nanoseconds())/1e3/float64(b.N), "cpu-us/op")
+					b.ReportMetric(float64((testutil.CPUTime()-cpu).Nanoseconds())/1e3/float64(b.N), "cpu-us/op")
 				})
 			}
 		}

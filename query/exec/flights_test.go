@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -41,139 +41,142 @@ func sharedTable(t *testing.T) (*Engine, *gatedSegment, *plan.Leaf) {
 	return e, &gatedSegment{Segment: sealedSegment(g, "s", g.table(500)), gate: make(chan struct{})}, countLeaf(t, 0)
 }
 
-// waiting returns when so many statements wait for flights of e.
+// waiting checks that n statements wait for flights of e once every goroutine of the bubble is
+// blocked.
 func waiting(t *testing.T, e *Engine, n int) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		sum := 0
-		e.flights.mu.Lock()
-		for _, f := range e.flights.of {
-			sum += f.boarded
-		}
-		e.flights.mu.Unlock()
-		if sum == n {
-			return
-		}
+	synctest.Wait()
+	e.flights.mu.Lock()
+	defer e.flights.mu.Unlock()
+	sum := 0
+	for _, f := range e.flights.of {
+		sum += f.boarded
 	}
-	t.Fatalf("no %d statements wait", n)
+	if sum != n {
+		t.Errorf("%d statements wait for %d flights, want %d statements", sum, len(e.flights.of), n)
+	}
 }
 
 func TestEqualLeavesAreComputedOnce(t *testing.T) {
-	const clients = 8
-	for _, cached := range []string{"on", "off"} {
-		e, seg, leaf := sharedTable(t)
-		opt := Options{Wanted: &plan.Wanted{Limit: -1}, Settings: map[string]string{"result_cache": cached}}
-		answers := make([][]string, clients)
-		var wg sync.WaitGroup
-		for i := range clients {
-			wg.Go(func() { answers[i], _ = askCache(t, e, leaf, []segment.Segment{seg}, opt) })
-		}
-		waiting(t, e, clients-1)
-		close(seg.gate)
-		wg.Wait()
-		if n := seg.opens.Load(); n != 1 {
-			t.Errorf("result_cache = %s: the segment was read %d times", cached, n)
-		}
-		want, _ := askCache(t, New(Config{Workers: -1, NoResults: true}), leaf, []segment.Segment{seg.Segment}, opt)
-		for i, got := range answers {
-			if !slices.Equal(got, want) {
-				t.Errorf("result_cache = %s, client %d: %q, want %q", cached, i, got, want)
+	synctest.Test(t, func(t *testing.T) {
+		const clients = 8
+		for _, cached := range []string{"on", "off"} {
+			e, seg, leaf := sharedTable(t)
+			opt := Options{Wanted: &plan.Wanted{Limit: -1}, Settings: map[string]string{"result_cache": cached}}
+			answers := make([][]string, clients)
+			var wg sync.WaitGroup
+			for i := range clients {
+				wg.Go(func() { answers[i], _ = askCache(t, e, leaf, []segment.Segment{seg}, opt) })
+			}
+			waiting(t, e, clients-1)
+			close(seg.gate)
+			wg.Wait()
+			if n := seg.opens.Load(); n != 1 {
+				t.Errorf("result_cache = %s: the segment was read %d times", cached, n)
+			}
+			want, _ := askCache(t, New(Config{Workers: -1, NoResults: true}), leaf, []segment.Segment{seg.Segment}, opt)
+			for i, got := range answers {
+				if !slices.Equal(got, want) {
+					t.Errorf("result_cache = %s, client %d: %q, want %q", cached, i, got, want)
+				}
+			}
+			if len(e.flights.of) > 0 {
+				t.Error("a flight is left")
 			}
 		}
-		if len(e.flights.of) > 0 {
-			t.Error("a flight is left")
-		}
-	}
+	})
 }
 
 // TestSharedLeafOutlivesItsStatement cancels the statement that computes, and one
 // that waits: the others are answered.
 func TestSharedLeafOutlivesItsStatement(t *testing.T) {
-	e, seg, leaf := sharedTable(t)
-	opt := Options{Settings: map[string]string{"result_cache": "off"}}
-	ask := func(ctx context.Context) <-chan error {
-		out := make(chan error, 1)
-		go func() {
-			rows, c := 0, testContext()
-			c.Context = ctx
-			_, err := e.RunLeaf(c, leaf, []segment.Segment{seg}, opt, func(b *column.Batch) error {
-				rows += b.N
-				return nil
-			})
-			if err == nil && rows == 0 {
-				err = errors.New("no rows")
+	synctest.Test(t, func(t *testing.T) {
+		e, seg, leaf := sharedTable(t)
+		opt := Options{Settings: map[string]string{"result_cache": "off"}}
+		ask := func(ctx context.Context) <-chan error {
+			out := make(chan error, 1)
+			go func() {
+				rows, c := 0, testContext()
+				c.Context = ctx
+				_, err := e.RunLeaf(c, leaf, []segment.Segment{seg}, opt, func(b *column.Batch) error {
+					rows += b.N
+					return nil
+				})
+				if err == nil && rows == 0 {
+					err = errors.New("no rows")
+				}
+				out <- err
+			}()
+			return out
+		}
+		first, cancelFirst := context.WithCancel(t.Context())
+		leads := ask(first)
+		synctest.Wait() // the first statement blocks at the gate
+		second, cancelSecond := context.WithCancel(t.Context())
+		waits, third, fourth := ask(second), ask(t.Context()), ask(t.Context())
+		waiting(t, e, 3)
+		canceled := func(what string, err error) {
+			t.Helper()
+			if sqlerr.Code(err) != sqlerr.QueryCanceled {
+				t.Errorf("%s: %v", what, err)
 			}
-			out <- err
-		}()
-		return out
-	}
-	first, cancelFirst := context.WithCancel(t.Context())
-	leads := ask(first)
-	for seg.opens.Load() == 0 {
-		time.Sleep(time.Millisecond)
-	}
-	second, cancelSecond := context.WithCancel(t.Context())
-	waits, third, fourth := ask(second), ask(t.Context()), ask(t.Context())
-	waiting(t, e, 3)
-	canceled := func(what string, err error) {
-		t.Helper()
-		if sqlerr.Code(err) != sqlerr.QueryCanceled {
-			t.Errorf("%s: %v", what, err)
 		}
-	}
-	cancelSecond()
-	canceled("the one that waits", <-waits)
-	cancelFirst()
-	close(seg.gate)
-	canceled("the one that computes", <-leads)
-	for _, c := range []<-chan error{third, fourth} {
-		if err := <-c; err != nil {
-			t.Errorf("another: %v", err)
+		cancelSecond()
+		canceled("the one that waits", <-waits)
+		cancelFirst()
+		close(seg.gate)
+		canceled("the one that computes", <-leads)
+		for _, c := range []<-chan error{third, fourth} {
+			if err := <-c; err != nil {
+				t.Errorf("another: %v", err)
+			}
 		}
-	}
+	})
 }
 
 // TestLargeAnswersAreNotShared checks that everybody gets all rows of an answer
 // that is too large to be held back.
 func TestLargeAnswersAreNotShared(t *testing.T) {
-	e, seg, leaf := sharedTable(t)
-	e.flights.bytes = 1
-	var wg sync.WaitGroup
-	answers := make([][]string, 3)
-	for i := range answers {
-		wg.Go(func() {
-			answers[i], _ = askCache(t, e, leaf, []segment.Segment{seg}, Options{Settings: map[string]string{"result_cache": "off"}})
-		})
-	}
-	waiting(t, e, len(answers)-1)
-	close(seg.gate)
-	wg.Wait()
-	if len(answers[0]) == 0 || !slices.Equal(answers[0], answers[1]) || !slices.Equal(answers[0], answers[2]) {
-		t.Errorf("%d, %d and %d rows", len(answers[0]), len(answers[1]), len(answers[2]))
-	}
-	if n := seg.opens.Load(); n != 3 {
-		t.Errorf("the segment was read %d times", n)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		e, seg, leaf := sharedTable(t)
+		e.flights.bytes = 1
+		var wg sync.WaitGroup
+		answers := make([][]string, 3)
+		for i := range answers {
+			wg.Go(func() {
+				answers[i], _ = askCache(t, e, leaf, []segment.Segment{seg}, Options{Settings: map[string]string{"result_cache": "off"}})
+			})
+		}
+		waiting(t, e, len(answers)-1)
+		close(seg.gate)
+		wg.Wait()
+		if len(answers[0]) == 0 || !slices.Equal(answers[0], answers[1]) || !slices.Equal(answers[0], answers[2]) {
+			t.Errorf("%d, %d and %d rows", len(answers[0]), len(answers[1]), len(answers[2]))
+		}
+		if n := seg.opens.Load(); n != 3 {
+			t.Errorf("the segment was read %d times", n)
+		}
+	})
 }
 
 // TestUncachedLeavesReadThemselves asks the same with and without the result cache: who
 // wants nothing of the cache gets nothing of it by way of others.
 func TestUncachedLeavesReadThemselves(t *testing.T) {
-	e, seg, leaf := sharedTable(t)
-	var wg sync.WaitGroup
-	for _, cached := range []string{"on", "off"} {
-		wg.Go(func() {
-			askCache(t, e, leaf, []segment.Segment{seg}, Options{Settings: map[string]string{"result_cache": cached}})
-		})
-	}
-	for end := time.Now().Add(20 * time.Second); seg.opens.Load() < 2 && time.Now().Before(end); {
-		time.Sleep(time.Millisecond)
-	}
-	if n := seg.opens.Load(); n != 2 {
-		t.Errorf("%d of 2 statements read the segment", n)
-	}
-	close(seg.gate)
-	wg.Wait()
+	synctest.Test(t, func(t *testing.T) {
+		e, seg, leaf := sharedTable(t)
+		var wg sync.WaitGroup
+		for _, cached := range []string{"on", "off"} {
+			wg.Go(func() {
+				askCache(t, e, leaf, []segment.Segment{seg}, Options{Settings: map[string]string{"result_cache": cached}})
+			})
+		}
+		synctest.Wait()
+		if n := seg.opens.Load(); n != 2 {
+			t.Errorf("%d of 2 statements read the segment", n)
+		}
+		close(seg.gate)
+		wg.Wait()
+	})
 }
 
 func TestLeavesThatAreComputedAlone(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -205,13 +206,13 @@ func benchmarkQueries(b *testing.B, e *Engine, segs []segment.Segment, queries [
 				}
 			}
 			b.ReportAllocs()
-			groups, cpu := 0, cpuTime()
+			groups, cpu := 0, testutil.CPUTime()
 			for b.Loop() {
 				if groups, err = runQuery(e, ctx, leaf, want, segs); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/1e3/float64(b.N), "cpu-ms/op")
+			b.ReportMetric(float64((testutil.CPUTime()-cpu).Microseconds())/1e3/float64(b.N), "cpu-ms/op")
 			b.ReportMetric(float64(groups), "rows")
 			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/float64(ssbRows), "ns/tablerow")
 		})

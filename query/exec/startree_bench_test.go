@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
@@ -91,13 +92,13 @@ func BenchmarkSSBStarTree(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.ReportAllocs()
-			groups, cpu := 0, cpuTime()
+			groups, cpu := 0, testutil.CPUTime()
 			for b.Loop() {
 				if groups, err = runQuery(e, ctx, leaf, want, segs); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
+			b.ReportMetric(float64((testutil.CPUTime()-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
 			b.ReportMetric(float64(groups), "rows")
 		})
 	}

@@ -7,10 +7,10 @@ import (
 	"math"
 	"runtime"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -94,7 +94,7 @@ func TestPlanningGrowsWithTheStatement(t *testing.T) {
 func planTime(t *testing.T, text string) time.Duration {
 	t.Helper()
 	runtime.GC()
-	start := cpuTime(t)
+	start := testutil.CPUTime()
 	stmts, err := sql.Parse(text, false)
 	if err != nil {
 		t.Fatal(err)
@@ -102,7 +102,7 @@ func planTime(t *testing.T, text string) time.Duration {
 	if _, err := Prepare(testContext(), &stmts[0], Options{Catalog: newTestCatalog()}); err != nil {
 		t.Fatal(err)
 	}
-	return cpuTime(t) - start
+	return testutil.CPUTime() - start
 }
 
 // BenchmarkLongStatement parses and plans statements of some megabytes.
@@ -128,16 +128,6 @@ func BenchmarkLongStatement(b *testing.B) {
 	f("or", count+strings.TrimSuffix(rep(270_000, "id=%d OR "), " OR "))
 	f("ranges", count+strings.TrimSuffix(rep(270_000, "id>%d AND "), " AND "))
 	f("mixed", count+strings.TrimSuffix(rep(120_000, "id+1<>%d AND "), " AND "))
-}
-
-// cpuTime is the processor time of this process so far.
-func cpuTime(t *testing.T) time.Duration {
-	t.Helper()
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		t.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // TestLongListsOfNumbers gives the same plan as short ones, whatever is compared.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -77,16 +78,18 @@ func TestBuildSidesAreMadeSideBySide(t *testing.T) {
 // TestCloseEndsWhatRunsAside closes a plan whose inputs wait for something that does not
 // come.
 func TestCloseEndsWhatRunsAside(t *testing.T) {
-	ctx := testContext()
-	inner, stop := context.WithCancel(context.Background())
-	ctx.Context = inner
-	rows, err := Run(ctx, leafWithSides(2), Env{Leaves: newMeeting(100)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	time.AfterFunc(10*time.Millisecond, stop) // Next waits by then, or finds the end at once
-	if _, err := rows.Next(); err == nil {
-		t.Error("a leaf without its build sides gave rows")
-	}
-	rows.Close()
+	synctest.Test(t, func(t *testing.T) {
+		ctx := testContext()
+		inner, stop := context.WithCancel(context.Background())
+		ctx.Context = inner
+		rows, err := Run(ctx, leafWithSides(2), Env{Leaves: newMeeting(100)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.AfterFunc(10*time.Millisecond, stop) // fires once Next is blocked
+		if _, err := rows.Next(); err == nil {
+			t.Error("a leaf without its build sides gave rows")
+		}
+		rows.Close()
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -44,7 +45,7 @@ func TestReadsDoNotAllocate(t *testing.T) {
 				c.MatchIDs(70, 4096, segment.IDSet{Lo: 1, Hi: 4}, bits)
 			}
 		})
-		if n > 0.5 && !raceEnabled {
+		if n > 0.5 && !testutil.RaceEnabled {
 			t.Errorf("column %s: %v allocations", f.Name, n)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/jsonmatch"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -390,7 +391,7 @@ func TestEveryFlippedByte(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	buf := make([]byte, len(sm.file))
 	step := *flipStep
-	if raceEnabled {
+	if testutil.RaceEnabled {
 		step *= 3
 	}
 	for pos := 0; pos < len(buf); pos += step {

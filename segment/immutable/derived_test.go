@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -105,7 +106,7 @@ func checkMatchIDs(t *testing.T, c segment.Column, rows int) {
 		}
 	}
 	n := testing.AllocsPerRun(20, func() { c.MatchIDs(70, 4096, segment.IDSet{Lo: 1, Hi: 9}, bits) })
-	if n > 0.5 && !raceEnabled {
+	if n > 0.5 && !testutil.RaceEnabled {
 		t.Errorf("column %s: %v allocations", c.Meta().Name, n)
 	}
 }

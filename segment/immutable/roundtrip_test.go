@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -258,7 +259,7 @@ func (tb *table) order(t *testing.T, s *Segment) []int {
 
 func TestRoundTrip(t *testing.T) {
 	seeds := uint64(150)
-	if raceEnabled {
+	if testutil.RaceEnabled {
 		seeds = 40
 	}
 	seen := map[segment.Encoding]bool{}
@@ -297,7 +298,7 @@ func TestRoundTrip(t *testing.T) {
 		checkRebuild(t, fs, tb, res)
 	}
 	for e := segment.EncodingDict; e <= segment.EncodingDerived; e++ {
-		if !seen[e] && !raceEnabled {
+		if !seen[e] && !testutil.RaceEnabled {
 			t.Errorf("no random table has a column of encoding %d", e)
 		}
 	}

@@ -3,11 +3,11 @@ package temporal
 import (
 	"flag"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // benchPeriods is how many periods of each of 50,000 instruments the benchmarks have.
@@ -109,11 +109,5 @@ func BenchmarkShapes(b *testing.B) {
 	}
 }
 
-// cpuMillis is the time that processors worked for this process.
-func cpuMillis() float64 {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return float64(u.Utime.Nano()+u.Stime.Nano()) / 1e6
-}
+// cpuMillis is the CPU time of this process in milliseconds.
+func cpuMillis() float64 { return testutil.CPUTime().Seconds() * 1000 }

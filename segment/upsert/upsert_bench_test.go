@@ -5,12 +5,12 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -48,7 +48,7 @@ func BenchmarkStart(b *testing.B) {
 				defer f.Release()
 				files = append(files, f)
 			}
-			before := processorTime(b)
+			before := testutil.CPUTime()
 			for b.Loop() {
 				x := New(*RuleOf(def), 0, nil, nil)
 				for _, f := range files {
@@ -59,7 +59,7 @@ func BenchmarkStart(b *testing.B) {
 				b.ReportMetric(float64(x.Stats().KeyBytes)/float64(x.Stats().Keys), "B/key")
 				x.Close()
 			}
-			b.ReportMetric(float64((processorTime(b)-before).Nanoseconds())/float64(b.N)/rows/segments, "cpu-ns/row")
+			b.ReportMetric(float64((testutil.CPUTime()-before).Nanoseconds())/float64(b.N)/rows/segments, "cpu-ns/row")
 		})
 	}
 }
@@ -79,13 +79,13 @@ func BenchmarkRestored(b *testing.B) {
 	}
 	x.next = keys
 	var w bytes.Buffer
-	before := processorTime(b)
+	before := testutil.CPUTime()
 	if err := x.Save(&w, keys); err != nil {
 		b.Fatal(err)
 	}
-	b.ReportMetric(float64((processorTime(b)-before).Nanoseconds())/float64(keys), "save-cpu-ns/key")
+	b.ReportMetric(float64((testutil.CPUTime()-before).Nanoseconds())/float64(keys), "save-cpu-ns/key")
 	b.ReportMetric(float64(w.Len())/float64(keys), "file-B/key")
-	before = processorTime(b)
+	before = testutil.CPUTime()
 	for b.Loop() {
 		y, err := Restored(bytes.NewReader(w.Bytes()), x.rule, nil, nil)
 		if err != nil {
@@ -94,14 +94,5 @@ func BenchmarkRestored(b *testing.B) {
 		b.ReportMetric(float64(y.Stats().KeyBytes)/float64(keys), "B/key")
 		y.Close()
 	}
-	b.ReportMetric(float64((processorTime(b)-before).Nanoseconds())/float64(b.N)/float64(keys), "cpu-ns/key")
-}
-
-// processorTime is what this process has used: other work on the machine does not count.
-func processorTime(b *testing.B) time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+	b.ReportMetric(float64((testutil.CPUTime()-before).Nanoseconds())/float64(b.N)/float64(keys), "cpu-ns/key")
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/simd"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // slowest is how many times the plain version's time a kernel may take.
@@ -14,8 +15,15 @@ const slowest = 1.5
 // CheckInPlace fails when a registered kernel is much slower than its plain
 // version in the best of five comparisons, so that other work on the machine
 // does not count. With names it looks at those kernels only.
+//
+// Each comparison takes the minimum of samples that last microseconds, far less than a scheduler
+// time slice, so preemption cannot inflate all of them. The check belongs to the slow tier.
 func CheckInPlace(t *testing.T, names ...string) {
 	t.Helper()
+	testutil.Slow(t)
+	if testutil.RaceEnabled {
+		t.Skip("the race detector's instrumentation dominates the timings")
+	}
 	for i, k := range simd.Kernels() {
 		c := simd.Choices()[i]
 		if c.Level == simd.Plain || len(names) > 0 && !slices.Contains(names, k.Name) {

@@ -6,10 +6,13 @@ import (
 	"net"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestControllers runs the benchmark of the controllers in small, within this process.
 func TestControllers(t *testing.T) {
+	testutil.Slow(t)
 	o := ControllersOptions{Segments: 4000, Tables: 20, Servers: 20, Columns: 20, Changes: 20, Port: freeRange(t, 30)}
 	r, err := Controllers(t.Context(), t.Output(), o)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/internal/testengine"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -21,7 +22,7 @@ func TestLongRowsOfComparisons(t *testing.T) {
 	for _, dialect := range []fn.Dialect{fn.Postgres, fn.Pinot} {
 		s := openSession(t, e, session.Options{Dialect: dialect})
 		for column, values := range constants {
-			for _, op := range []string{"=", "<>", "<", "<=", ">", ">="} {
+			for _, op := range testutil.Scale([]string{"=", "<>"}, []string{"=", "<>", "<", "<=", ">", ">="}) {
 				for _, by := range []string{"AND", "OR"} {
 					var short, apart []string
 					for i := range 80 {

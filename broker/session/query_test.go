@@ -369,7 +369,9 @@ func TestLaneByRows(t *testing.T) {
 func TestWideRowsAreComputedAFewAtATime(t *testing.T) {
 	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
 	mustAsk(t, s, "SET memory_limit = '32MB'")
-	if got := mustAsk(t, s, "SELECT max(length(repeat('x', 1000000 + g))), count(*) FROM generate_series(1, 200) g WHERE repeat('y', 1000000 + g) <> ''"); got != "1000200|200" {
+	rows := testutil.Scale(40, 200) // of a megabyte each
+	sql := fmt.Sprintf("SELECT max(length(repeat('x', 1000000 + g))), count(*) FROM generate_series(1, %d) g WHERE repeat('y', 1000000 + g) <> ''", rows)
+	if got := mustAsk(t, s, sql); got != fmt.Sprintf("%d|%d", 1000000+rows, rows) {
 		t.Errorf("%s", got)
 	}
 }

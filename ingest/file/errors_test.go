@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestFaults checks that faults name the file, the column and the row.
@@ -169,7 +170,7 @@ func TestFlippedBytes(t *testing.T) {
 		"a.avro":    writeAvro(rows, "null"),
 	} {
 		path := filepath.Join(t.TempDir(), name)
-		for i := 0; i < len(data); i += 5 {
+		for i := 0; i < len(data); i += testutil.Scale(47, 5) {
 			for _, flip := range []byte{0xff} {
 				data[i] ^= flip
 				if err := os.WriteFile(path, data, 0o644); err != nil {

@@ -30,6 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var testSchema = &schema.Schema{Name: "t", Fields: []schema.Field{
@@ -451,7 +452,7 @@ func show(v *column.Vector, i int) string {
 
 // TestFormatsAgree reads the same rows from every format and compression.
 func TestFormatsAgree(t *testing.T) {
-	rows := testRows(3000)
+	rows := testRows(testutil.Scale(600, 3000))
 	want := wantBatch(rows)
 	f := func(name string, data []byte) {
 		t.Helper()

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // recordsOf returns the records of a file, with "!" before faults and "!!" before what ends it.
@@ -32,7 +33,7 @@ func recordsOf(name string, data []byte, opt Options) (out []string) {
 
 // The records of each format are decoded to the rows that were written.
 func TestRecordsOfFormats(t *testing.T) {
-	rows := testRows(batchRows + 100)
+	rows := testRows(testutil.Scale(100, batchRows+100))
 	scalars := &schema.Schema{Name: "t", Fields: testSchema.Fields[:7]}
 	for name, data := range map[string][]byte{
 		"a.csv.gz": gzipBytes(writeCSV(rows)), "lines.json": writeJSON(rows, false), "array.json.zst": zstdBytes(writeJSON(rows, true)),

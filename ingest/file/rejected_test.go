@@ -9,13 +9,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestRowsThatDoNotFit reads, in each format, rows with a NUL in a text, in an element, and without a value that they must have.
 func TestRowsThatDoNotFit(t *testing.T) {
 	s := &schema.Schema{Fields: slices.Clone(testSchema.Fields)}
 	s.Fields[0].NotNull = true
-	rows := testRows(batchRows + 50)
+	rows := testRows(testutil.Scale(50, batchRows+50))
 	for i := range rows {
 		rows[i].id = ptr(int64(i))
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const (
@@ -106,6 +107,7 @@ func TestClockSkew(t *testing.T) {
 }
 
 func TestBacklogIsPolledWithinTheAllowance(t *testing.T) {
+	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
 		b.fake.LimitReads()
 		for range 12 {

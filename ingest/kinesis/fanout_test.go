@@ -19,6 +19,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const ownStream = "arn:aws:kinesis:us-east-1:000000000000:stream/events"
@@ -171,6 +172,7 @@ func TestSlowTableAndBacklogHoldNobodyBack(t *testing.T) {
 
 // A backlog comes by the consumer's own allowance, and no faster than it is taken.
 func TestBacklogIsPushedWithinBounds(t *testing.T) {
+	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
 		const n, size = 16, 1 << 20
 		src := b.pushed(nil)

@@ -15,6 +15,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // programme is a random life of a stream and of some tables that read it.
@@ -52,7 +53,7 @@ var lives = flag.Int("lives", 8, "number of random lives of a stream")
 
 // Each record comes to each table once, or lies in a gap that is reported.
 func TestRandomLivesOfAStream(t *testing.T) {
-	for seed := range uint64(*lives) {
+	for seed := range uint64(testutil.ScaleFlag("lives", 2, *lives)) {
 		inBubble(t, 1+int(seed%3), func(b *bed) {
 			p := &programme{bed: b, rnd: rand.New(rand.NewPCG(seed, 0))}
 			b.src.Close() // its limit would count for all

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func record(id uint32, at time.Time) []ingest.Record {
@@ -127,7 +128,7 @@ func TestManyUnknownSchemas(t *testing.T) {
 		fmt.Fprint(w, `{"error_code":40403}`)
 	}))
 	defer s.Close()
-	for _, written := range []time.Duration{-time.Hour, 0, time.Hour} {
+	for _, written := range testutil.Scale([]time.Duration{-time.Hour}, []time.Duration{-time.Hour, 0, time.Hour}) {
 		c, now := client(t, s.URL), time.Now()
 		c.now = func() time.Time { return now }
 		var records []ingest.Record

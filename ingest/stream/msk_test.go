@@ -260,6 +260,7 @@ func TestMSKWithMutualTLS(t *testing.T) {
 
 // A reader tells what it lacks, and goes on by itself when that is mended.
 func TestMSKRefusals(t *testing.T) {
+	testutil.Slow(t)
 	m := newMSK(t, "IAM")
 	f := func(heading string, harm, mend func(), want string) {
 		t.Helper()

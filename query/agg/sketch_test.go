@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -167,7 +168,7 @@ func rankError(sorted []float64, x, p float64) float64 {
 // TestQuantileSketchError checks rank errors of whole input and of parts that
 // are merged.
 func TestQuantileSketchError(t *testing.T) {
-	const n = 60_000
+	n := testutil.Scale(10_000, 60_000)
 	check := func(name, shape string, limit, worst float64, vals, sorted []float64) {
 		t.Helper()
 		for _, parts := range []int{1, 7} {

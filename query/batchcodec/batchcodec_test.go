@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -125,7 +126,7 @@ func TestDecodeMalformed(t *testing.T) {
 			t.Fatalf("cut at %d: %v", n, err)
 		}
 	}
-	for range 3000 {
+	for range testutil.Scale(500, 3000) {
 		bad := append([]byte(nil), data...)
 		for range 1 + r.IntN(3) {
 			bad[r.IntN(len(bad))] ^= byte(1 + r.IntN(255))

@@ -5,13 +5,14 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // TestAnyGroups demands of a LIMIT without ORDER BY enough groups, each of them
 // complete.
 func TestAnyGroups(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testutil.Scale[uint64](1, 6) {
 		g := newGen(seed + 500)
 		table := g.table(4000)
 		segs := g.segments(table, 3)

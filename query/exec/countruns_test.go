@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -13,6 +14,7 @@ import (
 // TestCountsOfSortedValues groups by a sorted column and by an expression over
 // it, where rows are counted without reading them.
 func TestCountsOfSortedValues(t *testing.T) {
+	testutil.Slow(t)
 	g := newGen(12)
 	table := g.storedTable()
 	table.Config.Indexing = schema.IndexingConfig{SortedColumn: "c0", Inverted: []string{"c3"}}

@@ -145,10 +145,11 @@ func timeLeaf(tb testing.TB, filter plan.Expr, groupBy ...plan.Expr) *plan.Leaf 
 // columns, in several zones, and looks for the column that was used.
 func TestTimestampIndexAnswers(t *testing.T) {
 	day, week, month := schema.GranularityDay, schema.GranularityWeek, schema.GranularityMonth
-	all := timeSegment(t, 6000, 1, day, week, month)
-	days := timeSegment(t, 6000, 1, day)
-	none := timeSegment(t, 6000, 1)
-	other := timeSegment(t, 3000, 2, week)
+	rows := testutil.Scale(1000, 6000)
+	all := timeSegment(t, rows, 1, day, week, month)
+	days := timeSegment(t, rows, 1, day)
+	none := timeSegment(t, rows, 1)
+	other := timeSegment(t, rows/2, 2, week)
 	f := func(what string, leaf *plan.Leaf, zone, used string) {
 		t.Helper()
 		want, _ := runTimes(t, leaf, zone, none, other)

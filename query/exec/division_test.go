@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -20,9 +21,9 @@ func TestDividedGroups(t *testing.T) {
 	never, soon := eager(), eager()
 	never.divideAt, soon.divideAt = 0, 40
 	divided := 0
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 900)
-		segs := g.segments(g.table(4000), 3)
+		segs := g.segments(g.table(testutil.Scale(1000, 4000)), 3)
 		for _, keys := range [][]int{{colLong}, {colFloat}, {colLong, colName}, {colFloat, colTime, colLong}, {colMoney, colLong}, {colTime, colInt},
 			{colName}, {colDecimal}, {colDecimal, colLong}, {colName, colMoney, colDecimal}} {
 			leaf := &plan.Leaf{Cols: leafCols(), Filter: g.filter(), Aggregate: true, Limit: -1,
@@ -53,7 +54,7 @@ func TestDividedGroups(t *testing.T) {
 			}
 		}
 	}
-	if divided < *seeds {
+	if divided < seedCount() {
 		t.Errorf("only %d leaves divided their groups", divided)
 	}
 }

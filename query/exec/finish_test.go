@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -21,9 +22,9 @@ func groupCounts(t *testing.T, col int) *plan.Leaf {
 // TestWantedGroups compares the groups that are given with the first of all
 // groups that a condition holds for.
 func TestWantedGroups(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed))
-		rows := g.table(3000)
+		rows := g.table(testutil.Scale(800, 3000))
 		segs := g.segments(rows, 3)
 		for col := range colList {
 			leaf := groupCounts(t, col)

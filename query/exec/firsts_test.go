@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -13,7 +14,7 @@ import (
 // that there are not.
 func TestFirstOfEachMetamorphic(t *testing.T) {
 	given, all := 0, 0
-	for seed := range 40 * *seeds {
+	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
 		x := newJoined(t, uint64(seed)+9000)
 		f := &plan.LeafFirst{Rows: int64(1 + x.g.r.IntN(4)), Ties: x.g.chance(0.5)}
 		for range 1 + x.g.r.IntN(2) {

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -12,6 +13,7 @@ import (
 // TestGroupsBeyondTheLimit groups by far more values than memory holds: states come in
 // pieces, finished groups can not.
 func TestGroupsBeyondTheLimit(t *testing.T) {
+	testutil.Slow(t)
 	const rows = 80_000
 	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}

@@ -7,13 +7,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // TestDependentKeys groups by columns and by expressions over them, in every
 // order, and compares with an evaluator that goes row by row.
 func TestDependentKeys(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testutil.Scale[uint64](1, 5) {
 		g := newGen(seed + 70)
 		table := g.table(1500)
 		segs := g.segments(table, 3)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/join"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -222,7 +223,7 @@ func (x *joined) groupByPartner() {
 func joinEngines() []*Engine { return []*Engine{New(Config{Workers: -1}), eager()} }
 
 func TestJoinedGroupsMetamorphic(t *testing.T) {
-	for seed := range 40 * *seeds {
+	for seed := range testutil.ScaleFlag("seeds", 10, 40**seeds) {
 		x := newJoined(t, uint64(seed)+5000)
 		x.leaf.Aggregate = true
 		for range x.g.r.IntN(4) {
@@ -250,7 +251,7 @@ func TestJoinedGroupsMetamorphic(t *testing.T) {
 }
 
 func TestJoinedRowsMetamorphic(t *testing.T) {
-	for seed := range 30 * *seeds {
+	for seed := range testutil.ScaleFlag("seeds", 10, 30**seeds) {
 		x := newJoined(t, uint64(seed)+6000)
 		for range 1 + x.g.r.IntN(5) {
 			x.leaf.Output = append(x.leaf.Output, x.shift(x.g.key()))
@@ -275,7 +276,7 @@ func TestJoinedRowsMetamorphic(t *testing.T) {
 }
 
 func TestJoinedTopNMetamorphic(t *testing.T) {
-	for seed := range 30 * *seeds {
+	for seed := range testutil.ScaleFlag("seeds", 10, 30**seeds) {
 		x := newJoined(t, uint64(seed)+7000)
 		x.leaf.Limit = int64(x.g.r.IntN(50))
 		for range 1 + x.g.r.IntN(3) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/join"
@@ -19,7 +20,10 @@ import (
 // between for those of others.
 func TestDocumentsOfPartnersAreKept(t *testing.T) {
 	t.Run("small dictionary", func(t *testing.T) { testKeptPartners(t, 2000) })
-	t.Run("large dictionary", func(t *testing.T) { testKeptPartners(t, 5000) })
+	t.Run("large dictionary", func(t *testing.T) {
+		testutil.Slow(t)
+		testKeptPartners(t, 5000)
+	})
 }
 
 func testKeptPartners(t *testing.T, values int) {
@@ -41,7 +45,7 @@ func testKeptPartners(t *testing.T, values int) {
 		}
 		return join.Build(&column.Batch{N: v.N, Cols: []*column.Vector{v}}, []int{0})
 	}
-	for _, inverted := range []bool{false, true} {
+	for _, inverted := range testutil.Scale([]bool{true}, []bool{false, true}) {
 		for name, vec := range map[string]*column.Vector{"plain": vals, "with NULLs": nulls} {
 			seg := testseg.New("s", rows, testseg.Col{ID: 1, Name: "k", Vec: vec, Dict: true, Sorted: true, Inverted: inverted})
 			e := New(Config{Workers: -1})

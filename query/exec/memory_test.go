@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -90,6 +91,7 @@ func allocated() int64 {
 // they emit, and demands that with a fraction of that as their limit they fail,
 // having allocated little more; groups with their states are handed out instead.
 func TestMemoryIsCounted(t *testing.T) {
+	testutil.Slow(t)
 	const rows = 40_000
 	for _, dict := range []bool{false, true} {
 		segs := []segment.Segment{manySegment("s1", 0, rows, dict), manySegment("s2", rows/2, rows, dict)}

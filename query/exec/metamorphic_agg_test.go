@@ -88,7 +88,7 @@ func plainSegment(rows [][]column.Value) segment.Segment {
 // TestEveryAggregationMetamorphic compares all aggregations over segments of
 // random encodings, in sequence and in parallel, with one plain segment.
 func TestEveryAggregationMetamorphic(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 9000)
 		table := g.table(1 + g.r.IntN(3000))
 		segs := g.segments(table, 1+g.r.IntN(4))

@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
@@ -22,6 +23,9 @@ import (
 )
 
 var seeds = flag.Int("seeds", 2, "random tables per metamorphic test")
+
+// seedCount returns the number of random tables of a metamorphic test in the current tier.
+func seedCount() int { return testutil.ScaleFlag("seeds", 1, *seeds) }
 
 // eager is an engine that uses helpers for the smallest leaf.
 func eager() *Engine {
@@ -174,10 +178,10 @@ func sameText(got, want string) bool {
 // sizes are the row counts of the random tables: mostly small, now and then
 // more than one block.
 func tableSize(g *gen, seed int) int {
-	if seed%20 == 0 {
+	if seed%20 == 0 && testutil.ScaleFlag("seeds", false, true) { // too slow for the fast tier
 		return 66_000 + g.r.IntN(4000)
 	}
-	return g.r.IntN(6000)
+	return g.r.IntN(testutil.ScaleFlag("seeds", 2000, 6000))
 }
 
 // queriesOf is how many leaves a random table gets: a large one, over which the naive
@@ -190,7 +194,7 @@ func queriesOf(table [][]column.Value, n int) int {
 }
 
 func TestAggregateMetamorphic(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed))
 		table := g.table(tableSize(g, seed))
 		segs := g.segments(table, 1+g.r.IntN(3))
@@ -229,7 +233,7 @@ func leafText(l *plan.Leaf) string {
 }
 
 func TestRowsMetamorphic(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 1000)
 		table := g.table(tableSize(g, seed))
 		segs := g.segments(table, 1+g.r.IntN(3))
@@ -303,7 +307,7 @@ func naiveOutput(t *testing.T, exprs []plan.Expr, rows [][]column.Value) [][]col
 }
 
 func TestTopNMetamorphic(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 2000)
 		table := g.table(tableSize(g, seed))
 		segs := g.segments(table, 1+g.r.IntN(3))

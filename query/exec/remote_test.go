@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -66,7 +67,7 @@ func (s *farStore) views(ctx context.Context) (segs []segment.Segment) {
 // with room for none, which makes a wave of each.
 func TestRemoteMetamorphic(t *testing.T) {
 	trees := 0
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 9000)
 		rows := g.table(4 + g.r.IntN(3000))
 		g.shape(rows)
@@ -157,6 +158,7 @@ func wideSegments(t *testing.T, n int) (segs []segment.Segment) {
 }
 
 func TestRemoteReads(t *testing.T) {
+	testutil.Slow(t)
 	local := wideSegments(t, 3)
 	sum, _, err := agg.Resolve("sum", []schema.Type{schema.Int64}, false, fn.Postgres)
 	if err != nil {

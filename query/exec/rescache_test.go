@@ -71,7 +71,7 @@ func growing(g *gen, rows [][]column.Value) []segment.Segment {
 // TestResultCacheMetamorphic asks the same leaf over segments that come, go and
 // grow, with the cache and without.
 func TestResultCacheMetamorphic(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range seedCount() {
 		g := newGen(uint64(seed) + 12_000)
 		segs := sealedSegments(g, 3, 40+g.r.IntN(500))
 		segs = append(segs, g.segments(g.table(200+g.r.IntN(2000)), 2)...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -54,6 +55,7 @@ func (g *gen) sortedSegments(rows [][]column.Value, by, n int, apart bool) []seg
 // TestSpansOfKeys compares groups that are made span by span of a sorted key with those that are
 // made of all rows together: all, those of a condition, and the first by an order.
 func TestSpansOfKeys(t *testing.T) {
+	testutil.Slow(t)
 	never, spans := eager(), eager()
 	never.divideAt, spans.divideAt = 0, 100
 	made := 0

@@ -107,6 +107,7 @@ func BenchmarkSSBStarTree(b *testing.B) {
 // TestSSBStarTrees guards that the benchmark's config answers every query from
 // a tree, with the answers of the rows.
 func TestSSBStarTrees(t *testing.T) {
+	testutil.Slow(t)
 	path := filepath.Join(t.TempDir(), "seg")
 	if err := buildStarTrees(ssb.New(40_000), path, 40_000); err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -127,9 +128,9 @@ func (g *gen) treeAggregation(t schema.StarTreeConfig, has func(plan.Expr) bool)
 // from rows and with the naive evaluator's.
 func TestStarTreeMetamorphic(t *testing.T) {
 	used := 0
-	for seed := range 2 * *seeds {
+	for seed := range 2 * seedCount() {
 		g := newGen(uint64(seed) + 7000)
-		rows := g.table(1 + g.r.IntN(6000))
+		rows := g.table(1 + g.r.IntN(testutil.Scale(2000, 6000)))
 		table := g.storedTable()
 		g.starTrees(table)
 		half := len(rows) / 2
@@ -152,7 +153,7 @@ func TestStarTreeMetamorphic(t *testing.T) {
 			}
 		}
 	}
-	if used < 2**seeds {
+	if used < 2*seedCount() {
 		t.Errorf("only %d leaves were answered by a star-tree", used)
 	}
 }

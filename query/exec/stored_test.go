@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/startree"
@@ -89,7 +90,7 @@ func storeSealed(t testing.TB, table *schema.Table, name string, rows [][]column
 // random tables and compares them with the naive evaluator.
 func TestStoredSegments(t *testing.T) {
 	seen := map[segment.Encoding]bool{}
-	for seed := 0; seed < *seeds || seed < 20 && len(missingEncodings(seen)) > 0; seed++ {
+	for seed := 0; seed < seedCount() || seed < testutil.Scale(0, 20) && len(missingEncodings(seen)) > 0; seed++ {
 		g := newGen(uint64(seed) + 5000)
 		rows := g.table(tableSize(g, seed))
 		g.shape(rows)
@@ -123,7 +124,7 @@ func TestStoredSegments(t *testing.T) {
 		}
 		checkStoredTopN(t, g, rows, ways)
 	}
-	if e := missingEncodings(seen); len(e) > 0 {
+	if e := missingEncodings(seen); len(e) > 0 && !testing.Short() {
 		t.Errorf("no random table has columns of encodings %v", e)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"hash/crc32"
 	"math"
 	"runtime"
 	"runtime/debug"
@@ -16,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // hostileRows are texts that multiply what functions make of them.
@@ -150,6 +152,10 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 					continue
 				}
 				seen[o.fn] = true
+				// The fast tier checks a fixed sample of the functions.
+				if crc32.ChecksumIEEE([]byte(o.fn.Name))%testutil.Scale[uint32](32, 1) != 0 {
+					continue
+				}
 				eachArgs(o.fn.Args, func(args []column.Value) { run(o.fn, args) })
 			}
 		}

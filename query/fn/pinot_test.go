@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // eachPinotFunc calls f with each function of the Pinot dialect once, and the types that it takes.
@@ -77,7 +78,7 @@ func TestPinotFunctionsByVector(t *testing.T) {
 	const rows = 6
 	ctx := &Context{Context: context.Background(), Dialect: Pinot}
 	eachPinotFunc(func(fn *Func, types []schema.Type) {
-		for round := 0; round < 2*len(pinotTexts) && fn.Volatility != Volatile && len(types) > 0; round++ {
+		for round := 0; round < testutil.Scale(4, 2*len(pinotTexts)) && fn.Volatility != Volatile && len(types) > 0; round++ {
 			args := make([]*column.Vector, len(types))
 			for k, typ := range types {
 				if args[k] = column.NewConst(pinotSample(typ, round/2+k), rows); k == round%len(types) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -70,7 +71,7 @@ var keyTypes = []schema.Type{schema.Int32, schema.Int64, schema.Bool, schema.Flo
 func TestTableEqualsMap(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	forms := map[string]int{}
-	for round := range 600 {
+	for round := range testutil.Scale(100, 600) {
 		n := []int{0, 1, 7, 600, 1300}[r.IntN(5)]
 		distinct := 1 + r.IntN(2*n+3)
 		step := []int64{1, 3, 40, 100_003}[r.IntN(4)]

@@ -7,10 +7,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestWideKeys compares the keys of numbers of any length with their order.
 func TestWideKeys(t *testing.T) {
+	testutil.Slow(t)
 	v := column.New(schema.Numeric, 0)
 	for _, s := range []string{
 		"-1e131071", "-1.5e60", "-1e60", "-99999999999999999999999999999999999999", "-1", "-1e-300", "0", "0e-300", "1e-16383", "1e-300",

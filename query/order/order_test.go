@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
@@ -40,7 +41,7 @@ func randomColumn(r *rand.Rand, t schema.Type, n int) *column.Vector {
 // comparable bytes.
 func TestSortRandom(t *testing.T) {
 	types := []schema.Type{schema.Bool, schema.Int32, schema.Int64, schema.Float32, schema.Float64, schema.Text, schema.Interval, schema.Numeric, schema.Timestamp}
-	for seed := range uint64(400) {
+	for seed := range testutil.Scale[uint64](50, 400) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		n := []int{0, 1, 7, 300, 3000}[r.IntN(5)]
 		var keys []Key

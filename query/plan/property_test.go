@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -231,7 +232,7 @@ func TestCanMatchWithoutKnowledge(t *testing.T) {
 func TestNormalFormsMeanTheSame(t *testing.T) {
 	g := newRandomFilters(9)
 	z := normalizer{ctx: testContext(), dialect: fn.Postgres, stable: true}
-	for range 20_000 {
+	for range testutil.Scale(2000, 20_000) {
 		e := g.condition(3)
 		n := z.expr(e)
 		only := z.onlyTrue(n)

@@ -75,6 +75,7 @@ func list(n int, f string) string { return strings.TrimSuffix(rep(n, f+","), ","
 // sizes. What takes four times as long for four times the text grows linearly; what
 // compares everything with everything takes sixteen times.
 func TestPlanningGrowsWithTheStatement(t *testing.T) {
+	testutil.Slow(t)
 	for _, s := range scaleShapes {
 		t.Run(s.name, func(t *testing.T) {
 			small, large := s.text(s.n), s.text(4*s.n)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -180,7 +181,7 @@ var joinConds = []struct{ keys, rest []pairCond }{
 func TestJoinsEqualPairs(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	kinds := []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinRight, plan.JoinFull, plan.JoinSemi, plan.JoinAnti}
-	for round := range 12 {
+	for round := range testutil.Scale(4, 12) {
 		sizes := []int{0, 1, 17, 90}
 		left, right := joinSide(r, sizes[r.IntN(4)]), joinSide(r, sizes[(round+r.IntN(2))%4])
 		for c, conds := range joinConds {
@@ -235,7 +236,7 @@ func joinNode(t *testing.T, kind plan.JoinKind, left, right *column.Batch, keys,
 // TestAsofEqualsPairs compares ASOF joins with a search through all rows.
 func TestAsofEqualsPairs(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
-	for range 10 {
+	for range testutil.Scale(1, 10) {
 		left, right := joinSide(r, 60), joinSide(r, 80)
 		for _, keys := range [][]pairCond{nil, {{0, 0, "="}}, {{1, 1, "="}}} {
 			for col := range 4 {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -80,7 +81,8 @@ var spillQueries = []string{
 
 // TestSpilledAnswersAreTheSame runs statements with little memory and with enough.
 func TestSpilledAnswersAreTheSame(t *testing.T) {
-	for _, text := range spillQueries {
+	for i := 0; i < len(spillQueries); i += testutil.Scale(4, 1) {
+		text := spillQueries[i]
 		want, err := answer(testContext(), text, Env{})
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestParseSplitsStatements(t *testing.T) {
@@ -201,7 +202,7 @@ func TestParseLimits(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	const n = 200_000
+	n := testutil.Scale(20_000, 200_000)
 	f("parentheses", "select "+strings.Repeat("(", n)+"1"+strings.Repeat(")", n))
 	f("brackets", "select array"+strings.Repeat("[", n)+strings.Repeat("]", n))
 	f("case", "select "+strings.Repeat("case when 1 then ", n))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -107,7 +108,7 @@ func randomValues(r *rand.Rand, t schema.Type, n int) *column.Vector {
 func TestAggregatesOverFrames(t *testing.T) {
 	names := []string{"count", "sum", "avg", "min", "max", "stddev", "mode", "string_agg", "bool_or"}
 	types := []schema.Type{schema.Int32, schema.Int64, schema.Float64, schema.Numeric, {ID: schema.TypeNumeric, Precision: 9, Scale: 2}, schema.Text}
-	for seed := range uint64(400) {
+	for seed := range testutil.Scale[uint64](50, 400) {
 		r := rand.New(rand.NewPCG(seed, 2))
 		s := randomSample(r, 1+r.IntN([]int{20, 400}[r.IntN(2)]))
 		name, typ := names[r.IntN(len(names))], types[r.IntN(len(types))]
@@ -178,7 +179,7 @@ func close(v *column.Vector, i int, want *column.Vector) bool {
 
 // TestValuesOfFrames compares functions that choose a row, with and without NULLs.
 func TestValuesOfFrames(t *testing.T) {
-	for seed := range uint64(1500) {
+	for seed := range testutil.Scale[uint64](150, 1500) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		s := randomSample(r, 1+r.IntN(200))
 		c := Call{Func: []string{"first_value", "last_value", "nth_value", "lag", "lead"}[r.IntN(5)], IgnoreNulls: r.IntN(2) == 0, Frame: s.randomFrame(r)}

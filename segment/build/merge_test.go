@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -99,7 +100,7 @@ func cells(t *testing.T, s segment.Segment, def *schema.Table) []string {
 // Merging segments gives the very file that building all rows at once would, but for
 // rows that are left out; every row keeps its cells and its number.
 func TestMergeEqualsBuildingAtOnce(t *testing.T) {
-	for seed := range uint64(40) {
+	for seed := range testutil.Scale[uint64](8, 40) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		def := mergeTable([]string{"", "city", "at"}[rng.IntN(3)])
 		fs := vfs.NewMem()

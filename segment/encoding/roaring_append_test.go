@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestAppendSorted compares with the library: containers of every kind and
@@ -41,7 +43,7 @@ func TestAppendSorted(t *testing.T) {
 	for _, stride := range []uint32{1, 2, 3, 15, 16, 17, 1000} {
 		f(append([]uint32{7}, pick(100, 600_000, stride)...))
 	}
-	for range 200 {
+	for range testutil.Scale(20, 200) {
 		var docs []uint32
 		at := uint32(0)
 		for range 1 + rng.IntN(9) {

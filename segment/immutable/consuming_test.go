@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/build"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -12,7 +13,7 @@ import (
 // TestConsumingSegmentSealsToSameBytes seals random rows from a consuming
 // segment and writes them from batches: the files must be the same.
 func TestConsumingSegmentSealsToSameBytes(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range testutil.Scale[uint64](4, 20) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		rows := 3000
 		if seed == 3 {

@@ -390,7 +390,7 @@ func TestEveryFlippedByte(t *testing.T) {
 	sm := sampleFile()
 	rng := rand.New(rand.NewPCG(6, 6))
 	buf := make([]byte, len(sm.file))
-	step := *flipStep
+	step := testutil.ScaleFlag("flip-step", 131, *flipStep)
 	if testutil.RaceEnabled {
 		step *= 3
 	}

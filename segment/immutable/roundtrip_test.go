@@ -258,9 +258,10 @@ func (tb *table) order(t *testing.T, s *Segment) []int {
 }
 
 func TestRoundTrip(t *testing.T) {
-	seeds := uint64(150)
+	const allSeeds = 150
+	seeds := testutil.Scale[uint64](20, allSeeds)
 	if testutil.RaceEnabled {
-		seeds = 40
+		seeds = min(seeds, 40)
 	}
 	seen := map[segment.Encoding]bool{}
 	for seed := range seeds {
@@ -298,7 +299,7 @@ func TestRoundTrip(t *testing.T) {
 		checkRebuild(t, fs, tb, res)
 	}
 	for e := segment.EncodingDict; e <= segment.EncodingDerived; e++ {
-		if !seen[e] && !testutil.RaceEnabled {
+		if !seen[e] && seeds == allSeeds {
 			t.Errorf("no random table has a column of encoding %d", e)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -209,7 +210,7 @@ func TestEveryFlippedByteOfStarTrees(t *testing.T) {
 	sm := sample{file: file, footer: s.Directory(), at: s.end}
 	rng := rand.New(rand.NewPCG(6, 6))
 	buf := make([]byte, len(file))
-	for pos := range buf {
+	for pos := 0; pos < len(buf); pos += testutil.Scale(7, 1) {
 		copy(buf, file)
 		buf[pos] ^= 1 << rng.IntN(8)
 		got, err := openTrees(buf)

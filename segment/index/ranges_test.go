@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/encoding"
 )
@@ -44,7 +45,7 @@ func TestRangeIndexFinds(t *testing.T) {
 		"extreme": func(int) int64 { return []int64{math.MinInt64, 0, math.MaxInt64}[rng.IntN(3)] },
 	}
 	for name, value := range shapes {
-		for _, n := range []int{1, 100, 20_000, 150_000} {
+		for _, n := range []int{1, 100, 20_000, testutil.Scale(70_000, 150_000)} {
 			keys := make([]int64, n)
 			for i := range keys {
 				keys[i] = value(i)
@@ -55,7 +56,7 @@ func TestRangeIndexFinds(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for range 20 {
+			for range testutil.Scale(5, 20) {
 				lo, hi := keys[rng.IntN(n)], keys[rng.IntN(n)]
 				lo, hi = min(lo, hi), max(lo, hi)
 				var want []uint32

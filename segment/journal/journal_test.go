@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -102,6 +103,7 @@ func memory(t testing.TB) *vfs.MemFS {
 }
 
 func TestStepsAreRestored(t *testing.T) {
+	testutil.Slow(t)
 	fs := memory(t)
 	for range 3 {
 		j, s, res := open(t, fs, "")
@@ -196,7 +198,7 @@ func TestSealedBehindWhatWasWritten(t *testing.T) {
 // the disk works again nothing is missing.
 func TestFaultAtEveryOperation(t *testing.T) {
 	for _, sticky := range []bool{false, true} {
-		for at, done := int64(1), false; !done; at++ {
+		for at, done := int64(1), false; !done; at += testutil.Scale[int64](11, 1) {
 			mem := memory(t)
 			disk := &vfs.ErrorFS{FS: mem, FailAt: at, Sticky: sticky}
 			j, s, _ := open(t, disk, "")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -58,7 +59,7 @@ func TestBlocksWithRisingIDs(t *testing.T) {
 			t.Fatalf("block of ids %d..%d is not rebased", p.lo, p.hi)
 		}
 		r := rand.New(rand.NewPCG(3, 3))
-		for range 5 {
+		for range testutil.Scale(1, 5) {
 			checkColumn(t, r, col, want, want.N)
 		}
 	}

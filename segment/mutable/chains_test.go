@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -18,6 +19,7 @@ func inverting() schema.IndexingConfig { return schema.IndexingConfig{Inverted: 
 // TestChains covers rows before the chains, in closed and open blocks with
 // them, NULLs, and an id with too many rows to follow.
 func TestChains(t *testing.T) {
+	testutil.Slow(t)
 	f := func(name string, value func(i int) column.Value) {
 		t.Helper()
 		s := oneColumn(t, schema.Field{Type: schema.Int64}, inverting())

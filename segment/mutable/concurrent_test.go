@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -85,7 +86,7 @@ func TestViewsNeverChange(t *testing.T) {
 		})
 	}
 	r := rand.New(rand.NewPCG(5, 9))
-	for rows := 0; rows < 140_000; {
+	for rows := 0; rows < testutil.Scale(70_000, 140_000); {
 		n := 1 + r.IntN(2000)
 		mustAppend(t, s, demoBatch(rows, n))
 		rows += n

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
@@ -18,7 +19,7 @@ var seeds = flag.Uint64("seeds", 2, "random tables that are cut and restored")
 // A segment that is cut at an earlier position, and one that goes on from there with
 // the rows behind it, are those that were never given more.
 func TestCutEqualsEarlier(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 31))
 			table, gens := randomTable(r, 4)
@@ -40,7 +41,7 @@ func TestCutEqualsEarlier(t *testing.T) {
 				rows += b.N
 			}
 			last, cfg := held[len(held)-1], build.Config{Table: table}
-			for range 3 {
+			for range testutil.Scale(1, 3) {
 				then := held[r.IntN(len(held))]
 				at := then.Position()
 				at.Marks, at.Errors = nil, nil

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -74,7 +75,7 @@ func sealedBytes(t testing.TB, v segment.Segment, cfg build.Config) []byte {
 // random moments and goes on with both: they answer alike, hold the rows that
 // came, and give the same sealed file.
 func TestRestoredEqualsKept(t *testing.T) {
-	for seed := range *seeds {
+	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 21))
 			table, gens := randomTable(r, 4)

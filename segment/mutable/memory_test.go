@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // eventTable is the schema of the web-transactions demo with a unique key and
@@ -56,6 +57,7 @@ func eventBatches(count, n int) []*column.Batch {
 // TestMemoryBound holds the segment to twice its packed size plus 64 MiB, and
 // what it says of its memory to what the runtime says.
 func TestMemoryBound(t *testing.T) {
+	testutil.Slow(t)
 	f := func(name string, table *schema.Table, batches []*column.Batch, rounds int) {
 		t.Helper()
 		before := heapBytes()

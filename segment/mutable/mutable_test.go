@@ -10,13 +10,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
 // TestMetamorphic compares views over random tables, batch sizes and commit
 // points with plain vectors of the same rows.
 func TestMetamorphic(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range testutil.Scale[uint64](3, 8) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			r := rand.New(rand.NewPCG(seed, 7))

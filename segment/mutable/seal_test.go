@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -16,7 +17,7 @@ import (
 // TestSealedEqualsConsuming writes a view to a file and reads it back: the
 // same rows, NULLs included, in every column.
 func TestSealedEqualsConsuming(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range testutil.Scale[uint64](3, 4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 11))
 			table, gens := randomTable(r, 6)

@@ -131,8 +131,8 @@ func (x *retention) needed(event int) bool {
 // TestForgotten: rows that go change no answer that may still be asked for, and all that nobody needs do go.
 func TestForgotten(t *testing.T) {
 	gone := 0
-	for seed := range uint64(*programmes) + 1 {
-		if seed == uint64(*programmes) {
+	for seed := range uint64(programmeCount()) + 1 {
+		if seed == uint64(programmeCount()) {
 			seed = 226 // a rollback to what a Delete in a FORWARD table had made whole again
 		}
 		r := rand.New(rand.NewPCG(seed, 23))
@@ -203,7 +203,7 @@ func TestForgotten(t *testing.T) {
 			t.Fatalf("seed %d: forward %v, %+v, events %+v, commits %+v", seed, h.Forward, x, h.Events, h.Commits)
 		}
 	}
-	if gone < *programmes {
+	if gone < programmeCount() {
 		t.Errorf("only %d rows went in %d histories", gone, *programmes)
 	}
 }

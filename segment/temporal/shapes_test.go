@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -192,7 +193,7 @@ func (c countingColumn) MatchRange(from uint32, n int, r segment.ValueRange, dst
 // TestFarEventsCostLittle: events without an end, and keys that change seldom, do not have a question about a moment read
 // all of the past.
 func TestFarEventsCostLittle(t *testing.T) {
-	for _, shape := range shapes[2:6] {
+	for _, shape := range shapes[2:testutil.Scale(3, 6)] {
 		p, values, asked := &prices{keys: 5000, periods: 50}, 0, 0
 		shape.with(p)
 		segs, rows, _ := p.segments(t)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -22,6 +23,9 @@ import (
 
 // programmes is how many random histories TestResolve goes through.
 var programmes = flag.Int("programmes", 40, "random histories that are compared with the model")
+
+// programmeCount returns the number of random histories in the current tier.
+func programmeCount() int { return testutil.ScaleFlag("programmes", 8, *programmes) }
 
 // The columns of the tables of these tests.
 const (
@@ -391,7 +395,7 @@ func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.
 // and all of valid time, for all and for some keys, and over spans of system time. In between segments are
 // sealed and merged, and all begins anew after a crash at any write.
 func TestResolve(t *testing.T) {
-	for seed := range uint64(*programmes) {
+	for seed := range uint64(programmeCount()) {
 		r := rand.New(rand.NewPCG(seed, 17))
 		h := newHistory(r)
 		for range 2 + r.IntN(5) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -18,6 +19,7 @@ import (
 // TestTimesOfBlocks asks for moments and for single keys in blocks whose events lie all over valid time, and in
 // some whose events follow each other: what is left out by their times must not matter.
 func TestTimesOfBlocks(t *testing.T) {
+	testutil.Slow(t)
 	const keys, days, rows = 300, 5000, segment.BlockRows + 3000
 	h, r, date := &history{Model: &temporaltest.Model{}}, rand.New(rand.NewPCG(8, 8)), schema.Type{ID: schema.TypeDate}
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var (
@@ -34,7 +36,11 @@ func TestRecorded(t *testing.T) {
 				rerecord(t, name, list)
 			}
 			ours := openHere(t)
-			for i := range list {
+			step := 1
+			if strings.HasSuffix(name, ".gz") { // thousands of generated, independent statements
+				step = testutil.Scale(13, 1)
+			}
+			for i := 0; i < len(list); i += step {
 				if list[i].IsComment() {
 					continue
 				}

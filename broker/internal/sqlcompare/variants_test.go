@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -26,7 +27,7 @@ func TestJoinsOtherwise(t *testing.T) {
 			t.Fatal(a.Text)
 		}
 		refused, asked := 0, 0
-		for i := 0; i < len(list); i += 4 {
+		for i := 0; i < len(list); i += testutil.Scale(37, 4) {
 			r := &list[i]
 			if r.IsComment() {
 				continue
@@ -41,7 +42,7 @@ func TestJoinsOtherwise(t *testing.T) {
 				t.Errorf("%s; %s", setting, Difference(r.SQL, got, &r.Answer))
 			}
 		}
-		if asked < 100 || refused > asked/20 {
+		if asked < testutil.Scale(10, 100) || refused > asked/20 {
 			t.Errorf("%s: of %d statements %d were refused", setting, asked, refused)
 		}
 		if spills && spill.Files() == 0 {

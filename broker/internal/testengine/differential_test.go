@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -258,7 +259,7 @@ func someOrder(r *rand.Rand, n int) []string {
 // TestDifferentialBySQL compares what leaves make of groups with what the
 // operators above a plain scan make of the same rows.
 func TestDifferentialBySQL(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range testutil.Scale[uint64](1, 8) {
 		r := rand.New(rand.NewPCG(seed, 81))
 		c := New(t)
 		c.exec = exec.New(exec.Config{Workers: pick(r, -1, 2), ResultCacheTime: -1})
@@ -270,7 +271,7 @@ func TestDifferentialBySQL(t *testing.T) {
 		if _, err := run(s, "SET dialect = "+pick(r, "postgres", "pinot")); err != nil {
 			t.Fatal(err)
 		}
-		for range 40 {
+		for range testutil.Scale(20, 40) {
 			compareLeaf(t, r, s, seed)
 		}
 		s.Close()

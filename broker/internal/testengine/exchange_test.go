@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -70,7 +71,7 @@ func TestExchangesGiveTheSame(t *testing.T) {
 		slices.Sort(want[i])
 	}
 	ask("SET exchange = on")
-	for _, servers := range []int{1, 2, 3} {
+	for _, servers := range testutil.Scale([]int{2}, []int{1, 2, 3}) {
 		for _, limit := range []string{"0", "300kB"} {
 			refused := 0
 			c.Spread(servers, spill)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var geoFields = []schema.Field{{ID: 1, Name: "id", Type: schema.Int64}, {ID: 2, Name: "place", Type: schema.Bytea}}
@@ -68,7 +69,7 @@ func TestGeoIndexBySQL(t *testing.T) {
 // TestGeoIndexMetamorphic asks random conditions of random places: the index, no
 // index and a consuming segment agree with what the geo package says of each.
 func TestGeoIndexMetamorphic(t *testing.T) {
-	for seed := range uint64(6) {
+	for seed := range testutil.Scale[uint64](2, 6) {
 		r := rand.New(rand.NewPCG(seed, 9))
 		geography := seed%2 == 0
 		values := make([][]byte, 300+r.IntN(200))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec"
 )
 
@@ -64,7 +65,7 @@ func divide(t *testing.T, r *rand.Rand, rows [][]string, col int, typ schema.Typ
 // over the halves of a hybrid one: at values that rows have, between and beyond them,
 // for time columns of several types with NULLs.
 func TestHybridAnswersAsOneTable(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testutil.Scale[uint64](1, 10) {
 		r := rand.New(rand.NewPCG(seed, 12))
 		c := New(t)
 		c.exec = exec.New(exec.Config{Workers: pick(r, -1, 2), ResultCacheTime: -1})

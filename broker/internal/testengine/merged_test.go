@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
@@ -44,7 +45,7 @@ func (c *Cluster) mergeSealed(t *testing.T, name string) {
 // TestMergedAnswersAlike asks random questions of segments of several schemas, merges
 // them, and asks again.
 func TestMergedAnswersAlike(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range testutil.Scale[uint64](1, 8) {
 		r := rand.New(rand.NewPCG(seed, 82))
 		c := New(t)
 		mixedTable(t, r, c)
@@ -63,7 +64,8 @@ func TestMergedAnswersAlike(t *testing.T) {
 			slices.Sort(rows)
 			return strings.Join(rows, "\n")
 		}
-		queries, before := make([]string, 60), make([]string, 60)
+		queries := make([]string, testutil.Scale(25, 60))
+		before := make([]string, len(queries))
 		for i := range queries {
 			queries[i] = pick(r, mixedQuery, mixedQuery, rowsQuery)(r)
 			before[i] = ask(queries[i])

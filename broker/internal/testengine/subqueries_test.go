@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // subqueryTables makes the tables o and i with few different values, NULLs, rows that
@@ -99,7 +100,7 @@ func subqueryStatement(r *rand.Rand) string {
 // with those of subqueries that run for each row.
 func TestSubqueriesAsJoins(t *testing.T) {
 	answers, errs, spared := 0, 0, 0
-	for seed := range uint64(12) {
+	for seed := range testutil.Scale[uint64](1, 12) {
 		r := rand.New(rand.NewPCG(seed, 10))
 		c := New(t)
 		subqueryTables(t, r, c)

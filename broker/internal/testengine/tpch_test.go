@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
@@ -108,7 +109,8 @@ func TestTPCH(t *testing.T) {
 		putTable(t, c, table, parts)
 	}
 	c.Spread(2, nil)
-	for _, setting := range []string{"leaf_joins = on", "leaf_joins = off", "exchange = on"} {
+	settings := []string{"leaf_joins = on", "leaf_joins = off", "exchange = on"}
+	for _, setting := range testutil.Scale(settings[:1], settings) {
 		s, err := c.Engine(session.Config{}).Open(session.Options{User: "admin", Database: Database})
 		if err != nil {
 			t.Fatal(err)

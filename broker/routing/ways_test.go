@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -196,7 +197,7 @@ func TestRouteAllocations(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		if n > most {
+		if n > most && !testutil.RaceEnabled {
 			t.Errorf("%s: %v allocations", name, n)
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -402,7 +403,7 @@ func (c *aggCase) matches(cell string, want any) bool {
 // dialects: over all rows, with FILTER, over no rows, per group and per
 // grouping set, and compares it with the naive one.
 func TestAggregations(t *testing.T) {
-	rows := sales(3000)
+	rows := sales(testutil.Scale(600, 3000))
 	e := salesCluster(t, rows).Engine(session.Config{})
 	groups, few := map[string][]sale{}, map[string][]sale{}
 	for _, s := range rows {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -65,7 +66,7 @@ func TestTextsAreParsedOnce(t *testing.T) {
 	if after := parse("SELECT 1"); &before[0] == &after[0] {
 		t.Error("one dialect got the statements of another")
 	}
-	if n := testing.AllocsPerRun(100, func() { parse("SELECT 1") }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { parse("SELECT 1") }); n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
 	}
 }

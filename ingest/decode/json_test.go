@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // arrival is the stream's timestamp of all records in tests.
@@ -423,7 +424,7 @@ func TestJSONAllocations(t *testing.T) {
 	records[7].Value = []byte(`{"userID":"\u0041","creationTimestamp":"2026-11-24 01:02:03"}`)
 	var out ingest.Decoded
 	d.Decode(records, &out)
-	if allocs := testing.AllocsPerRun(10, func() { d.Decode(records, &out) }); allocs > 0 {
+	if allocs := testing.AllocsPerRun(10, func() { d.Decode(records, &out) }); allocs > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations per batch", allocs)
 	}
 	if out.Rows.N != 1000 || len(out.Rejected) > 0 {

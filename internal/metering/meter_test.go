@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var orders = &schema.Table{Name: "orders", Config: &schema.TableConfig{ServerTenant: "shop"}}
@@ -92,7 +93,7 @@ func TestRun(t *testing.T) {
 
 func TestAddAllocatesNothing(t *testing.T) {
 	m := New(func() time.Time { return time.Time{} })
-	if n := testing.AllocsPerRun(100, func() { m.Add(orders, &pb.UsageCounts{Queries: 1}) }); n > 0 {
+	if n := testing.AllocsPerRun(100, func() { m.Add(orders, &pb.UsageCounts{Queries: 1}) }); n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
 	}
 }

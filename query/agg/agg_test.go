@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -582,7 +583,7 @@ func TestUpdateDoesNotAllocate(t *testing.T) {
 		acc.Grow(16)
 		args := []*column.Vector{randomVector(r, typ, 1000)}
 		for _, groups := range [][]uint32{nil, gids} {
-			if n := testing.AllocsPerRun(20, func() { _ = acc.Update(groups, 1000, args) }); n > 0 {
+			if n := testing.AllocsPerRun(20, func() { _ = acc.Update(groups, 1000, args) }); n > 0 && !testutil.RaceEnabled {
 				t.Errorf("%s(%s) allocates %v times", name, typ, n)
 			}
 		}

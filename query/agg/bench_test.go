@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -110,7 +111,7 @@ func TestSteadyUpdateDoesNotAllocate(t *testing.T) {
 				}
 			}
 			f()
-			if n := testing.AllocsPerRun(5, f); n > 0 {
+			if n := testing.AllocsPerRun(5, f); n > 0 && !testutil.RaceEnabled {
 				t.Errorf("%s, grouped %v: allocates %v times", benchName(s), g != nil, n)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -283,7 +284,7 @@ func TestEvalDoesNotAllocate(t *testing.T) {
 	if err := p.Filter(ctx, in, nil, dst); err != nil {
 		t.Fatal(err)
 	}
-	if n := testing.AllocsPerRun(50, func() { _ = p.Filter(ctx, in, nil, dst) }); n > 1 { // the frame of the inner argument
+	if n := testing.AllocsPerRun(50, func() { _ = p.Filter(ctx, in, nil, dst) }); n > 1 && !testutil.RaceEnabled { // the frame of the inner argument
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -228,7 +229,7 @@ func TestScaledDoesNotAllocate(t *testing.T) {
 		if v, err := p.EvalScaled(ctx, b, nil); err != nil || !v.Type.IsScaled() {
 			t.Error(v.Type, err)
 		}
-	}); n > 0 {
+	}); n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations per batch", n)
 	}
 }

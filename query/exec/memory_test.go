@@ -127,7 +127,7 @@ func TestMemoryIsCounted(t *testing.T) {
 			if sqlerr.Code(err) != sqlerr.OutOfMemory || !strings.Contains(err.Error(), "its limit of ") {
 				t.Errorf("%s with a limit of %d kB: %v", name, limit>>10, err)
 			}
-			if got := allocated() - start; got > 4*limit+constant {
+			if got := allocated() - start; got > 4*limit+constant && !testutil.RaceEnabled {
 				t.Errorf("%s with a limit of %d kB allocated %d kB", name, limit>>10, got>>10)
 			}
 		}

@@ -114,6 +114,9 @@ func eachArgs(types []schema.Type, f func(args []column.Value)) {
 // ask for gigabytes: what a call allocates is bounded by the statement's limit
 // and by its arguments.
 func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
 	const limit = 6 << 20
 	const most = 5 * limit
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // half of the time were collections

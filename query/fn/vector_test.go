@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func ints(t schema.Type, vals ...int64) *column.Vector {
@@ -258,7 +259,7 @@ func TestNoAllocations(t *testing.T) {
 				t.Fatal(err)
 			}
 		})
-		if allocs > 3 {
+		if allocs > 3 && !testutil.RaceEnabled {
 			t.Errorf("%s: %v allocations for %d rows", name, allocs, n)
 		}
 	}

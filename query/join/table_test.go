@@ -188,7 +188,7 @@ func TestProbesAllocateNothing(t *testing.T) {
 				table.Pairs(first, &c, false, probe, row)
 			}
 		})
-		if allocs > 0 {
+		if allocs > 0 && !testutil.RaceEnabled {
 			t.Errorf("%v: %.0f allocations", typ, allocs)
 		}
 	}

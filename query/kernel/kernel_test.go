@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func randomBits(r *rand.Rand, n int) column.Bitmap {
@@ -399,7 +400,7 @@ func TestScanLoopsDoNotAllocate(t *testing.T) {
 		_ = SumInt32(vals)
 		_ = SumInt64(wide)
 	})
-	if n > 0 {
+	if n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
 	}
 }

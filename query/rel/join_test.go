@@ -182,7 +182,7 @@ func TestJoinsEqualPairs(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	kinds := []plan.JoinKind{plan.JoinInner, plan.JoinLeft, plan.JoinRight, plan.JoinFull, plan.JoinSemi, plan.JoinAnti}
 	for round := range testutil.Scale(4, 12) {
-		sizes := []int{0, 1, 17, 90}
+		sizes := []int{0, 1, 17, testutil.Scale(30, 90)}
 		left, right := joinSide(r, sizes[r.IntN(4)]), joinSide(r, sizes[(round+r.IntN(2))%4])
 		for c, conds := range joinConds {
 			for _, kind := range append(kinds, plan.JoinAnti) {

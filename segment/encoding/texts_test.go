@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -145,7 +146,7 @@ func TestKeptTextsTakeNoMemory(t *testing.T) {
 		x.LowerBound(v.Bytes(7777))
 	}
 	read()
-	if n := testing.AllocsPerRun(10, read); n > 0 {
+	if n := testing.AllocsPerRun(10, read); n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -120,7 +120,7 @@ func TestListAllocatesNothing(t *testing.T) {
 			panic(fmt.Sprint(docs, ok, err))
 		}
 	})
-	if n > 0 {
+	if n > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations", n)
 	}
 }

@@ -22,7 +22,7 @@ func TestCutEqualsEarlier(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 31))
-			table, gens := randomTable(r, 4)
+			table, gens := randomTable(r, testutil.ScaleFlag("seeds", 2, 4))
 			s, err := New(Config{Name: "t__3__0__x", Table: table, Partition: 3, FirstSeq: 10, StartOffset: "a"})
 			if err != nil {
 				t.Fatal(err)

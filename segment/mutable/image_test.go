@@ -78,7 +78,7 @@ func TestRestoredEqualsKept(t *testing.T) {
 	for seed := range testutil.ScaleFlag("seeds", 1, *seeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 21))
-			table, gens := randomTable(r, 4)
+			table, gens := randomTable(r, testutil.ScaleFlag("seeds", 2, 4))
 			cfg := Config{Name: "t__3__0__x", Table: table, Partition: 3, FirstSeq: 10, StartOffset: "a"}
 			kept, err := New(cfg)
 			if err != nil {

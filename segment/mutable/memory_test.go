@@ -116,7 +116,7 @@ func TestAppendAllocations(t *testing.T) {
 		}
 		i++
 	})
-	if allocs > 0 {
+	if allocs > 0 && !testutil.RaceEnabled {
 		t.Errorf("%v allocations per batch of 1,000 rows", allocs)
 	}
 }

@@ -53,9 +53,12 @@ func TestJoinsOtherwise(t *testing.T) {
 		}
 	}
 	f("SET leaf_joins = off", 0, false)
-	f("SET memory_limit = '128kB'", 0, true)
-	f("SET exchange = on", 1, false)
 	f("SET exchange = on", 2, false)
+	if testing.Short() {
+		return // too few statements for one of them to spill
+	}
+	f("SET exchange = on", 1, false)
 	f("SET exchange = auto", 2, false)
+	f("SET memory_limit = '128kB'", 0, true)
 	f("SET exchange = on; SET memory_limit = '128kB'", 2, true)
 }

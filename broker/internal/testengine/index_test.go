@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -199,7 +200,7 @@ func TestJSONIndexMetamorphic(t *testing.T) {
 	options := []schema.JSONIndexConfig{
 		{}, {MaxLevels: 2}, {ExcludeArrays: true}, {IncludePaths: []string{"$.a"}}, {ExcludePaths: []string{"$.b[*]"}}, {ExcludeFields: []string{"c"}},
 	}
-	for seed, o := range options {
+	for seed, o := range testutil.Scale(options[:2], options) {
 		r := rand.New(rand.NewPCG(uint64(seed), 1))
 		rows := make([][]string, 200+r.IntN(300))
 		for i := range rows {

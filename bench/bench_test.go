@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/tpch"
 	"github.com/alluviumdb/alluvium/bench/wide"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestReplaceSection(t *testing.T) {
@@ -91,6 +92,7 @@ func TestTablesAreAccepted(t *testing.T) {
 }
 
 func TestDatasetIsMadeOnce(t *testing.T) {
+	testutil.Slow(t)
 	dir := t.TempDir()
 	first, err := openDataset(dir, ssb.Table(), 1000)
 	if err != nil {

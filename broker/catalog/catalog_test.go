@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestRelation(t *testing.T) {
@@ -235,6 +236,7 @@ func manyTables() *Catalog {
 // TestManyTables asks for the metadata of one table among 10,000, as clients do: once
 // the rows of the catalog are made, that takes milliseconds.
 func TestManyTables(t *testing.T) {
+	testutil.Slow(t)
 	c := manyTables()
 	for _, s := range []string{
 		`select c.oid, n.nspname, c.relname from pg_catalog.pg_class c left join pg_catalog.pg_namespace n on n.oid = c.relnamespace

@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // row is one of the tests' tables: a name and a day.
@@ -237,6 +238,7 @@ func TestFilesThatWent(t *testing.T) {
 // TestCrashes fails each operation in turn, and then does it again: readers see the old table or the new one, and
 // nothing is there twice.
 func TestCrashes(t *testing.T) {
+	testutil.Slow(t)
 	down := errors.New("the store is away")
 	before, after := []row{{"a", 3}, {"b", 70}}, []row{{"a", 3}, {"b", 71}}
 	const first = "1: 2 rows 2 files +2 -0"

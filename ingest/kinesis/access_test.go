@@ -45,6 +45,7 @@ func TestStreamOfAnotherAccountByARN(t *testing.T) {
 }
 
 func TestRoleIsAssumedAndRenewed(t *testing.T) {
+	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
 		b.fake.AddRole(role, "agreed")
 		b.fake.Give(b.stream, otherAccount)

@@ -129,6 +129,7 @@ func TestNextSegmentKeepsTheSubscription(t *testing.T) {
 
 // Two servers read the same shard: both get every record, and they do not fight.
 func TestServersDoNotFightForASubscription(t *testing.T) {
+	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
 		other := *b
 		other.hub = NewHub()

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/simd"
 	"github.com/alluviumdb/alluvium/internal/simd/simdtest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/hnsw/hnswtest"
 )
@@ -35,6 +36,7 @@ func changed(clusters, dimensions int, f func(i int, x []float32)) [][]float32 {
 
 // TestSifting has vectors of which signs tell much, and some of which they tell little: these take longer, and are found all the same.
 func TestSifting(t *testing.T) {
+	testutil.Slow(t)
 	const k, queries = 10, 20
 	r, same := rand.New(rand.NewPCG(1, 1)), func(int, []float32) {}
 	for _, c := range []struct {

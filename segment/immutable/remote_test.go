@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/blockcache"
@@ -53,7 +54,7 @@ func fileOf(t testing.TB, tb *table) []byte {
 }
 
 func TestRemoteRoundTrip(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testutil.Scale[uint64](10, 60) {
 		rng := rand.New(rand.NewPCG(seed, 99))
 		tb := randomTable(rng, []int{0, 1, 40, 600, 3000}[rng.IntN(5)])
 		tb.cfg.Table.Config.Indexing.SortedColumn = ""
@@ -117,6 +118,7 @@ var stripedTable = sync.OnceValue(func() *table {
 var stripedFile = sync.OnceValue(func() []byte { return fileOf(&testing.T{}, stripedTable()) })
 
 func TestStripes(t *testing.T) {
+	testutil.Slow(t)
 	tb, rng := stripedTable(), rand.New(rand.NewPCG(5, 6))
 	v, err := openFar(stripedFile(), 16<<20)
 	if err != nil {
@@ -286,6 +288,7 @@ func TestRemoteFlippedBytes(t *testing.T) {
 }
 
 func TestOlderFormatHasNoStripes(t *testing.T) {
+	testutil.Slow(t)
 	tb := *stripedTable()
 	tb.cfg.Format = segment.FormatStripes - 1
 	file := fileOf(t, &tb)

@@ -259,7 +259,7 @@ func (tb *table) order(t *testing.T, s *Segment) []int {
 
 func TestRoundTrip(t *testing.T) {
 	const allSeeds = 150
-	seeds := testutil.Scale[uint64](20, allSeeds)
+	seeds := testutil.Scale[uint64](6, allSeeds)
 	if testutil.RaceEnabled {
 		seeds = min(seeds, 40)
 	}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/jsonmatch"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -78,7 +79,7 @@ var jsonOptions = []segment.JSONOptions{
 }
 
 func TestJSONMatchesEvaluation(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range testutil.Scale[uint64](12, 60) {
 		r := rand.New(rand.NewPCG(seed, 3))
 		docs := make([]string, 1+r.IntN(700))
 		for i := range docs {

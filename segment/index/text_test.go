@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/fulltext"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -44,7 +45,7 @@ func buildText(tb testing.TB, texts []string) []byte {
 }
 
 func TestTextMatchesEvaluation(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range testutil.Scale[uint64](6, 30) {
 		r := rand.New(rand.NewPCG(seed, 4))
 		texts := make([]string, 1+r.IntN(300))
 		for i := range texts {

@@ -153,6 +153,7 @@ func TestRestoreUpToAnEnd(t *testing.T) {
 // then have its rows alone, however the process ends and whether or not the one
 // who opens them knows the end.
 func TestSealedBehindWhatWasWritten(t *testing.T) {
+	testutil.Slow(t)
 	const block = segment.BlockRows
 	f := func(sealed, written int) {
 		t.Helper()
@@ -198,7 +199,7 @@ func TestSealedBehindWhatWasWritten(t *testing.T) {
 // the disk works again nothing is missing.
 func TestFaultAtEveryOperation(t *testing.T) {
 	for _, sticky := range []bool{false, true} {
-		for at, done := int64(1), false; !done; at += testutil.Scale[int64](11, 1) {
+		for at, done := int64(1), false; !done; at += testutil.Scale[int64](19, 1) {
 			mem := memory(t)
 			disk := &vfs.ErrorFS{FS: mem, FailAt: at, Sticky: sticky}
 			j, s, _ := open(t, disk, "")

@@ -16,6 +16,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // nestedParquet writes rows with values of every depth, two to a row group.
@@ -156,7 +157,7 @@ func TestNestedParquetRowCount(t *testing.T) {
 // No damaged byte of a nested value ends the process that loads it.
 func TestLoadOfFlippedNestedParquet(t *testing.T) {
 	data := nestedParquet(t)
-	for i := 0; i < len(data); i += 37 {
+	for i := 0; i < len(data); i += testutil.Scale(211, 37) {
 		data[i] ^= 0x55
 		in := Input{Path: "a.parquet", Format: Parquet, Bytes: int64(len(data))}
 		if p, err := OpenParquet(t.Context(), in, nestedSchema, Options{content: whole(data)}); err == nil {

@@ -82,7 +82,7 @@ func TestRecordsOfBadFiles(t *testing.T) {
 // No damaged byte of nested Parquet ends the process.
 func TestRecordsOfFlippedParquet(t *testing.T) {
 	data := nestedParquet(t)
-	for i := 0; i < len(data); i += 29 {
+	for i := 0; i < len(data); i += testutil.Scale(149, 29) {
 		data[i] ^= 0x55
 		recordsOf("a.parquet", data, Options{})
 		data[i] ^= 0x55

@@ -361,7 +361,8 @@ func results(t *testing.T, s *Spec, acc Accumulator, n int) []string {
 // accumulators that are merged by state, and absorbed.
 func TestSplitEqualsWhole(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	const groups, n = 5, 400
+	const groups = 5
+	n := testutil.Scale(100, 400)
 	for _, s := range allSpecs(t) {
 		whole, split, absorbed := s.New(), s.New(), s.New()
 		whole.Grow(groups)

@@ -104,7 +104,7 @@ func TestDistinctSketchError(t *testing.T) {
 			t.Errorf("%s(%d) of %d values: %d, split %d", name, param, n, got, split)
 		}
 	}
-	for _, n := range []int{0, 1, 2, 50, 700, 5000, 40_000, 300_000} {
+	for _, n := range []int{0, 1, 2, 50, 700, 5000, 40_000, 300_000}[:testutil.Scale(6, 8)] {
 		for _, lgK := range []int{4, 10, 12} {
 			f("distinctcountcpcsketch", lgK, n, 0.7/math.Sqrt(math.Ldexp(1, lgK)))
 		}

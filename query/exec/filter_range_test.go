@@ -85,6 +85,7 @@ func between(c int, lo, hi column.Value) plan.Expr {
 // how rows were found: by the index where ranges are narrow, by a scan where
 // they are wide.
 func TestRangeIndexAnswers(t *testing.T) {
+	testutil.Slow(t)
 	const rows = 150_000
 	with, without := rangeSegment(t, rows, true), rangeSegment(t, rows, false)
 	long := func(x int64) column.Value { return column.IntValue(schema.Int64, x) }

@@ -100,7 +100,7 @@ func TestTableEqualsMap(t *testing.T) {
 			return
 		}
 	}
-	if len(forms) != 4 {
+	if len(forms) != 4 && !testing.Short() { // one form is too rare for the fast tier
 		t.Errorf("not every form of table was met: %v", forms)
 	}
 }

@@ -6,12 +6,13 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestBitmapsWithoutTheLibrary sets bits and lists values.
 func TestBitmapsWithoutTheLibrary(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
-	for range 200 {
+	for range testutil.Scale(30, 200) {
 		b := randomBitmap(rng, 1+rng.IntN(1<<19))
 		buf, err := AppendBitmap(nil, b)
 		if err != nil {

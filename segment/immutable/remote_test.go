@@ -278,7 +278,7 @@ func TestDamagedStripe(t *testing.T) {
 // TestRemoteFlippedBytes reads files whose checksums are right and whose bytes are not.
 func TestRemoteFlippedBytes(t *testing.T) {
 	sm := sampleFile()
-	for pos := 0; pos < len(sm.file)-format.TrailerBytes; pos += 5 * *flipStep {
+	for pos := 0; pos < len(sm.file)-format.TrailerBytes; pos += 5 * testutil.ScaleFlag("flip-step", 131, *flipStep) {
 		b := slices.Clone(sm.file)
 		b[pos] ^= 1 << (pos % 8)
 		if err := readFar(repair(b, sm), 0); err != nil && !errors.Is(err, segment.ErrCorrupt) && !errors.Is(err, segment.ErrUnsupported) {

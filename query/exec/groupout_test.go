@@ -37,7 +37,7 @@ func TestDependentKeys(t *testing.T) {
 
 // TestChosenKeys groups by a CASE that makes texts of columns and constants.
 func TestChosenKeys(t *testing.T) {
-	for seed := range uint64(4) {
+	for seed := range testutil.Scale[uint64](1, 4) {
 		g := newGen(seed + 170)
 		table := g.table(1500)
 		segs := g.segments(table, 3)

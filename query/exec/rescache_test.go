@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/exec/cache"
 	"github.com/alluviumdb/alluvium/query/exec/internal/testseg"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -82,7 +83,7 @@ func TestResultCacheMetamorphic(t *testing.T) {
 		}
 		steps = append(steps, append(segs[1:5:5], tail[2]), append(segs[1:5:5], tail[2]), segs[1:5], segs, tail[:1])
 		cached, plain := cachingEngine(0), New(Config{Workers: -1, NoResults: true})
-		for q := range 8 {
+		for q := range testutil.Scale(3, 8) {
 			leaf := &plan.Leaf{Table: cacheTable, Cols: leafCols(), Filter: g.filter(), Aggregate: true, Limit: -1}
 			for range g.r.IntN(4) {
 				leaf.GroupBy = append(leaf.GroupBy, g.key())

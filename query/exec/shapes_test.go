@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -96,6 +97,7 @@ func noteEncodings(seen map[segment.Encoding]bool, segs ...segment.Segment) {
 // TestSelectiveQueriesNumberNoDictionary checks that queries for few rows of a
 // column of many values do not number its values for later queries.
 func TestSelectiveQueriesNumberNoDictionary(t *testing.T) {
+	testutil.Slow(t)
 	const n = 30_000
 	var segs []segment.Segment
 	table := &schema.Table{ID: 1, Name: "t", Schema: &schema.Schema{Name: "t", Version: 1}, Config: &schema.TableConfig{

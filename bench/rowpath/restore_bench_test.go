@@ -6,6 +6,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/journal"
@@ -51,7 +52,7 @@ func BenchmarkRestore(b *testing.B) {
 		b.Fatal(err)
 	}
 	j.Close()
-	before := processorTime()
+	before := testutil.CPUTime()
 	for b.Loop() {
 		start := time.Now()
 		j, s, _, err := journal.Open(vfs.OS, dir, mutable.Config{Table: table}, "")
@@ -62,5 +63,5 @@ func BenchmarkRestore(b *testing.B) {
 		b.ReportMetric(time.Since(start).Seconds()*1000, "ms/open")
 		b.ReportMetric(float64(s.Bytes()), "heap-bytes")
 	}
-	b.ReportMetric(float64(processorTime()-before)/float64(b.N)/1e6, "cpu-ms/op")
+	b.ReportMetric(float64(testutil.CPUTime()-before)/float64(b.N)/1e6, "cpu-ms/op")
 }

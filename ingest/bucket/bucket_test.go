@@ -167,7 +167,7 @@ func notify(c chan<- struct{}) {
 // Servers that look side by side agree on one order, in which no file is twice.
 func TestSourcesAgree(t *testing.T) {
 	w := newWorld(t)
-	const files = 60
+	const files, filesPerListing = 60, 4
 	listed := make(chan struct{}, 1)
 	w.Intercept(func(_ http.ResponseWriter, r *http.Request) bool {
 		if r.URL.Query().Has("list-type") {
@@ -186,16 +186,18 @@ func TestSourcesAgree(t *testing.T) {
 			}
 		})
 	}
-	for i := range files {
-		// One file for each listing, so that the sources see different sets of new files.
+	for first := 0; first < files; first += filesPerListing {
+		// Wait for a listing, so that the sources see different sets of new files.
 		select {
 		case <-listed:
 		case <-time.After(testutil.Timeout):
-			t.Errorf("no source lists the bucket after %d of %d files", i, files)
+			t.Errorf("no source lists the bucket after %d of %d files", first, files)
 			wg.Wait()
 			return
 		}
-		w.put(fmt.Sprintf("p/%d.json", i*37%files), fmt.Sprint(i))
+		for i := first; i < first+filesPerListing; i++ {
+			w.put(fmt.Sprintf("p/%d.json", i*37%files), fmt.Sprint(i))
+		}
 	}
 	wg.Wait()
 	for _, f := range followers {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const (
@@ -44,6 +45,7 @@ func TestStreamOfAnotherAccountByARN(t *testing.T) {
 }
 
 func TestRoleIsAssumedAndRenewed(t *testing.T) {
+	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
 		b.fake.AddRole(role, "agreed")
 		b.fake.Give(b.stream, otherAccount)
@@ -106,6 +108,7 @@ func TestClockSkew(t *testing.T) {
 }
 
 func TestBacklogIsPolledWithinTheAllowance(t *testing.T) {
+	testutil.Slow(t)
 	inBubble(t, 1, func(b *bed) {
 		b.fake.LimitReads()
 		for range 12 {

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -360,7 +361,8 @@ func results(t *testing.T, s *Spec, acc Accumulator, n int) []string {
 // accumulators that are merged by state, and absorbed.
 func TestSplitEqualsWhole(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	const groups, n = 5, 400
+	const groups = 5
+	n := testutil.Scale(100, 400)
 	for _, s := range allSpecs(t) {
 		whole, split, absorbed := s.New(), s.New(), s.New()
 		whole.Grow(groups)
@@ -582,7 +584,7 @@ func TestUpdateDoesNotAllocate(t *testing.T) {
 		acc.Grow(16)
 		args := []*column.Vector{randomVector(r, typ, 1000)}
 		for _, groups := range [][]uint32{nil, gids} {
-			if n := testing.AllocsPerRun(20, func() { _ = acc.Update(groups, 1000, args) }); n > 0 {
+			if n := testing.AllocsPerRun(20, func() { _ = acc.Update(groups, 1000, args) }); n > 0 && !testutil.RaceEnabled {
 				t.Errorf("%s(%s) allocates %v times", name, typ, n)
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -144,10 +145,11 @@ func timeLeaf(tb testing.TB, filter plan.Expr, groupBy ...plan.Expr) *plan.Leaf 
 // columns, in several zones, and looks for the column that was used.
 func TestTimestampIndexAnswers(t *testing.T) {
 	day, week, month := schema.GranularityDay, schema.GranularityWeek, schema.GranularityMonth
-	all := timeSegment(t, 6000, 1, day, week, month)
-	days := timeSegment(t, 6000, 1, day)
-	none := timeSegment(t, 6000, 1)
-	other := timeSegment(t, 3000, 2, week)
+	rows := testutil.Scale(1000, 6000)
+	all := timeSegment(t, rows, 1, day, week, month)
+	days := timeSegment(t, rows, 1, day)
+	none := timeSegment(t, rows, 1)
+	other := timeSegment(t, rows/2, 2, week)
 	f := func(what string, leaf *plan.Leaf, zone, used string) {
 		t.Helper()
 		want, _ := runTimes(t, leaf, zone, none, other)
@@ -201,13 +203,13 @@ func BenchmarkTimestampIndex(b *testing.B) {
 		b.Run(fmt.Sprint(g), func(b *testing.B) {
 			seg := timeSegment(b, 1_000_000, 1, g...)
 			leaf := timeLeaf(b, nil, trunc(b, fn.Postgres, "date_trunc", "day", 1))
-			e, cpu := New(Config{Workers: -1}), cpuTime()
+			e, cpu := New(Config{Workers: -1}), testutil.CPUTime()
 			for b.Loop() {
 				if _, err := e.RunLeaf(testContext(), leaf, []segment.Segment{seg}, Options{}, func(*column.Batch) error { return nil }); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-cpu).Nanoseconds())/1e6/float64(b.N), "cpu-ms/op")
+			b.ReportMetric(float64((testutil.CPUTime()-cpu).Nanoseconds())/1e6/float64(b.N), "cpu-ms/op")
 		})
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
@@ -91,13 +92,13 @@ func BenchmarkSSBStarTree(b *testing.B) {
 				b.Fatal(err)
 			}
 			b.ReportAllocs()
-			groups, cpu := 0, cpuTime()
+			groups, cpu := 0, testutil.CPUTime()
 			for b.Loop() {
 				if groups, err = runQuery(e, ctx, leaf, want, segs); err != nil {
 					b.Fatal(err)
 				}
 			}
-			b.ReportMetric(float64((cpuTime()-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
+			b.ReportMetric(float64((testutil.CPUTime()-cpu).Microseconds())/float64(b.N), "cpu-µs/op")
 			b.ReportMetric(float64(groups), "rows")
 		})
 	}
@@ -106,6 +107,7 @@ func BenchmarkSSBStarTree(b *testing.B) {
 // TestSSBStarTrees guards that the benchmark's config answers every query from
 // a tree, with the answers of the rows.
 func TestSSBStarTrees(t *testing.T) {
+	testutil.Slow(t)
 	path := filepath.Join(t.TempDir(), "seg")
 	if err := buildStarTrees(ssb.New(40_000), path, 40_000); err != nil {
 		t.Fatal(err)

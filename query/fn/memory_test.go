@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"hash/crc32"
 	"math"
 	"runtime"
 	"runtime/debug"
@@ -16,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // hostileRows are texts that multiply what functions make of them.
@@ -112,6 +114,9 @@ func eachArgs(types []schema.Type, f func(args []column.Value)) {
 // ask for gigabytes: what a call allocates is bounded by the statement's limit
 // and by its arguments.
 func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
 	const limit = 6 << 20
 	const most = 5 * limit
 	defer debug.SetGCPercent(debug.SetGCPercent(800)) // half of the time were collections
@@ -150,6 +155,10 @@ func TestNoFunctionAllocatesBeyondItsLimit(t *testing.T) {
 					continue
 				}
 				seen[o.fn] = true
+				// The fast tier checks a fixed sample of the functions.
+				if crc32.ChecksumIEEE([]byte(o.fn.Name))%testutil.Scale[uint32](32, 1) != 0 {
+					continue
+				}
 				eachArgs(o.fn.Args, func(args []column.Value) { run(o.fn, args) })
 			}
 		}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -257,9 +258,10 @@ func (tb *table) order(t *testing.T, s *Segment) []int {
 }
 
 func TestRoundTrip(t *testing.T) {
-	seeds := uint64(150)
-	if raceEnabled {
-		seeds = 40
+	const allSeeds = 150
+	seeds := testutil.Scale[uint64](6, allSeeds)
+	if testutil.RaceEnabled {
+		seeds = min(seeds, 40)
 	}
 	seen := map[segment.Encoding]bool{}
 	for seed := range seeds {
@@ -297,7 +299,7 @@ func TestRoundTrip(t *testing.T) {
 		checkRebuild(t, fs, tb, res)
 	}
 	for e := segment.EncodingDict; e <= segment.EncodingDerived; e++ {
-		if !seen[e] && !raceEnabled {
+		if !seen[e] && seeds == allSeeds {
 			t.Errorf("no random table has a column of encoding %d", e)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -102,6 +103,7 @@ func memory(t testing.TB) *vfs.MemFS {
 }
 
 func TestStepsAreRestored(t *testing.T) {
+	testutil.Slow(t)
 	fs := memory(t)
 	for range 3 {
 		j, s, res := open(t, fs, "")
@@ -151,6 +153,7 @@ func TestRestoreUpToAnEnd(t *testing.T) {
 // then have its rows alone, however the process ends and whether or not the one
 // who opens them knows the end.
 func TestSealedBehindWhatWasWritten(t *testing.T) {
+	testutil.Slow(t)
 	const block = segment.BlockRows
 	f := func(sealed, written int) {
 		t.Helper()
@@ -196,7 +199,7 @@ func TestSealedBehindWhatWasWritten(t *testing.T) {
 // the disk works again nothing is missing.
 func TestFaultAtEveryOperation(t *testing.T) {
 	for _, sticky := range []bool{false, true} {
-		for at, done := int64(1), false; !done; at++ {
+		for at, done := int64(1), false; !done; at += testutil.Scale[int64](19, 1) {
 			mem := memory(t)
 			disk := &vfs.ErrorFS{FS: mem, FailAt: at, Sticky: sticky}
 			j, s, _ := open(t, disk, "")

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // apply sends documents, each from a file named by its position.
@@ -40,7 +42,9 @@ func (r applyResult) actions() string {
 	return strings.Join(out, ", ")
 }
 
-func TestApply(t *testing.T) {
+func TestApply(t *testing.T) { testutil.VirtualTime(t, testApply) }
+
+func testApply(t *testing.T) {
 	n := one(t, nil)
 	const settings = `{"clusterConfigs":{"alluvium.reassign.grace":"1m"}}`
 	const other = `{"schemaName":"other","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`

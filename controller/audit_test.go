@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // trail returns the entries that are kept, checked.
@@ -47,7 +48,9 @@ func auditedNode(t *testing.T, events string) (*testNode, objstore.Store) {
 	return n, deep
 }
 
-func TestAuditOfCalls(t *testing.T) {
+func TestAuditOfCalls(t *testing.T) { testutil.VirtualTime(t, testAuditOfCalls) }
+
+func testAuditOfCalls(t *testing.T) {
 	n, _ := auditedNode(t, "rights")
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
@@ -79,13 +82,17 @@ func TestAuditOfCalls(t *testing.T) {
 	}
 }
 
-func TestAuditNeedsAPlace(t *testing.T) {
+func TestAuditNeedsAPlace(t *testing.T) { testutil.VirtualTime(t, testAuditNeedsAPlace) }
+
+func testAuditNeedsAPlace(t *testing.T) {
 	if status, text := one(t, nil).call(t, "POST", "/cluster/configs", `{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
 		t.Error(status, text)
 	}
 }
 
-func TestAuditInTheDeepStore(t *testing.T) {
+func TestAuditInTheDeepStore(t *testing.T) { testutil.VirtualTime(t, testAuditInTheDeepStore) }
+
+func testAuditInTheDeepStore(t *testing.T) {
 	n, deep := auditedNode(t, "admin")
 	objects := func() (keys []string) {
 		if err := deep.List(t.Context(), "audit/", func(o objstore.Info) error { keys = append(keys, o.Key); return nil }); err != nil {

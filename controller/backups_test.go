@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -33,7 +34,9 @@ func withFiles(t *testing.T, format, commands uint32) (*testNode, *pb.Table) {
 }
 
 // A manifest that is too large for a message between roles becomes a table, of which watchers hear.
-func TestLargeManifest(t *testing.T) {
+func TestLargeManifest(t *testing.T) { testutil.VirtualTime(t, testLargeManifest) }
+
+func testLargeManifest(t *testing.T) {
 	n, tab := withFiles(t, segment.FormatVersion, state.CommandVersion)
 	must := func(cmd *pb.Command) uint64 {
 		t.Helper()
@@ -46,7 +49,7 @@ func TestLargeManifest(t *testing.T) {
 	load := must(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: tab.Id, Key: "k", Mode: pb.LoadMode_LOAD_APPEND}}})
 	must(&pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: load, Segment: &pb.Segment{Name: "s", Uri: "file:///loads/t/1/s.seg", Rows: 1}}}})
 	before := must(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: 1}}})
-	m, err := n.manifest(t.Context(), tab, false, patience)
+	m, err := n.manifest(t.Context(), tab, false, testutil.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +83,9 @@ func TestLargeManifest(t *testing.T) {
 }
 
 // What a server of an older release would get wrong is refused until it is upgraded.
-func TestSharingWaitsForUpgrades(t *testing.T) {
+func TestSharingWaitsForUpgrades(t *testing.T) { testutil.VirtualTime(t, testSharingWaitsForUpgrades) }
+
+func testSharingWaitsForUpgrades(t *testing.T) {
 	n, tab := withFiles(t, segment.FormatStripes-1, 0)
 	refused := func(err error, what string) {
 		t.Helper()
@@ -103,6 +108,6 @@ func TestSharingWaitsForUpgrades(t *testing.T) {
 	encrypted := *def.Config
 	encrypted.Encryption.SSE = objstore.SSES3
 	refused(n.checkConfig(t.Context(), def, &encrypted), "encryptionConfig")
-	_, err = n.manifest(t.Context(), &pb.Table{Temporal: true}, false, patience)
+	_, err = n.manifest(t.Context(), &pb.Table{Temporal: true}, false, testutil.Timeout)
 	refused(err, "manifests of temporal and hybrid tables")
 }

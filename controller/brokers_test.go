@@ -13,6 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // fakeBroker is a broker that answers as it is told, and counts.
@@ -24,7 +26,7 @@ type fakeBroker struct {
 
 func newFakeBroker(t *testing.T, n *testNode, id string, tags ...string) *fakeBroker {
 	b := &fakeBroker{}
-	b.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	b.Server = serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b.asked.Add(1)
 		io.Copy(io.Discard, r.Body)
 		if act := b.act.Load(); act != nil {
@@ -47,6 +49,10 @@ func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 // TestQueriesAreRepeatedOnlyWhenNothingChanges loses the brokers that a statement was sent
 // to.
 func TestQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
+	testutil.VirtualTime(t, testQueriesAreRepeatedOnlyWhenNothingChanges)
+}
+
+func testQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
 	n := one(t, func(c *Config) {
 		c.ReadsOnly = func(sql string) bool { return strings.HasPrefix(sql, "select") }
 	})
@@ -84,7 +90,7 @@ func TestQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	})
 	for range 2 {
-		res, err := http.Post(n.http.URL+"/sql", "application/json", strings.NewReader(`{"sql":"select 1"}`))
+		res, err := n.http.Client().Post(n.http.URL+"/sql", "application/json", strings.NewReader(`{"sql":"select 1"}`))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +128,9 @@ func (w *watched) of(table string) string {
 }
 
 // TestBrokerTenants gives a table to one tenant and then to another.
-func TestBrokerTenants(t *testing.T) {
+func TestBrokerTenants(t *testing.T) { testutil.VirtualTime(t, testBrokerTenants) }
+
+func testBrokerTenants(t *testing.T) {
 	n := one(t, func(c *Config) {
 		c.TableNames = func(sql string) ([]string, error) { return []string{"events_REALTIME"}, nil }
 	})

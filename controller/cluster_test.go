@@ -10,9 +10,11 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// three starts three voters over loopback TCP.
+// three starts three voters.
 func three(t *testing.T, change func(*Config)) []*testNode {
 	t.Helper()
 	return several(t, 3, change)
@@ -25,7 +27,7 @@ func several(t *testing.T, n int, change func(*Config)) []*testNode {
 	cfgs := make([]Config, n)
 	for i := range cfgs {
 		id := fmt.Sprintf("Controller_%d", i)
-		cfgs[i] = Config{ID: id, Demo: true, RaftListener: listen(t), GRPCListener: listen(t), ElectionTimeout: 150 * time.Millisecond,
+		cfgs[i] = Config{ID: id, Demo: true, RaftListener: memnet.Listen(), GRPCListener: memnet.Listen(), ElectionTimeout: 150 * time.Millisecond,
 			Secret: "s3cret", Peers: peers}
 		peers[id] = cfgs[i].RaftListener.Addr().String()
 		if change != nil {
@@ -74,7 +76,7 @@ func dial(t *testing.T, secret string, nodes ...*testNode) *api.Client {
 	for _, n := range nodes {
 		addrs = append(addrs, n.grpcL.Addr().String())
 	}
-	c, err := api.Dial(addrs, secret)
+	c, err := api.Dial(addrs, secret, api.Over(memnet.Dial))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,7 +85,9 @@ func dial(t *testing.T, secret string, nodes ...*testNode) *api.Client {
 }
 
 // TestThreeVoters changes the state through a follower and reads it anywhere.
-func TestThreeVoters(t *testing.T) {
+func TestThreeVoters(t *testing.T) { testutil.VirtualTime(t, testThreeVoters) }
+
+func testThreeVoters(t *testing.T) {
 	nodes := three(t, nil)
 	f := follower(t, nodes)
 	tab := f.createTable(t)
@@ -115,7 +119,9 @@ func TestThreeVoters(t *testing.T) {
 	})
 }
 
-func TestWrongSecret(t *testing.T) {
+func TestWrongSecret(t *testing.T) { testutil.VirtualTime(t, testWrongSecret) }
+
+func testWrongSecret(t *testing.T) {
 	n := one(t, func(c *Config) { c.Secret = "right" })
 	ctx := context.Background()
 	if _, err := dial(t, "wrong", n).Register(ctx, &pb.RegisterRequest{Instance: serverInstance("Server_a_1", 1)}); err == nil {
@@ -128,13 +134,15 @@ func TestWrongSecret(t *testing.T) {
 
 // TestLeaderKill ends segments through a client while the leader is killed,
 // each request sent twice, and expects an unbroken chain.
-func TestLeaderKill(t *testing.T) {
+func TestLeaderKill(t *testing.T) { testutil.VirtualTime(t, testLeaderKill) }
+
+func testLeaderKill(t *testing.T) {
 	nodes := three(t, nil)
 	tab := leader(t, nodes).createTable(t)
 	c := dial(t, "s3cret", nodes...)
 	register(t, c, serverInstance("Server_a_1", 1))
 	propose(t, c, tab.Id, 0)
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 
 	seg := consuming(leader(t, nodes), tab.Id, 0)
@@ -229,13 +237,15 @@ func (c *collector) take(ch *pb.Change) {
 }
 
 // TestWatchResume follows the state over a change of the controller.
-func TestWatchResume(t *testing.T) {
+func TestWatchResume(t *testing.T) { testutil.VirtualTime(t, testWatchResume) }
+
+func testWatchResume(t *testing.T) {
 	nodes := three(t, nil)
 	l := leader(t, nodes)
 	tab := l.createTable(t)
 	c := dial(t, "s3cret", nodes...)
 	register(t, c, serverInstance("Server_a_1", 1))
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	col := newCollector()
 	if err := col.follow(ctx, c, l.State().Index); err != nil {
@@ -260,11 +270,13 @@ func TestWatchResume(t *testing.T) {
 }
 
 // TestWatchOtherCluster asks for an index that this cluster has never had.
-func TestWatchOtherCluster(t *testing.T) {
+func TestWatchOtherCluster(t *testing.T) { testutil.VirtualTime(t, testWatchOtherCluster) }
+
+func testWatchOtherCluster(t *testing.T) {
 	n := one(t, nil)
 	col := newCollector()
 	col.index = 1 << 40
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	var snapshot bool
 	err := n.Watch(ctx, &pb.WatchRequest{FromIndex: col.index}, func(ev *pb.WatchEvent) error {

@@ -107,7 +107,7 @@ type Config struct {
 	// ElectionTimeout overrides the Raft timeouts; zero means 1 s, or 100 ms
 	// for a single voter.
 	ElectionTimeout time.Duration
-	// dial is raft.Config.Dial, for tests.
+	// dial is raft.Config.Dial, for tests. It takes precedence over Dial.
 	dial func(addr string, timeout time.Duration) (net.Conn, error)
 	// CheckTable refuses table configs for reasons that only the query engine
 	// knows, such as aggregations that do not exist; nil checks nothing more.
@@ -265,7 +265,7 @@ func instanceID(role, addr string) string {
 
 // raftDial returns how Raft opens its connections; nil means plain TCP.
 func (c *Config) raftDial() func(addr string, timeout time.Duration) (net.Conn, error) {
-	if c.Dial == nil {
+	if c.Dial == nil || c.dial != nil {
 		return c.dial
 	}
 	return func(addr string, timeout time.Duration) (net.Conn, error) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestNewRefuses(t *testing.T) {
@@ -43,7 +44,9 @@ func TestParsePeers(t *testing.T) {
 }
 
 // TestCompletion walks a segment through its life.
-func TestCompletion(t *testing.T) {
+func TestCompletion(t *testing.T) { testutil.VirtualTime(t, testCompletion) }
+
+func testCompletion(t *testing.T) {
 	n := one(t, nil)
 	ctx := context.Background()
 	tab := n.createTable(t)
@@ -93,7 +96,9 @@ func TestCompletion(t *testing.T) {
 }
 
 // TestRestart opens the same folder again.
-func TestRestart(t *testing.T) {
+func TestRestart(t *testing.T) { testutil.VirtualTime(t, testRestart) }
+
+func testRestart(t *testing.T) {
 	dir := t.TempDir()
 	set := func(c *Config) { c.DataDir, c.Demo, c.AdminPassword = dir, false, "secret" }
 	n := one(t, set)
@@ -118,7 +123,9 @@ func TestRestart(t *testing.T) {
 }
 
 // TestReassign takes a server away and expects its partitions on another.
-func TestReassign(t *testing.T) {
+func TestReassign(t *testing.T) { testutil.VirtualTime(t, testReassign) }
+
+func testReassign(t *testing.T) {
 	n := one(t, func(c *Config) { c.Lease, c.ReassignGrace = 200*time.Millisecond, 200*time.Millisecond })
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_a_1", 1))
@@ -150,7 +157,9 @@ func TestReassign(t *testing.T) {
 }
 
 // TestLateServer creates partitions before there is a server to take them.
-func TestLateServer(t *testing.T) {
+func TestLateServer(t *testing.T) { testutil.VirtualTime(t, testLateServer) }
+
+func testLateServer(t *testing.T) {
 	n := one(t, func(c *Config) { c.Lease = time.Second })
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1)
@@ -163,7 +172,9 @@ func TestLateServer(t *testing.T) {
 	})
 }
 
-func TestHeartbeatUnknown(t *testing.T) {
+func TestHeartbeatUnknown(t *testing.T) { testutil.VirtualTime(t, testHeartbeatUnknown) }
+
+func testHeartbeatUnknown(t *testing.T) {
 	n := one(t, nil)
 	res, err := n.Heartbeat(context.Background(), &pb.HeartbeatRequest{InstanceId: "nobody"})
 	if err != nil || !res.UnknownInstance || res.LeaseMillis != DefaultLease.Milliseconds() {

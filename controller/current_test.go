@@ -7,11 +7,16 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A controller that starts again tells watchers nothing of the past that it goes
 // through on the way.
 func TestWatchBeginsWithThePresent(t *testing.T) {
+	testutil.VirtualTime(t, testWatchBeginsWithThePresent)
+}
+
+func testWatchBeginsWithThePresent(t *testing.T) {
 	dir := t.TempDir()
 	n := one(t, func(c *Config) { c.DataDir = dir })
 	for i := range 200 {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const (
@@ -33,7 +34,9 @@ func takesName(tab *pb.Table, name string) *pb.Command {
 
 // A transaction checks each change after those before it, and nobody sees any of them
 // until all are made in one step.
-func TestDefine(t *testing.T) {
+func TestDefine(t *testing.T) { testutil.VirtualTime(t, testDefine) }
+
+func testDefine(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	ctx := context.Background()

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // forgetful starts a controller with a clock that the test moves.
@@ -19,7 +20,9 @@ func forgetful(t *testing.T, after time.Duration) (n *testNode, pass func(time.D
 	return n, func(d time.Duration) { passed.Add(int64(d)) }
 }
 
-func TestForgetSilent(t *testing.T) {
+func TestForgetSilent(t *testing.T) { testutil.VirtualTime(t, testForgetSilent) }
+
+func testForgetSilent(t *testing.T) {
 	for _, after := range []time.Duration{0, 5 * time.Minute} {
 		n, pass := forgetful(t, after)
 		register(t, n, serverInstance("holds", 1))
@@ -49,7 +52,9 @@ func TestForgetSilent(t *testing.T) {
 }
 
 // TestDroppedComesBack lets a StatefulSet shrink and grow again within a lease.
-func TestDroppedComesBack(t *testing.T) {
+func TestDroppedComesBack(t *testing.T) { testutil.VirtualTime(t, testDroppedComesBack) }
+
+func testDroppedComesBack(t *testing.T) {
 	n, _ := forgetful(t, 0)
 	f := func(process string, forgotten bool) {
 		t.Helper()

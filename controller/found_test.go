@@ -8,12 +8,15 @@ import (
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestFoundedWithoutPasswords makes clusters of states whose users have lost their
 // passwords: exported without them, or sealed by a secret that nobody has. The new
 // password of admin lets its owner in.
-func TestFoundedWithoutPasswords(t *testing.T) {
+func TestFoundedWithoutPasswords(t *testing.T) { testutil.VirtualTime(t, testFoundedWithoutPasswords) }
+
+func testFoundedWithoutPasswords(t *testing.T) {
 	old := one(t, func(c *Config) { c.Demo, c.AdminPassword = false, "old" }).State()
 	var exported bytes.Buffer
 	if err := old.Export(&exported, false); err != nil {
@@ -30,27 +33,26 @@ func TestFoundedWithoutPasswords(t *testing.T) {
 	}
 	defer deep.Close()
 	for name, st := range map[string]*state.State{"exported": imported, "sealed": old.WithSecrets(seal)} {
-		t.Run(name, func(t *testing.T) {
-			dir := t.TempDir()
-			f, err := Found(t.Context(), dir, st, deep, nil)
-			if err != nil || len(f.Users) != 1 {
-				t.Fatalf("%+v, %v: want that admin needs a new password", f, err)
+		t.Logf("founding from the %s state", name)
+		dir := t.TempDir()
+		f, err := Found(t.Context(), dir, st, deep, nil)
+		if err != nil || len(f.Users) != 1 {
+			t.Fatalf("%+v, %v: want that admin needs a new password", f, err)
+		}
+		n := one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "new" })
+		for password, want := range map[string]int{"old": 401, "new": 200} {
+			status, body := n.call(t, "GET", "/v1/overview", "", func(r *http.Request) { r.SetBasicAuth("admin", password) })
+			if status != want {
+				t.Errorf("password %q: %d %s, want %d", password, status, body, want)
 			}
-			n := one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "new" })
-			for password, want := range map[string]int{"old": 401, "new": 200} {
-				status, body := n.call(t, "GET", "/v1/overview", "", func(r *http.Request) { r.SetBasicAuth("admin", password) })
-				if status != want {
-					t.Errorf("password %q: %d %s, want %d", password, status, body, want)
-				}
-			}
-			n.stop()
-			n = one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "newer" })
-			if u := n.State().User("admin"); !u.GetAdmin() || u.ScramVerifier == "" {
-				t.Errorf("admin after another start: %v", u)
-			}
-			if status, _ := n.call(t, "GET", "/v1/overview", "", func(r *http.Request) { r.SetBasicAuth("admin", "new") }); status != 200 {
-				t.Errorf("the password was changed by a start: %d", status)
-			}
-		})
+		}
+		n.stop()
+		n = one(t, func(c *Config) { c.Demo, c.DataDir, c.AdminPassword = false, dir, "newer" })
+		if u := n.State().User("admin"); !u.GetAdmin() || u.ScramVerifier == "" {
+			t.Errorf("admin after another start: %v", u)
+		}
+		if status, _ := n.call(t, "GET", "/v1/overview", "", func(r *http.Request) { r.SetBasicAuth("admin", "new") }); status != 200 {
+			t.Errorf("the password was changed by a start: %d", status)
+		}
 	}
 }

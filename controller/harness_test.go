@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -10,16 +11,21 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"go.uber.org/goleak"
 	"google.golang.org/grpc"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/codecs"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	codecs.Init()
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	testSchema = `{"schemaName":"events","dimensionFieldSpecs":[{"name":"user","dataType":"STRING"}],
@@ -31,7 +37,8 @@ const (
  "stream.kafka.topic.name":"events","stream.kafka.broker.list":"localhost:9092"}}}`
 )
 
-// testNode is a controller with its listeners.
+// testNode is a controller on an in-memory network. Most tests run it under testutil.VirtualTime.
+// A test that fails logs the state of every running node.
 type testNode struct {
 	*Controller
 	id      string
@@ -43,13 +50,12 @@ type testNode struct {
 	stopped bool
 }
 
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
+// serveHTTP serves a handler on an in-memory listener. The server's Client can reach it.
+func serveHTTP(l net.Listener, handler http.Handler) *httptest.Server {
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: handler}}
+	s.Start()
+	s.Client().Transport.(*http.Transport).DialContext = memnet.DialContext
+	return s
 }
 
 // start serves a controller until the test ends.
@@ -60,13 +66,13 @@ func start(t *testing.T, cfg Config) *testNode {
 	}
 	n := &testNode{id: cfg.ID, cfg: cfg, raftL: cfg.RaftListener, grpcL: cfg.GRPCListener}
 	if n.raftL == nil {
-		n.raftL = listen(t)
+		n.raftL = memnet.Listen()
 	}
 	if n.grpcL == nil {
-		n.grpcL = listen(t)
+		n.grpcL = memnet.Listen()
 	}
-	n.http = httptest.NewUnstartedServer(nil)
-	cfg.RaftListener, cfg.GRPCListener, cfg.HTTPListener = n.raftL, n.grpcL, n.http.Listener
+	cfg.Dial = memnet.Dial
+	cfg.RaftListener, cfg.GRPCListener, cfg.HTTPListener = n.raftL, n.grpcL, memnet.Listen()
 	c, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -75,13 +81,40 @@ func start(t *testing.T, cfg Config) *testNode {
 		t.Fatal(err)
 	}
 	n.Controller = c
-	n.http.Config.Handler = c.Handler()
-	n.http.Start()
+	n.http = serveHTTP(cfg.HTTPListener, c.Handler())
 	n.server = grpc.NewServer(api.ServerOptions(cfg.Secret)...)
 	c.RegisterGRPC(n.server)
 	go n.server.Serve(n.grpcL)
-	t.Cleanup(n.stop)
+	t.Cleanup(func() {
+		if t.Failed() && !n.stopped {
+			t.Log(n.describe())
+		}
+		n.stop()
+	})
 	return n
+}
+
+// describe lists the Raft status of a node and the parts of its state that tests wait for.
+func (n *testNode) describe() string {
+	var b strings.Builder
+	st := n.State()
+	health, ready := n.Health()
+	fmt.Fprintf(&b, "%s: ready %t, health %q, leader %q, raft %+v, members %+v", n.Controller.cfg.ID, ready, health,
+		n.node.Leader(), n.node.Stats(), n.node.Members())
+	for in := range st.Instances() {
+		fmt.Fprintf(&b, "\n  instance %s: tags %v, last heartbeat %v ago", in.Id, in.Tags, n.leases.silent(in.Id))
+	}
+	for seg := range st.Segments() {
+		fmt.Fprintf(&b, "\n  segment %s: %s, %d rows, replicas %v, serving %v, leaving %v",
+			seg.Name, seg.Status, seg.Rows, seg.Replicas, seg.Serving, seg.Leaving)
+	}
+	for job := range st.Jobs() {
+		fmt.Fprintf(&b, "\n  job %s: %s, %d of %d done, error %q", job.Id, job.Status, job.Done, job.Total, job.Error)
+	}
+	for load := range st.Loads() {
+		fmt.Fprintf(&b, "\n  load %d: %s, job %d, worker %q, built %t", load.Id, load.Status, load.Job, load.Worker, load.Built)
+	}
+	return b.String()
 }
 
 // stop ends everything of a node at once, as a crash would.
@@ -97,7 +130,7 @@ func (n *testNode) stop() {
 
 func ready(t *testing.T, nodes ...*testNode) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	for _, n := range nodes {
 		if err := n.WaitReady(ctx); err != nil {
@@ -118,19 +151,15 @@ func one(t *testing.T, change func(*Config)) *testNode {
 	return n
 }
 
-// patience is how long a test waits for what is certain to come, on a machine that
-// is busy with other things as well.
-const patience = time.Minute
-
-// eventually waits for a condition.
+// eventually waits until ok is true. The nodes log their state if the wait times out.
 func eventually(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
-		if ok() {
-			return
+	testutil.Eventually(t, func() error {
+		if !ok() {
+			return errors.New("waiting for: " + what)
 		}
-	}
-	t.Fatalf("not within %v: %s", patience, what)
+		return nil
+	})
 }
 
 // call sends a request and returns status and body.

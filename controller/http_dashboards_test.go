@@ -4,23 +4,26 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // TestDashboards goes the way of a dashboard: kept, changed by its owner alone, shown by a link
 // that allows its queries and nothing else.
-func TestDashboards(t *testing.T) {
+func TestDashboards(t *testing.T) { testutil.VirtualTime(t, testDashboards) }
+
+func testDashboards(t *testing.T) {
 	n := one(t, func(c *Config) {
 		c.Secret = "cluster secret"
 		c.ReadsOnly = func(sql string) bool { return !strings.Contains(sql, "DROP") }
 	})
 	var asked *http.Request
 	var sent string
-	broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	broker := serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		asked, sent = r, string(b)
 		io.WriteString(w, "rows")
@@ -102,7 +105,9 @@ func TestDashboards(t *testing.T) {
 }
 
 // TestFrames checks that other sites may embed the pages of links and no others.
-func TestFrames(t *testing.T) {
+func TestFrames(t *testing.T) { testutil.VirtualTime(t, testFrames) }
+
+func testFrames(t *testing.T) {
 	n := one(t, nil)
 	for path, want := range map[string]string{"/ui/shared/x": "frame-ancestors *", "/ui/query": "frame-ancestors 'none'", "/ui/shared/../query": "frame-ancestors 'none'"} {
 		res, err := n.http.Client().Get(n.http.URL + path)

@@ -7,11 +7,14 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestJobsAreCarriedOut lets the leader do a job step by step, with a step that
 // fails once, a pause and a cancellation.
-func TestJobsAreCarriedOut(t *testing.T) {
+func TestJobsAreCarriedOut(t *testing.T) { testutil.VirtualTime(t, testJobsAreCarriedOut) }
+
+func testJobsAreCarriedOut(t *testing.T) {
 	n := one(t, nil)
 	steps := make(chan struct{})
 	failed := false

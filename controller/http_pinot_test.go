@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write docs/PINOT.md anew")
@@ -134,7 +135,9 @@ func consumingTable(t *testing.T) (n *testNode, sealed, open *pb.Segment) {
 	return n, sealed, open
 }
 
-func TestTableState(t *testing.T) {
+func TestTableState(t *testing.T) { testutil.VirtualTime(t, testTableState) }
+
+func testTableState(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	n.ask(t, []asked{
 		{"GET", "/tables/events/state", "", 200, `"enabled"`},
@@ -154,7 +157,9 @@ func TestTableState(t *testing.T) {
 	})
 }
 
-func TestPinotTables(t *testing.T) {
+func TestPinotTables(t *testing.T) { testutil.VirtualTime(t, testPinotTables) }
+
+func testPinotTables(t *testing.T) {
 	n, sealed, open := consumingTable(t)
 	n.ask(t, []asked{
 		{"GET", "/tables/events/consumerWatermarks", "", 200, `{"watermarks":[{"partitionGroupId":0,"sequenceNumber":1,"offset":10}]}`},
@@ -188,7 +193,9 @@ func TestPinotTables(t *testing.T) {
 	})
 }
 
-func TestPinotCluster(t *testing.T) {
+func TestPinotCluster(t *testing.T) { testutil.VirtualTime(t, testPinotCluster) }
+
+func testPinotCluster(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	parts := `{"instancePartitionsName":"DefaultTenant_CONSUMING","partitionToInstancesMap":{"0_0":["Server_a_1"]}}`
 	n.ask(t, []asked{
@@ -225,7 +232,9 @@ func TestPinotCluster(t *testing.T) {
 }
 
 // TestSchemaAsForm sends a schema as Pinot's tools do.
-func TestSchemaAsForm(t *testing.T) {
+func TestSchemaAsForm(t *testing.T) { testutil.VirtualTime(t, testSchemaAsForm) }
+
+func testSchemaAsForm(t *testing.T) {
 	n := one(t, nil)
 	for _, op := range [][2]string{{"POST", "/schemas/validate"}, {"POST", "/schemas"}, {"PUT", "/schemas/events"}} {
 		if status, text := n.call(t, op[0], op[1], formOf(testSchema), asForm); status != 200 || !strings.Contains(text, "events") {
@@ -234,7 +243,9 @@ func TestSchemaAsForm(t *testing.T) {
 	}
 }
 
-func TestZooKeeperView(t *testing.T) {
+func TestZooKeeperView(t *testing.T) { testutil.VirtualTime(t, testZooKeeperView) }
+
+func testZooKeeperView(t *testing.T) {
 	n, sealed, open := consumingTable(t)
 	n.ask(t, []asked{
 		{"GET", "/zk/ls?path=/", "", 200, `["alluvium"]`},
@@ -268,7 +279,9 @@ func TestNodesThatGo(t *testing.T) {
 }
 
 // TestSegmentFiles adds a segment by itself, and loads it down again.
-func TestSegmentFiles(t *testing.T) {
+func TestSegmentFiles(t *testing.T) { testutil.VirtualTime(t, testSegmentFiles) }
+
+func testSegmentFiles(t *testing.T) {
 	l := newLoader(t)
 	file := l.segmentFile("a", nil, 1, 2)
 	upload := func(body []byte, contentType string) (status int, text string) {
@@ -304,7 +317,9 @@ func TestSegmentFiles(t *testing.T) {
 }
 
 // TestReplaceSegments goes through Pinot's three steps, and back.
-func TestReplaceSegments(t *testing.T) {
+func TestReplaceSegments(t *testing.T) { testutil.VirtualTime(t, testReplaceSegments) }
+
+func testReplaceSegments(t *testing.T) {
 	l := newLoader(t)
 	upload := func(name string, status int, want string) {
 		t.Helper()
@@ -343,7 +358,9 @@ func TestReplaceSegments(t *testing.T) {
 
 // TestIngestFile has a build function in the place of the one that reads files, and sees
 // what the controller makes of requests.
-func TestIngestFile(t *testing.T) {
+func TestIngestFile(t *testing.T) { testutil.VirtualTime(t, testIngestFile) }
+
+func testIngestFile(t *testing.T) {
 	l := newLoader(t)
 	l.serve("ONLINE", "a")
 	var got FileLoad
@@ -389,6 +406,10 @@ func TestIngestFile(t *testing.T) {
 }
 
 func TestFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
+	testutil.VirtualTime(t, testFaultsOfSchemaAndConfigComeTogether)
+}
+
+func testFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
 	const doc = `{"tableName":"t","schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"WHAT"}]},
 		"offline":{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"x"}}}`
 	one(t, nil).ask(t, []asked{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})

@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func formOf(file string) string {
@@ -104,7 +105,9 @@ func (p *pusher) has(want string) {
 }
 
 // TestPushAgain pushes segments of one name: the latest takes the place of the one before, and is known by that name.
-func TestPushAgain(t *testing.T) {
+func TestPushAgain(t *testing.T) { testutil.VirtualTime(t, testPushAgain) }
+
+func testPushAgain(t *testing.T) {
 	p := newPusher(t)
 	p.push("/v2/segments", pinotSegment("a", "1"), 410, "no segment a", "REFRESH_ONLY", "true")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of table: events_OFFLINE")
@@ -131,7 +134,9 @@ func TestPushAgain(t *testing.T) {
 }
 
 // TestPushAfterDeath finds the open load of a controller that died while it built.
-func TestPushAfterDeath(t *testing.T) {
+func TestPushAfterDeath(t *testing.T) { testutil.VirtualTime(t, testPushAfterDeath) }
+
+func testPushAfterDeath(t *testing.T) {
 	p := newPusher(t)
 	left, err := p.beginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
 		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{placeOfPush("a"), 1}, Announced: []string{"a"}})
@@ -146,7 +151,9 @@ func TestPushAfterDeath(t *testing.T) {
 }
 
 // TestPushByAddress goes through the ways in which a segment is named and not sent, within a replacement.
-func TestPushByAddress(t *testing.T) {
+func TestPushByAddress(t *testing.T) { testutil.VirtualTime(t, testPushByAddress) }
+
+func testPushByAddress(t *testing.T) {
 	p := newPusher(t)
 	p.at["s3://x/a"], p.at["s3://x/b"], p.at["s3://x/c"] = pinotSegment("a", "1"), pinotSegment("b", "2"), pinotSegment("c", "3")
 	byURI := func(r *http.Request) { r.Header.Set("UPLOAD_TYPE", "URI"); r.Header.Set("DOWNLOAD_URI", "s3://x/a") }

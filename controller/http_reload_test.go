@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // laidOut lets the server report segments online with a layout.
@@ -49,7 +50,9 @@ func (l *loader) must(method, path, body string, status int, want string) string
 	return answer
 }
 
-func TestReload(t *testing.T) {
+func TestReload(t *testing.T) { testutil.VirtualTime(t, testReload) }
+
+func testReload(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "one", 1)
@@ -109,7 +112,9 @@ func TestReload(t *testing.T) {
 	}
 }
 
-func TestReloadRefusals(t *testing.T) {
+func TestReloadRefusals(t *testing.T) { testutil.VirtualTime(t, testReloadRefusals) }
+
+func testReloadRefusals(t *testing.T) {
 	l := newLoader(t)
 	l.must("POST", "/segments/nope/reload", "", 404, "no table")
 	l.must("POST", "/segments/events/nope/reload", "", 404, "no segment")

@@ -4,9 +4,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestSessionCookie(t *testing.T) {
+func TestSessionCookie(t *testing.T) { testutil.VirtualTime(t, testSessionCookie) }
+
+func testSessionCookie(t *testing.T) {
 	n := one(t, nil)
 	n.call(t, "POST", "/users", `{"username":"bob","password":"correct horse","role":"ADMIN"}`)
 	n.call(t, "POST", "/users", `{"username":"eve","password":"battery staple","role":"USER"}`, func(r *http.Request) { r.SetBasicAuth("bob", "correct horse") })
@@ -14,7 +18,7 @@ func TestSessionCookie(t *testing.T) {
 		t.Helper()
 		req, _ := http.NewRequest("POST", n.http.URL+"/v1/session", strings.NewReader(""))
 		req.SetBasicAuth(user, password)
-		res, err := http.DefaultClient.Do(req)
+		res, err := n.http.Client().Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -42,7 +46,7 @@ func TestSessionCookie(t *testing.T) {
 	f("GET", "/tables", "", eve, 200)
 	req, _ := http.NewRequest("POST", n.http.URL+"/v1/session", nil)
 	req.AddCookie(eve)
-	res, err := http.DefaultClient.Do(req)
+	res, err := n.http.Client().Do(req)
 	if err != nil {
 		t.Fatal(err)
 	}

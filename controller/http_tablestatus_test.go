@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Segments are chosen by the times of their rows, and only whole ones are deleted.
-func TestSegmentsByTime(t *testing.T) {
+func TestSegmentsByTime(t *testing.T) { testutil.VirtualTime(t, testSegmentsByTime) }
+
+func testSegmentsByTime(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))

@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-func TestHTTPSchemasAndTables(t *testing.T) {
+func TestHTTPSchemasAndTables(t *testing.T) { testutil.VirtualTime(t, testHTTPSchemasAndTables) }
+
+func testHTTPSchemasAndTables(t *testing.T) {
 	n := one(t, nil)
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
@@ -114,7 +117,9 @@ func TestHTTPSchemasAndTables(t *testing.T) {
 	f("DELETE", "/cluster/configs/alluvium.query.block.big", "", 200)
 }
 
-func TestHTTPSegments(t *testing.T) {
+func TestHTTPSegments(t *testing.T) { testutil.VirtualTime(t, testHTTPSegments) }
+
+func testHTTPSegments(t *testing.T) {
 	n := one(t, nil)
 	ctx := context.Background()
 	tab := n.createTable(t)
@@ -162,12 +167,14 @@ func TestHTTPSegments(t *testing.T) {
 	}
 }
 
-func TestHTTPBrokers(t *testing.T) {
+func TestHTTPBrokers(t *testing.T) { testutil.VirtualTime(t, testHTTPBrokers) }
+
+func testHTTPBrokers(t *testing.T) {
 	n := one(t, nil)
 	n.createTable(t)
 	var asked *http.Request
 	var sent string
-	broker := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	broker := serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b, _ := io.ReadAll(r.Body)
 		asked, sent = r, string(b)
 		w.Header().Set("Content-Type", "application/json")
@@ -221,7 +228,9 @@ func TestHTTPBrokers(t *testing.T) {
 	}
 }
 
-func TestHTTPAuthentication(t *testing.T) {
+func TestHTTPAuthentication(t *testing.T) { testutil.VirtualTime(t, testHTTPAuthentication) }
+
+func testHTTPAuthentication(t *testing.T) {
 	n := one(t, func(c *Config) { c.Demo, c.AdminPassword = true, "secret" })
 	login := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) { r.SetBasicAuth(user, password) }
@@ -259,7 +268,9 @@ func TestHTTPAuthentication(t *testing.T) {
 	f("reader tries a stream", 403, "POST", "/tableConfigs/validate", login("reader", "secret"))
 }
 
-func TestHTTPDemoIsLocal(t *testing.T) {
+func TestHTTPDemoIsLocal(t *testing.T) { testutil.VirtualTime(t, testHTTPDemoIsLocal) }
+
+func testHTTPDemoIsLocal(t *testing.T) {
 	n := one(t, nil)
 	f := func(name string, status int, change func(*http.Request)) {
 		t.Helper()
@@ -273,7 +284,9 @@ func TestHTTPDemoIsLocal(t *testing.T) {
 	f("foreign page", 401, func(r *http.Request) { r.Header.Set("Origin", "http://evil.example") })
 }
 
-func TestSecureHeaders(t *testing.T) {
+func TestSecureHeaders(t *testing.T) { testutil.VirtualTime(t, testSecureHeaders) }
+
+func testSecureHeaders(t *testing.T) {
 	n := one(t, nil)
 	res, err := n.http.Client().Get(n.http.URL + "/")
 	if err != nil {
@@ -290,7 +303,9 @@ func TestSecureHeaders(t *testing.T) {
 
 // TestOpenAPI expects every route in the document, and nothing else: no operations that
 // are only refused.
-func TestOpenAPI(t *testing.T) {
+func TestOpenAPI(t *testing.T) { testutil.VirtualTime(t, testOpenAPI) }
+
+func testOpenAPI(t *testing.T) {
 	n := one(t, nil)
 	var doc struct {
 		OpenAPI string
@@ -323,7 +338,9 @@ func TestOpenAPI(t *testing.T) {
 
 // TestErrorsAreJSON asks every route with nonsense and expects no panic and an
 // error in JSON.
-func TestErrorsAreJSON(t *testing.T) {
+func TestErrorsAreJSON(t *testing.T) { testutil.VirtualTime(t, testErrorsAreJSON) }
+
+func testErrorsAreJSON(t *testing.T) {
 	n := one(t, nil)
 	for _, rt := range n.routes() {
 		path := pathParam.ReplaceAllString(rt.path, "%3Cscript%3E")
@@ -342,7 +359,9 @@ func TestErrorsAreJSON(t *testing.T) {
 }
 
 // TestSettingsChangeTogether sets several at once: one entry of the log has them all.
-func TestSettingsChangeTogether(t *testing.T) {
+func TestSettingsChangeTogether(t *testing.T) { testutil.VirtualTime(t, testSettingsChangeTogether) }
+
+func testSettingsChangeTogether(t *testing.T) {
 	n := one(t, nil)
 	eventually(t, "settings that came in one entry", func() bool { // others may come between
 		before := n.State().Index

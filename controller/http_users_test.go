@@ -4,9 +4,13 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestUsers(t *testing.T) {
+func TestUsers(t *testing.T) { testutil.VirtualTime(t, testUsers) }
+
+func testUsers(t *testing.T) {
 	n := one(t, nil) // without users everybody on this machine is in
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) {

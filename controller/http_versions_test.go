@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // columnsOf lists the columns of a table as consumers decode them, by a version of
@@ -29,7 +30,9 @@ func columnsOf(t *testing.T, tab *pb.Table, version uint32) string {
 }
 
 // A live table is changed, shown, compared and rolled back.
-func TestLiveChanges(t *testing.T) {
+func TestLiveChanges(t *testing.T) { testutil.VirtualTime(t, testLiveChanges) }
+
+func testLiveChanges(t *testing.T) {
 	n := one(t, nil)
 	n.createTable(t)
 	f := func(method, path, body string, status int, want ...string) {
@@ -98,7 +101,9 @@ func TestLiveChanges(t *testing.T) {
 	f("PUT", "/tableConfigs/events", both, 200, `"to":6`, `"differences":[]`)
 }
 
-func TestQuotaOfStorage(t *testing.T) {
+func TestQuotaOfStorage(t *testing.T) { testutil.VirtualTime(t, testQuotaOfStorage) }
+
+func testQuotaOfStorage(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))

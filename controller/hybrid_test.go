@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // hybrid makes the REALTIME half of the loader's table.
@@ -23,7 +24,9 @@ func (l *loader) hybrid() (offline, realtime *pb.Table) {
 	return list[1], list[0]
 }
 
-func TestHybridOverHTTP(t *testing.T) {
+func TestHybridOverHTTP(t *testing.T) { testutil.VirtualTime(t, testHybridOverHTTP) }
+
+func testHybridOverHTTP(t *testing.T) {
 	l := newLoader(t)
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
@@ -89,7 +92,9 @@ func TestHybridOverHTTP(t *testing.T) {
 	}
 }
 
-func TestHalfRulesNameRoutes(t *testing.T) {
+func TestHalfRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHalfRulesNameRoutes) }
+
+func testHalfRulesNameRoutes(t *testing.T) {
 	known := map[string]bool{}
 	for _, rt := range one(t, nil).routes() {
 		known[rt.method+" "+rt.path] = true
@@ -101,7 +106,9 @@ func TestHalfRulesNameRoutes(t *testing.T) {
 	}
 }
 
-func TestApplyHybrid(t *testing.T) {
+func TestApplyHybrid(t *testing.T) { testutil.VirtualTime(t, testApplyHybrid) }
+
+func testApplyHybrid(t *testing.T) {
 	n := one(t, nil)
 	f := func(want string, query string, docs ...string) {
 		t.Helper()
@@ -118,7 +125,9 @@ func TestApplyHybrid(t *testing.T) {
 }
 
 // TestBoundaryFollowsLoads has a server report what it consumes.
-func TestBoundaryFollowsLoads(t *testing.T) {
+func TestBoundaryFollowsLoads(t *testing.T) { testutil.VirtualTime(t, testBoundaryFollowsLoads) }
+
+func testBoundaryFollowsLoads(t *testing.T) {
 	l := newLoader(t)
 	const day = 86_400_000_000
 	now := l.now.Load()
@@ -200,7 +209,9 @@ func TestBoundaryRule(t *testing.T) {
 	}
 }
 
-func TestMoveMarkIsSetOnce(t *testing.T) {
+func TestMoveMarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testMoveMarkIsSetOnce) }
+
+func testMoveMarkIsSetOnce(t *testing.T) {
 	l := newLoader(t)
 	const path = "/tasks/RealtimeToOfflineSegmentsTask/events_REALTIME/metadata"
 	l.hybrid()
@@ -217,7 +228,9 @@ func TestMoveMarkIsSetOnce(t *testing.T) {
 }
 
 // TestRetentionLeavesNoHole: the boundary is ahead of what the REALTIME half loses.
-func TestRetentionLeavesNoHole(t *testing.T) {
+func TestRetentionLeavesNoHole(t *testing.T) { testutil.VirtualTime(t, testRetentionLeavesNoHole) }
+
+func testRetentionLeavesNoHole(t *testing.T) {
 	l := newLoader(t)
 	offline, realtime := l.hybrid()
 	const day = 86_400_000_000
@@ -253,6 +266,10 @@ func TestRetentionLeavesNoHole(t *testing.T) {
 // TestExpiredRowsAreMovedFirst: where a task moves rows of the stream to the OFFLINE half,
 // retention waits for it, though not for ever.
 func TestExpiredRowsAreMovedFirst(t *testing.T) {
+	testutil.VirtualTime(t, testExpiredRowsAreMovedFirst)
+}
+
+func testExpiredRowsAreMovedFirst(t *testing.T) {
 	l := newLoader(t)
 	config := strings.Replace(testTable, `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"10"`, 1)
 	config = strings.Replace(config, `"tableIndexConfig"`, `"task":{"taskTypeConfigsMap":{"RealtimeToOfflineSegmentsTask":{}}},"tableIndexConfig"`, 1)
@@ -290,7 +307,9 @@ func TestExpiredRowsAreMovedFirst(t *testing.T) {
 }
 
 // TestLateRowsKeepNothingOpen: a stream with wrong times in each segment is moved all the same.
-func TestLateRowsKeepNothingOpen(t *testing.T) {
+func TestLateRowsKeepNothingOpen(t *testing.T) { testutil.VirtualTime(t, testLateRowsKeepNothingOpen) }
+
+func testLateRowsKeepNothingOpen(t *testing.T) {
 	l := newLoader(t)
 	_, realtime := l.hybrid()
 	const day = 86_400_000_000
@@ -315,7 +334,9 @@ func TestLateRowsKeepNothingOpen(t *testing.T) {
 
 // TestWrongTimesHideNoStream: a row of files that lies ahead holds no boundary there when the
 // REALTIME half is made.
-func TestWrongTimesHideNoStream(t *testing.T) {
+func TestWrongTimesHideNoStream(t *testing.T) { testutil.VirtualTime(t, testWrongTimesHideNoStream) }
+
+func testWrongTimesHideNoStream(t *testing.T) {
 	l := newLoader(t)
 	const day = 86_400_000_000
 	now := l.now.Load()

@@ -7,11 +7,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestLenienceWaitsForServers has a table that the release before made with continueOnError.
-func TestLenienceWaitsForServers(t *testing.T) {
-	t.Parallel()
+func TestLenienceWaitsForServers(t *testing.T) { testutil.VirtualTime(t, testLenienceWaitsForServers) }
+
+func testLenienceWaitsForServers(t *testing.T) {
 	n := one(t, nil)
 	server := serverInstance("Server_a_1", 1)
 	server.FragmentVersion = 7

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // gate holds up everything that passes while it is closed: the connections of a
@@ -110,6 +112,7 @@ type history struct {
 	mu    sync.Mutex
 	ops   []porcupine.Operation
 	start time.Time
+	http  *http.Client
 }
 
 func (h *history) add(client int, in registerOp, call time.Duration, out string, known bool) {
@@ -138,7 +141,7 @@ func (h *history) client(ctx context.Context, id int, urls func() []string) {
 		}
 		call := time.Since(h.start)
 		rctx, cancel := context.WithTimeout(ctx, 3*time.Second)
-		value, status := ask(rctx, method, url, body, op.key)
+		value, status := ask(rctx, h.http, method, url, body, op.key)
 		cancel()
 		switch {
 		case op.write == "" && status == http.StatusOK:
@@ -150,13 +153,13 @@ func (h *history) client(ctx context.Context, id int, urls func() []string) {
 	}
 }
 
-func ask(ctx context.Context, method, url, body, key string) (value string, status int) {
+func ask(ctx context.Context, client *http.Client, method, url, body, key string) (value string, status int) {
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return "", 0
 	}
 	req.Header.Set(latestHeader, latestValue)
-	res, err := http.DefaultClient.Do(req)
+	res, err := client.Do(req)
 	if err != nil {
 		return "", 0
 	}
@@ -174,6 +177,7 @@ func ask(ctx context.Context, method, url, body, key string) (value string, stat
 // leaders are killed, paused and cut off, and looks for an order of all operations
 // that explains every answer. ALLUVIUM_LINEARIZABLE names a longer duration.
 func TestLinearizable(t *testing.T) {
+	t.Parallel() // on the real clock, so that requests overlap
 	length := 6 * time.Second
 	if d, err := time.ParseDuration(os.Getenv("ALLUVIUM_LINEARIZABLE")); err == nil {
 		length = d
@@ -182,9 +186,9 @@ func TestLinearizable(t *testing.T) {
 	nodes := three(t, func(c *Config) {
 		g := &gate{}
 		gates[c.ID], c.DataDir, c.RaftListener = g, t.TempDir(), gatedListener{c.RaftListener, g}
-		c.dial = func(addr string, timeout time.Duration) (net.Conn, error) {
+		c.dial = func(addr string, _ time.Duration) (net.Conn, error) {
 			g.pass()
-			conn, err := net.DialTimeout("tcp", addr, timeout)
+			conn, err := memnet.Dial(context.Background(), addr)
 			if err != nil {
 				return nil, err
 			}
@@ -196,9 +200,10 @@ func TestLinearizable(t *testing.T) {
 			g.open()
 		}
 	}()
-	h := &history{start: time.Now()}
+	h := &history{start: time.Now(), http: &http.Client{Transport: &http.Transport{DialContext: memnet.DialContext}}}
+	defer h.http.CloseIdleConnections()
 	for _, key := range registers { // every register begins with a value of its own
-		if value, status := ask(t.Context(), "POST", nodes[0].http.URL+"/cluster/configs", fmt.Sprintf(`{%q:"1ms"}`, key), key); status != http.StatusOK {
+		if value, status := ask(t.Context(), h.http, "POST", nodes[0].http.URL+"/cluster/configs", fmt.Sprintf(`{%q:"1ms"}`, key), key); status != http.StatusOK {
 			t.Fatalf("%s: %d %s", key, status, value)
 		}
 		h.add(0, registerOp{key, "1ms"}, 0, "", true)
@@ -230,7 +235,7 @@ func TestLinearizable(t *testing.T) {
 		l.stop()
 		cfg := l.cfg
 		g := gates[l.id]
-		cfg.RaftListener, cfg.GRPCListener = gatedListener{listenAt(t, l.raftL.Addr().String()), g}, listenAt(t, l.grpcL.Addr().String())
+		cfg.RaftListener, cfg.GRPCListener = gatedListener{memnet.ListenAt(l.raftL.Addr().String()), g}, memnet.ListenAt(l.grpcL.Addr().String())
 		again := start(t, cfg)
 		mu.Lock()
 		for i := range nodes {
@@ -254,14 +259,4 @@ func TestLinearizable(t *testing.T) {
 	if res := porcupine.CheckOperationsTimeout(register3, h.ops, time.Minute); res == porcupine.Illegal {
 		t.Error("no order of the operations explains the answers")
 	}
-}
-
-// listenAt listens where a stopped controller did.
-func listenAt(t *testing.T, addr string) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
 }

@@ -7,9 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -22,6 +20,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -58,7 +58,9 @@ func (m *movable) URI(key string) string {
 }
 
 // TestMovedStoreKeepsLoads moves the deep store right after a load.
-func TestMovedStoreKeepsLoads(t *testing.T) {
+func TestMovedStoreKeepsLoads(t *testing.T) { testutil.VirtualTime(t, testMovedStoreKeepsLoads) }
+
+func testMovedStoreKeepsLoads(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
@@ -197,7 +199,9 @@ func (l *loader) objects() (keys []string) {
 	return keys
 }
 
-func TestLoadOverHTTP(t *testing.T) {
+func TestLoadOverHTTP(t *testing.T) { testutil.VirtualTime(t, testLoadOverHTTP) }
+
+func testLoadOverHTTP(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1, 2)
@@ -235,7 +239,9 @@ func TestLoadOverHTTP(t *testing.T) {
 	}
 }
 
-func TestStageRefusals(t *testing.T) {
+func TestStageRefusals(t *testing.T) { testutil.VirtualTime(t, testStageRefusals) }
+
+func testStageRefusals(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	good := l.segmentFile("a", nil, 1)
@@ -278,7 +284,9 @@ func TestStageRefusals(t *testing.T) {
 	}
 }
 
-func TestBeginRefusals(t *testing.T) {
+func TestBeginRefusals(t *testing.T) { testutil.VirtualTime(t, testBeginRefusals) }
+
+func testBeginRefusals(t *testing.T) {
 	l := newLoader(t)
 	f := func(body string, status int, want string) {
 		t.Helper()
@@ -308,6 +316,10 @@ func TestBeginRefusals(t *testing.T) {
 }
 
 func TestReplacedSegmentsAreKeptAWhile(t *testing.T) {
+	testutil.VirtualTime(t, testReplacedSegmentsAreKeptAWhile)
+}
+
+func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 	l := newLoader(t)
 	for _, name := range []string{"a", "b"} {
 		load := l.begin(name, "replace")
@@ -335,7 +347,9 @@ func TestReplacedSegmentsAreKeptAWhile(t *testing.T) {
 	}
 }
 
-func TestAbandonedLoadsExpire(t *testing.T) {
+func TestAbandonedLoadsExpire(t *testing.T) { testutil.VirtualTime(t, testAbandonedLoadsExpire) }
+
+func testAbandonedLoadsExpire(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
@@ -369,7 +383,9 @@ func TestAbandonedLoadsExpire(t *testing.T) {
 	l.answer("PUT", fmt.Sprintf("/%d/segments/a", load.ID), l.segmentFile("a", nil, 1), 409, nil)
 }
 
-func TestAbortLoad(t *testing.T) {
+func TestAbortLoad(t *testing.T) { testutil.VirtualTime(t, testAbortLoad) }
+
+func testAbortLoad(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
@@ -387,7 +403,9 @@ func TestAbortLoad(t *testing.T) {
 }
 
 // A file that no server has is deleted by the controllers.
-func TestAbortWithoutServers(t *testing.T) {
+func TestAbortWithoutServers(t *testing.T) { testutil.VirtualTime(t, testAbortWithoutServers) }
+
+func testAbortWithoutServers(t *testing.T) {
 	l := newLoader(t)
 	l.now.Add((time.Hour).Microseconds()) // the only server is silent
 	load := l.begin("k", "append")
@@ -402,7 +420,9 @@ func TestAbortWithoutServers(t *testing.T) {
 }
 
 // A load that is taken up shortly before it would expire does not.
-func TestResumedLoadsRest(t *testing.T) {
+func TestResumedLoadsRest(t *testing.T) { testutil.VirtualTime(t, testResumedLoadsRest) }
+
+func testResumedLoadsRest(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	for range 2 {
@@ -422,7 +442,7 @@ func TestResumedLoadsRest(t *testing.T) {
 // A body of which nothing arrives any more fails, and the request goes on.
 func TestStalledUpload(t *testing.T) {
 	got := make(chan error, 2)
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	srv := serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, err := io.ReadAll(&moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: 50 * time.Millisecond})
 		got <- err
 		time.Sleep(100 * time.Millisecond)
@@ -431,7 +451,7 @@ func TestStalledUpload(t *testing.T) {
 	defer srv.Close()
 	f := func(length int, fails bool) {
 		t.Helper()
-		conn, err := net.Dial("tcp", srv.Listener.Addr().String())
+		conn, err := memnet.Dial(t.Context(), srv.Listener.Addr().String())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -473,7 +493,9 @@ func TestLoadRange(t *testing.T) {
 }
 
 // The controller that took a load in dies; the others go on with it.
-func TestLoadSurvivesTheLeader(t *testing.T) {
+func TestLoadSurvivesTheLeader(t *testing.T) { testutil.VirtualTime(t, testLoadSurvivesTheLeader) }
+
+func testLoadSurvivesTheLeader(t *testing.T) {
 	dir := t.TempDir()
 	deep, err := objstore.Open(t.Context(), "file://"+dir, objstore.Options{})
 	if err != nil {
@@ -508,7 +530,9 @@ func TestLoadSurvivesTheLeader(t *testing.T) {
 	}
 }
 
-func TestUploadsAreCleared(t *testing.T) {
+func TestUploadsAreCleared(t *testing.T) { testutil.VirtualTime(t, testUploadsAreCleared) }
+
+func testUploadsAreCleared(t *testing.T) {
 	dir := t.TempDir()
 	left := filepath.Join(dir, "uploads", "segment-1")
 	if err := os.MkdirAll(filepath.Dir(left), 0o755); err != nil {

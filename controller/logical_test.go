@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func logicalSchema(name string, more ...string) string {
@@ -41,7 +42,9 @@ func regions(t *testing.T) *testNode {
 	return n
 }
 
-func TestLogicalTables(t *testing.T) {
+func TestLogicalTables(t *testing.T) { testutil.VirtualTime(t, testLogicalTables) }
+
+func testLogicalTables(t *testing.T) {
 	n := regions(t)
 	const all, orders = "/logicalTables", "/logicalTables/orders"
 	both := logicalConfig("us_OFFLINE", "eu_OFFLINE")
@@ -93,7 +96,9 @@ func TestLogicalTables(t *testing.T) {
 }
 
 // A logical table reads with the privileges of its owner: nobody else must be able to point it at other tables or columns.
-func TestLogicalTablesHaveOwners(t *testing.T) {
+func TestLogicalTablesHaveOwners(t *testing.T) { testutil.VirtualTime(t, testLogicalTablesHaveOwners) }
+
+func testLogicalTablesHaveOwners(t *testing.T) {
 	n := regions(t)
 	f := func(user, method, path, body string, want int) {
 		t.Helper()

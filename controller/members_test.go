@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // guestOf starts a controller with an empty disk that knows the others' addresses.
@@ -57,7 +58,9 @@ func waits(t *testing.T, n *testNode, id string) {
 
 // TestChangeVoters grows a lone controller to three, replaces the leader, and asks
 // for what cannot be.
-func TestChangeVoters(t *testing.T) {
+func TestChangeVoters(t *testing.T) { testutil.VirtualTime(t, testChangeVoters) }
+
+func testChangeVoters(t *testing.T) {
 	a := one(t, func(c *Config) {
 		c.ID, c.Secret, c.DataDir, c.Lease, c.ElectionTimeout = "a", "s3cret", t.TempDir(), time.Second, 300*time.Millisecond
 	})
@@ -109,13 +112,15 @@ func TestChangeVoters(t *testing.T) {
 
 // TestRemovalsAtOnce removes two of four voters at the same time while a third is
 // down. Each may go, but not both: the last one could not decide anything alone.
-func TestRemovalsAtOnce(t *testing.T) {
+func TestRemovalsAtOnce(t *testing.T) { testutil.VirtualTime(t, testRemovalsAtOnce) }
+
+func testRemovalsAtOnce(t *testing.T) {
 	nodes := several(t, 4, func(c *Config) { c.Lease = 2 * time.Second })
 	l := leader(t, nodes)
 	down := follower(t, nodes)
 	down.stop()
 	eventually(t, "the leader misses the one that is down", func() bool { return l.leases.silent(down.id) > l.cfg.Lease })
-	ctx, cancel := context.WithTimeout(t.Context(), patience/4)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout/4)
 	defer cancel()
 	var gone atomic.Int32
 	var all sync.WaitGroup
@@ -140,7 +145,9 @@ func TestRemovalsAtOnce(t *testing.T) {
 
 // TestEmptyDiskOfVoter starts a voter again whose disk is gone: the others fill it,
 // and its vote counts after that.
-func TestEmptyDiskOfVoter(t *testing.T) {
+func TestEmptyDiskOfVoter(t *testing.T) { testutil.VirtualTime(t, testEmptyDiskOfVoter) }
+
+func testEmptyDiskOfVoter(t *testing.T) {
 	nodes := three(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
 	leader(t, nodes).createTable(t)
 	lost := follower(t, nodes)
@@ -172,7 +179,9 @@ func (n *testNode) putSettingFor(t *testing.T) error {
 
 // TestOthersAreRefused starts what must not take part: a controller of another
 // cluster, and a copy of a data folder beside its original.
-func TestOthersAreRefused(t *testing.T) {
+func TestOthersAreRefused(t *testing.T) { testutil.VirtualTime(t, testOthersAreRefused) }
+
+func testOthersAreRefused(t *testing.T) {
 	nodes := three(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
 	f := func(want string, n *testNode) {
 		t.Helper()

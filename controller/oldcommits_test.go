@@ -10,11 +10,16 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestOldCommitsInTheDeepStore: what a leader has written when it is stopped before the entry of the log is what the
 // next one writes, and no object stays that no run names.
 func TestOldCommitsInTheDeepStore(t *testing.T) {
+	testutil.VirtualTime(t, testOldCommitsInTheDeepStore)
+}
+
+func testOldCommitsInTheDeepStore(t *testing.T) {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -86,7 +91,9 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 }
 
 // TestEraseByNumbers: which segments ERASE looks at follows from the numbers of rows, and from no clock.
-func TestEraseByNumbers(t *testing.T) {
+func TestEraseByNumbers(t *testing.T) { testutil.VirtualTime(t, testEraseByNumbers) }
+
+func testEraseByNumbers(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("s1", 1))
 	tab := temporalTable(t, n)

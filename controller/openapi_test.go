@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // apiDocument is the OpenAPI document as a client reads it.
@@ -82,7 +83,9 @@ var wantParameters = []string{"/sql", "/periodictask/run", "/tasks/scheduler/job
 
 // Every operation says what it answers, and what can be asked without changing
 // anything answers so.
-func TestAnswersHaveTheirSchemas(t *testing.T) {
+func TestAnswersHaveTheirSchemas(t *testing.T) { testutil.VirtualTime(t, testAnswersHaveTheirSchemas) }
+
+func testAnswersHaveTheirSchemas(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // crew is servers that do what the state asks of them: each has a new copy ready at
@@ -89,7 +90,9 @@ func (c *crew) must(method, path string, status int, want ...string) string {
 }
 
 // TestAutoscalingCalls plays what scripts for Pinot do when servers come and go.
-func TestAutoscalingCalls(t *testing.T) {
+func TestAutoscalingCalls(t *testing.T) { testutil.VirtualTime(t, testAutoscalingCalls) }
+
+func testAutoscalingCalls(t *testing.T) {
 	n := one(t, nil)
 	c := &crew{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance":"off"}`); status != 200 {
@@ -128,7 +131,9 @@ func TestAutoscalingCalls(t *testing.T) {
 	c.must("GET", "/table/events/jobs", 200, "TABLE_REBALANCE")
 }
 
-func TestDrain(t *testing.T) {
+func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
+
+func testDrain(t *testing.T) {
 	n := one(t, nil)
 	c := &crew{t: t, n: n}
 	c.join("Server_a_1")
@@ -144,7 +149,9 @@ func TestDrain(t *testing.T) {
 }
 
 // TestSpreadsByItself lets a server join, without anybody asking for a rebalance.
-func TestSpreadsByItself(t *testing.T) {
+func TestSpreadsByItself(t *testing.T) { testutil.VirtualTime(t, testSpreadsByItself) }
+
+func testSpreadsByItself(t *testing.T) {
 	n := one(t, nil)
 	c := &crew{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance.delay":"0s"}`); status != 200 {
@@ -157,7 +164,9 @@ func TestSpreadsByItself(t *testing.T) {
 	c.until("two segments on the new server", func() bool { return c.held("Server_b_1") == 2 && c.held("Server_a_1") == 2 })
 }
 
-func TestTenants(t *testing.T) {
+func TestTenants(t *testing.T) { testutil.VirtualTime(t, testTenants) }
+
+func testTenants(t *testing.T) {
 	n := one(t, nil)
 	c := &crew{t: t, n: n}
 	c.join("Server_a_1", "Server_b_1", "Server_c_1")
@@ -218,7 +227,9 @@ func TestTenants(t *testing.T) {
 
 // TestDrainAskedAtOnce has several ask for the same drain: it is one, and nobody is
 // refused.
-func TestDrainAskedAtOnce(t *testing.T) {
+func TestDrainAskedAtOnce(t *testing.T) { testutil.VirtualTime(t, testDrainAskedAtOnce) }
+
+func testDrainAskedAtOnce(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	var all sync.WaitGroup
@@ -234,7 +245,9 @@ func TestDrainAskedAtOnce(t *testing.T) {
 
 // TestDrainIsMarkedWithItsJob has a drain that cannot begin: the server is not marked, or
 // it would get no segments and keep those that it has.
-func TestDrainIsMarkedWithItsJob(t *testing.T) {
+func TestDrainIsMarkedWithItsJob(t *testing.T) { testutil.VirtualTime(t, testDrainIsMarkedWithItsJob) }
+
+func testDrainIsMarkedWithItsJob(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	other, err := n.beginJob(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})

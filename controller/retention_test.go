@@ -12,9 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestExpire(t *testing.T) {
+func TestExpire(t *testing.T) { testutil.VirtualTime(t, testExpire) }
+
+func testExpire(t *testing.T) {
 	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
 	n := one(t, func(c *Config) { c.Now = func() time.Time { return now } })
 	table := []byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts",
@@ -106,7 +109,9 @@ func TestDoubtfulTimes(t *testing.T) {
 
 // A server that leaves before it has dealt with a deletion leaves nothing behind: the
 // leader deletes the object in its place.
-func TestPurgeAfterItsServerLeft(t *testing.T) {
+func TestPurgeAfterItsServerLeft(t *testing.T) { testutil.VirtualTime(t, testPurgeAfterItsServerLeft) }
+
+func testPurgeAfterItsServerLeft(t *testing.T) {
 	dir := t.TempDir()
 	deep, err := objstore.Open(t.Context(), "file://"+dir, objstore.Options{})
 	if err != nil {
@@ -148,7 +153,9 @@ func TestPurgeAfterItsServerLeft(t *testing.T) {
 	}
 }
 
-func TestPurge(t *testing.T) {
+func TestPurge(t *testing.T) { testutil.VirtualTime(t, testPurge) }
+
+func testPurge(t *testing.T) {
 	n := one(t, nil)
 	ctx := t.Context()
 	tab := n.createTable(t)

@@ -6,10 +6,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/scale"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestScaleAdvice asks for advice about a small cluster whose servers are busy.
-func TestScaleAdvice(t *testing.T) {
+func TestScaleAdvice(t *testing.T) { testutil.VirtualTime(t, testScaleAdvice) }
+
+func testScaleAdvice(t *testing.T) {
 	n := one(t, nil)
 	n.createTable(t)
 	for _, id := range []string{"Server_a_1", "Server_b_1"} {

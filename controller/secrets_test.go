@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const secretTable = `{"tableName":"events","tableType":"REALTIME",
@@ -23,7 +24,9 @@ func secretConfig(index string) string { return strings.Replace(secretTable, "IN
 
 // TestSecretsOfTables looks for the password of a stream in everything that can
 // be asked of a controller, and in its log.
-func TestSecretsOfTables(t *testing.T) {
+func TestSecretsOfTables(t *testing.T) { testutil.VirtualTime(t, testSecretsOfTables) }
+
+func testSecretsOfTables(t *testing.T) {
 	var log bytes.Buffer
 	n := one(t, func(c *Config) {
 		c.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))

@@ -6,11 +6,15 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestSilence lets a server with a consuming partition fall silent, and expects
 // that nothing pretends to know how it does.
-func TestSilence(t *testing.T) {
+func TestSilence(t *testing.T) { testutil.VirtualTime(t, testSilence) }
+
+func testSilence(t *testing.T) {
 	var passed atomic.Int64 // of a clock that the test moves
 	n := one(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Unix(1_700_000_000, 0).Add(time.Duration(passed.Load())) }

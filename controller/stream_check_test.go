@@ -11,6 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // tester is a server that only says how a stream is.
@@ -25,8 +27,12 @@ func (s *tester) CheckStream(context.Context, *pb.CheckStreamRequest) (*pb.Check
 
 // TestStreamIsCheckedByAServer has a server that refuses, warns and agrees.
 func TestStreamIsCheckedByAServer(t *testing.T) {
+	testutil.VirtualTime(t, testStreamIsCheckedByAServer)
+}
+
+func testStreamIsCheckedByAServer(t *testing.T) {
 	n := one(t, nil)
-	l := listen(t)
+	l := memnet.Listen()
 	s := &tester{}
 	g := grpc.NewServer(api.ServerOptions(n.cfg.Secret)...)
 	pb.RegisterServerServer(g, s)

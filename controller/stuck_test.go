@@ -5,11 +5,14 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A partition whose consumer is stuck goes to another server once, and not back and
 // forth.
-func TestStuckPartitionIsMoved(t *testing.T) {
+func TestStuckPartitionIsMoved(t *testing.T) { testutil.VirtualTime(t, testStuckPartitionIsMoved) }
+
+func testStuckPartitionIsMoved(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))

@@ -11,9 +11,14 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestPagesOfTablesAndSegments(t *testing.T) {
+	testutil.VirtualTime(t, testPagesOfTablesAndSegments)
+}
+
+func testPagesOfTablesAndSegments(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	for i := range 3 {
@@ -126,7 +131,9 @@ func TestQueryRates(t *testing.T) {
 	f("it began anew", totals(500, 0, 0), totals(10, 0, 0), 1, 0, 50, 99)
 }
 
-func TestSuggest(t *testing.T) {
+func TestSuggest(t *testing.T) { testutil.VirtualTime(t, testSuggest) }
+
+func testSuggest(t *testing.T) {
 	n := one(t, nil)
 	n.Controller.cfg.DataDir = t.TempDir()
 	f := func(query, body string, status int, want string) {

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // sealed gives a table n durable segments of one partition that ended long ago.
@@ -34,6 +35,10 @@ func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 
 // A minion that falls silent loses its piece, and whatever it still says is refused.
 func TestSilentMinionLosesItsPiece(t *testing.T) {
+	testutil.VirtualTime(t, testSilentMinionLosesItsPiece)
+}
+
+func testSilentMinionLosesItsPiece(t *testing.T) {
 	var ahead time.Duration
 	n := one(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Now().Add(ahead) }
@@ -128,7 +133,9 @@ func (n *testNode) json(t *testing.T, method, path, body string, out any) {
 }
 
 // Files that somebody needs, or may be about to need, are no orphans.
-func TestOrphans(t *testing.T) {
+func TestOrphans(t *testing.T) { testutil.VirtualTime(t, testOrphans) }
+
+func testOrphans(t *testing.T) {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // typesOfUI is the file with the API's types that the web pages are compiled with.
@@ -15,7 +17,9 @@ const typesOfUI = "ui/app/src/api/schema.ts"
 
 // The pages are compiled against the API as it is: a call that is gone, or a field
 // with another name, is an error of their build.
-func TestUITypes(t *testing.T) {
+func TestUITypes(t *testing.T) { testutil.VirtualTime(t, testUITypes) }
+
+func testUITypes(t *testing.T) {
 	n := one(t, nil)
 	var doc uiDocument
 	if err := json.Unmarshal(encodeJSON(openAPI(n.routes(), "")), &doc); err != nil {

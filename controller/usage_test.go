@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // withSegments gives a new table a segment of 6,000 bytes that the deep store lacks, and one that consumes, both on one server.
@@ -29,7 +30,9 @@ func withSegments(t *testing.T, n *testNode) (server string) {
 	return in.Id
 }
 
-func TestStorageIsCharged(t *testing.T) {
+func TestStorageIsCharged(t *testing.T) { testutil.VirtualTime(t, testStorageIsCharged) }
+
+func testStorageIsCharged(t *testing.T) {
 	n := one(t, nil)
 	withSegments(t, n)
 	base := time.Now().Truncate(time.Hour).Add(-10 * time.Hour)
@@ -54,7 +57,9 @@ func TestStorageIsCharged(t *testing.T) {
 	f(310, "0: 3000", "1: 1000", "5: 100") // the cluster did not run meanwhile
 }
 
-func TestDrainPreview(t *testing.T) {
+func TestDrainPreview(t *testing.T) { testutil.VirtualTime(t, testDrainPreview) }
+
+func testDrainPreview(t *testing.T) {
 	n := one(t, nil)
 	var got drainPreview
 	n.get(t, "/v1/instances/"+withSegments(t, n)+"/drain", &got)

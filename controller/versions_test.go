@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func TestCommandLevel(t *testing.T) {
@@ -33,6 +34,10 @@ func TestCommandLevel(t *testing.T) {
 
 // TestRefusesWhatVotersDoNotKnow proposes a command of a later release.
 func TestRefusesWhatVotersDoNotKnow(t *testing.T) {
+	testutil.VirtualTime(t, testRefusesWhatVotersDoNotKnow)
+}
+
+func testRefusesWhatVotersDoNotKnow(t *testing.T) {
 	n := one(t, nil)
 	index := n.State().Index
 	cmd := &pb.Command{Version: state.CommandVersion + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}

@@ -5,10 +5,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // A wipe waits for instances of older releases, and not for those that never ran.
-func TestWipeNeedsWhoHasRun(t *testing.T) {
+func TestWipeNeedsWhoHasRun(t *testing.T) { testutil.VirtualTime(t, testWipeNeedsWhoHasRun) }
+
+func testWipeNeedsWhoHasRun(t *testing.T) {
 	n := one(t, nil)
 	n.ask(t, []asked{
 		{"POST", "/instances", `{"host":"later","port":1,"type":"SERVER"}`, 200, ""},

@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
@@ -53,6 +54,10 @@ func (c *cluster) define(change func(*schema.TableConfig)) {
 
 // A changed config takes effect on the segment that consumes, whose rows stay.
 func TestConfigChangeWhileConsuming(t *testing.T) {
+	testutil.VirtualTime(t, testConfigChangeWhileConsuming)
+}
+
+func testConfigChangeWhileConsuming(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -66,6 +71,10 @@ func TestConfigChangeWhileConsuming(t *testing.T) {
 
 // A table that gets another stream reads it from its start, and keeps what it had.
 func TestStreamChangeWhileConsuming(t *testing.T) {
+	testutil.VirtualTime(t, testStreamChangeWhileConsuming)
+}
+
+func testStreamChangeWhileConsuming(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
 	c.holds(50)
@@ -80,7 +89,9 @@ func TestStreamChangeWhileConsuming(t *testing.T) {
 }
 
 // A partition that stopped at a gap goes on when the table allows it.
-func TestGapPolicyChange(t *testing.T) {
+func TestGapPolicyChange(t *testing.T) { testutil.VirtualTime(t, testGapPolicyChange) }
+
+func testGapPolicyChange(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -101,6 +112,10 @@ const widerSchema = `{"schemaName":"events","dimensionFieldSpecs":[{"name":"user
 
 // A new column is decoded from the next segment on, which the change forces.
 func TestSchemaChangeForcesTheNextSegment(t *testing.T) {
+	testutil.VirtualTime(t, testSchemaChangeForcesTheNextSegment)
+}
+
+func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
 	c.stream.Add(0, `{"user":"a","city":"before","n":50}`)
@@ -171,6 +186,10 @@ func (c *cluster) cities() string {
 
 // Queries of one plan share its leaf.
 func TestConcurrentQueriesShareALeaf(t *testing.T) {
+	testutil.VirtualTime(t, testConcurrentQueriesShareALeaf)
+}
+
+func testConcurrentQueriesShareALeaf(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -198,6 +217,10 @@ func TestConcurrentQueriesShareALeaf(t *testing.T) {
 // The file of a committed segment that is nowhere any more is made again from
 // the stream, byte for byte: the controller accepts no other.
 func TestRebuildGivesTheSameBytes(t *testing.T) {
+	testutil.VirtualTime(t, testRebuildGivesTheSameBytes)
+}
+
+func testRebuildGivesTheSameBytes(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	c.add(0, 0, 250)
@@ -227,28 +250,31 @@ func (c *cluster) objects() (names []string) {
 }
 
 func TestDeletedTableLeavesNothing(t *testing.T) {
+	t.Parallel()
 	f := func(name string, whileDown bool) {
 		t.Run(name, func(t *testing.T) {
-			c := newCluster(t, 1, 100, "")
-			c.add(0, 0, 250)
-			c.holds(250)
-			c.durable(2)
-			if whileDown {
-				c.srv.Close()
-			}
-			c.call("DELETE", "/tables/events", nil)
-			if whileDown {
-				c.start()
-			}
-			eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
-			eventually(t, "an empty data folder", func() bool {
-				files, _ := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"))
-				return len(files) == 0
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newCluster(t, 1, 100, "")
+				c.add(0, 0, 250)
+				c.holds(250)
+				c.durable(2)
+				if whileDown {
+					c.srv.Close()
+				}
+				c.call("DELETE", "/tables/events", nil)
+				if whileDown {
+					c.start()
+				}
+				eventually(t, "an empty deep store", func() bool { return len(c.objects()) == 0 })
+				eventually(t, "an empty data folder", func() bool {
+					files, _ := filepath.Glob(filepath.Join(c.srv.segmentDir(), "*", "*"))
+					return len(files) == 0
+				})
+				eventually(t, "no consumer", func() bool { return len(c.srv.tables.allConsumers()) == 0 && len(c.srv.set.all()) == 0 })
+				if held := c.srv.memory.held.Load(); held != 0 {
+					t.Errorf("%d bytes are still counted", held)
+				}
 			})
-			eventually(t, "no consumer", func() bool { return len(c.srv.tables.allConsumers()) == 0 && len(c.srv.set.all()) == 0 })
-			if held := c.srv.memory.held.Load(); held != 0 {
-				t.Errorf("%d bytes are still counted", held)
-			}
 		})
 	}
 	f("while the server runs", false)
@@ -270,7 +296,9 @@ func aged(t *testing.T, dir string) {
 	}
 }
 
-func TestSweepAtStart(t *testing.T) {
+func TestSweepAtStart(t *testing.T) { testutil.VirtualTime(t, testSweepAtStart) }
+
+func testSweepAtStart(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -305,13 +333,15 @@ func TestSweepAtStart(t *testing.T) {
 
 // A data folder of one cluster is not emptied because another one does not know
 // its segments.
-func TestOtherClusterIsRefused(t *testing.T) {
-	a := newSerialCluster(t, 1, 100, "")
+func TestOtherClusterIsRefused(t *testing.T) { testutil.VirtualTime(t, testOtherClusterIsRefused) }
+
+func testOtherClusterIsRefused(t *testing.T) {
+	a := newCluster(t, 1, 100, "")
 	a.add(0, 0, 250)
 	a.holds(250)
 	a.durable(2)
 	a.srv.Close()
-	b := newSerialCluster(t, 1, 100, "")
+	b := newCluster(t, 1, 100, "")
 	b.srv.Close()
 	data := b.data
 	b.data = a.data
@@ -330,7 +360,9 @@ func TestOtherClusterIsRefused(t *testing.T) {
 }
 
 // A damaged name of the cluster keeps nothing from being served.
-func TestDamagedClusterName(t *testing.T) {
+func TestDamagedClusterName(t *testing.T) { testutil.VirtualTime(t, testDamagedClusterName) }
+
+func testDamagedClusterName(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -344,7 +376,9 @@ func TestDamagedClusterName(t *testing.T) {
 	}
 }
 
-func TestDrain(t *testing.T) {
+func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
+
+func testDrain(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
 	c.holds(50)
@@ -376,7 +410,9 @@ func TestDrain(t *testing.T) {
 	c.holds(100)
 }
 
-func TestSegmentDownload(t *testing.T) {
+func TestSegmentDownload(t *testing.T) { testutil.VirtualTime(t, testSegmentDownload) }
+
+func testSegmentDownload(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
 	c.durable(1)

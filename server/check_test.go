@@ -7,9 +7,12 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestCheckStream(t *testing.T) {
+func TestCheckStream(t *testing.T) { testutil.VirtualTime(t, testCheckStream) }
+
+func testCheckStream(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	f := func(wrong, warning string) {
 		t.Helper()
@@ -32,7 +35,9 @@ func TestCheckStream(t *testing.T) {
 }
 
 // A table whose stream was never there is in system.consumers, with the reason.
-func TestUnreadStreamIsVisible(t *testing.T) {
+func TestUnreadStreamIsVisible(t *testing.T) { testutil.VirtualTime(t, testUnreadStreamIsVisible) }
+
+func testUnreadStreamIsVisible(t *testing.T) {
 	c := newCluster(t, 0, 1000, "")
 	c.stream.Delete()
 	rows := func() (n int, state, why string, since int64) {

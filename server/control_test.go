@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // ask calls the controller's HTTP API, which must agree, and decodes the answer.
@@ -57,7 +58,9 @@ func (c *cluster) audited() (rows uint64) {
 
 // A paused table seals what it has, answers with it, and reads nothing; also after
 // a restart. Then it goes on where it was.
-func TestPauseAndResume(t *testing.T) {
+func TestPauseAndResume(t *testing.T) { testutil.VirtualTime(t, testPauseAndResume) }
+
+func testPauseAndResume(t *testing.T) {
 	c := newCluster(t, 2, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -81,7 +84,9 @@ func TestPauseAndResume(t *testing.T) {
 }
 
 // A paused table that goes on with the newest records records what it left out.
-func TestResumeAtTheEnd(t *testing.T) {
+func TestResumeAtTheEnd(t *testing.T) { testutil.VirtualTime(t, testResumeAtTheEnd) }
+
+func testResumeAtTheEnd(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -97,7 +102,9 @@ func TestResumeAtTheEnd(t *testing.T) {
 	c.audited()
 }
 
-func TestForceCommit(t *testing.T) {
+func TestForceCommit(t *testing.T) { testutil.VirtualTime(t, testForceCommit) }
+
+func testForceCommit(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -117,7 +124,9 @@ func TestForceCommit(t *testing.T) {
 
 // Records that are read again replace their rows: no answer on the way misses one
 // or counts one twice, and what comes meanwhile is there as well.
-func TestReadAgain(t *testing.T) {
+func TestReadAgain(t *testing.T) { testutil.VirtualTime(t, testReadAgain) }
+
+func testReadAgain(t *testing.T) {
 	c := newCluster(t, 1, 40, "")
 	c.stream.Add(0, `{"user":"u0","n":"none"}`) // is refused
 	c.add(0, 1, 99)
@@ -166,7 +175,9 @@ func TestReadAgain(t *testing.T) {
 
 // Two replicas carry the same wishes out: they seal at one end, read again to the
 // same files, skip and rest together.
-func TestWishesReachAllReplicas(t *testing.T) {
+func TestWishesReachAllReplicas(t *testing.T) { testutil.VirtualTime(t, testWishesReachAllReplicas) }
+
+func testWishesReachAllReplicas(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 100)

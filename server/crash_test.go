@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -13,6 +14,10 @@ import (
 // not synced, and starts it again on what is left. However far it got: in the
 // end each record is there exactly once.
 func TestCrashAtEveryFileOperation(t *testing.T) {
+	testutil.VirtualTime(t, testCrashAtEveryFileOperation)
+}
+
+func testCrashAtEveryFileOperation(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.srv.Close()
 	disk, rows := vfs.NewMem(), 0
@@ -36,7 +41,9 @@ func TestCrashAtEveryFileOperation(t *testing.T) {
 }
 
 // A disk that fails for a while delays sealed segments and loses nothing.
-func TestDiskFaultPasses(t *testing.T) {
+func TestDiskFaultPasses(t *testing.T) { testutil.VirtualTime(t, testDiskFaultPasses) }
+
+func testDiskFaultPasses(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.srv.Close()
 	broken := &brokenDisk{FS: vfs.NewMem()}

@@ -14,13 +14,16 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // TestTruncatedFileHeals cuts a file short that is mapped and in service: the
 // query that meets it fails, the process lives, and the segment comes back from
 // the deep store.
-func TestTruncatedFileHeals(t *testing.T) {
+func TestTruncatedFileHeals(t *testing.T) { testutil.VirtualTime(t, testTruncatedFileHeals) }
+
+func testTruncatedFileHeals(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 2500)
 	c.durable(2)
@@ -57,7 +60,9 @@ func (f *deniedFS) Map(name string) (*vfs.Mapping, error) {
 
 // TestUnopenedFileIsKept checks that a good file which cannot be opened for a
 // moment is neither set aside nor fetched again.
-func TestUnopenedFileIsKept(t *testing.T) {
+func TestUnopenedFileIsKept(t *testing.T) { testutil.VirtualTime(t, testUnopenedFileIsKept) }
+
+func testUnopenedFileIsKept(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
 	c.durable(2)
@@ -84,7 +89,9 @@ func TestUnopenedFileIsKept(t *testing.T) {
 
 // TestScrubRestores damages each copy of a segment in each way; the other copy
 // brings it back while queries go on.
-func TestScrubRestores(t *testing.T) {
+func TestScrubRestores(t *testing.T) { testutil.VirtualTime(t, testScrubRestores) }
+
+func testScrubRestores(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.scrub = 20 * time.Millisecond
 	c.restart()
@@ -119,6 +126,10 @@ func TestScrubRestores(t *testing.T) {
 
 // A clone that is dropped while its object is repaired leaves that to the table whose it is.
 func TestRepairKeepsObjectOfOwner(t *testing.T) {
+	testutil.VirtualTime(t, testRepairKeepsObjectOfOwner)
+}
+
+func testRepairKeepsObjectOfOwner(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 1500)
 	c.durable(1)
@@ -137,7 +148,9 @@ func TestRepairKeepsObjectOfOwner(t *testing.T) {
 
 // TestScrubReports has damage that cannot be mended for a while: the deep store
 // takes nothing.
-func TestScrubReports(t *testing.T) {
+func TestScrubReports(t *testing.T) { testutil.VirtualTime(t, testScrubReports) }
+
+func testScrubReports(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.scrub = 20 * time.Millisecond
 	c.restart()

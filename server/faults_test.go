@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -27,6 +28,7 @@ func (c *cluster) sealedRows() (n int64) {
 // Whatever fails meanwhile, a query sees no more than was produced and no less
 // than was sealed before it began; in the end each record is there once.
 func TestQueriesDuringFaults(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 2, 100, "")
 	var produced atomic.Int64
 	stop := make(chan struct{})
@@ -90,7 +92,9 @@ func TestQueriesDuringFaults(t *testing.T) {
 
 // While a controller stands still in the middle of a segment's end, new rows are seen; they
 // belong to the next segment once the answer is there.
-func TestRowsWhileEndIsAwaited(t *testing.T) {
+func TestRowsWhileEndIsAwaited(t *testing.T) { testutil.VirtualTime(t, testRowsWhileEndIsAwaited) }
+
+func testRowsWhileEndIsAwaited(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	frozen := make(chan struct{})
 	c.link.frozen.Store(&frozen)
@@ -111,6 +115,7 @@ func TestRowsWhileEndIsAwaited(t *testing.T) {
 
 // When a server has closed, none of its segments is retained by anything.
 func TestNothingStaysRetained(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	stop := make(chan struct{})

@@ -19,7 +19,7 @@ import (
 // TestShardsOfTemporalTable divides and merges the shards of a Kinesis stream while keys are corrected over and
 // over: the last correction of each counts, whichever shard it came through.
 func TestShardsOfTemporalTable(t *testing.T) {
-	t.Parallel()
+	t.Parallel() // on the real clock, because the fake Kinesis uses sockets
 	fake, err := kinesisfake.Start()
 	if err != nil {
 		t.Fatal(err)
@@ -78,9 +78,6 @@ func TestShardsOfTemporalTable(t *testing.T) {
 	for i := range keys {
 		want += fmt.Sprintln(i, px-keys+1+i)
 	}
-	got := ""
-	eventually(t, "all corrections", func() bool {
-		got = rowsText(conn, "SELECT id, px FROM fed ORDER BY id")
-		return got == want && c.srv.View().State().TableByName("fed").Written() == keys*9
-	})
+	eventually(t, "all corrections are committed", func() bool { return c.srv.View().State().TableByName("fed").Written() == keys*9 })
+	awaitResult(t, conn, "SELECT id, px FROM fed ORDER BY id", want)
 }

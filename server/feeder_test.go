@@ -14,6 +14,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 	"github.com/alluviumdb/alluvium/server/servertest"
@@ -31,38 +32,54 @@ const (
 
 func (c *cluster) makeRates(name, typ, stream string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	if _, err := c.ctl.EnsureTable(ctx, fmt.Appendf(nil, rateSchema, name), fmt.Appendf(nil, rateTable, name, typ, stream)); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// rowsText returns the rows of a query as text, "" while it fails.
-func rowsText(conn *pgx.Conn, sql string) string {
+// rowsText returns the rows of a query as text, one per line.
+func rowsText(conn *pgx.Conn, sql string) (string, error) {
 	rows, err := conn.Query(context.Background(), sql)
 	if err != nil {
-		return ""
+		return "", err
 	}
 	defer rows.Close()
 	var b strings.Builder
 	for rows.Next() {
 		v, err := rows.Values()
 		if err != nil {
-			return ""
+			return "", err
 		}
 		fmt.Fprintln(&b, v...)
 	}
-	if rows.Err() != nil {
-		return ""
-	}
-	return b.String()
+	return b.String(), rows.Err()
+}
+
+// awaitRows repeats a query until accept is true for its rows, and returns these rows.
+func awaitRows(t testing.TB, conn *pgx.Conn, sql, what string, accept func(rows string) bool) (rows string) {
+	t.Helper()
+	testutil.Eventually(t, func() (err error) {
+		if rows, err = rowsText(conn, sql); err != nil || !accept(rows) {
+			return errors.Join(fmt.Errorf("%s returns:\n%swant:\n%s", sql, rows, what), err)
+		}
+		return nil
+	})
+	return rows
+}
+
+// awaitResult repeats a query until it returns exactly the given rows.
+func awaitResult(t testing.TB, conn *pgx.Conn, sql, want string) {
+	t.Helper()
+	awaitRows(t, conn, sql, want, func(rows string) bool { return rows == want })
 }
 
 // TestStreamOfTemporalTable gives the same events to one table by a stream and to another by SQL. Both
 // must know the same, however the stream is divided and cut, and whatever dies or gets lost meanwhile.
-func TestStreamOfTemporalTable(t *testing.T) {
-	t.Parallel()
+func TestStreamOfTemporalTable(t *testing.T) { testutil.VirtualTime(t, testStreamOfTemporalTable) }
+
+func testStreamOfTemporalTable(t *testing.T) {
 	const partitions, records = 3, 120
 	c := newController(t, partitions)
 	c.start()
@@ -124,30 +141,24 @@ func TestStreamOfTemporalTable(t *testing.T) {
 		"SELECT id, field, px FROM %s FOR VALID_TIME AS OF '2024-01-07' ORDER BY 1, 2",
 		"SELECT count(*), sum(px) FROM %s",
 	} {
-		want := rowsText(conn, fmt.Sprintf(q, "put"))
-		if want == "" {
-			t.Fatalf("no answer to %s", q)
+		want, err := rowsText(conn, fmt.Sprintf(q, "put"))
+		if want == "" || err != nil {
+			t.Fatalf("no rows for %s: %v", q, err)
 		}
-		got := ""
-		for end := time.Now().Add(patience); got != want && time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-			got = rowsText(conn, fmt.Sprintf(q, "fed"))
-		}
-		if got != want {
-			t.Errorf("%s of the stream:\n%s\nof SQL:\n%s", q, got, want)
-		}
+		awaitResult(t, conn, fmt.Sprintf(q, "fed"), want)
 	}
 	told := fmt.Sprintf("%[1]d %[1]d the valid time ends", refused)
-	eventually(t, "refused records are told of: "+told, func() bool {
-		return strings.HasPrefix(rowsText(conn, "SELECT count(*), count(DISTINCT partition || ':' || offset_text), min(reason) FROM system.ingestion_errors WHERE table_name = 'fed'"), told)
-	})
-	if got := rowsText(conn, "SELECT DISTINCT author FROM system.commits WHERE 'fed' = ANY (tables)"); got != "kafka:rates\n" {
-		t.Errorf("authors of the stream's commits: %s", got)
+	awaitRows(t, conn, "SELECT count(*), count(DISTINCT partition || ':' || offset_text), min(reason) FROM system.ingestion_errors WHERE table_name = 'fed'",
+		told, func(rows string) bool { return strings.HasPrefix(rows, told) })
+	if got, err := rowsText(conn, "SELECT DISTINCT author FROM system.commits WHERE 'fed' = ANY (tables)"); got != "kafka:rates\n" || err != nil {
+		t.Errorf("authors of the stream's commits: %s, %v", got, err)
 	}
 }
 
 // TestMarkersEndCommits has a stream tell where its commits end, and why they were made.
-func TestMarkersEndCommits(t *testing.T) {
-	t.Parallel()
+func TestMarkersEndCommits(t *testing.T) { testutil.VirtualTime(t, testMarkersEndCommits) }
+
+func testMarkersEndCommits(t *testing.T) {
 	c := newController(t, 2)
 	c.tune = func(s *Server) { s.feedHeld = 4 << 10 } // the rows of a commit go into files before it ends
 	c.start()
@@ -165,11 +176,8 @@ func TestMarkersEndCommits(t *testing.T) {
 	c.stream.Add(0, `{"batch end":true}`)
 	add(0, 5) // nobody sees these
 	want := "kafka:rates first 0:0-61 120\nkafka:rates <nil> 0:61-132 140\n"
-	got := ""
-	eventually(t, "commits of the stream", func() bool {
-		got = rowsText(conn, "SELECT author, message, token, rows FROM system.commits ORDER BY commit")
-		return strings.Count(got, "\n") >= 2
-	})
+	const commits = "SELECT author, message, token, rows FROM system.commits ORDER BY commit"
+	got := awaitRows(t, conn, commits, "two commits", func(rows string) bool { return strings.Count(rows, "\n") >= 2 })
 	if got != want {
 		t.Errorf("commits:\n%s\nwant:\n%s", got, want)
 	}
@@ -177,10 +185,7 @@ func TestMarkersEndCommits(t *testing.T) {
 	c.start()
 	c.stream.Add(1, `{"batch end":"other"}`)
 	want += "kafka:rates other 1:0-4 6\n"
-	eventually(t, "a commit after a crash", func() bool {
-		got = rowsText(conn, "SELECT author, message, token, rows FROM system.commits ORDER BY commit")
-		return got == want
-	})
+	awaitResult(t, conn, commits, want)
 }
 
 // shyStream does not say for a while which partitions it has.
@@ -198,7 +203,10 @@ func (s *shyStream) Partitions(ctx context.Context) ([]ingest.Partition, error) 
 
 // TestFedPartitionsFollowEachOther divides a stream as Kinesis does, while it is read and while nobody reads it.
 func TestFedPartitionsFollowEachOther(t *testing.T) {
-	t.Parallel()
+	testutil.VirtualTime(t, testFedPartitionsFollowEachOther)
+}
+
+func testFedPartitionsFollowEachOther(t *testing.T) {
 	c := newController(t, 1)
 	s := &shyStream{Stream: c.stream}
 	c.open = func() ingest.Source { return s }
@@ -241,8 +249,9 @@ func TestFedPartitionsFollowEachOther(t *testing.T) {
 }
 
 // TestOffsetsOfFedTable pauses a stream, lets it go on elsewhere, and has records of it committed again.
-func TestOffsetsOfFedTable(t *testing.T) {
-	t.Parallel()
+func TestOffsetsOfFedTable(t *testing.T) { testutil.VirtualTime(t, testOffsetsOfFedTable) }
+
+func testOffsetsOfFedTable(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) { s.feedLook = 10 * time.Millisecond }
 	c.start()
@@ -254,11 +263,7 @@ func TestOffsetsOfFedTable(t *testing.T) {
 	}
 	sees := func(want string) {
 		t.Helper()
-		got := ""
-		eventually(t, want, func() bool {
-			got = rowsText(conn, "SELECT string_agg(id || ':' || px, ' ' ORDER BY id) FROM fed")
-			return got == want+"\n"
-		})
+		awaitResult(t, conn, "SELECT string_agg(id || ':' || px, ' ' ORDER BY id) FROM fed", want+"\n")
 	}
 	add(1)
 	sees("1:1")
@@ -329,8 +334,9 @@ func (r farReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 }
 
 // TestStreamOutOfReach: a server that the stream does not answer leaves it to another one, until it is answered again.
-func TestStreamOutOfReach(t *testing.T) {
-	t.Parallel()
+func TestStreamOutOfReach(t *testing.T) { testutil.VirtualTime(t, testStreamOutOfReach) }
+
+func testStreamOutOfReach(t *testing.T) {
 	c := newController(t, 1)
 	c.tune = func(s *Server) {
 		s.feedLook, s.feedPatience, s.feedAgain = 10*time.Millisecond, 200*time.Millisecond, 100*time.Millisecond

@@ -10,12 +10,17 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // A server whose state is older than the one that a query was planned with refuses it,
 // and answers when it has caught up. Over the network the error keeps its kind.
 func TestServerBehindThePlanRefuses(t *testing.T) {
+	testutil.VirtualTime(t, testServerBehindThePlanRefuses)
+}
+
+func testServerBehindThePlanRefuses(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 50)
 	c.holds(50)
@@ -26,7 +31,7 @@ func TestServerBehindThePlanRefuses(t *testing.T) {
 		return rows, err
 	}
 	c.srv.waitForSegments = 50 * time.Millisecond
-	c.link.lag.Lock()
+	release := c.link.lag.hold(t)
 	c.call("PUT", "/tables/events", eventTable(1, 1000, `,"realtime.segment.flush.threshold.segment.size":"77M"`))
 	newer := *leaf.Table
 	newer.Version = c.ctl.State().TableByName("events").Version
@@ -45,10 +50,10 @@ func TestServerBehindThePlanRefuses(t *testing.T) {
 	if a, err := askOver(t.Context(), c.client(), request); err != nil || !a.err.GetFenced() {
 		t.Errorf("over the network: %+v, %v", a, err)
 	}
-	c.srv.waitForSegments = patience
+	c.srv.waitForSegments = testutil.Timeout
 	go func() {
 		time.Sleep(20 * time.Millisecond)
-		c.link.lag.Unlock()
+		release()
 	}()
 	if rows, err := ask(); err != nil || rows != 50 {
 		t.Errorf("%d rows, %v", rows, err)
@@ -60,7 +65,9 @@ func TestServerBehindThePlanRefuses(t *testing.T) {
 }
 
 // Before a server stops, brokers know that others are to be asked, and it still answers.
-func TestLeavingIsTold(t *testing.T) {
+func TestLeavingIsTold(t *testing.T) { testutil.VirtualTime(t, testLeavingIsTold) }
+
+func testLeavingIsTold(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)

@@ -7,11 +7,16 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Rows that were seen before a kill and not yet written are read again before a
 // query sees the partition.
 func TestNoCountGoesBackAfterAKill(t *testing.T) {
+	testutil.VirtualTime(t, testNoCountGoesBackAfterAKill)
+}
+
+func testNoCountGoesBackAfterAKill(t *testing.T) {
 	c := newCluster(t, 2, 1000, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -41,6 +46,7 @@ func TestNoCountGoesBackAfterAKill(t *testing.T) {
 // TestCountsOnlyGrow asks all the time while segments end, answers to their ends
 // get lost, and the server is stopped and killed.
 func TestCountsOnlyGrow(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 100, "")
 	last := int64(0)
 	ask := func() {
@@ -81,7 +87,9 @@ func TestCountsOnlyGrow(t *testing.T) {
 
 // A broker whose state is old asks for segments that have ended since, and gets
 // the rows of those that followed.
-func TestOldStateMissesNoRows(t *testing.T) {
+func TestOldStateMissesNoRows(t *testing.T) { testutil.VirtualTime(t, testOldStateMissesNoRows) }
+
+func testOldStateMissesNoRows(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 20)
 	c.holds(20)
@@ -104,6 +112,10 @@ func TestOldStateMissesNoRows(t *testing.T) {
 // A server that takes over a consuming segment shows it when it has the rows that
 // the lost one showed.
 func TestNoCountGoesBackAfterALoss(t *testing.T) {
+	testutil.VirtualTime(t, testNoCountGoesBackAfterALoss)
+}
+
+func testNoCountGoesBackAfterALoss(t *testing.T) {
 	a := newCluster(t, 1, 1000, "")
 	a.add(0, 0, 150)
 	a.holds(150)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/immutable"
@@ -13,6 +14,10 @@ import (
 // While a process of an older release is in the cluster, segments are built in the form
 // that it reads; those built after its upgrade have packed texts.
 func TestSegmentsForAnOlderRelease(t *testing.T) {
+	testutil.VirtualTime(t, testSegmentsForAnOlderRelease)
+}
+
+func testSegmentsForAnOlderRelease(t *testing.T) {
 	const rows = 2100
 	c := newCluster(t, 1, rows, "")
 	for i, form := range []uint32{segment.FormatTexts - 1, segment.FormatTexts} {

@@ -12,30 +12,33 @@ import (
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/query/batchcodec"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
+// dialGRPC connects to an in-memory listener without the cluster secret.
+func dialGRPC(l net.Listener) (*grpc.ClientConn, error) {
+	return grpc.NewClient("passthrough:///"+l.Addr().String(), api.DialOptions("", api.Over(memnet.Dial))...)
+}
+
 // client serves the cluster's server over gRPC and connects to it.
 func (c *cluster) client() pb.ServerClient {
 	c.t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	l := memnet.Listen()
 	g := grpc.NewServer()
 	c.srv.RegisterGRPC(g)
 	done := make(chan struct{})
 	go func() { defer close(done); g.Serve(l) }()
-	conn, err := grpc.NewClient(l.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := dialGRPC(l)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -94,7 +97,9 @@ func askOver(ctx context.Context, client pb.ServerClient, r *pb.QueryRequest) (a
 	}
 }
 
-func TestQueryService(t *testing.T) {
+func TestQueryService(t *testing.T) { testutil.VirtualTime(t, testQueryService) }
+
+func testQueryService(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
 	c.holds(250)
@@ -158,7 +163,9 @@ func TestQueryService(t *testing.T) {
 
 // A fragment ends when its time is over, its query is cancelled, or its client
 // goes.
-func TestFragmentsEnd(t *testing.T) {
+func TestFragmentsEnd(t *testing.T) { testutil.VirtualTime(t, testFragmentsEnd) }
+
+func testFragmentsEnd(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.holds(10)

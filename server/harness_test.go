@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -25,6 +26,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/codecs"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -33,11 +37,14 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	flag.Set("test.parallel", "6") // the tests wait more than they work
+	flag.Set("test.parallel", "6") // tests wait for fsync, and some for the real clock
+	codecs.Init()
 	goleak.VerifyTestMain(m)
 }
 
-// cluster is a real controller and a server over a scripted stream.
+// cluster is a real controller and a server over a scripted stream and an in-memory network.
+// Most tests run it under testutil.VirtualTime. A test that fails logs the state of the controller
+// and of every running server.
 type cluster struct {
 	t      testing.TB
 	dir    string
@@ -66,6 +73,39 @@ type cluster struct {
 	shown map[uint32]uint64
 }
 
+// gate is a read-write lock whose waiters let virtual time advance, unlike those of sync.RWMutex.
+type gate struct {
+	mu      sync.Mutex
+	changed sync.Cond
+	holders int // number of readers, or -1 for a writer
+}
+
+// change adds delta to holders as soon as allowed returns true.
+func (g *gate) change(delta int, allowed func() bool) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.changed.L = &g.mu
+	for allowed != nil && !allowed() {
+		g.changed.Wait()
+	}
+	g.holders += delta
+	g.changed.Broadcast()
+}
+
+func (g *gate) Lock()    { g.change(-1, func() bool { return g.holders == 0 }) }
+func (g *gate) Unlock()  { g.change(1, nil) }
+func (g *gate) RLock()   { g.change(1, func() bool { return g.holders >= 0 }) }
+func (g *gate) RUnlock() { g.change(-1, nil) }
+
+// hold locks the gate until the returned function is called or the test ends, so that a test that
+// fails in between can still close its servers.
+func (g *gate) hold(t testing.TB) (release func()) {
+	g.Lock()
+	release = sync.OnceFunc(g.Unlock)
+	context.AfterFunc(t.Context(), release)
+	return release
+}
+
 // link is the controller as the server sees it, with scripted faults.
 type link struct {
 	*controller.Controller
@@ -78,7 +118,7 @@ type link struct {
 	// proposed is the first end that was proposed while it was nil.
 	proposed atomic.Pointer[pb.EndSegmentRequest]
 	// lag is held while the server's watch is behind.
-	lag sync.RWMutex
+	lag gate
 	// cut, unless nil, is asked at every completion call whether the line is
 	// cut before the call and before its answer.
 	cut atomic.Pointer[func() (before, after bool)]
@@ -144,10 +184,10 @@ func (l *link) DurableSegment(ctx context.Context, r *pb.DurableSegmentRequest) 
 // flakyStore is a deep store that can be away.
 type flakyStore struct {
 	objstore.Store
-	down    atomic.Bool  // nothing can be written
-	keeping atomic.Bool  // nothing can be deleted
-	gone    atomic.Bool  // nothing can be read
-	slow    sync.RWMutex // held while reads and writes wait
+	down    atomic.Bool // nothing can be written
+	keeping atomic.Bool // nothing can be deleted
+	gone    atomic.Bool // nothing can be read
+	slow    gate        // held while reads and writes wait
 	puts    atomic.Int32
 }
 
@@ -189,13 +229,6 @@ func eventTable(replicas, rows int, more string) []byte {
 
 func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 	t.Helper()
-	t.Parallel()
-	return newSerialCluster(t, partitions, rows, more)
-}
-
-// newSerialCluster is newCluster for tests that need several.
-func newSerialCluster(t *testing.T, partitions, rows int, more string) *cluster {
-	t.Helper()
 	c := newController(t, partitions)
 	c.start()
 	c.makeTable(1, rows, more)
@@ -209,22 +242,23 @@ func newController(t testing.TB, partitions int) *cluster {
 	c.data, c.disk = filepath.Join(c.dir, "server"), &mortalDisk{FS: vfs.OS}
 	var ls [3]net.Listener
 	for i := range ls {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		if err != nil {
-			t.Fatal(err)
-		}
-		ls[i] = l
-		t.Cleanup(func() { l.Close() })
+		ls[i] = memnet.Listen()
+		t.Cleanup(func() { ls[i].Close() })
 	}
 	ctl, err := controller.New(controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
-		AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8}) // so that most tests of the past read runs
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8}) // so that most tests of the past read runs
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := ctl.Start(context.Background()); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { ctl.Close() })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(describeController(ctl))
+		}
+		ctl.Close()
+	})
 	c.ctl, c.link, c.grpc = ctl, &link{Controller: ctl}, ls[1]
 	store, err := objstore.Open(context.Background(), "file://"+filepath.Join(c.dir, "deep"), objstore.Options{})
 	if err != nil {
@@ -237,7 +271,7 @@ func newController(t testing.TB, partitions int) *cluster {
 // makeTable makes the table of events.
 func (c *cluster) makeTable(replicas, rows int, more string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	if _, err := c.ctl.EnsureTable(ctx, []byte(eventSchema), eventTable(replicas, rows, more)); err != nil {
 		c.t.Fatal(err)
@@ -262,16 +296,13 @@ func (c *cluster) tryStart() error {
 		c.disk.FS = c.fs
 	}
 	inst := &pb.Instance{Id: c.id, Role: pb.Role_ROLE_SERVER, Host: "test", Port: 1, Tags: []string{schema.DefaultTenant}, CommandVersion: state.CommandVersion}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return err
-	}
+	l := memnet.Listen()
 	if !c.hidden {
 		inst.GrpcAddr = l.Addr().String()
 	}
 	s, err := New(Config{
 		Instance: inst,
-		DataDir:  c.data, FS: c.disk, Now: c.now, Controller: c.link, DeepStore: c.deep,
+		DataDir:  c.data, FS: c.disk, Now: c.now, Controller: c.link, DeepStore: c.deep, Dial: memnet.Dial,
 		OpenSource: func(context.Context, *schema.StreamConfig, ingest.Events) (ingest.Source, []string, error) {
 			if c.open != nil {
 				return c.open(), nil, nil
@@ -294,7 +325,12 @@ func (c *cluster) tryStart() error {
 		return err
 	}
 	c.srv = s
-	c.t.Cleanup(func() { s.Close() })
+	c.t.Cleanup(func() {
+		if c.t.Failed() && s.ctx.Err() == nil {
+			c.t.Log(describeServer(s))
+		}
+		s.Close()
+	})
 	return nil
 }
 
@@ -414,8 +450,8 @@ func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 		return 0, 0, &MissingError{behind: "the state is not known yet"}
 	}
 	t := st.TableByName("events")
-	if t == nil || t.Def == nil {
-		return 0, 0, nil
+	if t == nil || t.Def == nil { // a broker would fail the query; it would not return 0
+		return 0, 0, &MissingError{behind: "the table is not known yet"}
 	}
 	var names, consuming []string
 	for name, seg := range t.Segments {
@@ -477,19 +513,45 @@ func (c *cluster) totalOf(st *clusterview.State) (count, sum int64, err error) {
 	return count, sum, err
 }
 
-// patience is how long a test waits for what is certain to come, on a machine that
-// is busy with other things as well.
-const patience = time.Minute
-
-// eventually waits until ok is true.
+// eventually waits until ok is true. The cluster logs its state if the wait times out.
 func eventually(t testing.TB, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
-		if ok() {
-			return
+	testutil.Eventually(t, func() error {
+		if !ok() {
+			return errors.New("waiting for: " + what)
 		}
+		return nil
+	})
+}
+
+// describeController lists the health, the instances and the segments of a controller.
+func describeController(ctl *controller.Controller) string {
+	var b strings.Builder
+	st := ctl.State()
+	health, ready := ctl.Health()
+	fmt.Fprintf(&b, "controller at index %d: ready %t, health %q", st.Index, ready, health)
+	for in := range st.Instances() {
+		fmt.Fprintf(&b, "\n  instance %s at %s: starting %t", in.Id, in.GrpcAddr, in.Starting)
 	}
-	t.Fatalf("not within %v: %s", patience, what)
+	for seg := range st.Segments() {
+		fmt.Fprintf(&b, "\n  segment %s: %s, offsets [%s, %s), %d rows, replicas %v, serving %v, leaving %v",
+			seg.Name, seg.Status, seg.StartOffsetText, seg.EndOffsetText, seg.Rows, seg.Replicas, seg.Serving, seg.Leaving)
+	}
+	return b.String()
+}
+
+// describeServer lists the health, the local segments and the consumers of a server.
+func describeServer(s *Server) string {
+	var b strings.Builder
+	beat := s.heartbeat()
+	fmt.Fprintf(&b, "%s at index %d: health %q", s.cfg.Instance.Id, s.View().State().Index, beat.Health)
+	for _, seg := range beat.Segments {
+		fmt.Fprintf(&b, "\n  segment %v, task running %t", seg, s.tasks.busy(seg.Name))
+	}
+	for _, consumer := range beat.Consumers {
+		fmt.Fprintf(&b, "\n  consumer %v", consumer)
+	}
+	return b.String()
 }
 
 // holds waits until the table has exactly the events 0..n-1, and checks that it
@@ -497,18 +559,13 @@ func eventually(t testing.TB, what string, ok func() bool) {
 func (c *cluster) holds(n int) {
 	c.t.Helper()
 	var count, sum int64
-	var err error
-	want := int64(n) * int64(n-1) / 2
-	defer func() {
-		if c.t.Failed() {
-			c.t.Logf("last answer: %d rows, %v; segments %v", count, err, c.srv.View().State().TableByName("events").Sorted())
+	testutil.Eventually(c.t, func() (err error) {
+		if count, sum, err = c.total(); err != nil || count < int64(n) {
+			return errors.Join(fmt.Errorf("%s returns %d of %d rows", c.id, count, n), err)
 		}
-	}()
-	eventually(c.t, fmt.Sprintf("%d rows", n), func() bool {
-		count, sum, err = c.total()
-		return err == nil && count >= int64(n)
+		return nil
 	})
-	if count != int64(n) || sum != want {
+	if want := int64(n) * int64(n-1) / 2; count != int64(n) || sum != want {
 		c.t.Fatalf("count %d, sum %d; want %d, %d", count, sum, n, want)
 	}
 }

@@ -75,7 +75,7 @@ func (r *realTopic) add(partition int32, from, n int) {
 // shorter, longer, and with other partitions.
 func TestRealTopicMadeAnew(t *testing.T) {
 	topic := newRealTopic(t)
-	c := newSerialCluster(t, 1, 70, "")
+	c := newCluster(t, 1, 70, "")
 	c.srv.Close()
 	c.open = func() ingest.Source {
 		src, _, err := kafka.Open(t.Context(), &schema.StreamConfig{Kind: "kafka", Topic: topic.name,
@@ -164,10 +164,5 @@ func TestRealTopicOfTemporalTable(t *testing.T) {
 			c.start()
 		}
 	}
-	const want = "100 11275 300\n"
-	got := ""
-	eventually(t, "rows of the topic", func() bool {
-		got = rowsText(conn, "SELECT count(*), sum(px), (SELECT sum(rows) FROM system.commits)::int FROM fed")
-		return got == want
-	})
+	awaitResult(t, conn, "SELECT count(*), sum(px), (SELECT sum(rows) FROM system.commits)::int FROM fed", "100 11275 300\n")
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -24,7 +25,9 @@ func (c *cluster) keepNow() {
 }
 
 // After a stop the stream may have forgotten all that was read.
-func TestStopCostsNoRows(t *testing.T) {
+func TestStopCostsNoRows(t *testing.T) { testutil.VirtualTime(t, testStopCostsNoRows) }
+
+func testStopCostsNoRows(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.stream.Add(0, `not json`)
@@ -50,7 +53,9 @@ func TestStopCostsNoRows(t *testing.T) {
 }
 
 // A killed server reads again what it had not yet written, and no more.
-func TestKillCostsTheLastRows(t *testing.T) {
+func TestKillCostsTheLastRows(t *testing.T) { testutil.VirtualTime(t, testKillCostsTheLastRows) }
+
+func testKillCostsTheLastRows(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -75,6 +80,10 @@ func (d *noSegments) Create(name string) (vfs.File, error) {
 
 // An ended segment that was never built is built from the rows in the folder.
 func TestEndedRowsOutliveTheStream(t *testing.T) {
+	testutil.VirtualTime(t, testEndedRowsOutliveTheStream)
+}
+
+func testEndedRowsOutliveTheStream(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.srv.Close()
 	full := &noSegments{brokenDisk{FS: vfs.OS}}
@@ -97,6 +106,10 @@ func TestEndedRowsOutliveTheStream(t *testing.T) {
 // has written what came since. The files of the ended segment then have its rows
 // alone, and the rows behind its end are in the next one.
 func TestLateEndIsBehindTheKeptRows(t *testing.T) {
+	testutil.VirtualTime(t, testLateEndIsBehindTheKeptRows)
+}
+
+func testLateEndIsBehindTheKeptRows(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.srv.Close()
 	full := &noSegments{brokenDisk{FS: vfs.OS}}
@@ -131,10 +144,14 @@ func TestLateEndIsBehindTheKeptRows(t *testing.T) {
 // A segment may be opened and ended by answers before the server's view of the
 // state shows it. It is kept until then: the stream may have forgotten its rows.
 func TestSegmentEndsBeforeItIsShown(t *testing.T) {
+	testutil.VirtualTime(t, testSegmentEndsBeforeItIsShown)
+}
+
+func testSegmentEndsBeforeItIsShown(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
 	c.holds(50)
-	c.link.lag.Lock()
+	release := c.link.lag.hold(t)
 	c.add(0, 50, 300)
 	eventually(t, "all is read", func() bool {
 		for _, x := range c.srv.tables.allConsumers() {
@@ -149,7 +166,7 @@ func TestSegmentEndsBeforeItIsShown(t *testing.T) {
 		eventually(t, "reconcile looks", func() bool { return len(c.srv.wake) == 0 })
 	}
 	c.stream.Trim(0, 350)
-	c.link.lag.Unlock()
+	release()
 	c.holds(350)
 	c.durable(3)
 	c.holds(350)
@@ -158,7 +175,9 @@ func TestSegmentEndsBeforeItIsShown(t *testing.T) {
 // TestReadAgainIsTheSameFile builds a segment from rows that came, loses all
 // copies, and builds it from the stream, which gives them in other batches. The
 // controller refuses a file with another checksum.
-func TestReadAgainIsTheSameFile(t *testing.T) {
+func TestReadAgainIsTheSameFile(t *testing.T) { testutil.VirtualTime(t, testReadAgainIsTheSameFile) }
+
+func testReadAgainIsTheSameFile(t *testing.T) {
 	const rows = segment.BlockRows + 300
 	c := newCluster(t, 1, rows, "")
 	c.add(0, 0, 7)
@@ -187,7 +206,9 @@ func TestReadAgainIsTheSameFile(t *testing.T) {
 
 // A block whose file was cut short fails the query that meets it, and is read
 // again from the stream.
-func TestCutBlockIsReadAgain(t *testing.T) {
+func TestCutBlockIsReadAgain(t *testing.T) { testutil.VirtualTime(t, testCutBlockIsReadAgain) }
+
+func testCutBlockIsReadAgain(t *testing.T) {
 	const rows = segment.BlockRows + 100
 	c := newCluster(t, 1, 10*rows, "")
 	c.add(0, 0, rows)

@@ -3,13 +3,17 @@ package server
 import (
 	"math/rand/v2"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func init() { keepKeysRows = 1 } // all tests begin with what was kept of keys
 
 // TestKeysAreKept starts a server again, which must not need the rows whose keys it has in a file, and
 // then one whose file is damaged.
-func TestKeysAreKept(t *testing.T) {
+func TestKeysAreKept(t *testing.T) { testutil.VirtualTime(t, testKeysAreKept) }
+
+func testKeysAreKept(t *testing.T) {
 	c := startKeyed(t, 1, 100, keyedFull)[0]
 	l := &keyedRows{rng: rand.New(rand.NewPCG(5, 1)), rows: map[string][2]int64{}}
 	add := func() {

@@ -9,15 +9,20 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment/mutable"
 )
 
 // What was read behind an end whose answer was lost is not lost with the stream.
 func TestRowsBehindALostEndOutliveTheStream(t *testing.T) {
+	testutil.VirtualTime(t, testRowsBehindALostEndOutliveTheStream)
+}
+
+func testRowsBehindALostEndOutliveTheStream(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
 	c.holds(50)
-	c.link.lag.Lock()
+	release := c.link.lag.hold(t)
 	c.link.lose.Store(1 << 20)
 	c.add(0, 50, 50)
 	eventually(t, "an end is fixed", func() bool {
@@ -33,7 +38,7 @@ func TestRowsBehindALostEndOutliveTheStream(t *testing.T) {
 	c.stream.Remake(1)
 	c.add(0, 130, 20)
 	c.link.lose.Store(0)
-	c.link.lag.Unlock()
+	release()
 	c.holds(150)
 	if g := c.gaps(1)[0]; g.FromText != "130" {
 		t.Errorf("gap %v", g)

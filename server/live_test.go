@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -48,6 +49,10 @@ func (c *cluster) each(name string, f func(v *column.Vector, i int)) {
 // read as today's schema calls them, records by the key that they have, and a
 // rollback shows dropped values again.
 func TestColumnsChangeWhileConsuming(t *testing.T) {
+	testutil.VirtualTime(t, testColumnsChangeWhileConsuming)
+}
+
+func testColumnsChangeWhileConsuming(t *testing.T) {
 	const base = `{"schemaName":"events","dimensionFieldSpecs":[{"name":"user","dataType":"STRING"},{"name":"k","dataType":"`
 	const rest = `"}],"metricFieldSpecs":[{"name":"n","dataType":"LONG"}]}`
 	c := newCluster(t, 1, 1000, "")

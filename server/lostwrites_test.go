@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -23,8 +24,9 @@ func (c *cluster) makeWritten(name string) {
 
 // TestLostWrites loses the disk of the only server of a table, which has committed rows. Queries tell so, until an
 // operator gives these rows up. Those that came with their commit are there.
-func TestLostWrites(t *testing.T) {
-	t.Parallel()
+func TestLostWrites(t *testing.T) { testutil.VirtualTime(t, testLostWrites) }
+
+func testLostWrites(t *testing.T) {
 	c := newController(t, 1)
 	c.fs = vfs.NewMem()
 	c.start()
@@ -88,8 +90,9 @@ func TestLostWrites(t *testing.T) {
 }
 
 // TestAwayIsNotLost: a server that does not answer may have a block, one that was removed has not.
-func TestAwayIsNotLost(t *testing.T) {
-	t.Parallel()
+func TestAwayIsNotLost(t *testing.T) { testutil.VirtualTime(t, testAwayIsNotLost) }
+
+func testAwayIsNotLost(t *testing.T) {
 	c := newController(t, 1)
 	c.start()
 	away := &pb.Instance{Id: "Server_away", Role: pb.Role_ROLE_SERVER, Host: "away", Port: 1, GrpcAddr: "127.0.0.1:1"}

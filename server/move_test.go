@@ -7,13 +7,13 @@ import (
 	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // second starts another server of the same cluster, whose controller then
@@ -67,12 +67,12 @@ func (c *cluster) place(replicas []string, shown uint64, which func(*pb.Segment)
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	conn, err := grpc.NewClient(c.grpc.Addr().String(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := dialGRPC(c.grpc)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	res, err := pb.NewControllerClient(conn).Apply(ctx, &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion, Command: raw})
 	if err != nil || res.Code != 0 {
@@ -96,7 +96,9 @@ func (c *cluster) empty() {
 
 // Segments that move, sealed and consuming, are whole where they go and gone
 // where they were.
-func TestSegmentsMove(t *testing.T) {
+func TestSegmentsMove(t *testing.T) { testutil.VirtualTime(t, testSegmentsMove) }
+
+func testSegmentsMove(t *testing.T) {
 	a := newCluster(t, 2, 100, "")
 	a.add(0, 0, 250)
 	a.add(1, 250, 50)
@@ -118,6 +120,10 @@ func TestSegmentsMove(t *testing.T) {
 // A broker that has heard nothing for long asks a server for a partition that goes on
 // elsewhere by now. It gets an error, never the first part of the rows.
 func TestPartitionGoesOnElsewhere(t *testing.T) {
+	testutil.VirtualTime(t, testPartitionGoesOnElsewhere)
+}
+
+func testPartitionGoesOnElsewhere(t *testing.T) {
 	a := newCluster(t, 1, 100, "")
 	a.add(0, 0, 50)
 	a.holds(50)
@@ -140,6 +146,7 @@ func TestPartitionGoesOnElsewhere(t *testing.T) {
 // However often a consuming segment moves, and whatever stands open then, its
 // records are there once.
 func TestConsumingSegmentMovesToAndFro(t *testing.T) {
+	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	a := newCluster(t, 1, 100, "")
 	b := a.second()
 	rows := 0
@@ -160,8 +167,9 @@ func TestConsumingSegmentMovesToAndFro(t *testing.T) {
 
 // The only copy of a committed segment is kept, wherever the segment is placed,
 // until the deep store has it when no other server can fetch it.
-func TestLastCopyIsKept(t *testing.T) {
-	t.Parallel()
+func TestLastCopyIsKept(t *testing.T) { testutil.VirtualTime(t, testLastCopyIsKept) }
+
+func testLastCopyIsKept(t *testing.T) {
 	a := newController(t, 1)
 	a.hidden = true
 	a.start()
@@ -196,7 +204,9 @@ func (c *clock) now() time.Time {
 func (c *clock) advance(d time.Duration) { c.t <- (<-c.t).Add(d) }
 
 // A segment is sealed when a threshold is reached, and says which.
-func TestSealReasons(t *testing.T) {
+func TestSealReasons(t *testing.T) { testutil.VirtualTime(t, testSealReasons) }
+
+func testSealReasons(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
 	c.srv.Close()
 	clk := &clock{make(chan time.Time, 1)}

@@ -6,11 +6,14 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
 // The statistics of a committed segment tell which partitions its values lie in.
-func TestCommittedPartitions(t *testing.T) {
+func TestCommittedPartitions(t *testing.T) { testutil.VirtualTime(t, testCommittedPartitions) }
+
+func testCommittedPartitions(t *testing.T) {
 	c := newCluster(t, 1, 100, `},"segmentPartitionConfig":{"columnPartitionMap":{"n":{"functionName":"Modulo","numPartitions":1000}}`)
 	c.add(0, 0, 150)
 	c.durable(1)

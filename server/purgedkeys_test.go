@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/minion"
 )
 
@@ -44,7 +45,9 @@ func (c *cluster) startMinion() {
 
 // TestPurgedKeys purges the rows with n = 1000 from two replicas that have their keys in files. A row that came
 // meanwhile, too late for the purged one of its key, then stands on both, and after a start.
-func TestPurgedKeys(t *testing.T) {
+func TestPurgedKeys(t *testing.T) { testutil.VirtualTime(t, testPurgedKeys) }
+
+func testPurgedKeys(t *testing.T) {
 	servers := startKeyed(t, 2, 4, keyedFull)
 	c := servers[0]
 	add := func(count, sum int64, rows ...string) {
@@ -103,6 +106,10 @@ func TestBlocksThatAreNeverCommitted(t *testing.T) {
 
 // A partial upsert would carry values of purged rows on.
 func TestPurgeOfPartialRowsNeedsAPause(t *testing.T) {
+	testutil.VirtualTime(t, testPurgeOfPartialRowsNeedsAPause)
+}
+
+func testPurgeOfPartialRowsNeedsAPause(t *testing.T) {
 	c := startKeyed(t, 1, 100, keyedSums)[0]
 	c.post("/v1/tables/events/purge", `{"where":"n = 1","keptOut":true}`, http.StatusConflict)
 	c.post("/tables/events/pauseConsumption", "", http.StatusOK)

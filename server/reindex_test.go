@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // indexed counts the sealed segments and those whose column user has exactly
@@ -56,7 +57,9 @@ const (
 
 // TestIndexesOfALiveTable drops and adds indexes while queries run; none fails,
 // and all give the same answer. The committed files stay as they are.
-func TestIndexesOfALiveTable(t *testing.T) {
+func TestIndexesOfALiveTable(t *testing.T) { testutil.VirtualTime(t, testIndexesOfALiveTable) }
+
+func testIndexesOfALiveTable(t *testing.T) {
 	c := newCluster(t, 1, 200, "")
 	c.add(0, 0, 1000)
 	c.durable(5)
@@ -103,7 +106,9 @@ func TestIndexesOfALiveTable(t *testing.T) {
 
 // TestIndexesAfterCrash finds derived files that are whole, cut off, unfinished
 // or of another config, as a kill in the middle of the work leaves them.
-func TestIndexesAfterCrash(t *testing.T) {
+func TestIndexesAfterCrash(t *testing.T) { testutil.VirtualTime(t, testIndexesAfterCrash) }
+
+func testIndexesAfterCrash(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 400)
 	c.durable(4)
@@ -139,7 +144,9 @@ func TestIndexesAfterCrash(t *testing.T) {
 }
 
 // TestOtherChangesAreRefused names what cannot be changed.
-func TestOtherChangesAreRefused(t *testing.T) {
+func TestOtherChangesAreRefused(t *testing.T) { testutil.VirtualTime(t, testOtherChangesAreRefused) }
+
+func testOtherChangesAreRefused(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.holds(0)
 	before := c.ctl.State().TableByName("events").Version
@@ -156,7 +163,9 @@ func TestOtherChangesAreRefused(t *testing.T) {
 
 // TestStarTreeOfALiveTable adds a star-tree to sealed segments. The controllers
 // learn from heartbeats when all of them have it.
-func TestStarTreeOfALiveTable(t *testing.T) {
+func TestStarTreeOfALiveTable(t *testing.T) { testutil.VirtualTime(t, testStarTreeOfALiveTable) }
+
+func testStarTreeOfALiveTable(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 300)
 	c.durable(3)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // gaps waits until n gaps are recorded, and returns them.
@@ -38,8 +39,12 @@ func (c *cluster) exact() []ledger.Partition {
 // What was read of the old stream stays, visible rows among it; the new one is
 // read from its start, whether it is shorter or longer.
 func TestStreamMadeAnewWhileConsuming(t *testing.T) {
+	testutil.VirtualTime(t, testStreamMadeAnewWhileConsuming)
+}
+
+func testStreamMadeAnewWhileConsuming(t *testing.T) {
 	for _, n := range []int{30, 100, 400} {
-		c := newSerialCluster(t, 1, 1000, "")
+		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 100)
 		c.holds(100)
 		c.stream.Remake(1)
@@ -59,7 +64,9 @@ func TestStreamMadeAnewWhileConsuming(t *testing.T) {
 	}
 }
 
-func TestStreamMadeAnewWhileDown(t *testing.T) {
+func TestStreamMadeAnewWhileDown(t *testing.T) { testutil.VirtualTime(t, testStreamMadeAnewWhileDown) }
+
+func testStreamMadeAnewWhileDown(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
 	c.durable(1)
@@ -73,6 +80,10 @@ func TestStreamMadeAnewWhileDown(t *testing.T) {
 }
 
 func TestStreamMadeAnewBeforeTheFirstSeal(t *testing.T) {
+	testutil.VirtualTime(t, testStreamMadeAnewBeforeTheFirstSeal)
+}
+
+func testStreamMadeAnewBeforeTheFirstSeal(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 300)
 	c.holds(300)
@@ -87,6 +98,10 @@ func TestStreamMadeAnewBeforeTheFirstSeal(t *testing.T) {
 
 // A stream that is away is waited for, and its partitions may be others then.
 func TestStreamDeletedAndMadeLater(t *testing.T) {
+	testutil.VirtualTime(t, testStreamDeletedAndMadeLater)
+}
+
+func testStreamDeletedAndMadeLater(t *testing.T) {
 	c := newCluster(t, 3, 1000, "")
 	for p := range uint32(3) {
 		c.add(p, int(p)*10, 10)
@@ -122,6 +137,10 @@ func TestStreamDeletedAndMadeLater(t *testing.T) {
 }
 
 func TestStreamMadeAnewTwiceInARow(t *testing.T) {
+	testutil.VirtualTime(t, testStreamMadeAnewTwiceInARow)
+}
+
+func testStreamMadeAnewTwiceInARow(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.holds(10)
@@ -136,6 +155,10 @@ func TestStreamMadeAnewTwiceInARow(t *testing.T) {
 // The records of a stream that is gone cannot be read again, and those that lie
 // at their offsets now are not taken for them.
 func TestOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
+	testutil.VirtualTime(t, testOldGenerationIsNotReadFromTheNewStream)
+}
+
+func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
 	c.durable(1)
@@ -160,10 +183,12 @@ func TestOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 
 // Whatever happens to a stream, no row is there twice, none vanishes without a
 // gap, and the account is exact.
-func TestRandomLifeOfAStream(t *testing.T) {
+func TestRandomLifeOfAStream(t *testing.T) { testutil.VirtualTime(t, testRandomLifeOfAStream) }
+
+func testRandomLifeOfAStream(t *testing.T) {
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		c := newSerialCluster(t, 2, 60, "")
+		c := newCluster(t, 2, 60, "")
 		next := 0
 		for range 8 {
 			for p := range uint32(2) {

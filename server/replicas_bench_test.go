@@ -30,7 +30,7 @@ func BenchmarkReplicas(b *testing.B) {
 func consumeAll(b *testing.B, servers, rows, segments int) time.Duration {
 	b.StopTimer()
 	defer b.StartTimer()
-	r := startReplicas(b, servers, 1, rows, "")
+	r := newReplicas(b, servers, 1, rows, "")
 	r[0].stream.Ragged(5000)
 	for _, c := range r {
 		c.feed.held.Store(true)

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
@@ -20,23 +21,18 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
 // newReplicas returns servers over one stream, each of which has a copy of
 // everything, and a link of its own to the controller.
-func newReplicas(t *testing.T, servers, partitions, rows int, more string) []*cluster {
-	t.Helper()
-	t.Parallel()
-	return startReplicas(t, servers, partitions, rows, more)
-}
-
-func startReplicas(t testing.TB, servers, partitions, rows int, more string) []*cluster {
+func newReplicas(t testing.TB, servers, partitions, rows int, more string) []*cluster {
 	t.Helper()
 	return startServers(t, servers, partitions, func(c *cluster) { c.makeTable(servers, rows, more) })
 }
 
-// startServers is startReplicas with any table.
+// startServers is newReplicas with any table.
 func startServers(t testing.TB, servers, partitions int, makeTable func(*cluster)) []*cluster {
 	t.Helper()
 	first := newController(t, partitions)
@@ -115,36 +111,29 @@ func (r *feedReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 // alike waits until every server has the committed file of every ended segment.
 func alike(t *testing.T, servers []*cluster) {
 	t.Helper()
-	var last error
-	defer func() {
-		if t.Failed() {
-			t.Log(last)
-		}
-	}()
-	eventually(t, "all have the same files", func() bool {
-		last = nil
+	testutil.Eventually(t, func() error {
 		for _, c := range servers {
 			tab := c.srv.View().State().TableByName("events")
 			if tab == nil {
-				return false
+				return fmt.Errorf("%s does not know the table", c.id)
 			}
 			for _, seg := range tab.Sorted() {
 				if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 					continue
 				}
 				if err := c.srv.checkFile(seg); err != nil || seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
-					last = fmt.Errorf("%s: %s %s: %w", c.id, seg.Status, seg.Name, err)
-					return false
+					return errors.Join(fmt.Errorf("%s lacks the durable file of %s (%s)", c.id, seg.Name, seg.Status), err)
 				}
 			}
 		}
-		return true
+		return nil
 	})
 }
 
 // Replicas that read the stream in batches of their own, lose answers and restart
 // come to the same segments, byte for byte, and upload each once.
 func TestReplicasComeToTheSameSegments(t *testing.T) {
+	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	r := newReplicas(t, 3, 2, 100, "")
 	r[0].stream.Ragged(50)
 	rng, rows := rand.New(rand.NewPCG(3, 3)), 0
@@ -184,7 +173,9 @@ func TestReplicasComeToTheSameSegments(t *testing.T) {
 }
 
 // In the normal case one replica uploads, whoever it is.
-func TestOneReplicaUploads(t *testing.T) {
+func TestOneReplicaUploads(t *testing.T) { testutil.VirtualTime(t, testOneReplicaUploads) }
+
+func testOneReplicaUploads(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	r[0].add(0, 0, 450)
 	r[0].durable(4)
@@ -195,7 +186,9 @@ func TestOneReplicaUploads(t *testing.T) {
 }
 
 // Both replicas fail to upload, and tell that with the table. One of them succeeds in the end, and both are well.
-func TestHealthAfterAnOutage(t *testing.T) {
+func TestHealthAfterAnOutage(t *testing.T) { testutil.VirtualTime(t, testHealthAfterAnOutage) }
+
+func testHealthAfterAnOutage(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	r[0].deep.down.Store(true)
 	r[0].add(0, 0, 150)
@@ -211,7 +204,9 @@ func TestHealthAfterAnOutage(t *testing.T) {
 }
 
 // Replicas take turns to look at objects. When one that is lost was put back, none goes on complaining.
-func TestObjectPutBack(t *testing.T) {
+func TestObjectPutBack(t *testing.T) { testutil.VirtualTime(t, testObjectPutBack) }
+
+func testObjectPutBack(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	r[0].add(0, 0, 150)
 	r[0].durable(1)
@@ -248,34 +243,39 @@ func (c *cluster) await(words string) {
 // A replica that is behind the end which another one fixed reads on up to it; one
 // that stays behind takes the file.
 func TestReplicaBehind(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		t.Run(fmt.Sprintf("too late %v", late), func(t *testing.T) {
-			r := newReplicas(t, 2, 1, 100, "")
-			a, b := r[0], r[1]
-			if late {
-				b.srv.Close()
-				b.tune = func(s *Server) { s.catchUpTime = time.Millisecond }
-				b.start()
-			}
-			a.add(0, 0, 40)
-			b.holds(40)
-			b.feed.held.Store(true)
-			a.add(0, 40, 210)
-			a.holds(250)
-			if late {
-				eventually(t, "the file is taken", func() bool {
-					return slices.ContainsFunc(b.srv.set.all(), func(h *holder) bool { return h.hasFile() })
-				})
-			}
-			b.feed.held.Store(false)
-			b.holds(250)
-			alike(t, r)
+			testutil.VirtualTime(t, func(t *testing.T) {
+				r := newReplicas(t, 2, 1, 100, "")
+				a, b := r[0], r[1]
+				if late {
+					b.srv.Close()
+					b.tune = func(s *Server) { s.catchUpTime = time.Millisecond }
+					b.start()
+				}
+				a.add(0, 0, 40)
+				b.holds(40)
+				b.feed.held.Store(true)
+				a.add(0, 40, 210)
+				a.holds(250)
+				if late {
+					eventually(t, "the file is taken", func() bool {
+						return slices.ContainsFunc(b.srv.set.all(), func(h *holder) bool { return h.hasFile() })
+					})
+				}
+				b.feed.held.Store(false)
+				b.holds(250)
+				alike(t, r)
+			})
 		})
 	}
 }
 
 // A replica that read other records says so and takes the committed file.
-func TestReplicaThatDiffers(t *testing.T) {
+func TestReplicaThatDiffers(t *testing.T) { testutil.VirtualTime(t, testReplicaThatDiffers) }
+
+func testReplicaThatDiffers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	b.srv.Close()
@@ -303,7 +303,9 @@ func TestReplicaThatDiffers(t *testing.T) {
 
 // A server whose disk is empty gets its copies from another one while the deep store
 // is away and the stream has forgotten the records: files and consuming rows.
-func TestCopiesComeFromPeers(t *testing.T) {
+func TestCopiesComeFromPeers(t *testing.T) { testutil.VirtualTime(t, testCopiesComeFromPeers) }
+
+func testCopiesComeFromPeers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.deep.down.Store(true)
@@ -324,7 +326,9 @@ func TestCopiesComeFromPeers(t *testing.T) {
 }
 
 // Rows of another replica are taken only if they are more than those here.
-func TestFewerRowsAreNotTaken(t *testing.T) {
+func TestFewerRowsAreNotTaken(t *testing.T) { testutil.VirtualTime(t, testFewerRowsAreNotTaken) }
+
+func testFewerRowsAreNotTaken(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 40)
@@ -349,7 +353,9 @@ func TestFewerRowsAreNotTaken(t *testing.T) {
 }
 
 // A damaged file whose object is damaged as well is healed from another server.
-func TestScrubHealsFromPeers(t *testing.T) {
+func TestScrubHealsFromPeers(t *testing.T) { testutil.VirtualTime(t, testScrubHealsFromPeers) }
+
+func testScrubHealsFromPeers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 1500)
@@ -368,7 +374,9 @@ func TestScrubHealsFromPeers(t *testing.T) {
 
 // While the deep store is away, a segment that moves goes from server to server, and
 // is dropped where it was only then.
-func TestMoveWithoutDeepStore(t *testing.T) {
+func TestMoveWithoutDeepStore(t *testing.T) { testutil.VirtualTime(t, testMoveWithoutDeepStore) }
+
+func testMoveWithoutDeepStore(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	b.srv.Close()
@@ -391,7 +399,9 @@ func TestMoveWithoutDeepStore(t *testing.T) {
 
 // A server that has lost its disk is still known to serve. The copy that leaves does not
 // take its word for it: the stream may have forgotten the rows.
-func TestLeavingCopyWaitsForRows(t *testing.T) {
+func TestLeavingCopyWaitsForRows(t *testing.T) { testutil.VirtualTime(t, testLeavingCopyWaitsForRows) }
+
+func testLeavingCopyWaitsForRows(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
@@ -421,7 +431,9 @@ func TestLeavingCopyWaitsForRows(t *testing.T) {
 
 // Whatever step a replica dies at, before it or after it, the others go on and it
 // comes to the same segments.
-func TestReplicaDiesAtEveryStep(t *testing.T) {
+func TestReplicaDiesAtEveryStep(t *testing.T) { testutil.VirtualTime(t, testReplicaDiesAtEveryStep) }
+
+func testReplicaDiesAtEveryStep(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.stream.Ragged(50)
@@ -451,6 +463,7 @@ func TestReplicaDiesAtEveryStep(t *testing.T) {
 
 // Whichever replica answers, and whatever it has read by then, no count goes back.
 func TestNoCountGoesBackOverReplicas(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	r := newReplicas(t, 2, 2, 100, "")
 	r[0].stream.Ragged(50)
 	shown := map[uint32]uint64{0: 0, 1: 0}
@@ -499,6 +512,10 @@ func TestNoCountGoesBackOverReplicas(t *testing.T) {
 // Queries may have seen more of a partition than the rows that are taken from another
 // replica: who goes on with them waits until it is there again.
 func TestFloorOutlivesRowsOfPeers(t *testing.T) {
+	testutil.VirtualTime(t, testFloorOutlivesRowsOfPeers)
+}
+
+func testFloorOutlivesRowsOfPeers(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 40)

@@ -5,10 +5,13 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestReset changes a byte of a file that no query reads: only who looks at it finds out.
-func TestReset(t *testing.T) {
+func TestReset(t *testing.T) { testutil.VirtualTime(t, testReset) }
+
+func testReset(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 2500)
 	c.durable(2)

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 	"github.com/alluviumdb/alluvium/server/servertest"
@@ -19,7 +20,9 @@ import (
 
 // A replica waits until it has the rows that another one has shown, unless the stream
 // has them no more.
-func TestAnswersWaitForSeenRows(t *testing.T) {
+func TestAnswersWaitForSeenRows(t *testing.T) { testutil.VirtualTime(t, testAnswersWaitForSeenRows) }
+
+func testAnswersWaitForSeenRows(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -48,6 +51,7 @@ func TestAnswersWaitForSeenRows(t *testing.T) {
 // News of the stream's end counts for the rows that came with it: those that a query
 // took before may be fewer.
 func TestSeenRowsThatComeWithTheEnd(t *testing.T) {
+	t.Parallel() // on the real clock, because the test sleeps while it holds a mutex
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 150)
 	c.holds(150)
@@ -101,6 +105,10 @@ func (r lateReader) Heard() time.Time { return r.came }
 // A batch tells of the end of the stream as of the moment at which it came, not of that
 // at which a consumer took it that had to wait for a controller.
 func TestSeenRowsBehindALateBatch(t *testing.T) {
+	testutil.VirtualTime(t, testSeenRowsBehindALateBatch)
+}
+
+func testSeenRowsBehindALateBatch(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.srv.Close()
 	came := time.Now()
@@ -120,6 +128,10 @@ func TestSeenRowsBehindALateBatch(t *testing.T) {
 // A partition that stands still until somebody acts answers with what it has, where no
 // other server has more.
 func TestSeenRowsOfPartitionsThatRest(t *testing.T) {
+	testutil.VirtualTime(t, testSeenRowsOfPartitionsThatRest)
+}
+
+func testSeenRowsOfPartitionsThatRest(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	shows := func(want uint64) {
 		t.Helper()

@@ -11,9 +11,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestSealByRowsAndRestart(t *testing.T) {
+func TestSealByRowsAndRestart(t *testing.T) { testutil.VirtualTime(t, testSealByRowsAndRestart) }
+
+func testSealByRowsAndRestart(t *testing.T) {
 	c := newCluster(t, 2, 200, "")
 	c.add(0, 0, 450)
 	c.add(1, 450, 300)
@@ -32,6 +35,7 @@ func TestSealByRowsAndRestart(t *testing.T) {
 }
 
 func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 100, "")
 	stop := make(chan struct{})
 	var wg sync.WaitGroup
@@ -72,7 +76,9 @@ func TestQueriesDuringSealsNeverMissOrDouble(t *testing.T) {
 	c.holds(3000)
 }
 
-func TestLostAnswersToEndSegment(t *testing.T) {
+func TestLostAnswersToEndSegment(t *testing.T) { testutil.VirtualTime(t, testLostAnswersToEndSegment) }
+
+func testLostAnswersToEndSegment(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.link.lose.Store(3)
 	for i := range 10 {
@@ -84,7 +90,9 @@ func TestLostAnswersToEndSegment(t *testing.T) {
 	c.holds(500)
 }
 
-func TestControllerAway(t *testing.T) {
+func TestControllerAway(t *testing.T) { testutil.VirtualTime(t, testControllerAway) }
+
+func testControllerAway(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
 	c.holds(50)
@@ -107,7 +115,9 @@ func TestControllerAway(t *testing.T) {
 	c.holds(550)
 }
 
-func TestCrashBeforePublish(t *testing.T) {
+func TestCrashBeforePublish(t *testing.T) { testutil.VirtualTime(t, testCrashBeforePublish) }
+
+func testCrashBeforePublish(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 100)
 	c.link.down.Store(false)
@@ -123,7 +133,9 @@ func TestCrashBeforePublish(t *testing.T) {
 	c.holds(220)
 }
 
-func TestDeepStoreAway(t *testing.T) {
+func TestDeepStoreAway(t *testing.T) { testutil.VirtualTime(t, testDeepStoreAway) }
+
+func testDeepStoreAway(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	c.add(0, 0, 450)
@@ -138,7 +150,9 @@ func TestDeepStoreAway(t *testing.T) {
 	c.holds(450)
 }
 
-func TestLostDiskIsRefilled(t *testing.T) {
+func TestLostDiskIsRefilled(t *testing.T) { testutil.VirtualTime(t, testLostDiskIsRefilled) }
+
+func testLostDiskIsRefilled(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 350)
 	c.durable(3)
@@ -151,7 +165,9 @@ func TestLostDiskIsRefilled(t *testing.T) {
 	c.holds(350)
 }
 
-func TestCorruptFileIsReplaced(t *testing.T) {
+func TestCorruptFileIsReplaced(t *testing.T) { testutil.VirtualTime(t, testCorruptFileIsReplaced) }
+
+func testCorruptFileIsReplaced(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
 	c.durable(2)
@@ -175,7 +191,9 @@ func TestCorruptFileIsReplaced(t *testing.T) {
 	}
 }
 
-func TestGapStopsByDefault(t *testing.T) {
+func TestGapStopsByDefault(t *testing.T) { testutil.VirtualTime(t, testGapStopsByDefault) }
+
+func testGapStopsByDefault(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -193,7 +211,9 @@ func TestGapStopsByDefault(t *testing.T) {
 	}
 }
 
-func TestGapResumesWithARecord(t *testing.T) {
+func TestGapResumesWithARecord(t *testing.T) { testutil.VirtualTime(t, testGapResumesWithARecord) }
+
+func testGapResumesWithARecord(t *testing.T) {
 	c := newCluster(t, 1, 1000, `,"alluvium.on.gap":"resume"`)
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -206,7 +226,9 @@ func TestGapResumesWithARecord(t *testing.T) {
 	eventually(t, "the rows behind the gap", func() bool { n, _, err := c.total(); return err == nil && n == 150 })
 }
 
-func TestRefusedRecords(t *testing.T) {
+func TestRefusedRecords(t *testing.T) { testutil.VirtualTime(t, testRefusedRecords) }
+
+func testRefusedRecords(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 50)
 	c.stream.Add(0, `{"user":`, `{"user":"x","n":"abc"}`, `not json`)
@@ -230,7 +252,9 @@ func TestRefusedRecords(t *testing.T) {
 	check()
 }
 
-func TestPartitionsAreFound(t *testing.T) {
+func TestPartitionsAreFound(t *testing.T) { testutil.VirtualTime(t, testPartitionsAreFound) }
+
+func testPartitionsAreFound(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.holds(10)
@@ -240,6 +264,10 @@ func TestPartitionsAreFound(t *testing.T) {
 }
 
 func TestReshardingReadsParentsFirst(t *testing.T) {
+	testutil.VirtualTime(t, testReshardingReadsParentsFirst)
+}
+
+func testReshardingReadsParentsFirst(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 30)
 	c.stream.AddPartition(1, 0)
@@ -253,7 +281,9 @@ func TestReshardingReadsParentsFirst(t *testing.T) {
 	c.holds(60)
 }
 
-func TestStreamAway(t *testing.T) {
+func TestStreamAway(t *testing.T) { testutil.VirtualTime(t, testStreamAway) }
+
+func testStreamAway(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.holds(10)
@@ -268,7 +298,9 @@ func TestStreamAway(t *testing.T) {
 	eventually(t, "health recovers", func() bool { h, _ := c.srv.Health(); return h["stream events"] == "ok" })
 }
 
-func TestMemoryLimitSealsEarly(t *testing.T) {
+func TestMemoryLimitSealsEarly(t *testing.T) { testutil.VirtualTime(t, testMemoryLimitSealsEarly) }
+
+func testMemoryLimitSealsEarly(t *testing.T) {
 	c := newCluster(t, 1, 1_000_000, "")
 	c.srv.memory.limit.Store(1)
 	c.add(0, 0, 500)
@@ -277,7 +309,9 @@ func TestMemoryLimitSealsEarly(t *testing.T) {
 	c.holds(500)
 }
 
-func TestMissingSegmentIsNamed(t *testing.T) {
+func TestMissingSegmentIsNamed(t *testing.T) { testutil.VirtualTime(t, testMissingSegmentIsNamed) }
+
+func testMissingSegmentIsNamed(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	_, err := c.srv.acquire(context.Background(), []string{"events__9__9__x"}, nil)
 	var miss *MissingError

@@ -2,12 +2,14 @@ package server
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"slices"
 	"testing"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/immutable"
 )
@@ -16,14 +18,7 @@ import (
 // every segment.
 func (c *cluster) servedBy(ids ...string) {
 	c.t.Helper()
-	defer func() {
-		if c.t.Failed() {
-			for _, seg := range c.srv.View().State().TableByName("events").Segments {
-				c.t.Logf("%s: replicas %v, leaving %v, serving %v", seg.Name, seg.Replicas, seg.Leaving, seg.Serving)
-			}
-		}
-	}()
-	eventually(c.t, "the state says who serves", func() bool {
+	eventually(c.t, fmt.Sprint("every segment is served by ", ids), func() bool {
 		t := c.srv.View().State().TableByName("events")
 		if t == nil { // this server has not heard of it yet
 			return false
@@ -38,7 +33,9 @@ func (c *cluster) servedBy(ids ...string) {
 }
 
 // A copy is asked when it has the rows, and no longer when it has them no more.
-func TestCopiesSayWhenTheyServe(t *testing.T) {
+func TestCopiesSayWhenTheyServe(t *testing.T) { testutil.VirtualTime(t, testCopiesSayWhenTheyServe) }
+
+func testCopiesSayWhenTheyServe(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 250)
@@ -61,6 +58,10 @@ func TestCopiesSayWhenTheyServe(t *testing.T) {
 
 // A server that begins counts as starting until it has what it served before.
 func TestStartingEndsWhenAllIsServed(t *testing.T) {
+	testutil.VirtualTime(t, testStartingEndsWhenAllIsServed)
+}
+
+func testStartingEndsWhenAllIsServed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
 	c.holds(250)
@@ -69,21 +70,23 @@ func TestStartingEndsWhenAllIsServed(t *testing.T) {
 	eventually(t, "the first start is over", func() bool { return !starting() })
 	c.srv.Close()
 	mustRemove(t, c.srv.segmentDir())
-	c.deep.slow.Lock()
+	release := c.deep.slow.hold(t)
 	c.start()
 	eventually(t, "the server is starting", starting)
 	time.Sleep(200 * time.Millisecond) // it has what consumes by now
 	if !starting() {
 		t.Error("the start is over although segments are missing")
 	}
-	c.deep.slow.Unlock()
+	release()
 	eventually(t, "the start is over", func() bool { return !starting() })
 	c.holds(250)
 }
 
 // The columns that queries used are read before a copy serves: damage in one shows
 // without a query.
-func TestLoadedCopiesAreWarmed(t *testing.T) {
+func TestLoadedCopiesAreWarmed(t *testing.T) { testutil.VirtualTime(t, testLoadedCopiesAreWarmed) }
+
+func testLoadedCopiesAreWarmed(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 150)
 	c.durable(1)
@@ -127,6 +130,10 @@ func damageColumn(t *testing.T, path string, id uint32) {
 // A server that ends leaves its partitions to the other replicas before it stops
 // reading, and takes them up again when it is back.
 func TestDrainHandsPartitionsOver(t *testing.T) {
+	testutil.VirtualTime(t, testDrainHandsPartitionsOver)
+}
+
+func testDrainHandsPartitionsOver(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 50)
@@ -142,15 +149,17 @@ func TestDrainHandsPartitionsOver(t *testing.T) {
 }
 
 // A server that ends brings what nobody else has into the deep store first.
-func TestDrainUploadsLastCopies(t *testing.T) {
+func TestDrainUploadsLastCopies(t *testing.T) { testutil.VirtualTime(t, testDrainUploadsLastCopies) }
+
+func testDrainUploadsLastCopies(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
-	c.deep.slow.Lock()
+	release := c.deep.slow.hold(t)
 	c.add(0, 0, 150)
 	c.holds(150)
 	eventually(t, "a committed segment", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_COMMITTED)) == 1 })
 	go func() {
 		time.Sleep(50 * time.Millisecond)
-		c.deep.slow.Unlock()
+		release()
 	}()
 	c.srv.Drain(t.Context())
 	if n := len(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)); n != 1 {
@@ -159,7 +168,9 @@ func TestDrainUploadsLastCopies(t *testing.T) {
 }
 
 // A server that is new to a table hears from the others which columns are used.
-func TestNewServerLearnsColumns(t *testing.T) {
+func TestNewServerLearnsColumns(t *testing.T) { testutil.VirtualTime(t, testNewServerLearnsColumns) }
+
+func testNewServerLearnsColumns(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
 	a, b := r[0], r[1]
 	a.add(0, 0, 150)

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 // makeKeyed makes a table of which the rows replace others as how says.
 func (c *cluster) makeKeyed(replicas, rows int, how string) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
 	defer cancel()
 	config := strings.Replace(string(eventTable(replicas, rows, "")), `"tenants":{}`, `"tenants":{},`+how, 1)
 	if _, err := c.ctl.EnsureTable(ctx, []byte(keyedSchema), []byte(config)); err != nil {
@@ -75,27 +77,26 @@ func (l *keyedRows) total() (count, sum int64) {
 
 func (c *cluster) shows(count, sum int64) {
 	c.t.Helper()
-	var n, s int64
-	var err error
-	defer func() {
-		if c.t.Failed() {
-			c.t.Logf("server %s shows %d rows, sum %d, %v; want %d, %d", c.id, n, s, err, count, sum)
+	testutil.Eventually(c.t, func() error {
+		if n, s, err := c.total(); err != nil || n != count || s != sum {
+			return errors.Join(fmt.Errorf("%s returns count %d, sum %d; want %d, %d", c.id, n, s, count, sum), err)
 		}
-	}()
-	eventually(c.t, "the latest rows are shown", func() bool {
-		n, s, err = c.total()
-		return err == nil && n == count && s == sum
+		return nil
 	})
 }
 
 // TestLatestRows lets two replicas take random updates of few keys through seals, stops
 // and kills, and compares what they show with a map.
-func TestLatestRows(t *testing.T) {
+func TestLatestRows(t *testing.T) { testutil.VirtualTime(t, testLatestRows) }
+
+func testLatestRows(t *testing.T) {
 	followRows(t, keyedFull, &keyedRows{rng: rand.New(rand.NewPCG(3, 1)), rows: map[string][2]int64{}})
 }
 
 // TestSummedRows is TestLatestRows for rows that are completed by those before them.
-func TestSummedRows(t *testing.T) {
+func TestSummedRows(t *testing.T) { testutil.VirtualTime(t, testSummedRows) }
+
+func testSummedRows(t *testing.T) {
 	followRows(t, keyedSums, &keyedRows{rng: rand.New(rand.NewPCG(4, 1)), rows: map[string][2]int64{}, sums: true})
 }
 
@@ -125,16 +126,16 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 	}
 }
 
-// startKeyed is startReplicas with a table whose rows replace others.
+// startKeyed is newReplicas with a table whose rows replace others.
 func startKeyed(t *testing.T, servers, rows int, how string) []*cluster {
 	t.Helper()
-	t.Parallel()
 	return startServers(t, servers, 1, func(c *cluster) { c.makeKeyed(servers, rows, how) })
 }
 
 // TestEachKeyOnce asks all the time while rows are replaced and segments are sealed: a key
 // is never there twice, and never missing.
 func TestEachKeyOnce(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := startKeyed(t, 1, 400, `"upsertConfig":{"mode":"FULL"}`)[0]
 	const users = 50
 	add := func(from int) {
@@ -175,7 +176,9 @@ func TestEachKeyOnce(t *testing.T) {
 }
 
 // TestFirstRows leaves out repeated rows.
-func TestFirstRows(t *testing.T) {
+func TestFirstRows(t *testing.T) { testutil.VirtualTime(t, testFirstRows) }
+
+func testFirstRows(t *testing.T) {
 	c := startKeyed(t, 1, 150, `"dedupConfig":{"dedupEnabled":true}`)[0]
 	for i := range 4 {
 		c.add(0, i*50, 100) // half of the users' rows were there before
@@ -187,7 +190,9 @@ func TestFirstRows(t *testing.T) {
 
 // TestRowsOfBeforeAreTakenUp: after a restart a table answers though its stream brings nothing, also where a query would
 // have to take up more rows than it does by itself.
-func TestRowsOfBeforeAreTakenUp(t *testing.T) {
+func TestRowsOfBeforeAreTakenUp(t *testing.T) { testutil.VirtualTime(t, testRowsOfBeforeAreTakenUp) }
+
+func testRowsOfBeforeAreTakenUp(t *testing.T) {
 	c := startKeyed(t, 1, 1000, `"upsertConfig":{"mode":"FULL"}`)[0]
 	var records []string
 	for i := range 200 {
@@ -201,7 +206,9 @@ func TestRowsOfBeforeAreTakenUp(t *testing.T) {
 }
 
 // TestPartialRows completes rows by those before them, on all replicas alike.
-func TestPartialRows(t *testing.T) {
+func TestPartialRows(t *testing.T) { testutil.VirtualTime(t, testPartialRows) }
+
+func testPartialRows(t *testing.T) {
 	servers := startKeyed(t, 2, 120, `"upsertConfig":{"mode":"PARTIAL","partialUpsertStrategies":{"n":"INCREMENT","at":"MAX"}}`)
 	sum := int64(0)
 	for round := range 3 {
@@ -229,7 +236,9 @@ func TestPartialRows(t *testing.T) {
 
 // TestMovedPartition gives a partition to another server while its rows are replaced: the
 // new one shows the same rows once it has all of them, and the old one lets go.
-func TestMovedPartition(t *testing.T) {
+func TestMovedPartition(t *testing.T) { testutil.VirtualTime(t, testMovedPartition) }
+
+func testMovedPartition(t *testing.T) {
 	servers := startKeyed(t, 1, 150, keyedFull)
 	from := servers[0]
 	to := *from
@@ -277,7 +286,9 @@ func TestMovedPartition(t *testing.T) {
 }
 
 // A segment that was lost and given up leaves a gap. A server that starts reads on behind it.
-func TestLostSegmentBetween(t *testing.T) {
+func TestLostSegmentBetween(t *testing.T) { testutil.VirtualTime(t, testLostSegmentBetween) }
+
+func testLostSegmentBetween(t *testing.T) {
 	c := startKeyed(t, 1, 50, `"upsertConfig":{"mode":"FULL"}`)[0]
 	records := make([]string, 170)
 	for i := range records {

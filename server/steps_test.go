@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // steps cuts the line to the controller at the n-th completion call and keeps it
@@ -26,36 +27,39 @@ func (s *steps) cut() (before, after bool) {
 // TestDeathAtEveryStep kills the server before and after every step that it
 // takes with the controller (end, publish, durable), starts it again, and counts.
 func TestDeathAtEveryStep(t *testing.T) {
+	t.Parallel()
 	for _, after := range []bool{false, true} {
 		t.Run(fmt.Sprintf("after %v", after), func(t *testing.T) {
-			c := newCluster(t, 1, 100, "")
-			rows := 0
-			for n := int64(1); n <= 9; n++ {
-				st := &steps{n: n, after: after}
-				lock := make(chan struct{}, 1)
-				cut := func() (bool, bool) {
-					lock <- struct{}{}
-					defer func() { <-lock }()
-					return st.cut()
+			testutil.VirtualTime(t, func(t *testing.T) {
+				c := newCluster(t, 1, 100, "")
+				rows := 0
+				for n := int64(1); n <= 9; n++ {
+					st := &steps{n: n, after: after}
+					lock := make(chan struct{}, 1)
+					cut := func() (bool, bool) {
+						lock <- struct{}{}
+						defer func() { <-lock }()
+						return st.cut()
+					}
+					c.link.cut.Store(&cut)
+					c.restart()
+					eventually(t, "the line is cut", func() bool {
+						c.add(0, rows, 20)
+						rows += 20
+						lock <- struct{}{}
+						defer func() { <-lock }()
+						return st.n <= 0
+					})
+					time.Sleep(10 * time.Millisecond)
+					c.srv.Close()
 				}
-				c.link.cut.Store(&cut)
-				c.restart()
-				eventually(t, "the line is cut", func() bool {
-					c.add(0, rows, 20)
-					rows += 20
-					lock <- struct{}{}
-					defer func() { <-lock }()
-					return st.n <= 0
-				})
-				time.Sleep(10 * time.Millisecond)
-				c.srv.Close()
-			}
-			c.link.cut.Store(nil)
-			c.start()
-			c.holds(rows)
-			c.durableRows(rows - 99)
-			c.holds(rows)
-			c.contiguous()
+				c.link.cut.Store(nil)
+				c.start()
+				c.holds(rows)
+				c.durableRows(rows - 99)
+				c.holds(rows)
+				c.contiguous()
+			})
 		})
 	}
 }
@@ -80,7 +84,9 @@ func (c *cluster) contiguous() {
 
 // A segment whose file differs from the committed one is shown and not
 // published over and over.
-func TestDifferentBuildIsVisible(t *testing.T) {
+func TestDifferentBuildIsVisible(t *testing.T) { testutil.VirtualTime(t, testDifferentBuildIsVisible) }
+
+func testDifferentBuildIsVisible(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)
 	c.add(0, 0, 130)
@@ -119,6 +125,10 @@ func TestDifferentBuildIsVisible(t *testing.T) {
 
 // A segment that cannot be consumed by this version is shown and not tried hot.
 func TestUnopenableSegmentIsVisible(t *testing.T) {
+	testutil.VirtualTime(t, testUnopenableSegmentIsVisible)
+}
+
+func testUnopenableSegmentIsVisible(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 10)
 	c.holds(10)

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // stopped waits until the whole cluster knows that partition 0 stands still, and
@@ -34,10 +35,12 @@ func (c *cluster) goesOn(n int64) {
 }
 
 // Every way out that the reason names works on the live table.
-func TestWaysOutOfAGap(t *testing.T) {
+func TestWaysOutOfAGap(t *testing.T) { testutil.VirtualTime(t, testWaysOutOfAGap) }
+
+func testWaysOutOfAGap(t *testing.T) {
 	f := func(rows int64, missing int64, act func(c *cluster)) {
 		t.Helper()
-		c := newSerialCluster(t, 1, 1000, "")
+		c := newCluster(t, 1, 1000, "")
 		c.add(0, 0, 100)
 		c.holds(100)
 		c.loseRecords()
@@ -65,7 +68,9 @@ func TestWaysOutOfAGap(t *testing.T) {
 }
 
 // An order that cannot be carried out says so, and the next one counts.
-func TestImpossibleResume(t *testing.T) {
+func TestImpossibleResume(t *testing.T) { testutil.VirtualTime(t, testImpossibleResume) }
+
+func testImpossibleResume(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -79,7 +84,9 @@ func TestImpossibleResume(t *testing.T) {
 
 // A stream that lost its newest records is neither read again nor skipped until
 // somebody says which.
-func TestStreamCutOff(t *testing.T) {
+func TestStreamCutOff(t *testing.T) { testutil.VirtualTime(t, testStreamCutOff) }
+
+func testStreamCutOff(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -96,7 +103,9 @@ func TestStreamCutOff(t *testing.T) {
 }
 
 // A partition that comes right by itself is no longer called stopped.
-func TestStopEndsByItself(t *testing.T) {
+func TestStopEndsByItself(t *testing.T) { testutil.VirtualTime(t, testStopEndsByItself) }
+
+func testStopEndsByItself(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // watched is a source that knows how many readers it has and whether it was
@@ -72,7 +73,9 @@ func (r *watchedReader) Close() error {
 
 // Streams are closed when their config changed, their table is gone, or the
 // server closes: once, and after their last reader.
-func TestStreamsAreClosed(t *testing.T) {
+func TestStreamsAreClosed(t *testing.T) { testutil.VirtualTime(t, testStreamsAreClosed) }
+
+func testStreamsAreClosed(t *testing.T) {
 	c := newCluster(t, 2, 100, "")
 	c.srv.Close()
 	var mu sync.Mutex
@@ -123,6 +126,10 @@ func TestStreamsAreClosed(t *testing.T) {
 
 // The partition that stopped is no longer shown when its table is gone.
 func TestDeletedTableLeavesNoHealth(t *testing.T) {
+	testutil.VirtualTime(t, testDeletedTableLeavesNoHealth)
+}
+
+func testDeletedTableLeavesNoHealth(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
@@ -154,7 +161,9 @@ func TestUnreadableTableIsInHealth(t *testing.T) {
 
 // A deletion that the deep store refuses is not forgotten by a restart: until it
 // is done the server does not report the index of the deletion as applied.
-func TestDeletionOutlivesRestart(t *testing.T) {
+func TestDeletionOutlivesRestart(t *testing.T) { testutil.VirtualTime(t, testDeletionOutlivesRestart) }
+
+func testDeletionOutlivesRestart(t *testing.T) {
 	c := newCluster(t, 1, 100, "")
 	c.add(0, 0, 250)
 	c.holds(250)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
 
@@ -34,7 +35,9 @@ func (deafReader) Close() error     { return nil }
 
 // A consumer that hears nothing gets another stream; if that does not help, it is
 // reported, until it reads.
-func TestStuckConsumer(t *testing.T) {
+func TestStuckConsumer(t *testing.T) { testutil.VirtualTime(t, testStuckConsumer) }
+
+func testStuckConsumer(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 10)
 	c.holds(10)

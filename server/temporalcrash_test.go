@@ -8,8 +8,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
@@ -45,12 +48,13 @@ func (c *crashing) seal(table string) {
 
 // TestTemporalWithCrashes writes random histories of temporal tables over SQL, to a server that crashes at any write
 // of any file. Each commit is there once and whole, and all that was known when is as in the model.
-func TestTemporalWithCrashes(t *testing.T) {
-	t.Parallel()
+func TestTemporalWithCrashes(t *testing.T) { testutil.VirtualTime(t, testTemporalWithCrashes) }
+
+func testTemporalWithCrashes(t *testing.T) {
 	c := &crashing{cluster: newController(t, 1), mem: vfs.NewMem()}
 	c.fs = c.mem
 	c.start()
-	servers := scatter.NewDialer(testSecret)
+	servers := scatter.NewDialer(testSecret, api.Over(memnet.Dial))
 	t.Cleanup(func() { servers.Close() })
 	conn := connectTo(t, c.ctl, servers)
 	if _, err := conn.Exec(t.Context(), "SET read_consistency = linearizable"); err != nil {
@@ -62,7 +66,7 @@ func TestTemporalWithCrashes(t *testing.T) {
 			c.crash()
 		}
 		time.Sleep(10 * time.Millisecond)
-		return time.Since(since) < patience
+		return time.Since(since) < testutil.Timeout
 	}
 	for seed := range uint64(*temporalProgrammes) {
 		since = time.Now()

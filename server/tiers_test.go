@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // tieredStore is a deep store that knows storage classes, and whose ranged reads can be stopped.
@@ -57,7 +58,6 @@ const coldTiers = `{"name":"cold","segmentSelectorType":"time","segmentAge":"7d"
  {"name":"colder","segmentSelectorType":"time","segmentAge":"30d","tierBackend":"s3","tierBackendProperties":{"storageClass":"glacier_ir"}}`
 
 func newTiered(t *testing.T) *tiered {
-	t.Parallel()
 	c := &tiered{cluster: newController(t, 1)}
 	c.store = &tieredStore{Store: c.deep.Store}
 	c.deep.Store = c.store
@@ -102,6 +102,7 @@ func (c *tiered) object() string {
 // TestTiersMoveUnderQueries ages segments into the deep store and takes them back while queries
 // run, none of which fails.
 func TestTiersMoveUnderQueries(t *testing.T) {
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := newTiered(t)
 	ctx, stop := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -134,6 +135,10 @@ func TestTiersMoveUnderQueries(t *testing.T) {
 }
 
 func TestTierTakenBackMovesNothing(t *testing.T) {
+	testutil.VirtualTime(t, testTierTakenBackMovesNothing)
+}
+
+func testTierTakenBackMovesNothing(t *testing.T) {
 	c := newTiered(t)
 	segs := c.segments(pb.SegmentStatus_SEGMENT_DURABLE)
 	tiers := func() int { return len(c.srv.view.State().Tables[segs[0].TableId].Def.Config.Placement.Tiers) }
@@ -158,6 +163,10 @@ func TestTierTakenBackMovesNothing(t *testing.T) {
 }
 
 func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
+	testutil.VirtualTime(t, testRemoteReadWithoutAnswerShowsInHealth)
+}
+
+func testRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 	c := newTiered(t)
 	r, err := c.srv.openRemote(t.Context(), c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
 	if err != nil {
@@ -175,6 +184,10 @@ func TestRemoteReadWithoutAnswerShowsInHealth(t *testing.T) {
 }
 
 func TestRemoteSegmentsOverARestart(t *testing.T) {
+	testutil.VirtualTime(t, testRemoteSegmentsOverARestart)
+}
+
+func testRemoteSegmentsOverARestart(t *testing.T) {
 	c := newTiered(t)
 	c.age(8)
 	c.forms(true)
@@ -198,7 +211,9 @@ func TestRemoteSegmentsOverARestart(t *testing.T) {
 }
 
 // Files do not come back to a disk that has no room for them, not by a restart either, and nothing is missing meanwhile.
-func TestFilesWaitForRoom(t *testing.T) {
+func TestFilesWaitForRoom(t *testing.T) { testutil.VirtualTime(t, testFilesWaitForRoom) }
+
+func testFilesWaitForRoom(t *testing.T) {
 	c := newTiered(t)
 	c.age(8)
 	c.forms(true)
@@ -218,7 +233,9 @@ func TestFilesWaitForRoom(t *testing.T) {
 	c.holds(1000)
 }
 
-func TestRemoteFailures(t *testing.T) {
+func TestRemoteFailures(t *testing.T) { testutil.VirtualTime(t, testRemoteFailures) }
+
+func testRemoteFailures(t *testing.T) {
 	c := newTiered(t)
 	c.deep.gone.Store(true)
 	c.age(8)

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -194,6 +195,10 @@ func TestConfigNamesAllFaults(t *testing.T) {
 // While nothing can be built, consumers stop at the memory limit, and go on
 // when it can.
 func TestMemoryIsBoundedWhileBuildsFail(t *testing.T) {
+	testutil.VirtualTime(t, testMemoryIsBoundedWhileBuildsFail)
+}
+
+func testMemoryIsBoundedWhileBuildsFail(t *testing.T) {
 	c := newCluster(t, 2, 1_000_000, "")
 	c.srv.Close()
 	disk := &brokenDisk{FS: vfs.NewMem()}

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
@@ -18,6 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // writeFault is what happens at a step of a statement that writes: a block on its way to a server,
@@ -39,8 +39,8 @@ type writeSteps struct {
 	api.Controller
 	c *cluster
 
-	mu    sync.Mutex // guards the fields below
-	left  int        // steps up to the fault, 0 for none
+	mu    gate // guards the fields below
+	left  int  // steps up to the fault, 0 for none
 	fault writeFault
 }
 
@@ -115,7 +115,10 @@ func (s stepServer) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byt
 // ones never; where the client was told that nobody knows, all rows of the statement are there or
 // none.
 func TestWritesWithFaultsAtEveryStep(t *testing.T) {
-	t.Parallel()
+	testutil.VirtualTime(t, testWritesWithFaultsAtEveryStep)
+}
+
+func testWritesWithFaultsAtEveryStep(t *testing.T) {
 	c := newController(t, 1)
 	c.start()
 	for _, name := range []string{"one", "two"} {
@@ -125,7 +128,7 @@ func TestWritesWithFaultsAtEveryStep(t *testing.T) {
 	conn := connectBroker(t, w)
 	count := func(sql string, args ...any) (n int) {
 		t.Helper()
-		eventually(t, sql, func() bool { return conn.QueryRow(context.Background(), sql, args...).Scan(&n) == nil })
+		testutil.Eventually(t, func() error { return conn.QueryRow(context.Background(), sql, args...).Scan(&n) })
 		return n
 	}
 	// More rows than a statement gathers: they are staged by themselves. Few rows come with the commit.
@@ -220,18 +223,21 @@ func connectBroker(t *testing.T, w *writeSteps) *pgx.Conn {
 // connectTo starts a broker and connects to it.
 func connectTo(t *testing.T, ctl api.Controller, servers scatter.Servers) *pgx.Conn {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := memnet.Listen()
 	inst := &pb.Instance{Id: "Broker_test_1", Role: pb.Role_ROLE_BROKER, Host: "test", Port: 2, PgAddr: l.Addr().String()}
 	b := broker.New(broker.Config{Instance: inst, Controller: ctl, Servers: servers, Secret: testSecret, Logger: quiet()})
 	b.Start(l)
 	t.Cleanup(func() { b.Close() })
+	cfg, err := pgx.ParseConfig("postgres://admin:x@" + l.Addr().String() + "/alluvium?sslmode=disable")
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.DialFunc = memnet.DialContext
+	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
 	var conn *pgx.Conn
-	eventually(t, "a connection to the broker", func() bool {
-		conn, err = pgx.Connect(context.Background(), "postgres://admin:x@"+l.Addr().String()+"/alluvium?sslmode=disable")
-		return err == nil
+	testutil.Eventually(t, func() (err error) {
+		conn, err = pgx.ConnectConfig(context.Background(), cfg)
+		return err
 	})
 	t.Cleanup(func() { conn.Close(context.Background()) })
 	return conn

@@ -18,6 +18,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // filled makes the folder of a lone controller with a snapshot and a log, and
@@ -105,7 +107,9 @@ func flip(t *testing.T, path string, at int, bit uint) {
 // TestFlippedBits flips single bits in all files of a lone controller. It starts
 // with the state that it had, or says that it is damaged and can be recovered; it
 // never has another state.
-func TestFlippedBits(t *testing.T) {
+func TestFlippedBits(t *testing.T) { testutil.VirtualTime(t, testFlippedBits) }
+
+func testFlippedBits(t *testing.T) {
 	dir := t.TempDir()
 	want := filled(t, dir)
 	names, size := used(t, dir)
@@ -125,7 +129,7 @@ func TestFlippedBits(t *testing.T) {
 		at, bit := rng.IntN(size[name]), rng.UintN(8)
 		flip(t, filepath.Join(hurt, rel), at, bit)
 		where := fmt.Sprintf("bit %d of byte %d of %s", bit, at, rel)
-		n, err := Open(Config{ID: "a", Dir: hurt, Listener: listen(t), Timeout: 20 * time.Millisecond})
+		n, err := Open(Config{ID: "a", Dir: hurt, Listener: memnet.Listen(), Timeout: 20 * time.Millisecond})
 		if err != nil {
 			refused++
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "alluvium controller recover") {
@@ -213,7 +217,9 @@ func lastIndex(t *testing.T, dir string) uint64 {
 
 // TestOlderProgramInBetween opens a log to which a release without checksums has
 // written. What loses its checksum within a term is damaged all the same.
-func TestOlderProgramInBetween(t *testing.T) {
+func TestOlderProgramInBetween(t *testing.T) { testutil.VirtualTime(t, testOlderProgramInBetween) }
+
+func testOlderProgramInBetween(t *testing.T) {
 	dir := t.TempDir()
 	want := filled(t, dir)
 	for range 2 {
@@ -234,13 +240,15 @@ func TestOlderProgramInBetween(t *testing.T) {
 		n.Close()
 	}
 	dropSums(t, dir, lastIndex(t, dir))
-	if _, err := Open(Config{ID: "a", Dir: dir, Listener: listen(t)}); !errors.Is(err, ErrDamaged) {
+	if _, err := Open(Config{ID: "a", Dir: dir, Listener: memnet.Listen()}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("an entry lost its checksum: %v", err)
 	}
 }
 
 // TestOldFolder opens a log whose entries have no checksums.
-func TestOldFolder(t *testing.T) {
+func TestOldFolder(t *testing.T) { testutil.VirtualTime(t, testOldFolder) }
+
+func testOldFolder(t *testing.T) {
 	dir := t.TempDir()
 	want := filled(t, dir)
 	dropSums(t, dir, 0)
@@ -263,13 +271,13 @@ func TestOldFolder(t *testing.T) {
 func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start func(id string) *Node) {
 	dirs, peers, first := map[string]string{}, map[string]string{}, map[string]net.Listener{}
 	for _, id := range []string{"a", "b", "c"} {
-		first[id] = listen(t)
+		first[id] = memnet.Listen()
 		dirs[id], peers[id] = t.TempDir(), first[id].Addr().String()
 	}
 	start = func(id string) *Node {
 		l := first[id]
 		if delete(first, id); l == nil {
-			l = listenAt(t, peers[id])
+			l = memnet.ListenAt(peers[id])
 		}
 		return open(t, Config{ID: id, Dir: dirs[id], Listener: l, Peers: peers, Timeout: 200 * time.Millisecond})
 	}
@@ -278,7 +286,9 @@ func three(t *testing.T) (nodes map[string]*Node, dirs map[string]string, start 
 
 // TestRefill damages the log of one of three voters: it says so, gets everything
 // from the others, and votes again.
-func TestRefill(t *testing.T) {
+func TestRefill(t *testing.T) { testutil.VirtualTime(t, testRefill) }
+
+func testRefill(t *testing.T) {
 	nodes, dirs, start := three(t)
 	leader := waitLeader(t, nodes)
 	boot, err := proto.Marshal(&pb.Command{Version: 1, Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c"}}})
@@ -312,11 +322,7 @@ func TestRefill(t *testing.T) {
 	}
 	leader = waitLeader(t, nodes)
 	set(t, leader, "later")
-	for deadline := time.Now().Add(time.Minute); n.Refilling() || n.State().Schema("later") == nil; time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("not refilled: %+v", n.Stats())
-		}
-	}
+	waitFor(t, hurt+" is refilled", func() bool { return !n.Refilling() && n.State().Schema("later") != nil })
 	if got, want := schemas(n), schemas(leader); strings.Join(got, " ") != strings.Join(want, " ") {
 		t.Errorf("refilled with %v, want %v", got, want)
 	}
@@ -325,17 +331,17 @@ func TestRefill(t *testing.T) {
 	set(t, waitLeader(t, nodes), "without the old leader") // its vote is needed
 }
 
-func waitLeader(t *testing.T, nodes map[string]*Node) *Node {
+func waitLeader(t *testing.T, nodes map[string]*Node) (leader *Node) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(5 * time.Millisecond) {
-		for _, n := range nodes {
-			if n.IsLeader() && n.Barrier(t.Context()) == nil {
-				return n
+	waitFor(t, "a leader", func() bool {
+		for _, leader = range nodes {
+			if leader.IsLeader() && leader.Barrier(t.Context()) == nil {
+				return true
 			}
 		}
-	}
-	t.Fatal("no leader")
-	return nil
+		return false
+	})
+	return leader
 }
 
 func FuzzEntrySum(f *testing.F) {

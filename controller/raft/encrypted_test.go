@@ -12,6 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -32,7 +34,9 @@ func boxOf(t *testing.T, digit string) *crypt.Box {
 }
 
 // A folder in clear gets a key. What comes then is in no file in clear, and without the key nothing is taken for damaged.
-func TestEncrypted(t *testing.T) {
+func TestEncrypted(t *testing.T) { testutil.VirtualTime(t, testEncrypted) }
+
+func testEncrypted(t *testing.T) {
 	dir := t.TempDir()
 	filled(t, dir)
 	var want []string
@@ -49,7 +53,7 @@ func TestEncrypted(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, box := range []*crypt.Box{nil, boxOf(t, "2")} {
-			_, opened := Open(Config{ID: "a", Dir: dir, Box: box, Listener: listen(t), Guest: true})
+			_, opened := Open(Config{ID: "a", Dir: dir, Box: box, Listener: memnet.Listen(), Guest: true})
 			_, recovered := Recover(dir, box, nil)
 			if !errors.Is(opened, vfs.ErrLocked) || !errors.Is(recovered, vfs.ErrLocked) {
 				t.Fatalf("without the key: opened %v, recovered %v", opened, recovered)

@@ -11,6 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // newer is a command of a release that does not exist yet.
@@ -31,7 +33,9 @@ func isNewer(err error) bool {
 
 // TestStopsAtNewerCommand applies nothing behind a command that it does not
 // know, also after a restart, and takes no snapshot that would drop the log.
-func TestStopsAtNewerCommand(t *testing.T) {
+func TestStopsAtNewerCommand(t *testing.T) { testutil.VirtualTime(t, testStopsAtNewerCommand) }
+
+func testStopsAtNewerCommand(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, Config{ID: "a", Dir: dir})
 	lead(t, n)
@@ -80,20 +84,17 @@ func TestNewerSnapshot(t *testing.T) {
 }
 
 // TestHaltedVoterStepsAside has an old voter that cannot lead, but votes.
-func TestHaltedVoterStepsAside(t *testing.T) {
-	la, lb := listen(t), listen(t)
+func TestHaltedVoterStepsAside(t *testing.T) { testutil.VirtualTime(t, testHaltedVoterStepsAside) }
+
+func testHaltedVoterStepsAside(t *testing.T) {
+	la, lb := memnet.Listen(), memnet.Listen()
 	peers := map[string]string{"a": la.Addr().String(), "b": lb.Addr().String()}
 	a := open(t, Config{ID: "a", Listener: la, Peers: peers, Timeout: 200 * time.Millisecond})
 	b := open(t, Config{ID: "b", Listener: lb, Peers: peers, Timeout: 200 * time.Millisecond})
 	leader, other := a, b
-	for !leader.IsLeader() {
-		if b.IsLeader() {
-			leader, other = b, a
-			break
-		}
-		time.Sleep(5 * time.Millisecond)
+	if waitLeader(t, map[string]*Node{"a": a, "b": b}) == b {
+		leader, other = b, a
 	}
-	lead(t, leader)
 	leader.fsm.halt(errors.New("test"))
 	if err := leader.StepAside(); err != nil {
 		t.Fatal(err)

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 // cluster bootstraps the state of a lone node, so that it has an id.
@@ -24,19 +27,22 @@ func cluster(t *testing.T, n *Node, id string) {
 	}
 }
 
-// waitFor waits for what is certain to come.
+// waitFor waits until ok is true. The nodes log their status if the wait times out.
 func waitFor(t *testing.T, what string, ok func() bool) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); !ok(); time.Sleep(5 * time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("not within a minute: %s", what)
+	testutil.Eventually(t, func() error {
+		if !ok() {
+			return errors.New("waiting for: " + what)
 		}
-	}
+		return nil
+	})
 }
 
 // TestGrowFromOne takes two guests into the cluster of a lone node, which then
 // loses its own disk and is taken in again, and in the end goes.
-func TestGrowFromOne(t *testing.T) {
+func TestGrowFromOne(t *testing.T) { testutil.VirtualTime(t, testGrowFromOne) }
+
+func testGrowFromOne(t *testing.T) {
 	const timeout = 300 * time.Millisecond
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -95,7 +101,9 @@ func TestGrowFromOne(t *testing.T) {
 
 // TestForeignNode has a node of another cluster under a voter's id and address: the
 // two logs do not meet.
-func TestForeignNode(t *testing.T) {
+func TestForeignNode(t *testing.T) { testutil.VirtualTime(t, testForeignNode) }
+
+func testForeignNode(t *testing.T) {
 	dir := t.TempDir()
 	other := open(t, Config{ID: "b", Dir: dir})
 	cluster(t, other, "c2")
@@ -108,7 +116,7 @@ func TestForeignNode(t *testing.T) {
 
 	n := open(t, Config{ID: "a", Dir: t.TempDir()})
 	cluster(t, n, "c1")
-	other = open(t, Config{ID: "b", Dir: dir, Listener: listenAt(t, addr)})
+	other = open(t, Config{ID: "b", Dir: dir, Listener: memnet.ListenAt(addr)})
 	if _, err := n.AddNonvoter(t.Context(), "b", addr); err != nil {
 		t.Fatal(err)
 	}

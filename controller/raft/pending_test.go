@@ -10,6 +10,7 @@ import (
 // TestCloseAnswersProposals closes nodes while proposals are made by many:
 // each is answered, and goleak finds none that waits on.
 func TestCloseAnswersProposals(t *testing.T) {
+	t.Parallel() // on the real clock, because the proposers never block
 	for range 5 {
 		n := open(t, Config{ID: "a"})
 		lead(t, n)

@@ -2,7 +2,6 @@ package raft
 
 import (
 	"testing"
-	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -12,15 +11,8 @@ import (
 // BenchmarkApply measures one command through the log of a single voter, with
 // its fsync.
 func BenchmarkApply(b *testing.B) {
-	t := &testing.T{}
-	n, err := Open(Config{ID: "a", Dir: b.TempDir(), Listener: listen(t)})
-	if err != nil {
-		b.Fatal(err)
-	}
-	defer n.Close()
-	for n.Barrier(b.Context()) != nil {
-		time.Sleep(time.Millisecond)
-	}
+	n := open(b, Config{ID: "a", Dir: b.TempDir()})
+	lead(b, n)
 	raw, err := proto.Marshal(&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "k", Value: "v"}}})
 	if err != nil {
 		b.Fatal(err)

@@ -16,53 +16,38 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-func listen(t *testing.T) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-// listenAt listens where a stopped node did.
-func listenAt(t *testing.T, addr string) net.Listener {
-	t.Helper()
-	l, err := net.Listen("tcp", addr)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return l
-}
-
-func open(t *testing.T, cfg Config) *Node {
+// open starts a node on an in-memory network. If the test fails, the node logs its Raft status.
+func open(t testing.TB, cfg Config) *Node {
 	t.Helper()
 	if cfg.Listener == nil {
-		cfg.Listener = listen(t)
+		cfg.Listener = memnet.Listen()
 	}
+	cfg.Dial = func(addr string, _ time.Duration) (net.Conn, error) { return memnet.Dial(context.Background(), addr) }
 	n, err := Open(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { n.Close() })
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("node %s: %v, leader %q, refilling %t, %+v, members %+v", n.id, n.raft.State(), n.Leader(), n.Refilling(), n.Stats(), n.Members())
+		}
+		n.Close()
+	})
 	return n
 }
 
 // lead waits until the node leads and has applied what is committed.
-func lead(t *testing.T, n *Node) {
+func lead(t testing.TB, n *Node) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout)
 	defer cancel()
-	for n.Barrier(ctx) != nil {
-		if ctx.Err() != nil {
-			t.Fatal("no leader")
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
+	testutil.Eventually(t, func() error { return n.Barrier(ctx) })
 }
 
 func set(t *testing.T, n *Node, name string) {
@@ -83,7 +68,9 @@ func apply(t *testing.T, n *Node, cmd *pb.Command) {
 	}
 }
 
-func TestSnapshotAndRestart(t *testing.T) {
+func TestSnapshotAndRestart(t *testing.T) { testutil.VirtualTime(t, testSnapshotAndRestart) }
+
+func testSnapshotAndRestart(t *testing.T) {
 	dir := t.TempDir()
 	n := open(t, Config{ID: "a", Dir: dir})
 	lead(t, n)
@@ -113,10 +100,12 @@ func TestSnapshotAndRestart(t *testing.T) {
 	}
 }
 
-func TestRefusesOtherFolders(t *testing.T) {
+func TestRefusesOtherFolders(t *testing.T) { testutil.VirtualTime(t, testRefusesOtherFolders) }
+
+func testRefusesOtherFolders(t *testing.T) {
 	f := func(want string, cfg Config) {
 		t.Helper()
-		cfg.Listener = listen(t)
+		cfg.Listener = memnet.Listen()
 		n, err := Open(cfg)
 		if err == nil {
 			n.Close()
@@ -130,7 +119,9 @@ func TestRefusesOtherFolders(t *testing.T) {
 	f(`belongs to the controller "a", not "b"`, Config{ID: "b", Dir: dir})
 }
 
-func TestApplyErrors(t *testing.T) {
+func TestApplyErrors(t *testing.T) { testutil.VirtualTime(t, testApplyErrors) }
+
+func testApplyErrors(t *testing.T) {
 	n := open(t, Config{ID: "a", Peers: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}})
 	if _, err := n.Apply(t.Context(), nil); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("without a leader: %v", err)
@@ -148,7 +139,9 @@ func TestApplyErrors(t *testing.T) {
 }
 
 // TestGarbage puts bytes into the log that are no command.
-func TestGarbage(t *testing.T) {
+func TestGarbage(t *testing.T) { testutil.VirtualTime(t, testGarbage) }
+
+func testGarbage(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	for _, raw := range [][]byte{nil, {0xff}, []byte("garbage")} {
@@ -195,7 +188,9 @@ func TestRing(t *testing.T) {
 }
 
 // TestWatchTooOld asks for an index that the ring no longer has.
-func TestWatchTooOld(t *testing.T) {
+func TestWatchTooOld(t *testing.T) { testutil.VirtualTime(t, testWatchTooOld) }
+
+func testWatchTooOld(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	set(t, n, "a")
@@ -217,6 +212,10 @@ func TestWatchTooOld(t *testing.T) {
 // TestBrokersHearOfTablesInTime makes a table and something else that brokers are told of:
 // with the index they must have the table.
 func TestBrokersHearOfTablesInTime(t *testing.T) {
+	testutil.VirtualTime(t, testBrokersHearOfTablesInTime)
+}
+
+func testBrokersHearOfTablesInTime(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	set(t, n, "other")
@@ -240,7 +239,9 @@ func TestBrokersHearOfTablesInTime(t *testing.T) {
 }
 
 // TestWatchFollows reads every change in order while commands are applied.
-func TestWatchFollows(t *testing.T) {
+func TestWatchFollows(t *testing.T) { testutil.VirtualTime(t, testWatchFollows) }
+
+func testWatchFollows(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	const total = 2000
@@ -275,7 +276,11 @@ func TestWatchFollows(t *testing.T) {
 func TestHandshake(t *testing.T) {
 	cluster, of := "", ""
 	serve := func(secret string) (*streamLayer, chan error) {
-		s := newStreamLayer(listen(t), "", secret, func() string { return cluster })
+		l, err := net.Listen("tcp", "127.0.0.1:0") // real TCP, to cover the default dialer
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := newStreamLayer(l, "", secret, func() string { return cluster })
 		got := make(chan error, 1)
 		go func() {
 			c, err := s.Accept()

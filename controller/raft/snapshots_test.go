@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // slowSink takes nothing before it is released.
@@ -26,7 +27,9 @@ func (*slowSink) ID() string    { return "slow" }
 // TestSnapshotHoldsUpNothing writes a snapshot to a disk that stands still, while the
 // node goes on: changes are applied, and a watcher sees them. The snapshot has the state
 // of when it was taken.
-func TestSnapshotHoldsUpNothing(t *testing.T) {
+func TestSnapshotHoldsUpNothing(t *testing.T) { testutil.VirtualTime(t, testSnapshotHoldsUpNothing) }
+
+func testSnapshotHoldsUpNothing(t *testing.T) {
 	n := open(t, Config{ID: "a"})
 	lead(t, n)
 	set(t, n, "before")

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 func filesWith(dir, text string) (names []string) {
@@ -28,7 +29,9 @@ func filesWith(dir, text string) (names []string) {
 
 // What has left the state leaves the log and the snapshots. The node goes on, also after a start, whether or
 // not entries came between the two steps.
-func TestWipe(t *testing.T) {
+func TestWipe(t *testing.T) { testutil.VirtualTime(t, testWipe) }
+
+func testWipe(t *testing.T) {
 	for _, between := range [][]string{nil, {"between"}} {
 		dir := t.TempDir()
 		n := open(t, Config{ID: "a", Dir: dir})
@@ -52,7 +55,7 @@ func TestWipe(t *testing.T) {
 		for _, name := range between {
 			set(t, n, name)
 		}
-		waitFor(t, "the log is wiped", func() bool { return n.Wipe(index) == nil })
+		testutil.Eventually(t, func() error { return n.Wipe(index) })
 		n.Close()
 		if in := filesWith(dir, "a secret"); len(in) > 0 {
 			t.Errorf("it is left in %q", in)
@@ -67,7 +70,9 @@ func TestWipe(t *testing.T) {
 }
 
 // A crash within Seal leaves an entry that was never agreed on, and one within a snapshot a part of the state.
-func TestCrashWithinWipe(t *testing.T) {
+func TestCrashWithinWipe(t *testing.T) { testutil.VirtualTime(t, testCrashWithinWipe) }
+
+func testCrashWithinWipe(t *testing.T) {
 	dir := t.TempDir()
 	want := filled(t, dir)
 	last := lastIndex(t, dir)
@@ -92,7 +97,9 @@ func TestCrashWithinWipe(t *testing.T) {
 
 // A leader dies with entries that nobody else has, and the others wipe their logs before these are as long.
 // It comes back, and follows them.
-func TestWipeWhileAVoterIsAway(t *testing.T) {
+func TestWipeWhileAVoterIsAway(t *testing.T) { testutil.VirtualTime(t, testWipeWhileAVoterIsAway) }
+
+func testWipeWhileAVoterIsAway(t *testing.T) {
 	nodes, dirs, start := three(t)
 	away := waitLeader(t, nodes)
 	cluster(t, away, "c")
@@ -120,7 +127,7 @@ func TestWipeWhileAVoterIsAway(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		waitFor(t, "the log is wiped", func() bool { return n.Wipe(index) == nil })
+		testutil.Eventually(t, func() error { return n.Wipe(index) })
 	}
 	back := start(away.id)
 	waitFor(t, "it has a snapshot", func() bool { return back.State().Schema("meanwhile") != nil })
@@ -134,7 +141,9 @@ type fullDisk struct{ raft.LogStore }
 func (fullDisk) DeleteRange(_, _ uint64) error { return syscall.ENOSPC }
 
 // A filler that could not be cut off keeps no entry from its place.
-func TestSealThatFails(t *testing.T) {
+func TestSealThatFails(t *testing.T) { testutil.VirtualTime(t, testSealThatFails) }
+
+func testSealThatFails(t *testing.T) {
 	dir := t.TempDir()
 	filled(t, dir)
 	last := lastIndex(t, dir)

@@ -110,6 +110,8 @@ func (g *gate) hold(t testing.TB) (release func()) {
 type link struct {
 	*controller.Controller
 	down atomic.Bool // every completion call fails
+	// rejectServing makes ServeSegments fail, so that the server is never listed in Serving.
+	rejectServing atomic.Bool
 	// lose makes the next n answers to EndSegment get lost: the call is
 	// applied, the caller sees an error.
 	lose atomic.Int32
@@ -132,6 +134,13 @@ func (l *link) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse,
 		return nil, errLink
 	}
 	return res, err
+}
+
+func (l *link) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequest) (*pb.ApplyResponse, error) {
+	if l.rejectServing.Load() {
+		return nil, errLink
+	}
+	return l.Controller.ServeSegments(ctx, r)
 }
 
 func (l *link) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.WatchEvent) error) error {

@@ -192,6 +192,29 @@ func testLastCopyIsKept(t *testing.T) {
 	a.empty()
 }
 
+// A consuming segment moves away from a server before the controller has listed that server in
+// Serving. The stream no longer has the records, so the server must keep the only copy.
+func TestLastConsumingCopyIsKept(t *testing.T) { testutil.VirtualTime(t, testLastConsumingCopyIsKept) }
+
+func testLastConsumingCopyIsKept(t *testing.T) {
+	a := newCluster(t, 1, 1000, "")
+	a.add(0, 0, 50)
+	a.holds(50)
+	b := a.second()
+	b.link.rejectServing.Store(true)
+	a.srv.Close()
+	mustRemove(t, a.data)
+	a.move(b.id, all)
+	b.holds(50)
+	a.stream.Trim(0, 50)
+	b.move(a.id, all)
+	time.Sleep(2 * reconcileInterval)
+	a.start()
+	a.holds(50)
+	b.link.rejectServing.Store(false)
+	b.empty()
+}
+
 // clock is a clock that a test sets.
 type clock struct{ t chan time.Time }
 

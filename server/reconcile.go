@@ -210,7 +210,9 @@ func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool
 	case committed:
 		s.task(seg.Name, func(ctx context.Context) error { return s.upload(ctx, t, seg) })
 	default:
-		return !s.claims.kept.Load() // nobody will ever say that he has it
+		// No replica serves the segment yet, so this may be the only copy. Under an older
+		// controller Serving stays empty forever, and the copy would never be dropped.
+		return !recordsServing(s.view.State())
 	}
 	return false
 }

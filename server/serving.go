@@ -32,9 +32,6 @@ type claims struct {
 	starting atomic.Bool
 	// leaving is true from the moment on at which this server is about to stop.
 	leaving atomic.Bool
-	// kept is true once the state was seen to keep what is told: the controllers of
-	// older releases do not.
-	kept atomic.Bool
 
 	// These belong to reconcile, or to the call that is under way.
 	silent  map[string]time.Time // copies that do not answer though the state says so, since when
@@ -58,6 +55,19 @@ func (s *Server) serves(seg *pb.Segment) bool { return slices.Contains(seg.Servi
 // others tells whether another server answers queries of a segment.
 func (s *Server) others(seg *pb.Segment) bool {
 	return slices.ContainsFunc(seg.Serving, func(id string) bool { return id != s.cfg.Instance.Id })
+}
+
+// servingCommandVersion is the first command version in which controllers record Segment.Serving.
+const servingCommandVersion = 3
+
+// recordsServing reports whether every controller records which servers serve a segment.
+func recordsServing(st *clusterview.State) bool {
+	for _, in := range st.Instances {
+		if in.Role == pb.Role_ROLE_CONTROLLER && !in.Removed && in.CommandVersion < servingCommandVersion {
+			return false
+		}
+	}
+	return true
 }
 
 // tellServing lets the cluster know what changed about the copies here. Only
@@ -95,9 +105,6 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 		for _, seg := range t.Segments {
 			if !s.placedHere(seg) {
 				continue
-			}
-			if len(seg.Serving) > 0 {
-				c.kept.Store(true)
 			}
 			told := s.serves(seg)
 			switch can, good := s.answers(seg); {

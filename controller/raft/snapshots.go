@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -37,6 +38,9 @@ const (
 
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, at uint64, t raft.Transport) (raft.SnapshotSink, error) {
+	// The library names a snapshot after its term, its index and the current millisecond. Wipe takes
+	// two snapshots at one index; under the same name the second would fail and leave its files behind.
+	time.Sleep(time.Millisecond)
 	sink, err := s.SnapshotStore.Create(v, index, term, c, at, t)
 	if err != nil {
 		return nil, err

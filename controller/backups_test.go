@@ -34,7 +34,10 @@ func withFiles(t *testing.T, format, commands uint32) (*testNode, *pb.Table) {
 }
 
 // A manifest that is too large for a message between roles becomes a table, of which watchers hear.
-func TestLargeManifest(t *testing.T) { testutil.VirtualTime(t, testLargeManifest) }
+func TestLargeManifest(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testLargeManifest)
+}
 
 func testLargeManifest(t *testing.T) {
 	n, tab := withFiles(t, segment.FormatVersion, state.CommandVersion)

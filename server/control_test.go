@@ -175,7 +175,10 @@ func testReadAgain(t *testing.T) {
 
 // Two replicas carry the same wishes out: they seal at one end, read again to the
 // same files, skip and rest together.
-func TestWishesReachAllReplicas(t *testing.T) { testutil.VirtualTime(t, testWishesReachAllReplicas) }
+func TestWishesReachAllReplicas(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testWishesReachAllReplicas)
+}
 
 func testWishesReachAllReplicas(t *testing.T) {
 	r := newReplicas(t, 2, 1, 1000, "")

@@ -14,6 +14,7 @@ import (
 // not synced, and starts it again on what is left. However far it got: in the
 // end each record is there exactly once.
 func TestCrashAtEveryFileOperation(t *testing.T) {
+	testutil.Slow(t)
 	testutil.VirtualTime(t, testCrashAtEveryFileOperation)
 }
 

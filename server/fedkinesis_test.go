@@ -14,11 +14,13 @@ import (
 	source "github.com/alluviumdb/alluvium/ingest/kinesis"
 	"github.com/alluviumdb/alluvium/ingest/kinesis/kinesisfake"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // TestShardsOfTemporalTable divides and merges the shards of a Kinesis stream while keys are corrected over and
 // over: the last correction of each counts, whichever shard it came through.
 func TestShardsOfTemporalTable(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // on the real clock, because the fake Kinesis uses sockets
 	fake, err := kinesisfake.Start()
 	if err != nil {

@@ -77,7 +77,10 @@ func awaitResult(t testing.TB, conn *pgx.Conn, sql, want string) {
 
 // TestStreamOfTemporalTable gives the same events to one table by a stream and to another by SQL. Both
 // must know the same, however the stream is divided and cut, and whatever dies or gets lost meanwhile.
-func TestStreamOfTemporalTable(t *testing.T) { testutil.VirtualTime(t, testStreamOfTemporalTable) }
+func TestStreamOfTemporalTable(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testStreamOfTemporalTable)
+}
 
 func testStreamOfTemporalTable(t *testing.T) {
 	const partitions, records = 3, 120

@@ -175,7 +175,10 @@ func testSegmentEndsBeforeItIsShown(t *testing.T) {
 // TestReadAgainIsTheSameFile builds a segment from rows that came, loses all
 // copies, and builds it from the stream, which gives them in other batches. The
 // controller refuses a file with another checksum.
-func TestReadAgainIsTheSameFile(t *testing.T) { testutil.VirtualTime(t, testReadAgainIsTheSameFile) }
+func TestReadAgainIsTheSameFile(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testReadAgainIsTheSameFile)
+}
 
 func testReadAgainIsTheSameFile(t *testing.T) {
 	const rows = segment.BlockRows + 300
@@ -206,7 +209,10 @@ func testReadAgainIsTheSameFile(t *testing.T) {
 
 // A block whose file was cut short fails the query that meets it, and is read
 // again from the stream.
-func TestCutBlockIsReadAgain(t *testing.T) { testutil.VirtualTime(t, testCutBlockIsReadAgain) }
+func TestCutBlockIsReadAgain(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testCutBlockIsReadAgain)
+}
 
 func testCutBlockIsReadAgain(t *testing.T) {
 	const rows = segment.BlockRows + 100

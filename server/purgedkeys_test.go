@@ -45,7 +45,10 @@ func (c *cluster) startMinion() {
 
 // TestPurgedKeys purges the rows with n = 1000 from two replicas that have their keys in files. A row that came
 // meanwhile, too late for the purged one of its key, then stands on both, and after a start.
-func TestPurgedKeys(t *testing.T) { testutil.VirtualTime(t, testPurgedKeys) }
+func TestPurgedKeys(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testPurgedKeys)
+}
 
 func testPurgedKeys(t *testing.T) {
 	servers := startKeyed(t, 2, 4, keyedFull)

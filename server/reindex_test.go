@@ -57,9 +57,9 @@ const (
 
 // TestIndexesOfALiveTable drops and adds indexes while queries run; none fails,
 // and all give the same answer. The committed files stay as they are.
-func TestIndexesOfALiveTable(t *testing.T) { testutil.VirtualTime(t, testIndexesOfALiveTable) }
-
-func testIndexesOfALiveTable(t *testing.T) {
+func TestIndexesOfALiveTable(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 200, "")
 	c.add(0, 0, 1000)
 	c.durable(5)

@@ -39,6 +39,7 @@ func (c *cluster) exact() []ledger.Partition {
 // What was read of the old stream stays, visible rows among it; the new one is
 // read from its start, whether it is shorter or longer.
 func TestStreamMadeAnewWhileConsuming(t *testing.T) {
+	testutil.Slow(t)
 	testutil.VirtualTime(t, testStreamMadeAnewWhileConsuming)
 }
 
@@ -183,7 +184,10 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 
 // Whatever happens to a stream, no row is there twice, none vanishes without a
 // gap, and the account is exact.
-func TestRandomLifeOfAStream(t *testing.T) { testutil.VirtualTime(t, testRandomLifeOfAStream) }
+func TestRandomLifeOfAStream(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testRandomLifeOfAStream)
+}
 
 func testRandomLifeOfAStream(t *testing.T) {
 	for seed := range uint64(4) {

@@ -133,6 +133,7 @@ func alike(t *testing.T, servers []*cluster) {
 // Replicas that read the stream in batches of their own, lose answers and restart
 // come to the same segments, byte for byte, and upload each once.
 func TestReplicasComeToTheSameSegments(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	r := newReplicas(t, 3, 2, 100, "")
 	r[0].stream.Ragged(50)
@@ -431,7 +432,10 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 
 // Whatever step a replica dies at, before it or after it, the others go on and it
 // comes to the same segments.
-func TestReplicaDiesAtEveryStep(t *testing.T) { testutil.VirtualTime(t, testReplicaDiesAtEveryStep) }
+func TestReplicaDiesAtEveryStep(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testReplicaDiesAtEveryStep)
+}
 
 func testReplicaDiesAtEveryStep(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")
@@ -463,7 +467,11 @@ func testReplicaDiesAtEveryStep(t *testing.T) {
 
 // Whichever replica answers, and whatever it has read by then, no count goes back.
 func TestNoCountGoesBackOverReplicas(t *testing.T) {
-	t.Parallel() // on the real clock, so that queries race with the server
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testNoCountGoesBackOverReplicas)
+}
+
+func testNoCountGoesBackOverReplicas(t *testing.T) {
 	r := newReplicas(t, 2, 2, 100, "")
 	r[0].stream.Ragged(50)
 	shown := map[uint32]uint64{0: 0, 1: 0}

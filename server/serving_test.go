@@ -33,7 +33,10 @@ func (c *cluster) servedBy(ids ...string) {
 }
 
 // A copy is asked when it has the rows, and no longer when it has them no more.
-func TestCopiesSayWhenTheyServe(t *testing.T) { testutil.VirtualTime(t, testCopiesSayWhenTheyServe) }
+func TestCopiesSayWhenTheyServe(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testCopiesSayWhenTheyServe)
+}
 
 func testCopiesSayWhenTheyServe(t *testing.T) {
 	r := newReplicas(t, 2, 1, 100, "")

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/server/servertest"
 )
@@ -35,7 +36,8 @@ var (
 // servers stop, are killed and lose what was not synced. Then everything is well again,
 // and every record must be there once, in the same files everywhere.
 func TestCompletionSimulated(t *testing.T) {
-	first, runs := uint64(1), *simRuns
+	t.Parallel()
+	first, runs := uint64(1), testutil.Scale(min(*simRuns, 2), *simRuns)
 	if *simSeed != 0 {
 		first, runs = *simSeed, 1
 	}

@@ -94,7 +94,10 @@ func testLatestRows(t *testing.T) {
 }
 
 // TestSummedRows is TestLatestRows for rows that are completed by those before them.
-func TestSummedRows(t *testing.T) { testutil.VirtualTime(t, testSummedRows) }
+func TestSummedRows(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testSummedRows)
+}
 
 func testSummedRows(t *testing.T) {
 	followRows(t, keyedSums, &keyedRows{rng: rand.New(rand.NewPCG(4, 1)), rows: map[string][2]int64{}, sums: true})
@@ -236,7 +239,10 @@ func testPartialRows(t *testing.T) {
 
 // TestMovedPartition gives a partition to another server while its rows are replaced: the
 // new one shows the same rows once it has all of them, and the old one lets go.
-func TestMovedPartition(t *testing.T) { testutil.VirtualTime(t, testMovedPartition) }
+func TestMovedPartition(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testMovedPartition)
+}
 
 func testMovedPartition(t *testing.T) {
 	servers := startKeyed(t, 1, 150, keyedFull)

@@ -27,6 +27,7 @@ func (s *steps) cut() (before, after bool) {
 // TestDeathAtEveryStep kills the server before and after every step that it
 // takes with the controller (end, publish, durable), starts it again, and counts.
 func TestDeathAtEveryStep(t *testing.T) {
+	testutil.Slow(t)
 	t.Parallel()
 	for _, after := range []bool{false, true} {
 		t.Run(fmt.Sprintf("after %v", after), func(t *testing.T) {

@@ -35,7 +35,10 @@ func (c *cluster) goesOn(n int64) {
 }
 
 // Every way out that the reason names works on the live table.
-func TestWaysOutOfAGap(t *testing.T) { testutil.VirtualTime(t, testWaysOutOfAGap) }
+func TestWaysOutOfAGap(t *testing.T) {
+	testutil.Slow(t)
+	testutil.VirtualTime(t, testWaysOutOfAGap)
+}
 
 func testWaysOutOfAGap(t *testing.T) {
 	f := func(rows int64, missing int64, act func(c *cluster)) {

@@ -68,7 +68,7 @@ func testTemporalWithCrashes(t *testing.T) {
 		time.Sleep(10 * time.Millisecond)
 		return time.Since(since) < testutil.Timeout
 	}
-	for seed := range uint64(*temporalProgrammes) {
+	for seed := range uint64(testutil.Scale(min(*temporalProgrammes, 1), *temporalProgrammes)) {
 		since = time.Now()
 		r := rand.New(rand.NewPCG(seed, 5))
 		h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again)

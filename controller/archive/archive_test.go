@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -87,7 +88,7 @@ func text(t *testing.T, st *state.State) string {
 // time, some of whose writes fail, and reads it again at every step.
 func TestArchiveLeadsToTheState(t *testing.T) {
 	ctx := t.Context()
-	for seed := range uint64(5) {
+	for seed := range testutil.Scale[uint64](2, 5) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		inner, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
 		if err != nil {

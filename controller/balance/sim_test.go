@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var (
@@ -28,11 +29,7 @@ func TestSimulation(t *testing.T) {
 		simulate(t, *seed, true)
 		return
 	}
-	n := uint64(*runs)
-	if testing.Short() {
-		n = min(n, 50)
-	}
-	for s := range n {
+	for s := range uint64(testutil.Scale(min(*runs, 50), *runs)) {
 		simulate(t, s+1, false)
 		if t.Failed() {
 			t.Fatalf("replay with: go test ./controller/balance -run TestSimulation -seed %d -v", s+1)

@@ -115,8 +115,8 @@ func testFlippedBits(t *testing.T) {
 	names, size := used(t, dir)
 	log := slices.IndexFunc(names, func(name string) bool { return strings.HasSuffix(name, ".wal") })
 	rng := rand.New(rand.NewPCG(1, 2))
-	refused := 0
-	for i := range 30 {
+	flips, refused := testutil.Scale(6, 30), 0
+	for i := range flips {
 		hurt := copyTree(t, dir)
 		name := names[log]
 		if i%3 == 0 {
@@ -144,7 +144,7 @@ func testFlippedBits(t *testing.T) {
 		}
 		n.Close()
 	}
-	if refused < 5 {
+	if refused < flips/6 {
 		t.Errorf("only %d of the flipped bits were noticed", refused)
 	}
 }

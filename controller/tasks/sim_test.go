@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/ledger"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 var (
@@ -33,11 +34,7 @@ func TestSimulation(t *testing.T) {
 		simulate(t, *seed, true)
 		return
 	}
-	n := uint64(*runs)
-	if testing.Short() {
-		n = min(n, 50)
-	}
-	for s := range n {
+	for s := range uint64(testutil.Scale(min(*runs, 25), *runs)) {
 		simulate(t, s+1, false)
 		if t.Failed() {
 			t.Fatalf("replay with: go test ./controller/tasks -run TestSimulation -seed %d -v", s+1)

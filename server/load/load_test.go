@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment/build"
 )
@@ -74,6 +75,7 @@ func TestParquetSegmentEqualsBatches(t *testing.T) {
 // TestBuildIsDeterministic checks that neither workers nor a repetition change
 // names or bytes, and that segments that are done are skipped.
 func TestBuildIsDeterministic(t *testing.T) {
+	testutil.Slow(t)
 	path := ssbFile(t, 130_000) // two row groups, which are divided
 	inputs := mustFind(t, path)
 	load := func(workers int, done func(string) bool) (map[string]Built, Summary) {

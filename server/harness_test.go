@@ -84,7 +84,9 @@ type gate struct {
 func (g *gate) change(delta int, allowed func() bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.changed.L = &g.mu
+	if g.changed.L == nil {
+		g.changed.L = &g.mu
+	}
 	for allowed != nil && !allowed() {
 		g.changed.Wait()
 	}
@@ -236,6 +238,7 @@ func eventTable(replicas, rows int, more string) []byte {
  "realtime.segment.flush.threshold.rows":"%d","realtime.segment.flush.threshold.time":"6h"%s}},"tenants":{},"metadata":{}}`, replicas, rows, more)
 }
 
+// newCluster returns a controller, a server and the table of events.
 func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 	t.Helper()
 	c := newController(t, partitions)

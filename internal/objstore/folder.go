@@ -2,6 +2,7 @@ package objstore
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -11,7 +12,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -20,7 +20,6 @@ import (
 // killed process left behind is found in one place.
 type folder struct {
 	root string
-	temp atomic.Uint64
 }
 
 const (
@@ -92,9 +91,8 @@ func (f *folder) put(ctx context.Context, key string, r io.ReadSeeker, size int6
 	if err := makeDir(dir); err != nil {
 		return err
 	}
-	tmp := filepath.Join(f.tempDir(), fmt.Sprintf("%d-%d", os.Getpid(), f.temp.Add(1)))
-	if err := writeFile(ctx, tmp, r, size); err != nil {
-		os.Remove(tmp)
+	tmp, err := f.writeTemp(ctx, r, size)
+	if err != nil {
 		return err
 	}
 	if err := publish(tmp, path); err != nil {
@@ -122,10 +120,17 @@ func (f *folder) Rewrite(ctx context.Context, key string, opts ...PutOption) err
 	return err
 }
 
-func writeFile(ctx context.Context, path string, r io.Reader, size int64) error {
-	out, err := os.Create(path)
+// writeTemp writes and syncs a new temporary file and returns its path.
+//
+// The name is random because any number of stores share the directory: each role of a process
+// opens its own, and processes in different containers or on different hosts can have the same
+// process ID. Two writers of one temporary file would publish each other's bytes. os.CreateTemp
+// is not used because its mode, 0600, would hide the object from processes of other users.
+func (f *folder) writeTemp(ctx context.Context, r io.Reader, size int64) (string, error) {
+	path := filepath.Join(f.tempDir(), rand.Text())
+	out, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666)
 	if err != nil {
-		return err
+		return "", err
 	}
 	n, err := io.Copy(out, ctxReader{ctx, r})
 	if err == nil && n != size {
@@ -134,7 +139,11 @@ func writeFile(ctx context.Context, path string, r io.Reader, size int64) error 
 	if err == nil {
 		err = out.Sync()
 	}
-	return errors.Join(err, out.Close())
+	if err = errors.Join(err, out.Close()); err != nil {
+		os.Remove(path)
+		return "", err
+	}
+	return path, nil
 }
 
 // ctxReader ends a copy when its context does.

@@ -1,0 +1,61 @@
+package objstore
+
+import (
+	"context"
+	"io"
+	"strings"
+	"testing"
+)
+
+// interruptedReader calls interrupt before its first read.
+type interruptedReader struct {
+	io.ReadSeeker
+	interrupt func()
+}
+
+func (r *interruptedReader) Read(p []byte) (int, error) {
+	if r.interrupt != nil {
+		r.interrupt()
+		r.interrupt = nil
+	}
+	return r.ReadSeeker.Read(p)
+}
+
+// Two stores over one directory, as two roles or two containers have them, must not share a
+// temporary file. The second store completes an upload in the middle of the first store's upload.
+func TestStoresSharingDirectory(t *testing.T) {
+	type putFunc func(Store, context.Context, string, io.ReadSeeker, int64, ...PutOption) error
+	for name, put := range map[string]putFunc{"Put": Store.Put, "PutIfAbsent": Store.PutIfAbsent} {
+		t.Run(name, func(t *testing.T) {
+			ctx, dir := t.Context(), t.TempDir()
+			var stores [2]Store
+			for i := range stores {
+				var err error
+				if stores[i], err = openFolder(dir); err != nil {
+					t.Fatal(err)
+				}
+			}
+			// Each object holds its own key.
+			const outer, inner = "loads/t/7/merged.seg", "state/c/1.snapshot"
+			source := &interruptedReader{strings.NewReader(outer), func() {
+				if err := put(stores[1], ctx, inner, strings.NewReader(inner), int64(len(inner))); err != nil {
+					t.Errorf("uploading %s: %v", inner, err)
+				}
+			}}
+			if err := put(stores[0], ctx, outer, source, int64(len(outer))); err != nil {
+				t.Errorf("uploading %s: %v", outer, err)
+			}
+			for _, key := range []string{inner, outer} {
+				r, err := stores[0].Get(ctx, key)
+				if err != nil {
+					t.Fatal(err)
+				}
+				got, err := io.ReadAll(r)
+				r.Close()
+				if err != nil || string(got) != key {
+					t.Errorf("%s holds %q, %v", key, got, err)
+				}
+			}
+		})
+	}
+}

@@ -22,18 +22,22 @@ func (b *beats) shorten(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 	for _, s := range r.Segments {
 		b.sent[s.Name] = s
 	}
-	if b.known == nil {
+	// Until the response arrives, it is unknown whether the leader applied this heartbeat. If the
+	// call fails, the next heartbeat must be complete: a delta could be applied to the wrong base.
+	known := b.known
+	b.known = nil
+	if known == nil {
 		return r
 	}
 	r.Continued = true
 	all := r.Segments
 	r.Segments = nil
 	for _, s := range all {
-		if old := b.known[s.Name]; old == nil || !proto.Equal(old, s) {
+		if old := known[s.Name]; old == nil || !proto.Equal(old, s) {
 			r.Segments = append(r.Segments, s)
 		}
 	}
-	for name := range b.known {
+	for name := range known {
 		if b.sent[name] == nil {
 			r.Gone = append(r.Gone, name)
 		}
@@ -43,7 +47,6 @@ func (b *beats) shorten(r *pb.HeartbeatRequest) *pb.HeartbeatRequest {
 
 // answered notes which heartbeat the leader can continue.
 func (b *beats) answered(heard uint64) {
-	b.known = nil
 	if heard == b.number {
 		b.known = b.sent
 	}

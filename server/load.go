@@ -46,7 +46,10 @@ func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment
 	release()
 	streamed := t.Def.Config.Stream != nil && seg.Partition != api.LoadPartition
 	// A shared file has another segment's name in it, so that none which is built here would be it.
-	if (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && isLost(err) {
+	// The staged output of a task is not rebuilt either: serving it would let the controller replace
+	// intact segments by one that has no good copy in the deep store. The task is retried instead.
+	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
+	if rebuildable && isLost(err) {
 		s.log.Warn("segment has no good copy here, in the deep store or on another server: reading it again from the stream", "segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)
 	}

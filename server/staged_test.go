@@ -1,0 +1,28 @@
+package server
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A server must report that the output of a task is missing from the deep store. If it rebuilt the
+// segment from the stream and served it, the controller would retire the task's intact inputs.
+func TestLostTaskOutputIsNotRebuilt(t *testing.T) {
+	c := newCluster(t, 1, 100, "")
+	c.add(0, 0, 250)
+	c.durable(1)
+	output := proto.CloneOf(c.segments(pb.SegmentStatus_SEGMENT_DURABLE)[0])
+	output.Name, output.Staged, output.Serving = "merged", true, nil
+	output.Uri = c.deep.URI("loads/events/7/merged-00000000.seg")
+
+	err := c.srv.load(t.Context(), c.srv.View().State().Tables[output.TableId], output)
+	if !isLost(err) || stepOf(err) != stepLoad {
+		t.Errorf("load returned %v, want the deep store's error", err)
+	}
+	if h := c.srv.set.get(output.Name); h != nil {
+		t.Errorf("the segment is %s", h.snapshot().State)
+	}
+}

@@ -108,13 +108,14 @@ func (c *Controller) awaitStaged(ctx context.Context, l *pb.Load, wait time.Dura
 	}
 }
 
-// unloaded says which staged segments of a load are not served yet, and why.
-func unloaded(st *state.State, l *pb.Load, observed map[string]observation) []string {
+// stagedReports returns what live instances report about the segments of a load, by instance and
+// segment name.
+func stagedReports(st *state.State, l *pb.Load, observed map[string]observation) map[string]map[string]*pb.SegmentReport {
 	want := map[string]bool{}
 	for seg := range st.LoadSegments(l) {
 		want[seg.Name] = true
 	}
-	reports := map[string]map[string]*pb.SegmentReport{} // by instance and segment
+	reports := map[string]map[string]*pb.SegmentReport{}
 	for id, o := range observed {
 		if o.alive {
 			reports[id] = map[string]*pb.SegmentReport{}
@@ -125,6 +126,12 @@ func unloaded(st *state.State, l *pb.Load, observed map[string]observation) []st
 			}
 		}
 	}
+	return reports
+}
+
+// unloaded says which staged segments of a load are not served yet, and why.
+func unloaded(st *state.State, l *pb.Load, observed map[string]observation) []string {
+	reports := stagedReports(st, l, observed)
 	var out []string
 	for seg := range st.LoadSegments(l) {
 		if why := missingAt(seg, reports); why != "" {

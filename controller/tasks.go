@@ -37,14 +37,19 @@ func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*
 			break
 		}
 		l, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
-		var refused *api.Error
-		if errors.As(err, &refused) && refused.Code < http.StatusInternalServerError {
+		if isRejection(err) {
 			continue // another worker has it, or the segments or their table went
 		}
 		if err != nil {
 			return nil, err
 		}
-		c.units.Heard(l.Id, tasks.Report{At: c.cfg.Now()})
+		if !c.units.Grant(l.Id, c.cfg.Now()) {
+			reason := fmt.Sprintf("the worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
+			if err := c.failAttempt(ctx, l, reason); err != nil {
+				return nil, err
+			}
+			continue
+		}
 		unit, err := c.unitOf(c.State(), l)
 		if errors.Is(err, api.ErrConflict) {
 			continue // its lease ends soon
@@ -55,6 +60,23 @@ func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*
 		out.Units = append(out.Units, unit)
 	}
 	return out, nil
+}
+
+// isRejection reports whether the state machine rejected a command. Unlike a timeout or a change of
+// leader, a rejection is not cured by proposing the command again.
+func isRejection(err error) bool {
+	var rejected *api.Error
+	return errors.As(err, &rejected) && rejected.Code < http.StatusInternalServerError
+}
+
+// failAttempt aborts an attempt at a subtask. The subtask is retried after a backoff, at most
+// tasks.MaxAttempts times.
+func (c *Controller) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
+	st := c.State()
+	c.metrics.unitFailed(st, l)
+	c.log.Warn("an attempt at a subtask failed", "task", st.JobNumbered(l.Job).GetId(), "piece", l.Unit, "worker", l.Worker, "err", reason)
+	_, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
+	return err
 }
 
 // unitOf describes an attempt to its worker.
@@ -131,16 +153,11 @@ func (c *Controller) reported(ctx context.Context, l *pb.Load, r *pb.ReportUnitR
 		}
 		_, err = c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
 			Load: l.Id, Segments: r.Segments, Unchanged: r.Unchanged, Result: r.Result}}})
-		var refused *api.Error
-		if errors.As(err, &refused) && refused.Code < http.StatusInternalServerError {
-			c.metrics.unitFailed(c.State(), l)
-			_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: refused.Message})
-			return &pb.ReportUnitResponse{Lost: true}, err
+		if isRejection(err) {
+			return &pb.ReportUnitResponse{Lost: true}, c.failAttempt(ctx, l, err.Error())
 		}
 	case pb.UnitStatus_UNIT_FAILED:
-		c.metrics.unitFailed(c.State(), l)
-		c.log.Warn("a piece of a task failed", "task", c.State().JobNumbered(l.Job).GetId(), "piece", l.Unit, "worker", l.Worker, "err", r.Note)
-		_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: r.Note})
+		err = c.failAttempt(ctx, l, r.Note)
 	}
 	if err != nil {
 		return nil, err
@@ -173,8 +190,7 @@ func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job)
 	}
 	for _, l := range c.units.Expired(st, job, c.cfg.Now()) {
 		reason := fmt.Sprintf("the worker %s was not heard of for %v", l.Worker, tasks.Lease)
-		c.metrics.unitFailed(st, l)
-		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
+		if err := c.failAttempt(ctx, l, reason); err != nil {
 			return nil, err
 		}
 	}
@@ -190,8 +206,16 @@ func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job)
 
 // swap puts what an attempt made in the place of the old segments once the servers
 // have it. What was overtaken by another change is given up.
+//
+// A built attempt has no lease, so swap must end every attempt that cannot succeed: one whose
+// output the servers keep failing to load, and one whose commit is rejected.
 func (c *Controller) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
-	if len(unloaded(st, l, c.observed(ctx))) > 0 {
+	observed := c.observed(ctx)
+	if len(unloaded(st, l, observed)) > 0 {
+		failure := loadFailure(st, l, observed)
+		if c.units.ObserveLoading(l.Id, failure != "", c.cfg.Now()) {
+			return c.failAttempt(ctx, l, failure)
+		}
 		return nil
 	}
 	done, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
@@ -202,11 +226,28 @@ func (c *Controller) swap(ctx context.Context, st *state.State, job *pb.Job, l *
 		_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		return err
 	}
+	if isRejection(err) {
+		return c.failAttempt(ctx, l, err.Error())
+	}
 	if err == nil {
 		c.metrics.unitDone(job.Kind, done)
 		c.log.Info("task replaced segments", "task", job.Id, "piece", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
 	}
 	return err
+}
+
+// loadFailure describes an error that a live replica reports for a staged segment of a load. It
+// returns "" if there is none.
+func loadFailure(st *state.State, l *pb.Load, observed map[string]observation) string {
+	reports := stagedReports(st, l, observed)
+	for seg := range st.LoadSegments(l) {
+		for _, id := range seg.Replicas {
+			if r := reports[id][seg.Name]; r.GetState() != "ONLINE" && r.GetError() != "" {
+				return fmt.Sprintf("%s cannot load segment %s: %s", id, seg.Name, r.Error)
+			}
+		}
+	}
+	return ""
 }
 
 // endSwaps gives up the attempts of tasks that are over: those that were cancelled.

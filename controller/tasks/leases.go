@@ -13,6 +13,15 @@ import (
 // another one.
 const Lease = 30 * time.Second
 
+// LoadRetryTimeout is how long servers may keep failing to load the output of an attempt before the
+// attempt is aborted. Servers retry several times within it, so a transient error aborts nothing.
+const LoadRetryTimeout = 30 * time.Second
+
+// MaxGrants bounds how often one attempt is handed to its worker. A worker gets its attempt again
+// after a lost response or a restart. Without a bound, a subtask that crashes its worker, or whose
+// result cannot be reported, would run forever as a single attempt.
+const MaxGrants = 4
+
 // Report is what a worker last said of an attempt.
 type Report struct {
 	At          time.Time
@@ -23,33 +32,80 @@ type Report struct {
 // Leases is what the leader last heard of the attempts. It is soft state: a new
 // leader gives every worker a lease from its begin on.
 type Leases struct {
-	mu    sync.Mutex // guards the fields below
-	since time.Time
-	heard map[uint64]Report // by load
+	mu       sync.Mutex // guards the fields below
+	since    time.Time
+	attempts map[uint64]*attemptState // by load
+}
+
+// attemptState is the leader's soft state of one attempt.
+type attemptState struct {
+	report       Report
+	grants       int
+	failingSince time.Time // zero unless a server currently fails to load the output
 }
 
 // Begin forgets everything at the start of a leadership.
 func (l *Leases) Begin(now time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.since, l.heard = now, map[uint64]Report{}
+	l.since, l.attempts = now, nil
+}
+
+// attempt returns the state of an attempt, creating it if necessary. l.mu must be held.
+func (l *Leases) attempt(load uint64) *attemptState {
+	if l.attempts == nil {
+		l.attempts = map[uint64]*attemptState{}
+	}
+	if l.attempts[load] == nil {
+		l.attempts[load] = &attemptState{}
+	}
+	return l.attempts[load]
+}
+
+// Grant starts the lease of an attempt that is handed to its worker. It returns false if the
+// attempt has been granted MaxGrants times already; the caller must then abort the attempt.
+func (l *Leases) Grant(load uint64, now time.Time) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a := l.attempt(load)
+	if a.grants == MaxGrants {
+		return false
+	}
+	a.grants++
+	a.report = Report{At: now}
+	return true
 }
 
 // Heard notes a report about an attempt.
 func (l *Leases) Heard(load uint64, r Report) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.heard == nil {
-		l.heard = map[uint64]Report{}
-	}
-	l.heard[load] = r
+	l.attempt(load).report = r
 }
 
 // Last returns the last report about an attempt.
 func (l *Leases) Last(load uint64) Report {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.heard[load]
+	if a := l.attempts[load]; a != nil {
+		return a.report
+	}
+	return Report{}
+}
+
+// ObserveLoading records whether a server currently fails to load the output of a built attempt.
+// It reports whether loading has failed without interruption for longer than LoadRetryTimeout.
+func (l *Leases) ObserveLoading(load uint64, failing bool, now time.Time) (timedOut bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	a := l.attempt(load)
+	switch {
+	case !failing:
+		a.failingSince = time.Time{}
+	case a.failingSince.IsZero():
+		a.failingSince = now
+	}
+	return failing && now.Sub(a.failingSince) > LoadRetryTimeout
 }
 
 // Expired returns the attempts whose workers have been silent for too long, and
@@ -59,11 +115,11 @@ func (l *Leases) Expired(st *state.State, job *pb.Job, now time.Time) (out []*pb
 	defer l.mu.Unlock()
 	for load := range st.JobLoads(job.Number) {
 		if load.Status != pb.LoadStatus_LOAD_OPEN {
-			delete(l.heard, load.Id)
+			delete(l.attempts, load.Id)
 			continue
 		}
 		last := time.UnixMicro(load.CreatedMicros)
-		for _, t := range []time.Time{l.since, l.heard[load.Id].At} {
+		for _, t := range []time.Time{l.since, l.attempt(load.Id).report.At} {
 			if t.After(last) {
 				last = t
 			}

@@ -1,0 +1,153 @@
+package controller
+
+import (
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// subtaskFixture is a controller with a task of one subtask. The test acts as minion and server,
+// and moves the clock.
+type subtaskFixture struct {
+	t     *testing.T
+	node  *testNode
+	job   *pb.Job
+	plan  tasks.Plan
+	ahead atomic.Int64 // nanoseconds by which the controller's clock is ahead
+}
+
+const (
+	subtaskMinion = "Minion_a_1"
+	subtaskServer = "Server_a_1"
+	subtaskOutput = "output"
+)
+
+func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
+	t.Helper()
+	f := &subtaskFixture{t: t}
+	f.node = one(t, func(c *Config) {
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
+		c.Lease, c.TasksPeriod = 24*time.Hour, time.Hour
+	})
+	f.node.jobs.put(schema.TaskMerge, nil) // only expectAfter runs the task's steps
+	table := f.node.createTable(t)
+	register(t, f.node, serverInstance(subtaskServer, 1))
+	register(t, f.node, &pb.Instance{Id: subtaskMinion, Role: pb.Role_ROLE_MINION})
+	f.plan = tasks.Plan{Units: []tasks.Unit{{Table: table.Id, Marks: marks}}}
+	job, err := tasks.Job(schema.TaskMerge, table, "", f.plan)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if f.job, err = f.node.beginJob(t.Context(), job); err != nil {
+		t.Fatal(err)
+	}
+	return f
+}
+
+// lease asks for work as an idle minion does.
+func (f *subtaskFixture) lease() []*pb.TaskUnit {
+	f.t.Helper()
+	res, err := f.node.LeaseUnits(f.t.Context(), &pb.LeaseUnitsRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: subtaskMinion, Kinds: []string{schema.TaskMerge}, Free: 1,
+	})
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	return res.Units
+}
+
+// build leases the subtask and reports one output segment.
+func (f *subtaskFixture) build() {
+	f.t.Helper()
+	units := f.lease()
+	if len(units) != 1 {
+		f.t.Fatalf("leased %v, want one subtask", units)
+	}
+	res, err := f.node.ReportUnit(f.t.Context(), &pb.ReportUnitRequest{
+		ProtocolVersion: api.ProtocolVersion, InstanceId: subtaskMinion, Load: units[0].Load, Status: pb.UnitStatus_UNIT_BUILT,
+		Segments: []*pb.Segment{{Name: subtaskOutput, Uri: "u", Partition: api.LoadPartition}},
+	})
+	if err != nil || res.Lost {
+		f.t.Fatalf("reporting the output: %v, %v", res, err)
+	}
+}
+
+// serverReports sends a heartbeat with the state of the output segment.
+func (f *subtaskFixture) serverReports(state, failure string) {
+	f.t.Helper()
+	beat := &pb.HeartbeatRequest{InstanceId: subtaskServer, Segments: []*pb.SegmentReport{{Name: subtaskOutput, State: state, Error: failure}}}
+	if _, err := f.node.Heartbeat(f.t.Context(), beat); err != nil {
+		f.t.Fatal(err)
+	}
+}
+
+// expectAfter advances the clock, runs one step of the task and checks the subtask's status.
+func (f *subtaskFixture) expectAfter(d time.Duration, want tasks.Status) tasks.UnitState {
+	f.t.Helper()
+	f.ahead.Add(int64(d))
+	if _, err := f.node.taskStep(f.t.Context(), f.node.State(), f.job); err != nil {
+		f.t.Fatalf("step of the task: %v", err)
+	}
+	got := tasks.Standing(f.node.State(), f.job, f.plan)[0]
+	if got.Status != want {
+		f.t.Fatalf("the subtask is %+v, want %s", got, want)
+	}
+	return got
+}
+
+func TestUnloadableOutputIsRetried(t *testing.T) {
+	f := newSubtaskFixture(t)
+	const longer = tasks.LoadRetryTimeout + time.Second
+	f.build()
+
+	// Neither a transient error nor a slow download aborts the attempt.
+	f.serverReports("ERROR", "connection reset")
+	f.expectAfter(0, tasks.Built)
+	f.serverReports("LOADING", "")
+	f.expectAfter(0, tasks.Built)
+	f.expectAfter(longer, tasks.Built)
+
+	f.serverReports("ERROR", "checksum mismatch")
+	f.expectAfter(0, tasks.Built)
+	if got := f.expectAfter(longer, tasks.Waiting); !strings.Contains(got.Error, "checksum mismatch") {
+		t.Errorf("the subtask's error is %q, want the server's", got.Error)
+	}
+
+	f.expectAfter(time.Minute, tasks.Waiting) // the backoff
+	f.build()
+	if got := tasks.Standing(f.node.State(), f.job, f.plan)[0]; got.Status != tasks.Built || got.Attempts != 2 {
+		t.Errorf("the subtask is %+v, want a second attempt", got)
+	}
+}
+
+func TestRejectedCommitIsRetried(t *testing.T) {
+	// The commit sets a mark on a table that does not exist, which is "not found", not a conflict.
+	f := newSubtaskFixture(t, tasks.Mark{Table: 999, Type: schema.TaskMerge, Value: "1"})
+	f.build()
+	f.serverReports("ONLINE", "")
+	if got := f.expectAfter(0, tasks.Waiting); !strings.Contains(got.Error, "999") {
+		t.Errorf("the subtask's error is %q, want the rejection", got.Error)
+	}
+}
+
+// A minion that crashes on a subtask and restarts within the lease gets the same attempt again.
+func TestRestartingMinionUsesUpItsAttempt(t *testing.T) {
+	f := newSubtaskFixture(t)
+	for i := range tasks.MaxGrants {
+		if units := f.lease(); len(units) != 1 {
+			t.Fatalf("start %d: leased %v, want one subtask", i+1, units)
+		}
+	}
+	if units := f.lease(); len(units) != 0 {
+		t.Fatalf("attempt %d is granted more than %d times", units[0].Load, tasks.MaxGrants)
+	}
+	if got := f.expectAfter(0, tasks.Waiting); got.Attempts != 1 {
+		t.Errorf("the subtask is %+v, want one failed attempt", got)
+	}
+}

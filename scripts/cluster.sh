@@ -5,6 +5,7 @@
 #   scripts/cluster.sh up            start everything, write endpoints.json
 #   scripts/cluster.sh down          stop everything and delete its data
 #   scripts/cluster.sh start NAME... start processes again (after a kill)
+#   scripts/cluster.sh spawn NAME... like start, without waiting for readiness
 #   scripts/cluster.sh names         list the processes
 #
 # CLUSTER_DIR (default .cluster) holds data, logs and endpoints.json;
@@ -243,8 +244,9 @@ case ${1:-} in
   up) down; up ;;
   down) down ;;
   start) for name in "${@:2}"; do start "$name"; done; for name in "${@:2}"; do ready "$name"; done; endpoints ;;
+  spawn) for name in "${@:2}"; do start "$name"; done; endpoints ;;
   names) names ;;
   user) user "$2" ;;
   s3) "$s3" start "$dir/s3" "$s3_port" alluvium > /dev/null ;;
-  *) sed -n '2,15p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,16p' "$0" >&2; exit 2 ;;
 esac

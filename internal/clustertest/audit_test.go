@@ -4,7 +4,6 @@ package clustertest
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os/exec"
@@ -19,15 +18,11 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-var (
-	auditKills = flag.Int("audit-kills", 3, "processes that TestAuditSurvivesKills kills")
-	auditPorts = flag.Int("audit-ports", 24200, "first port of its cluster")
-)
-
 // TestAuditSurvivesKills kills brokers, servers and controllers with SIGKILL while clients ask and define. Each answer
 // that a client got has one entry, each view that there is has one that announced it, and the chain is whole.
 func TestAuditSurvivesKills(t *testing.T) {
-	c, ctx := Up(t, *auditPorts), context.Background()
+	t.Parallel()
+	c, ctx, kills := Up(t), context.Background(), scale(3, 30)
 	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 3))
 	until(t, "the audit is on", func() error {
 		return c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.audit.events": "all"}`), nil)
@@ -48,20 +43,14 @@ func TestAuditSurvivesKills(t *testing.T) {
 	for i := range answered {
 		wg.Go(func() { answered[i] = askUntil(asking, c, i, &count) })
 	}
-	for i := range *auditKills + 1 {
-		for before, end := count.Load(), time.Now().Add(2*time.Minute); count.Load() < before+200; time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("no answers for two minutes, after %d kills", i)
-			}
-		}
-		if i == *auditKills {
-			break
-		}
+	for i := range kills {
+		waitProgress(t, &count, 200, recoveryTimeout)
 		victim := auditVictim(c, rng, i)
 		t.Logf("kill %d: %s after %d answers", i+1, victim, count.Load())
 		c.Kill(t, victim)
 		c.Start(t, victim)
 	}
+	waitProgress(t, &count, 200, recoveryTimeout)
 	stop()
 	wg.Wait()
 	checkTrail(t, c, slices.Concat(answered...))
@@ -113,7 +102,7 @@ func askUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int64) 
 
 func checkTrail(t *testing.T, c *Cluster, answered []string) {
 	texts := func(sql string) (out []string) {
-		until(t, sql, func() (err error) {
+		until(t, sql+" succeeds", func() (err error) {
 			out, err = Texts(context.Background(), c.Role("broker")[0].Addresses["pg"], sql)
 			return err
 		})

@@ -20,7 +20,8 @@ import (
 // with the side of the clouds faked: first AWS's function one, then that of Kubernetes
 // another. All rows are still there in the end.
 func TestAutoscaling(t *testing.T) {
-	c := Up(t, 21800, "CLUSTER_KAFKA=none")
+	t.Parallel()
+	c := Up(t)
 	files := filepath.Join(t.TempDir(), "orders")
 	made := NewOrders(1).Write(t, files, 6, 2000)
 	controller := "http://" + c.Role("controller")[0].Addresses["http"]
@@ -39,11 +40,7 @@ func TestAutoscaling(t *testing.T) {
 		t.Fatalf("segments lie on %v", held)
 	}
 	// A leader gives no advice before it has heard of everybody.
-	for end := time.Now().Add(time.Minute); c.Call(context.Background(), "GET", "/v1/scale", nil, nil) != nil; time.Sleep(time.Second) {
-		if time.Now().After(end) {
-			t.Fatal("the leader gives no advice")
-		}
-	}
+	untilWithin(t, time.Minute, "the leader gives advice", func() error { return c.Call(t.Context(), "GET", "/v1/scale", nil, nil) })
 	run(filepath.Join(c.Root, "deploy/autoscaling/aws"), "python3", "-B", "-m", "unittest")
 	left := servers(t, c)
 	if len(left) != 2 {

@@ -4,12 +4,10 @@ package clustertest
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
 	"strconv"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -19,13 +17,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment/temporal/temporaltest"
 )
 
-var changingRounds = flag.Int("changing-rounds", 1, "how often TestChangingRows goes through its faults")
-
 // TestChangingRows writes random histories to temporal tables, and a random stream to an upsert table, each with two
 // copies. Between the steps servers are killed, drained and given their share again, and segments are sealed and
 // merged. Each answer is that of the model: none has a key twice, and none lacks one.
 func TestChangingRows(t *testing.T) {
-	c, ctx := Up(t, 28600), context.Background()
+	t.Parallel()
+	c, ctx := Up(t), context.Background()
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.merge.age":"0s","alluvium.rebalance":"off"}`), nil))
 	conn, err := connect(ctx, c.Role("broker")[0].Addresses["pg"])
 	must(t, err)
@@ -40,7 +37,7 @@ func TestChangingRows(t *testing.T) {
 		time.Sleep(100 * time.Millisecond)
 		return time.Since(since) < 3*time.Minute
 	}
-	for round := range *changingRounds {
+	for round := range scale(1, 20) {
 		tables, histories := []string{"orders"}, []*temporaltest.Table(nil)
 		for seed := uint64(6 * round); seed < uint64(6*round+6); seed++ {
 			h := temporaltest.NewTable(t, conn, fmt.Sprint("h", seed), seed, again, "replication = 2")
@@ -67,7 +64,7 @@ func upsets(t *testing.T, c *Cluster, round int, tables []string) []func() {
 	servers := c.Role("server")
 	killed, drained := servers[round%len(servers)], servers[(round+1)%len(servers)]
 	call := func(method, path string, body []byte) {
-		until(t, path, func() error {
+		until(t, method+" "+path+" succeeds", func() error {
 			var refused *RefusedError
 			err := c.Call(context.Background(), method, path, body, nil)
 			if asRefused(err, &refused) && refused.Status == http.StatusConflict { // it is under way, or there is nothing to do
@@ -108,12 +105,12 @@ type orderStream struct {
 }
 
 func newOrderStream(t *testing.T, c *Cluster) *orderStream {
-	CreateTopic(t, c.Kafka, "orders", 3)
+	topic := CreateTopic(t, 3)
 	s := &orderStream{c: c, rng: rand.New(rand.NewPCG(1, 7)), latest: map[int]int64{}}
-	must(t, execOne(context.Background(), c, s.rng, "CREATE TABLE orders (id int PRIMARY KEY, n bigint) WITH (stream = kafka, stream.topic = 'orders', stream.brokers = '"+
-		c.Kafka+"', stream.start = smallest, stream.flush_rows = 700, mode = upsert, compare_by = n, replication = 2)"))
+	must(t, execOne(context.Background(), c, s.rng, "CREATE TABLE orders (id int PRIMARY KEY, n bigint) WITH (stream = kafka, stream.topic = '"+topic.Name+"', stream.brokers = '"+
+		topic.Broker+"', stream.start = smallest, stream.flush_rows = 700, mode = upsert, compare_by = n, replication = 2)"))
 	var err error
-	s.client, err = kgo.NewClient(kgo.SeedBrokers(c.Kafka), kgo.DefaultProduceTopic("orders"))
+	s.client, err = kgo.NewClient(kgo.SeedBrokers(topic.Broker), kgo.DefaultProduceTopic(topic.Name))
 	must(t, err)
 	t.Cleanup(s.client.Close)
 	return s
@@ -142,7 +139,7 @@ func (s *orderStream) check(t *testing.T) {
 	for id, n := range s.latest {
 		want[1] += int64(id+1) * n
 	}
-	until(t, "the latest orders", func() error {
+	until(t, "the latest orders are visible", func() error {
 		var got [2]int64
 		if err := s.c.Query(context.Background(), "SELECT count(*), coalesce(sum((id + 1) * n), 0)::bigint FROM orders", &got[0], &got[1]); err != nil || got == want {
 			return err
@@ -154,9 +151,7 @@ func (s *orderStream) check(t *testing.T) {
 
 // watch asks all the time. A query may fail while a server is away, but none is wrong.
 func (s *orderStream) watch(t *testing.T) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var wg sync.WaitGroup
-	wg.Go(func() {
+	return background(t, func(ctx context.Context) {
 		for i := 0; ctx.Err() == nil; i++ {
 			var rows, keys int64
 			least := s.shown.Load()
@@ -167,5 +162,4 @@ func (s *orderStream) watch(t *testing.T) (stop func()) {
 			time.Sleep(30 * time.Millisecond)
 		}
 	})
-	return func() { cancel(); wg.Wait() }
 }

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"os"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -48,15 +47,18 @@ func clockFaults(c *Cluster) []fault {
 	return out
 }
 
-// TestChaos lets one thing after the other fail, for CHAOS_TIME (4 minutes), in a
-// cluster with two copies of everything, under a producer and queries. While a single
-// node is away no query fails, no broker's count goes back, and in the end the table is
-// what was acknowledged.
+// TestChaos injects one fault after the other into a cluster with two replicas of everything, under
+// a producer and queries. While a single node is away no query fails, no broker's count goes back,
+// and in the end the table is what was acknowledged. Every kind of fault is injected at least once.
+// The long form goes on for 4 minutes; CHAOS_TIME sets another duration.
+//
+// The test does not run in parallel with others, because it asserts that replicas are at most
+// replicasApart behind each other, which only holds while they get enough CPU time.
 func TestChaos(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("cutting processes off needs root")
 	}
-	length := 4 * time.Minute
+	length := scale(0, 4*time.Minute)
 	if v := os.Getenv("CHAOS_TIME"); v != "" {
 		var err error
 		length, err = time.ParseDuration(v)
@@ -66,26 +68,19 @@ func TestChaos(t *testing.T) {
 	if clocks {
 		settings = append(settings, SteppableClocks(t)...)
 	}
-	c := Up(t, 21400, settings...)
+	c := Up(t, settings...)
 	t.Cleanup(func() { c.Connect(t) })
-	ctx := context.Background()
-	CreateTopic(t, c.Kafka, "kills", 4)
-	must(t, c.Call(ctx, "POST", "/schemas", []byte(killSchema), nil))
-	config := strings.Replace(fmt.Sprintf(killTable, c.Kafka), `"replication":"1"`, `"replication":"2"`, 1)
-	must(t, c.Call(ctx, "POST", "/tables", []byte(config), nil))
-
 	var ledger Ledger
-	pctx, stop := context.WithCancel(ctx)
-	produced := make(chan error, 1)
-	go func() { produced <- Produce(pctx, c.Kafka, "kills", 1000, &ledger) }()
+	stopProducer := startProducer(t, createKillTable(t, c, `"replication":"1"`, `"replication":"2"`), 1000, &ledger)
 	waitRows(t, c, 5000, time.Minute)
 	w := &watcher{c: c, ledger: &ledger, counts: counts{of: map[int]int64{}}}
 	nothing := "nothing yet"
 	w.now.Store(&nothing)
-	var watchers sync.WaitGroup
+	var watchers []func(context.Context)
 	for i := range 4 {
-		watchers.Go(func() { w.watch(pctx, t, i) })
+		watchers = append(watchers, func(ctx context.Context) { w.watch(ctx, t, i) })
 	}
+	stopQueries := background(t, watchers...)
 
 	seed := uint64(time.Now().UnixNano())
 	t.Logf("seed %d", seed)
@@ -94,12 +89,11 @@ func TestChaos(t *testing.T) {
 	if clocks {
 		faults = append(faults, clockFaults(c)...)
 	}
-	for i, end := 0, time.Now().Add(length); time.Now().Before(end); i++ {
+	for i, end := 0, time.Now().Add(length); i < len(faults) || time.Now().Before(end); i++ {
 		w.suffer(t, faults[i%len(faults)], rng)
 	}
-	stop()
-	must(t, <-produced)
-	watchers.Wait()
+	stopQueries()
+	stopProducer()
 	t.Logf("%d records; %d queries, %d failed", ledger.Records.Load(), w.asked.Load(), w.failed.Load())
 	verify(t, c, &ledger)
 }
@@ -161,15 +155,14 @@ func (w *watcher) suffer(t *testing.T, f fault, rng *rand.Rand) {
 // next one fail.
 func (w *watcher) whole(t *testing.T) {
 	t.Helper()
-	var lacking int64
-	var err error
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if err = w.c.Query(context.Background(), "SELECT count(*) FROM system.segments WHERE table_name = 'kills' AND online_replicas < 2", &lacking); err == nil && lacking == 0 {
-			return
+	until(t, "every segment has two replicas", func() error {
+		var lacking string
+		err := w.c.Query(t.Context(), "SELECT coalesce(string_agg(segment_name, ' '), '') FROM system.segments WHERE table_name = 'kills' AND online_replicas < 2", &lacking)
+		if err != nil || lacking == "" {
+			return err
 		}
-	}
-	w.c.Errorf(t, "%d segments have fewer than two copies after two minutes (%v)", lacking, err)
-	t.FailNow()
+		return fmt.Errorf("after %s, these have fewer: %s", *w.now.Load(), lacking)
+	})
 }
 
 func (w *watcher) watch(ctx context.Context, t *testing.T, first int) {

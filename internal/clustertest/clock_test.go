@@ -46,8 +46,7 @@ func init() {
 // compiled against another time package.
 func SteppableClocks(t *testing.T) []string {
 	t.Helper()
-	root, err := filepath.Abs("../..")
-	must(t, err)
+	root := repositoryRoot(t)
 	// Always the same paths, or nothing would be found in the build cache.
 	dir := filepath.Join(root, ".tools/clocks")
 	must(t, os.MkdirAll(dir, 0o755))

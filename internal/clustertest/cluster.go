@@ -1,12 +1,16 @@
 // Package clustertest runs a cluster of real processes (scripts/cluster.sh)
 // for tests: it starts and kills them, produces records with a ledger of what
 // was acknowledged, and asks the cluster what it holds.
+//
+// The tests need bin/alluvium (`make build`) and the build tag "integration". By default they run
+// in their short form, several clusters at a time. The flag -long selects the long form.
 package clustertest
 
 import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -21,6 +25,8 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Process is one process of the cluster as endpoints.json describes it.
@@ -35,7 +41,7 @@ type Process struct {
 // Cluster is a running cluster.
 type Cluster struct {
 	Root, Dir string
-	Kafka, S3 string
+	S3        string // URL of the S3 server
 	env       []string
 	wrong     complaints
 
@@ -76,29 +82,61 @@ func (w *complaints) log(t *testing.T) {
 // Password is the password of user admin.
 const Password = "cluster-test"
 
-// Up starts a cluster whose ports begin at base and stops it when the test
-// ends. Its logs are printed when the test failed. env are settings of
-// scripts/cluster.sh.
-func Up(t *testing.T, base int, env ...string) *Cluster {
+// Standalone is the setting of Up for a cluster of one process with all roles.
+const Standalone = "CLUSTER_LAYOUT=standalone"
+
+// upMutex serializes the starts of clusters, because the first start installs the S3 server.
+var upMutex sync.Mutex
+
+// Up starts a cluster with its own ports and directory, and stops it when the test ends. If the
+// test fails, the cluster's state and logs are printed. env are settings of scripts/cluster.sh.
+// The cluster has no Kafka broker of its own: see CreateTopic.
+func Up(t *testing.T, env ...string) *Cluster {
+	t.Helper()
+	base := strconv.Itoa(reservePorts(t))
+	c := &Cluster{Root: repositoryRoot(t)}
+	c.Dir = filepath.Join(c.Root, ".cluster-test-"+base)
+	c.env = append(os.Environ(), "CLUSTER_DIR="+c.Dir, "CLUSTER_BASE="+base, "CLUSTER_KAFKA=none", "ALLUVIUM_ADMIN_PASSWORD="+Password)
+	c.env = append(c.env, env...)
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(c.describe())
+		}
+		c.killAll()
+		c.script(t, "down")
+		c.wrong.log(t)
+	})
+	if deadline, ok := t.Deadline(); ok {
+		// When -timeout expires, the test binary panics without running cleanups.
+		name := t.Name()
+		watchdog := time.AfterFunc(time.Until(deadline)-testutil.Timeout/2, func() {
+			fmt.Fprintf(os.Stderr, "%s is about to time out\n%s", name, c.describe())
+			c.killAll()
+		})
+		t.Cleanup(func() { watchdog.Stop() })
+	}
+	upMutex.Lock()
+	defer upMutex.Unlock()
+	c.script(t, "up")
+	c.reload(t)
+	return c
+}
+
+func repositoryRoot(t *testing.T) string {
 	t.Helper()
 	root, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := &Cluster{Root: root, Dir: filepath.Join(root, ".cluster-test-"+strconv.Itoa(base))}
-	c.env = append(os.Environ(), "CLUSTER_DIR="+c.Dir, "CLUSTER_BASE="+strconv.Itoa(base),
-		"ALLUVIUM_ADMIN_PASSWORD="+Password)
-	c.env = append(c.env, env...)
-	t.Cleanup(func() {
-		if t.Failed() {
-			c.printLogs(t)
-		}
-		c.script(t, "down")
-		c.wrong.log(t)
-	})
-	c.script(t, "up")
-	c.reload(t)
-	return c
+	return root
+}
+
+// killAll sends SIGKILL to all processes. Their data is about to be deleted, so a graceful
+// shutdown would only cost time.
+func (c *Cluster) killAll() {
+	for _, p := range c.Processes() {
+		syscall.Kill(p.PID, syscall.SIGKILL) // fails if the test has killed the process
+	}
 }
 
 func (c *Cluster) script(t *testing.T, args ...string) {
@@ -118,14 +156,14 @@ func (c *Cluster) reload(t *testing.T) {
 	}
 	var now struct {
 		Processes []Process
-		Kafka, S3 string
+		S3        string
 	}
 	if err := json.Unmarshal(raw, &now); err != nil {
 		t.Fatal(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.processes, c.Kafka, c.S3 = now.Processes, now.Kafka, now.S3
+	c.processes, c.S3 = now.Processes, now.S3
 }
 
 // Processes returns all processes of the cluster as they run now.
@@ -135,27 +173,30 @@ func (c *Cluster) Processes() []Process {
 	return c.processes
 }
 
-func (c *Cluster) printLogs(t *testing.T) {
-	logs, _ := filepath.Glob(filepath.Join(c.Dir, "*-*", "log")) // also of processes that never were ready
-	for _, name := range logs {
-		raw, err := os.ReadFile(name)
-		if err != nil {
-			continue // the folder of the Kafka broker's log
-		}
-		if len(raw) > 6000 {
-			raw = raw[len(raw)-6000:]
-		}
-		t.Logf("== %s\n%s", filepath.Base(filepath.Dir(name)), raw)
-	}
-}
-
 // Kill ends a process with SIGKILL.
 func (c *Cluster) Kill(t *testing.T, name string) {
 	t.Helper()
-	p := c.process(t, name)
-	if err := syscall.Kill(p.PID, syscall.SIGKILL); err != nil {
-		t.Fatalf("kill %s (%d): %v", name, p.PID, err)
-	}
+	c.signal(t, name, syscall.SIGKILL)
+	c.waitExit(t, name)
+}
+
+// waitExit waits until a process has exited, and has thereby released its ports and file locks.
+func (c *Cluster) waitExit(t *testing.T, name string) {
+	t.Helper()
+	dir := filepath.Join("/proc", strconv.Itoa(c.process(t, name).PID))
+	testutil.Eventually(t, func() error {
+		raw, err := os.ReadFile(filepath.Join(dir, "stat"))
+		if err != nil {
+			return nil // exited and reaped
+		}
+		// The main thread is a zombie as soon as it exits, but the files stay open until the last
+		// thread has exited.
+		threads, _ := os.ReadDir(filepath.Join(dir, "task"))
+		if _, state, _ := strings.Cut(string(raw), ") "); !strings.HasPrefix(state, "Z") || len(threads) > 1 {
+			return fmt.Errorf("%s has not exited: state %.1s, %d threads", name, state, len(threads))
+		}
+		return nil
+	})
 }
 
 // Start starts a killed process again and waits until it is ready.
@@ -185,6 +226,20 @@ func (c *Cluster) Role(role string) []Process {
 		}
 	}
 	return out
+}
+
+// Leader returns the controller that leads the cluster.
+func (c *Cluster) Leader(ctx context.Context) (Process, error) {
+	var overview struct{ Leader string }
+	if err := c.Call(ctx, "GET", "/v1/overview", nil, &overview); err != nil {
+		return Process{}, err
+	}
+	for _, p := range c.Role("controller") {
+		if p.Instance == overview.Leader {
+			return p, nil
+		}
+	}
+	return Process{}, errors.New("no controller is the leader")
 }
 
 // Call sends a request to the first controller that answers and decodes its

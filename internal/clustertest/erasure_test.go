@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -38,6 +37,7 @@ type erasure struct {
 // TestErasure erases a person who has come into tables of every kind. Nothing of her is then in any file of
 // a server, a controller or the deep store, and she is not there after restarts, a rewind and on new replicas.
 func TestErasure(t *testing.T) {
+	t.Parallel()
 	e := newErasure(t)
 	e.fill()
 	before := e.filesOfAnn()
@@ -48,14 +48,11 @@ func TestErasure(t *testing.T) {
 	}
 
 	// Others go on writing and asking meanwhile. Key 1 gets records that would be completed by her row.
-	ctx, stop := context.WithCancel(t.Context())
-	var beside sync.WaitGroup
-	beside.Go(func() { e.goOn(ctx) })
+	stop := background(t, e.goOn)
 	began := time.Now()
 	receipt, err := e.run("privacy", "erase", "--refresh-views", "email="+ann)
 	files := e.filesOfAnn()
 	stop()
-	beside.Wait()
 	if err != nil || len(files) > 0 {
 		t.Fatalf("erase: %v; she is still in %q\n%s", err, files, receipt)
 	}
@@ -101,7 +98,7 @@ func newErasure(t *testing.T) *erasure {
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "events", "changes"))
 	must(t, err)
 	t.Cleanup(kafka.Close)
-	e := &erasure{Cluster: Up(t, 23400, "CLUSTER_KAFKA=none"), t: t}
+	e := &erasure{Cluster: Up(t), t: t}
 	e.topic, err = kgo.NewClient(kgo.SeedBrokers(kafka.ListenAddrs()...))
 	must(t, err)
 	t.Cleanup(e.topic.Close)
@@ -255,11 +252,10 @@ func (e *erasure) expect(query, want string) {
 
 func (e *erasure) until(what, want string, tell func() string) {
 	e.t.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(100 * time.Millisecond) {
-		if got := tell(); got == want {
-			return
-		} else if time.Now().After(end) {
-			e.t.Fatalf("%s: %s, want %s", what, got, want)
+	until(e.t, fmt.Sprintf("%s gives %q", what, want), func() error {
+		if got := tell(); got != want {
+			return fmt.Errorf("it gives %q", got)
 		}
-	}
+		return nil
+	})
 }

@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -24,14 +23,16 @@ import (
 // TestExamplesThroughKills carries out the pages of examples over a process that is killed while its first table consumes,
 // and asks again after it was killed at the end.
 func TestExamplesThroughKills(t *testing.T) {
+	t.Parallel()
 	all, err := demo.Examples()
 	must(t, err)
 	for _, c := range []struct {
 		example, table string
 	}{{"roller-cages", "cages"}, {"automotive", "trips"}, {"decisions", "decisions"}, {"marketplace", "events"}, {"enrichment", "orders"}} {
 		t.Run(c.example, func(t *testing.T) {
+			t.Parallel()
 			e := all[slices.IndexFunc(all, func(e *demo.Example) bool { return e.Name == c.example })]
-			s := &standalone{t: t, dir: t.TempDir()}
+			s := &standalone{t: t, dir: t.TempDir(), basePort: reservePorts(t)}
 			must(t, os.MkdirAll(s.files(), 0o750))
 			stream, end, err := e.Serve(t.Context(), s.files())
 			must(t, err)
@@ -39,8 +40,8 @@ func TestExamplesThroughKills(t *testing.T) {
 			buckets, err := demo.ServeBuckets(s.files())
 			must(t, err)
 			t.Cleanup(func() { buckets.Close() })
-			s.start()
 			t.Cleanup(s.kill)
+			s.start()
 			blocks := pages.Blocks(strings.NewReplacer("http://localhost:4566", stream, "localhost:9092", stream,
 				"stream.path = 's3://", "stream.endpoint = '"+buckets.URL+"', stream.accessKey = 'demo', stream.secretKey = 'any-will-do', stream.path = 's3://",
 				"s3://", "file://"+s.files()+"/", "127.0.0.1:8099", s.addr("broker"), "127.0.0.1:9000", s.addr("controller")).Replace(e.Page))
@@ -61,13 +62,12 @@ func TestExamplesThroughKills(t *testing.T) {
 
 // standalone is a process with all roles, and a session of it.
 type standalone struct {
-	t    *testing.T
-	dir  string
-	cmd  *exec.Cmd
-	conn *pgconn.PgConn
+	t        *testing.T
+	dir      string
+	basePort int
+	cmd      *exec.Cmd
+	conn     *pgconn.PgConn
 }
-
-const standalonePatience = 2 * time.Minute
 
 func (s *standalone) files() string { return filepath.Join(s.dir, "files") }
 
@@ -75,9 +75,7 @@ func (s *standalone) files() string { return filepath.Join(s.dir, "files") }
 var listeners = []string{"pg", "broker", "controller", "controller-grpc", "raft", "server", "server-http"}
 
 func (s *standalone) port(listener string) int {
-	base, err := strconv.Atoi(cmp.Or(os.Getenv("EXAMPLES_BASE"), "18340"))
-	must(s.t, err)
-	return base + slices.Index(listeners, listener)
+	return s.basePort + slices.Index(listeners, listener)
 }
 
 func (s *standalone) addr(listener string) string { return fmt.Sprint("127.0.0.1:", s.port(listener)) }
@@ -97,20 +95,16 @@ func (s *standalone) start() {
 	s.cmd = exec.Command(s.program(), args...)
 	s.cmd.Env, s.cmd.Stderr = append(os.Environ(), "ALLUVIUM_ADMIN_PASSWORD="+Password), s.t.Output()
 	must(s.t, s.cmd.Start())
-	for end := time.Now().Add(standalonePatience); ; time.Sleep(20 * time.Millisecond) {
-		var err error
+	until(s.t, "the process accepts connections", func() (err error) {
 		s.conn, err = pgconn.Connect(s.t.Context(), fmt.Sprintf("postgres://admin:%s@%s/alluvium?sslmode=disable", Password, s.addr("pg")))
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			s.kill()
-			s.t.Fatal(err)
-		}
-	}
+		return err
+	})
 }
 
 func (s *standalone) kill() {
+	if s.cmd == nil || s.cmd.Process == nil {
+		return // it never started
+	}
 	s.cmd.Process.Kill()
 	s.cmd.Wait()
 	if s.conn != nil {
@@ -154,7 +148,7 @@ func (s *standalone) run(b *pages.Block) {
 		action.Do = s.sh
 	}
 	if b.Answered {
-		action.Patience = standalonePatience
+		action.Patience = recoveryTimeout
 	}
 	if answer, err := action.Run(s.t.Context(), b); err != nil {
 		s.t.Fatalf("%s%v\n%sThe page has\n%s", b.Text, err, answer, b.Want)
@@ -164,13 +158,16 @@ func (s *standalone) run(b *pages.Block) {
 // killWhileConsuming kills the process as soon as a table has rows, and starts it again.
 func (s *standalone) killWhileConsuming(table string) {
 	s.t.Helper()
-	for end := time.Now().Add(standalonePatience); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if rows, err := s.ask(s.t.Context(), "SELECT count(*) FROM "+table); err == nil && rows != "0\n" {
+	var rows string
+	var err error
+	// Polling without a backoff makes the kill land before the table has consumed everything.
+	for end := time.Now().Add(recoveryTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		if rows, err = s.ask(s.t.Context(), "SELECT count(*) FROM "+table); err == nil && rows != "0\n" {
 			s.kill()
 			s.t.Logf("killed at %s rows", strings.TrimSpace(rows))
 			s.start()
 			return
 		}
 	}
-	s.t.Fatalf("table %s gets no rows", table)
+	s.t.Fatalf("table %s gets no rows: the count is %q, %v", table, rows, err)
 }

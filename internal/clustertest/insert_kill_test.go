@@ -20,8 +20,9 @@ const insertTable = `{"tableName":"written","tableType":"OFFLINE","segmentsConfi
 // TestKillsDuringInserts kills processes of every role with SIGKILL while clients insert rows.
 // Every row that was acknowledged is there once, every other one at most once.
 func TestKillsDuringInserts(t *testing.T) {
-	t.Run("roles apart", func(t *testing.T) { killInserts(t, Up(t, 21400), 2, 20) })
-	t.Run("standalone", func(t *testing.T) { killInserts(t, Up(t, 21600, "CLUSTER_LAYOUT=standalone"), 1, 10) })
+	t.Parallel()
+	t.Run("roles apart", func(t *testing.T) { t.Parallel(); killInserts(t, Up(t), 2, scale(12, 20)) })
+	t.Run("standalone", func(t *testing.T) { t.Parallel(); killInserts(t, Up(t, Standalone), 1, 10) })
 }
 
 func killInserts(t *testing.T, c *Cluster, replicas, kills int) {
@@ -40,11 +41,7 @@ func killInserts(t *testing.T, c *Cluster, replicas, kills int) {
 	}
 	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 2))
 	for i := range kills {
-		for before, end := count.Load(), time.Now().Add(time.Minute); count.Load() < before+50; time.Sleep(50 * time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("no row was inserted in a minute, after %d kills", i)
-			}
-		}
+		waitProgress(t, &count, 50, time.Minute)
 		victim := pick(c, rng, i)
 		t.Logf("kill %d: %s after %d rows", i+1, victim, count.Load())
 		c.Kill(t, victim)
@@ -86,24 +83,19 @@ func insertUntil(ctx context.Context, c *Cluster, client int, count *atomic.Int6
 func verifyInserts(t *testing.T, c *Cluster, acknowledged [][]int32) {
 	t.Helper()
 	var there map[[2]int32]int
-	var lost []string
-	var err error
-	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
+	until(t, "all acknowledged rows are visible", func() (err error) {
 		if there, err = written(c); err != nil {
-			continue
+			return err
 		}
-		if lost = missing(there, acknowledged); len(lost) == 0 {
-			break
+		if lost := missing(there, acknowledged); len(lost) > 0 {
+			return fmt.Errorf("%d rows are lost, among them %q", len(lost), lost[:min(len(lost), 20)])
 		}
-	}
-	must(t, err)
+		return nil
+	})
 	for row, times := range there {
 		if times != 1 {
 			t.Errorf("row %v is there %d times", row, times)
 		}
-	}
-	for _, row := range lost {
-		t.Errorf("%s was acknowledged and is lost", row)
 	}
 	n := 0
 	for _, list := range acknowledged {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -22,34 +23,41 @@ const killSchema = `{"schemaName":"kills",
 const killTable = `{"tableName":"kills","tableType":"REALTIME",
  "segmentsConfig":{"timeColumnName":"arrival","schemaName":"kills","replication":"1"},
  "tableIndexConfig":{"invertedIndexColumns":["department"],"streamConfigs":{
-  "streamType":"kafka","stream.kafka.topic.name":"kills","stream.kafka.broker.list":"%s",
+  "streamType":"kafka","stream.kafka.topic.name":"%s","stream.kafka.broker.list":"%s",
   "stream.kafka.decoder.class.name":"json","stream.kafka.consumer.prop.auto.offset.reset":"smallest",
   "realtime.segment.flush.threshold.rows":"15000","realtime.segment.flush.threshold.time":"8s"}},
  "ingestionConfig":{"transformConfigs":[{"columnName":"arrival","transformFunction":"__metadata$recordTimestamp"}]},
  "tenants":{},"metadata":{}}`
+
+// killTableConfig returns the config of the table "kills", which consumes a topic.
+func killTableConfig(topic Topic) string { return fmt.Sprintf(killTable, topic.Name, topic.Broker) }
+
+// createKillTable creates the table "kills" and its topic. edits are pairs of an old and a new
+// string to replace in the table's config.
+func createKillTable(t *testing.T, c *Cluster, edits ...string) Topic {
+	t.Helper()
+	topic := CreateTopic(t, 4)
+	must(t, c.Call(t.Context(), "POST", "/schemas", []byte(killSchema), nil))
+	must(t, c.Call(t.Context(), "POST", "/tables", []byte(strings.NewReplacer(edits...).Replace(killTableConfig(topic))), nil))
+	return topic
+}
 
 // TestKillLoop kills processes of every role with SIGKILL at random moments
 // while records flow in and queries run, then compares the table with what was
 // acknowledged to the producer: count, sum, and the offsets of each partition. No
 // count may be below an earlier one.
 func TestKillLoop(t *testing.T) {
-	t.Run("roles apart", func(t *testing.T) { killLoop(t, Up(t, 21000)) })
-	t.Run("standalone", func(t *testing.T) { killLoop(t, Up(t, 21200, "CLUSTER_LAYOUT=standalone")) })
+	t.Parallel()
+	t.Run("roles apart", func(t *testing.T) { t.Parallel(); killLoop(t, Up(t)) })
+	t.Run("standalone", func(t *testing.T) { t.Parallel(); killLoop(t, Up(t, Standalone)) })
 }
 
 func killLoop(t *testing.T, c *Cluster) {
-	const kills = 30
-	ctx := context.Background()
-	CreateTopic(t, c.Kafka, "kills", 4)
-	must(t, c.Call(ctx, "POST", "/schemas", []byte(killSchema), nil))
-	must(t, c.Call(ctx, "POST", "/tables", fmt.Appendf(nil, killTable, c.Kafka), nil))
-
+	kills := scale(16, 30)
 	var ledger Ledger
-	pctx, stop := context.WithCancel(ctx)
-	produced := make(chan error, 1)
-	go func() { produced <- Produce(pctx, c.Kafka, "kills", 3000, &ledger) }()
+	stopProducer := startProducer(t, createKillTable(t, c), 3000, &ledger)
 	var asked, failed atomic.Int64
-	go watchQueries(pctx, c, &ledger, &asked, &failed, t)
+	stopQueries := background(t, func(ctx context.Context) { watchQueries(ctx, c, &ledger, &asked, &failed, t) })
 
 	waitRows(t, c, 5000, time.Minute)
 	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))
@@ -61,8 +69,8 @@ func killLoop(t *testing.T, c *Cluster) {
 		c.Start(t, victim)
 		time.Sleep(time.Duration(rng.IntN(3000)) * time.Millisecond)
 	}
-	stop()
-	must(t, <-produced)
+	stopQueries()
+	stopProducer()
 	t.Logf("produced %d records; %d queries, %d failed", ledger.Records.Load(), asked.Load(), failed.Load())
 	verify(t, c, &ledger)
 }
@@ -96,16 +104,52 @@ func watchQueries(ctx context.Context, c *Cluster, l *Ledger, asked, failed *ato
 	}
 }
 
+// watchAvailability counts the rows of "kills" until stop is called. No query may fail, and the
+// count may never decrease.
+func watchAvailability(t *testing.T, c *Cluster, asked *atomic.Int64) (stop func()) {
+	return background(t, func(ctx context.Context) {
+		for last := int64(0); ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
+			var n int64
+			if err := c.Query(context.WithoutCancel(ctx), "SELECT count(*) FROM kills", &n); err != nil {
+				c.Errorf(t, "after %d queries: %v", asked.Load(), err)
+				continue
+			}
+			if n < last {
+				c.Errorf(t, "count(*) = %d after %d", n, last)
+			}
+			last = n
+			asked.Add(1)
+		}
+	})
+}
+
 func waitRows(t *testing.T, c *Cluster, want int64, limit time.Duration) {
 	t.Helper()
-	var n int64
-	var err error
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if err = c.Query(context.Background(), "SELECT count(*) FROM kills", &n); err == nil && n >= want {
-			return
+	waitCount(t, c, "SELECT count(*) FROM kills", want, limit)
+}
+
+// waitCount waits until a query returns a count of at least want.
+func waitCount(t *testing.T, c *Cluster, query string, want int64, limit time.Duration) {
+	t.Helper()
+	untilWithin(t, limit, fmt.Sprintf("%q returns at least %d", query, want), func() error {
+		var n int64
+		if err := c.Query(t.Context(), query, &n); err != nil || n >= want {
+			return err
 		}
-	}
-	t.Fatalf("count(*) is %d after %v, want at least %d (last error: %v)", n, limit, want, err)
+		return fmt.Errorf("it returns %d", n)
+	})
+}
+
+// waitProgress waits until clients have increased a counter by n.
+func waitProgress(t *testing.T, counter *atomic.Int64, n int64, limit time.Duration) {
+	t.Helper()
+	before := counter.Load()
+	untilWithin(t, limit, fmt.Sprintf("%d more statements succeed", n), func() error {
+		if done := counter.Load() - before; done < n {
+			return fmt.Errorf("%d have succeeded", done)
+		}
+		return nil
+	})
 }
 
 func verify(t *testing.T, c *Cluster, l *Ledger) {
@@ -131,12 +175,5 @@ func verify(t *testing.T, c *Cluster, l *Ledger) {
 		if rows != next {
 			t.Errorf("partition %d: %d rows, the stream has %d records", p, rows, next)
 		}
-	}
-}
-
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }

@@ -6,10 +6,8 @@ import (
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
-	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -23,25 +21,10 @@ type Ledger struct {
 	Next map[int32]int64
 }
 
-// CreateTopic creates a topic with a number of partitions.
-func CreateTopic(t *testing.T, broker, topic string, partitions int32) {
-	t.Helper()
-	cl, err := kgo.NewClient(kgo.SeedBrokers(broker))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
-	defer cancel()
-	if _, err := kadm.NewClient(cl).CreateTopic(ctx, partitions, 1, nil, topic); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // Produce sends records of the web-transactions kind at a rate per second
 // until ctx ends, and waits for every acknowledgement.
-func Produce(ctx context.Context, broker, topic string, rate int, l *Ledger) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(broker), kgo.DefaultProduceTopic(topic), kgo.ProducerLinger(5*time.Millisecond))
+func Produce(ctx context.Context, topic Topic, rate int, l *Ledger) error {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(topic.Broker), kgo.DefaultProduceTopic(topic.Name), kgo.ProducerLinger(5*time.Millisecond))
 	if err != nil {
 		return err
 	}

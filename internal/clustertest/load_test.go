@@ -43,7 +43,8 @@ type loads struct {
 
 // TestLoads loads, replaces and indexes tables while processes are killed.
 func TestLoads(t *testing.T) {
-	c := Up(t, 23000, "CLUSTER_KAFKA=none")
+	t.Parallel()
+	c := Up(t)
 	l := &loads{Cluster: c, t: t, rng: rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 1))}
 	for _, p := range c.Role("broker") {
 		l.brokers = append(l.brokers, p.Addresses["pg"])
@@ -73,11 +74,11 @@ func (l *loads) killLoop() {
 	if v, err := time.ParseDuration(os.Getenv("LOAD_KILLS")); err == nil {
 		limit = v // the long form
 	}
-	ctx, stop := context.WithCancel(l.t.Context())
-	var watchers sync.WaitGroup
+	var watchers []func(context.Context)
 	for _, pg := range l.brokers {
-		watchers.Go(func() { l.watch(ctx, pg) })
+		watchers = append(watchers, func(ctx context.Context) { l.watch(ctx, pg) })
 	}
+	stop := background(l.t, watchers...)
 	orders, now := NewOrders(1), Content{}
 	kills, runs, began := 0, 0, time.Now()
 	for i := 0; time.Since(began) < limit; i++ {
@@ -97,7 +98,6 @@ func (l *loads) killLoop() {
 		now = next
 	}
 	stop()
-	watchers.Wait()
 	l.t.Logf("%d runs of ingest, %d kills; %d queries, %d failed; at the end %+v", runs, kills, l.asked.Load(), l.failed.Load(), now)
 	if l.asked.Load() == l.failed.Load() {
 		l.t.Error("no query was answered")
@@ -137,23 +137,15 @@ func (l *loads) watch(ctx context.Context, pg string) {
 func (l *loads) settled(want Content) {
 	l.t.Helper()
 	for _, pg := range l.brokers {
-		var got Content
-		var err error
-		l.within(30*time.Second, func() bool {
-			err = queryOne(l.t.Context(), pg, "SELECT count(*), coalesce(sum(id), 0)::bigint FROM orders", &got.Rows, &got.Sum)
-			return err == nil && got == want
-		}, func() string { return fmt.Sprintf("broker %s shows %+v, want %+v; %v", pg, got, want, err) })
+		untilWithin(l.t, 30*time.Second, fmt.Sprintf("broker %s shows %+v", pg, want), func() error {
+			var got Content
+			err := queryOne(l.t.Context(), pg, "SELECT count(*), coalesce(sum(id), 0)::bigint FROM orders", &got.Rows, &got.Sum)
+			if err != nil || got == want {
+				return err
+			}
+			return fmt.Errorf("it shows %+v", got)
+		})
 	}
-}
-
-func (l *loads) within(limit time.Duration, ok func() bool, what func() string) {
-	l.t.Helper()
-	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
-		if ok() {
-			return
-		}
-	}
-	l.t.Fatal(what())
 }
 
 // command is a run of alluvium ingest.
@@ -225,9 +217,7 @@ func (l *loads) liveIndexes() {
 	must(l.t, queryOne(ctx, pg, byCity, &want))
 	l.uses(byCity, "by inverted", false)
 
-	qctx, stop := context.WithCancel(ctx)
-	var queries sync.WaitGroup
-	queries.Go(func() {
+	stop := background(l.t, func(qctx context.Context) {
 		for qctx.Err() == nil {
 			var got int64
 			if err := queryOne(qctx, pg, byCity, &got); err == nil && got != want {
@@ -249,12 +239,14 @@ func (l *loads) liveIndexes() {
 		Failed int      `json:"failureCount"`
 		Errors []string `json:"errors"`
 	}
-	l.within(time.Minute, func() bool {
+	untilWithin(l.t, time.Minute, "reload "+job+" is done", func() error {
 		err := l.Call(ctx, "GET", "/segments/segmentReloadStatus/"+job, nil, &state)
-		return err == nil && state.Total > 0 && state.Done == state.Total
-	}, func() string { return fmt.Sprintf("reload %s: %+v", job, state) })
+		if err != nil || state.Total > 0 && state.Done == state.Total {
+			return err
+		}
+		return fmt.Errorf("its status is %+v", state)
+	})
 	stop()
-	queries.Wait()
 	l.uses("SELECT count(*) FROM orders WHERE city = 'city 8'", "by inverted", true) // the other's results are kept
 	l.uses("SELECT count(*) FROM orders WHERE price BETWEEN 1000000 AND 100000000", "by range index", true)
 	l.uses("SELECT count(*) FROM orders WHERE city = 'city 35x'", "pruned by bloom filter", true)
@@ -294,19 +286,23 @@ func (l *loads) nothingLeft() {
 	dir := l.t.TempDir()
 	NewOrders(2).Write(l.t, dir, 30, 3000)
 	cmd, _ := l.command("--key", "abandoned", dir)
-	l.within(20*time.Second, func() bool { _, staged := l.loads(); return staged > 0 }, func() string { return "nothing is staged" })
+	untilWithin(l.t, 20*time.Second, "a segment is staged", func() error {
+		if status, staged := l.loads(); staged == 0 {
+			return fmt.Errorf("the loads are %v", status)
+		}
+		return nil
+	})
 	cmd.Process.Kill()
 	cmd.Wait()
 	must(l.t, l.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.load.expiry":"1s"}`), nil))
-	var want, objects, files []string
-	var status map[string]int
-	l.within(time.Minute, func() bool {
-		want = l.segments()
-		objects, files = l.stored()
-		status, _ = l.loads()
-		return status["OPEN"] == 0 && status["ABORTED"] > 0 && slices.Equal(want, objects) && slices.Equal(want, files)
-	}, func() string {
-		return fmt.Sprintf("%v; %d segments; left in the deep store %v, at servers %v", status, len(want), without(objects, want), without(files, want))
+	untilWithin(l.t, time.Minute, "the abandoned load is cleaned up", func() error {
+		want := l.segments()
+		objects, files := l.stored()
+		status, _ := l.loads()
+		if status["OPEN"] == 0 && status["ABORTED"] > 0 && slices.Equal(want, objects) && slices.Equal(want, files) {
+			return nil
+		}
+		return fmt.Errorf("%v; %d segments; left in the deep store %v, at servers %v", status, len(want), without(objects, want), without(files, want))
 	})
 }
 

@@ -15,35 +15,15 @@ import (
 // if each is ready at its new place before it leaves the old one. The leader is killed in
 // the middle.
 func TestMoves(t *testing.T) {
-	c := Up(t, 21600)
+	t.Parallel()
+	c := Up(t)
 	ctx := context.Background()
-	CreateTopic(t, c.Kafka, "kills", 4)
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.rebalance":"off"}`), nil))
-	must(t, c.Call(ctx, "POST", "/schemas", []byte(killSchema), nil))
-	must(t, c.Call(ctx, "POST", "/tables", fmt.Appendf(nil, killTable, c.Kafka), nil))
-
 	var ledger Ledger
-	pctx, stop := context.WithCancel(ctx)
-	produced := make(chan error, 1)
-	go func() { produced <- Produce(pctx, c.Kafka, "kills", 1000, &ledger) }()
+	stopProducer := startProducer(t, createKillTable(t, c), 1000, &ledger)
 	waitRows(t, c, 30000, 2*time.Minute)
 	var asked atomic.Int64
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		for last := int64(0); pctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-			var n int64
-			if err := c.Query(ctx, "SELECT count(*) FROM kills", &n); err != nil {
-				t.Errorf("after %d queries: %v", asked.Load(), err)
-				continue
-			}
-			if n < last {
-				t.Errorf("count(*) = %d after %d", n, last)
-			}
-			last = n
-			asked.Add(1)
-		}
-	}()
+	stopQueries := watchAvailability(t, c, &asked)
 
 	drained := c.Role("server")[0].Instance
 	held := func() int {
@@ -60,12 +40,12 @@ func TestMoves(t *testing.T) {
 			job.ID = job.JobID
 		}
 		during()
-		job.Status = "RUNNING"
-		for end := time.Now().Add(3 * time.Minute); job.Status == "RUNNING" && time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-			if err := c.Call(ctx, "GET", "/v1/jobs/"+job.ID, nil, &job); err != nil {
-				t.Logf("%s: %v", job.ID, err) // while there is no leader
+		untilWithin(t, 3*time.Minute, job.ID+" ends", func() error {
+			if err := c.Call(ctx, "GET", "/v1/jobs/"+job.ID, nil, &job); err != nil || job.Status != "RUNNING" {
+				return err
 			}
-		}
+			return fmt.Errorf("the job is %+v", job)
+		})
 		t.Logf("%s: %s %s after %d queries, %s holds %d segments", job.ID, job.Status, job.Error, asked.Load(), drained, held())
 		if job.Status != "DONE" {
 			t.Errorf("%s is %s: %s", job.ID, job.Status, job.Error)
@@ -75,16 +55,17 @@ func TestMoves(t *testing.T) {
 		t.Fatalf("%s holds nothing before it is drained", drained)
 	}
 	run("POST", "/v1/instances/"+drained+"/drain", func() { // another leader goes on with it
-		var o struct{ Leader string }
-		must(t, c.Call(ctx, "GET", "/v1/overview", nil, &o))
-		for _, p := range c.Role("controller") {
-			if p.Instance == o.Leader {
-				t.Logf("%s, which leads, is killed", p.Name)
-				c.Kill(t, p.Name)
-				defer c.Start(t, p.Name)
+		killed, err := c.Leader(ctx)
+		must(t, err)
+		t.Logf("%s, which leads, is killed", killed.Name)
+		c.Kill(t, killed.Name)
+		until(t, "another controller leads", func() error {
+			if leader, err := c.Leader(ctx); err != nil || leader.Name != killed.Name {
+				return err
 			}
-		}
-		time.Sleep(3 * time.Second)
+			return fmt.Errorf("%s still counts as the leader", killed.Name)
+		})
+		c.Start(t, killed.Name)
 	})
 	if n := held(); n > 0 {
 		t.Errorf("%d segments are left on the drained server", n)
@@ -94,8 +75,7 @@ func TestMoves(t *testing.T) {
 	if held() == 0 {
 		t.Error("the server got nothing back")
 	}
-	stop()
-	<-watched
-	must(t, <-produced)
+	stopQueries()
+	stopProducer()
 	verify(t, c, &ledger)
 }

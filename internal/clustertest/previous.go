@@ -33,13 +33,27 @@ func PreviousRelease(t *testing.T, root string) string {
 	if out, err := git("archive", "--output="+filepath.Join(tree, "tree.tar"), commit); err != nil {
 		t.Fatalf("git archive: %v\n%s", err, out)
 	}
-	build := exec.Command("sh", "-c", `tar xf tree.tar && mkdir -p "$1" && go build -trimpath -buildvcs=false -o "$2.new" -ldflags "-X github.com/alluviumdb/alluvium/internal/obs.Version=previous" ./cmd/alluvium && mv "$2.new" "$2"`,
-		"sh", filepath.Dir(program), program)
-	build.Dir = tree
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the release before (%s): %v\n%s", commit, err, out)
+	if out, err := exec.Command("tar", "-C", tree, "-xf", filepath.Join(tree, "tree.tar")).CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+	buildProgram(t, tree, program+".new", "previous", "")
+	if err := os.Rename(program+".new", program); err != nil {
+		t.Fatal(err)
 	}
 	return program
+}
+
+// buildProgram builds cmd/alluvium of a source tree. It passes linker flags only: the compiler
+// flags must come from the environment, as in `make build`, or nothing would hit the build cache.
+// Omitting the symbol table and DWARF makes linking faster.
+func buildProgram(t *testing.T, tree, output, version, ldflags string) {
+	t.Helper()
+	ldflags += " -s -w -X github.com/alluviumdb/alluvium/internal/obs.Version=" + version
+	build := exec.Command("go", "build", "-buildvcs=false", "-ldflags", strings.TrimSpace(ldflags), "-o", output, "./cmd/alluvium")
+	build.Dir = tree
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building release %s: %v\n%s", version, err, out)
+	}
 }
 
 // previousCommit reads the only line of a file that is no comment.

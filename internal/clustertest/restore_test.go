@@ -26,27 +26,26 @@ import (
 // makes a new cluster from what the deep store has: it holds exactly what was
 // produced, and goes on consuming.
 func TestRestore(t *testing.T) {
-	t.Run("standalone", func(t *testing.T) { restore(t, Up(t, 26000, "CLUSTER_LAYOUT=standalone")) })
-	t.Run("S3 under live streams", func(t *testing.T) { restoreLive(t, Up(t, 23200)) })
+	t.Parallel()
+	t.Run("standalone", func(t *testing.T) { t.Parallel(); restore(t, Up(t, Standalone)) })
+	t.Run("S3 under live streams", func(t *testing.T) { t.Parallel(); restoreLive(t, Up(t)) })
 }
 
 func restore(t *testing.T, c *Cluster) {
 	ctx := context.Background()
-	CreateTopic(t, c.Kafka, "kills", 4)
-	must(t, c.Call(ctx, "POST", "/schemas", []byte(killSchema), nil))
-	must(t, c.Call(ctx, "POST", "/tables", fmt.Appendf(nil, killTable, c.Kafka), nil))
+	topic := createKillTable(t, c)
 	var ledger Ledger
-	produce := func(d time.Duration) {
-		pctx, stop := context.WithTimeout(ctx, d)
-		defer stop()
-		must(t, Produce(pctx, c.Kafka, "kills", 3000, &ledger))
-	}
-	produce(25 * time.Second) // long enough for segments in every state
+	stop := startProducer(t, topic, 3000, &ledger)
+	// Segments should be in every state: each partition has ended two, and the first has just ended a third.
+	waitCount(t, c, "SELECT count(*) FROM system.segments WHERE table_name = 'kills' AND state <> 'CONSUMING'", 9, recoveryTimeout)
+	stop()
 	waitRows(t, c, ledger.Records.Load(), 2*time.Minute)
 
 	c.wipeAndRestore(t)
 	verify(t, c, &ledger)
-	produce(5 * time.Second)
+	stop = startProducer(t, topic, 3000, &ledger)
+	waitRows(t, c, ledger.Records.Load()+15_000, recoveryTimeout)
+	stop()
 	waitRows(t, c, ledger.Records.Load(), 2*time.Minute)
 	var n, sum int64
 	must(t, c.Query(ctx, "SELECT count(*), sum(price)::bigint FROM kills", &n, &sum))
@@ -63,17 +62,15 @@ const filesTable = `{"tableName":"files","schema":{"schemaName":"files","metricF
 // a clone and a backup among what is to come back.
 func restoreLive(t *testing.T, c *Cluster) {
 	ctx := context.Background()
-	CreateTopic(t, c.Kafka, "kills", 4)
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.tasks":"off"}`), nil)) // segments keep their names
-	must(t, c.Call(ctx, "POST", "/schemas", []byte(killSchema), nil))
-	must(t, c.Call(ctx, "POST", "/tables", fmt.Appendf(nil, killTable, c.Kafka), nil))
+	topic := createKillTable(t, c)
 	must(t, c.Call(ctx, "POST", "/tableConfigs", []byte(filesTable), nil))
 	var ledger Ledger
 	var written int64
 	live, stop := context.WithCancel(ctx)
 	defer stop()
 	var producers errgroup.Group
-	producers.Go(func() error { return Produce(live, c.Kafka, "kills", 2000, &ledger) })
+	producers.Go(func() error { return Produce(live, topic, 2000, &ledger) })
 	producers.Go(func() error { return putFiles(live, c.S3, &written) })
 
 	waitRows(t, c, 10_000, 2*time.Minute)
@@ -85,7 +82,12 @@ func restoreLive(t *testing.T, c *Cluster) {
 	must(t, c.Call(ctx, "POST", "/v1/tables/files/backup", []byte(`{"name":"before"}`), &backup))
 	before := c.checksums(t)
 	must(t, c.Call(ctx, "POST", "/v1/tables/kills/clone", []byte(`{"name":"twin"}`), &clone))
-	within(t, "the state in the deep store has the clone", func() bool { return strings.Contains(c.restore(t, "--dry-run"), "twin_REALTIME") })
+	untilWithin(t, time.Minute, "the state in the deep store has the clone", func() error {
+		if out := c.restore(t, "--dry-run"); !strings.Contains(out, "twin_REALTIME") {
+			return fmt.Errorf("a dry run of restore prints:\n%s", out)
+		}
+		return nil
+	})
 
 	c.wipeAndRestore(t)
 	must(t, c.Call(ctx, "POST", "/v1/backups/before/restore", []byte(`{"name":"again"}`), nil))
@@ -131,8 +133,12 @@ func putFiles(ctx context.Context, endpoint string, rows *int64) error {
 func (c *Cluster) holdsOnce(t *testing.T, table, column string, want int64) {
 	t.Helper()
 	var n, distinct int64
-	within(t, fmt.Sprintf("%s has %d rows", table, want), func() bool {
-		return c.Query(context.Background(), fmt.Sprintf("SELECT count(*), count(DISTINCT %s) FROM %s", column, table), &n, &distinct) == nil && distinct >= want
+	untilWithin(t, time.Minute, fmt.Sprintf("%s has %d rows", table, want), func() error {
+		err := c.Query(t.Context(), fmt.Sprintf("SELECT count(*), count(DISTINCT %s) FROM %s", column, table), &n, &distinct)
+		if err != nil || distinct >= want {
+			return err
+		}
+		return fmt.Errorf("it has %d rows, %d of them distinct", n, distinct)
 	})
 	if n != want {
 		t.Errorf("%s has %d rows, %d different ones; want %d", table, n, distinct, want)
@@ -199,13 +205,9 @@ func (c *Cluster) startGuest(t *testing.T, p Process) {
 		cmd.Env = c.env
 		started <- cmd.Run()
 	}()
-	var err error
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if err = c.Call(context.Background(), "POST", "/v1/controllers/"+url.PathEscape(p.Instance), nil, nil); err == nil {
-			must(t, <-started)
-			c.reload(t)
-			return
-		}
-	}
-	t.Fatalf("%s was not added: %v", p.Name, err)
+	untilWithin(t, time.Minute, p.Name+" is added", func() error {
+		return c.Call(t.Context(), "POST", "/v1/controllers/"+url.PathEscape(p.Instance), nil, nil)
+	})
+	must(t, <-started)
+	c.reload(t)
 }

@@ -26,18 +26,14 @@ type snapshotAnswer struct{ query, token, rows string }
 // are merged, and processes of every role are killed. Any broker gives the same for a snapshot,
 // until retention is over: then it says so.
 func TestSnapshots(t *testing.T) {
-	c, ctx := Up(t, 27600), context.Background()
-	CreateTopic(t, c.Kafka, "kills", 4)
+	t.Parallel()
+	c, ctx := Up(t), context.Background()
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.merge.age":"5s"}`), nil))
-	must(t, c.Call(ctx, "POST", "/schemas", []byte(killSchema), nil))
-	must(t, c.Call(ctx, "POST", "/tables", []byte(strings.Replace(fmt.Sprintf(killTable, c.Kafka), `"15000"`, `"800"`, 1)), nil))
+	topic := createKillTable(t, c, `"15000"`, `"800"`)
 	must(t, c.Call(ctx, "POST", "/schemas", []byte(insertSchema), nil))
 	must(t, c.Call(ctx, "POST", "/tables", fmt.Appendf(nil, insertTable, 2), nil))
 	var ledger Ledger
-	pctx, stop := context.WithCancel(ctx)
-	defer stop()
-	produced := make(chan error, 1)
-	go func() { produced <- Produce(pctx, c.Kafka, "kills", 500, &ledger) }()
+	startProducer(t, topic, 500, &ledger)
 	waitRows(t, c, 500, 2*time.Minute)
 
 	rng := rand.New(rand.NewPCG(uint64(time.Now().UnixNano()), 3))
@@ -50,7 +46,7 @@ func TestSnapshots(t *testing.T) {
 		case 1:
 			change = fmt.Sprintf("UPDATE written SET n = n + 1 WHERE n %% 13 = %d", rng.IntN(13))
 		}
-		until(t, "the change", func() error { return execOne(ctx, c, rng, change) })
+		until(t, change+" succeeds", func() error { return execOne(ctx, c, rng, change) })
 		if round%10 == 9 {
 			must(t, c.Call(ctx, "POST", "/tables/written/forceCommit", nil, nil))
 		}
@@ -60,7 +56,7 @@ func TestSnapshots(t *testing.T) {
 			c.Kill(t, victim)
 			c.Start(t, victim)
 		}
-		until(t, "an answer with its snapshot", func() error {
+		until(t, "a query returns a result and its snapshot", func() error {
 			a := snapshotAnswer{query: snapshotQueries[round%len(snapshotQueries)]}
 			conn, err := connect(ctx, brokerAddr(c, rng))
 			if err != nil {
@@ -85,7 +81,7 @@ func TestSnapshots(t *testing.T) {
 	}
 	must(t, c.Call(ctx, "POST", "/cluster/configs", []byte(`{"alluvium.snapshot.retention":"1s"}`), nil))
 	old := &taken[0] // of a table whose first segments were merged since
-	until(t, "the end of the first snapshot", func() error {
+	until(t, "the first snapshot expires", func() error {
 		var rows string
 		err := c.Query(ctx, old.query+" AS OF SNAPSHOT '"+old.token+"'", &rows)
 		if err != nil && strings.Contains(err.Error(), sqlerr.SnapshotTooOld) && strings.Contains(err.Error(), "snapshot too old") {
@@ -93,8 +89,6 @@ func TestSnapshots(t *testing.T) {
 		}
 		return fmt.Errorf("it gives %q, %v", rows, err)
 	})
-	stop()
-	must(t, <-produced)
 }
 
 func brokerAddr(c *Cluster, rng *rand.Rand) string {
@@ -115,24 +109,10 @@ func execOne(ctx context.Context, c *Cluster, rng *rand.Rand, sql string) error 
 func checkSnapshot(t *testing.T, c *Cluster, rng *rand.Rand, a *snapshotAnswer) {
 	t.Helper()
 	rows := ""
-	until(t, "the answer of a snapshot", func() error {
+	until(t, "a query as of a snapshot succeeds", func() error {
 		return queryOne(context.Background(), brokerAddr(c, rng), a.query+" AS OF SNAPSHOT '"+a.token+"'", &rows)
 	})
 	if rows != a.rows {
 		t.Fatalf("%s: the snapshot has %s, and had %s", a.query, rows, a.rows)
-	}
-}
-
-// until tries again while processes are away.
-func until(t *testing.T, what string, f func() error) {
-	t.Helper()
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(200 * time.Millisecond) {
-		err := f()
-		if err == nil {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("%s: %v", what, err)
-		}
 	}
 }

@@ -4,13 +4,12 @@ package clustertest
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -22,48 +21,48 @@ const (
 	oldFragments = "-X github.com/alluviumdb/alluvium/query/plan.knownCap=1"
 )
 
-func buildRelease(t *testing.T, root, dir, name, ldflags string) string {
+// buildRelease links this tree under another version. The path is the same in every run, so that
+// the go command skips the link when the program is up to date.
+func buildRelease(t *testing.T, name, ldflags string) string {
 	t.Helper()
-	path := filepath.Join(dir, name)
-	cmd := exec.Command("go", "build", "-ldflags", ldflags+" -X github.com/alluviumdb/alluvium/internal/obs.Version="+name, "-o", path, "./cmd/alluvium")
-	cmd.Dir = root
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("building %s: %v\n%s", name, err, out)
-	}
+	root := repositoryRoot(t)
+	path := filepath.Join(root, ".tools/releases", name)
+	buildProgram(t, root, path, name, ldflags)
 	return path
 }
 
-// install kills a process and starts it with another program.
-func (c *Cluster) install(t *testing.T, name, program string, ready bool) {
+// setProgram changes the program that the next start of a process runs.
+func (c *Cluster) setProgram(t *testing.T, name, program string) {
 	t.Helper()
 	file := filepath.Join(c.Dir, name, "cmd")
 	raw, err := os.ReadFile(file)
 	must(t, err)
 	_, args, _ := strings.Cut(strings.TrimSpace(string(raw)), " ")
 	must(t, os.WriteFile(file, []byte(program+" "+args+"\n"), 0o600))
-	pid, err := os.ReadFile(filepath.Join(c.Dir, name, "pid")) // of the last start, ready or not
-	must(t, err)
-	n, err := strconv.Atoi(strings.TrimSpace(string(pid)))
-	must(t, err)
-	must(t, syscall.Kill(n, syscall.SIGKILL))
+}
+
+// install kills a process and starts it with another program. If ready is false, the process is
+// not expected to become ready.
+func (c *Cluster) install(t *testing.T, name, program string, ready bool) {
+	t.Helper()
+	c.setProgram(t, name, program)
+	c.Kill(t, name)
 	if ready {
 		c.Start(t, name)
 		return
 	}
-	cmd := exec.Command(filepath.Join(c.Root, "scripts/cluster.sh"), "start", name)
-	cmd.Env = c.env
-	cmd.Run() // it does not become ready, which the script reports
+	c.script(t, "spawn", name)
+	c.reload(t)
 }
 
 // TestUpgrade runs two releases in one cluster: commands that an old controller
 // does not know wait for it, one that is put back to an old release says what it
 // needs, and a server that does not understand a query is passed over.
 func TestUpgrade(t *testing.T) {
-	dir := t.TempDir()
-	root, err := filepath.Abs("../..")
-	must(t, err)
-	old, today := buildRelease(t, root, dir, "release-1", oldCommands), buildRelease(t, root, dir, "release-2", "")
-	c := Up(t, 24100, "CLUSTER_KAFKA=none", "ALLUVIUM_BIN="+old)
+	// The builds come before t.Parallel, so that the linker does not starve running clusters.
+	oldest, old, today := buildRelease(t, "release-0", oldFragments), buildRelease(t, "release-1", oldCommands), buildRelease(t, "release-2", "")
+	t.Parallel()
+	c := Up(t, "ALLUVIUM_BIN="+old)
 	must(t, c.Call(t.Context(), "POST", "/schemas", []byte(ordersSchema), nil))
 	must(t, c.Call(t.Context(), "POST", "/tables", []byte(strings.Replace(ordersTable, "%s", "", 1)), nil))
 
@@ -92,24 +91,31 @@ func TestUpgrade(t *testing.T) {
 	waits("controller-0", "controller-1", "controller-2")
 	c.install(t, "controller-0", today, true)
 	c.install(t, "controller-1", today, true)
-	within(t, "the upgraded controllers are registered", func() bool {
+	untilWithin(t, time.Minute, "the upgraded controllers are registered", func() error {
 		var refused *RefusedError
-		return errors.As(newer(), &refused) && !strings.Contains(refused.Body, c.process(t, "controller-1").Instance) &&
-			!strings.Contains(refused.Body, c.process(t, "controller-0").Instance)
+		err := newer()
+		if errors.As(err, &refused) && !strings.Contains(refused.Body, c.process(t, "controller-1").Instance) &&
+			!strings.Contains(refused.Body, c.process(t, "controller-0").Instance) {
+			return nil
+		}
+		return fmt.Errorf("the new command returns %v", err)
 	})
 	waits("controller-2")
 	c.install(t, "controller-2", today, true)
-	within(t, "all know the command", func() bool { return newer() == nil })
+	untilWithin(t, time.Minute, "all know the command", newer)
 
 	c.install(t, "controller-2", old, false)
-	within(t, "the old release says what it needs", func() bool {
+	untilWithin(t, time.Minute, "the old release says what it needs", func() error {
 		var refused *RefusedError
 		err := call(t.Context(), "GET", "http://"+c.process(t, "controller-2").Addresses["http"]+"/health", nil, nil)
-		return errors.As(err, &refused) && strings.Contains(refused.Body, "needs release release-2 or a newer one")
+		if errors.As(err, &refused) && strings.Contains(refused.Body, "needs release release-2 or a newer one") {
+			return nil
+		}
+		return fmt.Errorf("its health check returns %v", err)
 	})
 	must(t, c.Call(t.Context(), "POST", "/cluster/configs", []byte(`{"alluvium.load.expiry":"1h"}`), nil)) // the others go on
 	c.install(t, "controller-2", today, true)
-	c.queriesOldServers(t, buildRelease(t, root, dir, "release-0", oldFragments))
+	c.queriesOldServers(t, oldest)
 }
 
 // queriesOldServers puts all servers back to a release that does not understand
@@ -125,24 +131,20 @@ func (c *Cluster) queriesOldServers(t *testing.T, old string) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	var n int
-	within(t, "the rows are there", func() bool {
-		return c.Query(t.Context(), "select count(*) from orders where price > 1", &n) == nil && n == 2
+	untilWithin(t, time.Minute, "both rows are there", func() error {
+		if err := c.Query(t.Context(), "select count(*) from orders where price > 1", &n); err != nil || n == 2 {
+			return err
+		}
+		return fmt.Errorf("the table has %d rows", n)
 	})
 	for _, p := range c.Role("server") {
 		c.install(t, p.Name, old, true)
 	}
-	within(t, "the error names the old release", func() bool {
+	untilWithin(t, time.Minute, "the error names the old release", func() error {
 		err := c.Query(t.Context(), "select count(*) from orders where price > 2", &n)
-		return err != nil && strings.Contains(err.Error(), "0A000") && strings.Contains(err.Error(), "release release-0")
-	})
-}
-
-func within(t *testing.T, what string, ok func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-		if ok() {
-			return
+		if err != nil && strings.Contains(err.Error(), "0A000") && strings.Contains(err.Error(), "release release-0") {
+			return nil
 		}
-	}
-	t.Fatalf("not within a minute: %s", what)
+		return fmt.Errorf("the query returns %d, %v", n, err)
+	})
 }

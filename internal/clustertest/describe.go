@@ -1,0 +1,47 @@
+package clustertest
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+const (
+	// describedBytes bounds each section of a description: a response, or the tail of a log.
+	describedBytes = 6000
+	// describeTimeout bounds the requests for a description, since the cluster may be hung.
+	describeTimeout = 10 * time.Second
+)
+
+// describe returns the state of the cluster as its controllers report it, and the tail of the log
+// of every process.
+func (c *Cluster) describe() string {
+	ctx, cancel := context.WithTimeout(context.Background(), describeTimeout)
+	defer cancel()
+	paths := []string{"/v1/status", "/v1/instances", "/v1/jobs"}
+	var list struct{ Tables []string }
+	if c.Call(ctx, "GET", "/tables", nil, &list) == nil {
+		for _, table := range list.Tables {
+			paths = append(paths, "/v1/tables/"+table+"/consuming", "/v1/tables/"+table+"/segments?faulty=true")
+		}
+	}
+	var out strings.Builder
+	for _, path := range paths {
+		var body json.RawMessage
+		if err := c.Call(ctx, "GET", path, nil, &body); err != nil {
+			body = []byte(err.Error())
+		}
+		fmt.Fprintf(&out, "== GET %s\n%s\n", path, body[:min(len(body), describedBytes)])
+	}
+	logs, _ := filepath.Glob(filepath.Join(c.Dir, "*", "log")) // also of processes that never were ready
+	for _, name := range logs {
+		if raw, err := os.ReadFile(name); err == nil {
+			fmt.Fprintf(&out, "== log of %s\n%s\n", filepath.Base(filepath.Dir(name)), raw[max(len(raw)-describedBytes, 0):])
+		}
+	}
+	return out.String()
+}

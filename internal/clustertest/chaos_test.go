@@ -156,12 +156,14 @@ func (w *watcher) suffer(t *testing.T, f fault, rng *rand.Rand) {
 func (w *watcher) whole(t *testing.T) {
 	t.Helper()
 	until(t, "every segment has two replicas", func() error {
+		var segments int64
 		var lacking string
-		err := w.c.Query(t.Context(), "SELECT coalesce(string_agg(segment_name, ' '), '') FROM system.segments WHERE table_name = 'kills' AND online_replicas < 2", &lacking)
-		if err != nil || lacking == "" {
+		err := w.c.Query(t.Context(), `SELECT count(*), coalesce(string_agg(segment_name, ' ') FILTER (WHERE online_replicas < 2), '')
+			FROM system.segments WHERE table_name = 'kills_REALTIME'`, &segments, &lacking)
+		if err != nil || segments > 0 && lacking == "" {
 			return err
 		}
-		return fmt.Errorf("after %s, these have fewer: %s", *w.now.Load(), lacking)
+		return fmt.Errorf("after %s, of %d segments these have fewer: %s", *w.now.Load(), segments, lacking)
 	})
 }
 

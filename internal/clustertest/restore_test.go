@@ -36,8 +36,9 @@ func restore(t *testing.T, c *Cluster) {
 	topic := createKillTable(t, c)
 	var ledger Ledger
 	stop := startProducer(t, topic, 3000, &ledger)
-	// Segments should be in every state: each partition has ended two, and the first has just ended a third.
-	waitCount(t, c, "SELECT count(*) FROM system.segments WHERE table_name = 'kills' AND state <> 'CONSUMING'", 9, recoveryTimeout)
+	// Segments should be in every state: each partition has ended about two, and one has only just
+	// ended another.
+	waitCount(t, c, "SELECT count(*) FROM system.segments WHERE table_name = 'kills_REALTIME' AND state <> 'CONSUMING'", 9, recoveryTimeout)
 	stop()
 	waitRows(t, c, ledger.Records.Load(), 2*time.Minute)
 

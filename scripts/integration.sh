@@ -107,10 +107,7 @@ suite_peers() {
 }
 
 # Clusters of real processes that are killed, upgraded, restored and partitioned.
-suite_cluster() {
-  CLUSTER_S3=versitygw go_test -timeout 35m -v \
-    -run 'TestKillLoop|TestKillsDuringInserts|TestLoads|TestUpgrade|TestRollingUpgrade|TestRestore|TestMoves|TestMerges|TestSnapshots|TestChangingRows|TestAutoscaling|TestExamplesThroughKills|TestChaos' ./internal/clustertest
-}
+suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/clustertest; }
 
 [ $# -gt 0 ] || set -- "${all_suites[@]}"
 for suite; do

@@ -1,10 +1,11 @@
-package webtransactions
+package webtransactions_test
 
 import (
 	"context"
 	"testing"
 	"time"
 
+	webtransactions "github.com/alluviumdb/alluvium/examples/web-transactions"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/ingest/stream"
@@ -15,7 +16,7 @@ import (
 // table puts the example's table together; the documents give no warnings.
 func table(t *testing.T, config []byte) *schema.Table {
 	t.Helper()
-	s, warnings, err := schema.ParsePinotSchema(SchemaJSON())
+	s, warnings, err := schema.ParsePinotSchema(webtransactions.SchemaJSON())
 	if err != nil || len(warnings) > 0 {
 		t.Fatal(err, warnings)
 	}
@@ -35,10 +36,10 @@ func table(t *testing.T, config []byte) *schema.Table {
 }
 
 func TestDocuments(t *testing.T) {
-	if got := table(t, TableJSON("10.0.0.1:1234")).Config.Stream.Properties["stream.kafka.broker.list"]; got != "10.0.0.1:1234" {
+	if got := table(t, webtransactions.TableJSON("10.0.0.1:1234")).Config.Stream.Properties["stream.kafka.broker.list"]; got != "10.0.0.1:1234" {
 		t.Errorf("broker %q", got)
 	}
-	props := table(t, KinesisTableJSON("http://10.0.0.1:99", "eu-west-1")).Config.Stream.Properties
+	props := table(t, webtransactions.KinesisTableJSON("http://10.0.0.1:99", "eu-west-1")).Config.Stream.Properties
 	if props["endpoint"] != "http://10.0.0.1:99" || props["region"] != "eu-west-1" {
 		t.Errorf("%v", props)
 	}
@@ -46,7 +47,7 @@ func TestDocuments(t *testing.T) {
 
 // TestEventsFitTheSchema decodes generated events: none is refused.
 func TestEventsFitTheSchema(t *testing.T) {
-	tab := table(t, TableJSON("h:1"))
+	tab := table(t, webtransactions.TableJSON("h:1"))
 	dec, err := decode.New(tab.Config.Stream.Decoder, tab.Schema, decode.Options{TimeColumn: tab.Config.TimeColumn})
 	if err != nil {
 		t.Fatal(err)

@@ -25,15 +25,17 @@ export CGO_ENABLED ?= 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS 2> /dev/null) -trimpath
 
 # These dependencies are expensive to optimize, and neither queries nor ingestion spend time in them:
-# they are unused (imported by pqarrow and Arrow), or do a little work per network round trip.
+# they are linked but unused, parse configuration, or do a little work per network round trip.
 # Releases optimize everything.
-UNOPTIMIZED := github.com/apache/arrow/go/v17/arrow/compute/... github.com/apache/arrow/go/v17/arrow/flight/... \
-	github.com/goccy/go-json/... github.com/bufbuild/protocompile/... github.com/go-ldap/... \
-	$(patsubst %,github.com/aws/aws-sdk-go-v2/service/%,s3 kms sqs sts sso ssooidc signin)
+UNOPTIMIZED := \
+	$(addprefix apache/arrow/go/v17/arrow/,compute/... flight/... scalar) goccy/go-json/... \
+	$(addprefix aws/aws-sdk-go-v2/service/,s3/... kms/... sqs/... sts/... sso/... ssooidc/... signin/...) \
+	aws/aws-sdk-go-v2/config aws/aws-sdk-go-v2/credentials/... bufbuild/protocompile/... go-ldap/... \
+	prometheus/procfs/... spf13/... twmb/franz-go/pkg/kadm
 
 # DEBUG=1 keeps symbols and DWARF for debuggers and perf. Stack traces and pprof work without them.
 ifndef DEBUG
-GOFLAGS += -gcflags=all=-dwarf=false $(patsubst %,'-gcflags=%=-dwarf=false -N -l',$(UNOPTIMIZED))
+GOFLAGS += -gcflags=all=-dwarf=false $(patsubst %,'-gcflags=github.com/%=-dwarf=false -N -l',$(UNOPTIMIZED))
 STRIP := -s -w
 endif
 
@@ -45,12 +47,12 @@ FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 # `make lint` runs vet, which on an empty cache would analyze every dependency.
 GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
-.PHONY: build run modules bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
+.PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
 	chaos vulncheck nightly docs release image deploy-check cluster-up cluster-down generate clean
 
-# The console and the Go modules are downloaded at the same time.
+# Part of the standard library compiles while the Go modules and the console's packages download.
 build:
-	@$(MAKE) --silent --no-print-directory -j2 ui modules
+	@$(MAKE) --silent --no-print-directory -j3 ui modules stdlib
 	@$(FAST_GC) scripts/build.sh $(BIN) "$(STRIP)"
 
 run: build
@@ -58,6 +60,9 @@ run: build
 
 modules:
 	@$(GO) list -deps ./cmd/alluvium 2>&1 > /dev/null | awk '!/^go: downloading/ { print } /^go: downloading/ && !n++ { print "Downloading Go modules" }'
+
+stdlib:
+	@$(FAST_GC) $(GO) build net/http
 
 bench-tools: build
 	@$(FAST_GC) $(GO) build -ldflags "$(STRIP)" -o bin/alluvium-bench ./cmd/alluvium-bench
@@ -88,10 +93,10 @@ ui-shots: build
 	UI_SHOTS=$(CURDIR)/docs/ui scripts/console-check.sh $$(mktemp -d)
 
 # The fast tests of every package.
-test: ui-test
+test: ui
 	$(GO_TEST) -short $(PKGS)
 
-# The fast and the slow tests.
+# The fast and the slow tests, and the type check and unit tests of the console.
 test-all: ui-test
 	$(GO_TEST) -timeout 20m $(PKGS)
 

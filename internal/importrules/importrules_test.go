@@ -40,6 +40,7 @@ var rules = []rule{
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
 	{"internal/testutil", nil},
+	{"internal/testutil/codecs", []string{"api/...", "internal/audit"}},
 	{"internal/obs", nil},
 	{"internal/auth", nil},
 	{"internal/certs", nil},

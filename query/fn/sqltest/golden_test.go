@@ -1,4 +1,8 @@
-package fn_test
+// Package sqltest tests the functions of package fn through SQL expressions.
+//
+// It is not an external test of fn, because the go command would then compile the planner and the
+// operators a second time against the test build of fn.
+package sqltest
 
 import (
 	"bufio"

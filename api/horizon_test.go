@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// commitTimes are those of commits 1, 2, …
+// commitTimes holds the time of each commit, starting with commit 1.
 type commitTimes []time.Time
 
 func (c commitTimes) CommitAt(micros int64) uint64 {

@@ -108,14 +108,14 @@ func testForceCommit(t *testing.T) {
 	c := newCluster(t, 1, 1000, "")
 	c.add(0, 0, 100)
 	c.holds(100)
-	var job struct{ ForceCommitJobId string }
+	var job struct{ ForceCommitJobID string }
 	c.ask("POST", "/tables/events/forceCommit", "", &job)
 	eventually(t, "the segment is committed", func() bool {
 		var s struct {
 			TotalSegmentsToBeCommitted       int
 			NumberOfSegmentsYetToBeCommitted int
 		}
-		c.ask("GET", "/tables/forceCommitStatus/"+job.ForceCommitJobId, "", &s)
+		c.ask("GET", "/tables/forceCommitStatus/"+job.ForceCommitJobID, "", &s)
 		return s.TotalSegmentsToBeCommitted == 1 && s.NumberOfSegmentsYetToBeCommitted == 0
 	})
 	c.add(0, 100, 10)

@@ -150,7 +150,7 @@ func (t *Table) identity(c *pg.AlterTableCmd, f *schema.Field) error {
 		if d.Defname != "generated" {
 			return sqlerr.Unsupported("changing the sequence of an identity column").WithHint("ALTER SEQUENCE changes it by its name.")
 		}
-		f.Identity = identities[string(rune(d.Arg.GetInteger().GetIval()))]
+		f.Identity = identities[string(d.Arg.GetInteger().GetIval())]
 	}
 	return nil
 }

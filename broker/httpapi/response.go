@@ -113,23 +113,23 @@ func describe(cols []plan.OutCol) dataSchema {
 }
 
 func (r *response) addStats(st session.LeafStats) {
-	r.NumDocsScanned = int64(st.DocsScanned)
-	r.TotalDocs = int64(st.TotalDocs)
-	r.NumEntriesScannedInFilter = int64(st.EntriesScannedInFilter)
-	r.NumEntriesScannedPostFilter = int64(st.EntriesScannedPostFilter)
+	r.NumDocsScanned = st.DocsScanned
+	r.TotalDocs = st.TotalDocs
+	r.NumEntriesScannedInFilter = st.EntriesScannedInFilter
+	r.NumEntriesScannedPostFilter = st.EntriesScannedPostFilter
 	r.NumServersQueried, r.NumServersResponded = st.ServersQueried, st.ServersResponded
 	if st.ServersQueried == 0 && len(st.Missing) == 0 {
 		// No segment could match, or the answer was at hand. Trino takes an answer of no server for a failure.
 		r.NumServersQueried, r.NumServersResponded = 1, 1
 	}
-	r.NumSegmentsQueried = int64(st.SegmentsQueried)
-	r.NumSegmentsProcessed = int64(st.SegmentsProcessed)
-	r.NumSegmentsMatched = int64(st.SegmentsMatched)
-	r.NumConsumingSegmentsQueried = int64(st.ConsumingQueried)
-	r.NumConsumingSegmentsProcessed = int64(st.ConsumingProcessed)
-	r.NumConsumingSegmentsMatched = int64(st.ConsumingMatched)
+	r.NumSegmentsQueried = st.SegmentsQueried
+	r.NumSegmentsProcessed = st.SegmentsProcessed
+	r.NumSegmentsMatched = st.SegmentsMatched
+	r.NumConsumingSegmentsQueried = st.ConsumingQueried
+	r.NumConsumingSegmentsProcessed = st.ConsumingProcessed
+	r.NumConsumingSegmentsMatched = st.ConsumingMatched
 	r.NumSegmentsPrunedByBroker = int64(st.PrunedByBroker)
-	r.NumSegmentsPrunedByServer = int64(st.SegmentsPruned)
+	r.NumSegmentsPrunedByServer = st.SegmentsPruned
 	if st.ConsumingQueried > 0 {
 		r.MinConsumingFreshnessTimeMs = st.MinConsumingFreshnessMillis
 	}

@@ -70,7 +70,7 @@ func stored(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 
 // inColumn says of which column an error is.
 func inColumn(err error, f *schema.Field) error {
-	e, ok := err.(*sqlerr.Error)
+	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
 	if !ok || e.Detail != "" {
 		return err
 	}

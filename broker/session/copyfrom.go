@@ -278,7 +278,7 @@ func (c *CopyIn) blame(src *column.Batch, err error) error {
 
 // at says in which line and column of the input an error is.
 func (c *CopyIn) at(err error, line int32, f *copyField, value []byte) error {
-	e, ok := err.(*sqlerr.Error)
+	e, ok := err.(*sqlerr.Error) //nolint:errorlint // annotating a wrapped error would drop its wrapper
 	if !ok {
 		return err
 	}

@@ -143,7 +143,7 @@ func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.
 	defer rows.Close()
 	for {
 		b, err := rows.Next(c.r.ctx)
-		if err == io.EOF {
+		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
 			return nil
 		}
 		if err != nil {

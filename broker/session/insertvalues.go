@@ -167,7 +167,7 @@ func (x *valueBinder) constant(f *schema.Field, c *pg.A_Const) (v column.Value, 
 
 // placed says where in the statement an error is.
 func placed(err error, loc int) error {
-	if e, ok := err.(*sqlerr.Error); ok && e.Position == 0 {
+	if e, ok := err.(*sqlerr.Error); ok && e.Position == 0 { //nolint:errorlint // annotating a wrapped error would drop its wrapper
 		own := *e
 		return own.At(loc)
 	}

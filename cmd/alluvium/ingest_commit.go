@@ -155,7 +155,7 @@ var copyEscapes = strings.NewReplacer(`\`, `\\`, "\t", `\t`, "\n", `\n`, "\r", `
 func writeCopy(ctx context.Context, out *bufio.Writer, r file.Reader, format *fn.Context) error {
 	for {
 		b, err := r.Next(ctx)
-		if err == io.EOF {
+		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
 			return nil
 		}
 		if err != nil {

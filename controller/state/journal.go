@@ -71,7 +71,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 		}
 		cmd := &pb.Command{}
 		if err := proto.Unmarshal(rec.GetEntry().GetCommand(), cmd); err != nil || rec.GetEntry() == nil {
-			return nil, fmt.Errorf("%w: an entry that is no command: %v", ErrSnapshot, err)
+			return nil, fmt.Errorf("%w: an entry that is no command: %w", ErrSnapshot, err)
 		}
 		index := rec.GetEntry().Index
 		if index <= s.Index {

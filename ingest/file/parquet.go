@@ -242,7 +242,7 @@ func leavesOf(s *pq.Schema) (leaves []leaf, groups map[string]*nestedColumn) {
 			l.nested = nestedPath(c.SchemaNode(), path)
 		}
 		for k := 1; k < len(path); k++ {
-			name := parquet.ColumnPath(path[:k]).String()
+			name := path[:k].String()
 			if groups[name] == nil {
 				groups[name] = &nestedColumn{keys: path[:k]}
 			}

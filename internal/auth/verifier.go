@@ -112,7 +112,7 @@ func ParseVerifier(verifier string) (scram.StoredCredentials, error) {
 	stored, err2 := base64.StdEncoding.DecodeString(stored64)
 	server, err3 := base64.StdEncoding.DecodeString(server64)
 	if err := errors.Join(err1, err2, err3); err != nil {
-		return none, fmt.Errorf("%w: %v", ErrBadVerifier, err)
+		return none, fmt.Errorf("%w: %w", ErrBadVerifier, err)
 	}
 	if len(salt) == 0 || len(stored) != sha256.Size || len(server) != sha256.Size {
 		return none, ErrBadVerifier

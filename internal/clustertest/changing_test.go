@@ -4,6 +4,7 @@ package clustertest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -67,7 +68,7 @@ func upsets(t *testing.T, c *Cluster, round int, tables []string) []func() {
 		until(t, method+" "+path+" succeeds", func() error {
 			var refused *RefusedError
 			err := c.Call(context.Background(), method, path, body, nil)
-			if asRefused(err, &refused) && refused.Status == http.StatusConflict { // it is under way, or there is nothing to do
+			if errors.As(err, &refused) && refused.Status == http.StatusConflict { // it is under way, or there is nothing to do
 				return nil
 			}
 			return err

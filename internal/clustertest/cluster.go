@@ -249,7 +249,7 @@ func (c *Cluster) Call(ctx context.Context, method, path string, body []byte, ou
 	for _, p := range c.Role("controller") {
 		last = call(ctx, method, "http://"+p.Addresses["http"]+path, body, out)
 		var refused *RefusedError
-		if last == nil || asRefused(last, &refused) {
+		if last == nil || errors.As(last, &refused) {
 			return last
 		}
 	}
@@ -263,14 +263,6 @@ type RefusedError struct {
 }
 
 func (e *RefusedError) Error() string { return fmt.Sprintf("HTTP %d: %s", e.Status, e.Body) }
-
-func asRefused(err error, target **RefusedError) bool {
-	r, ok := err.(*RefusedError)
-	if ok {
-		*target = r
-	}
-	return ok
-}
 
 func call(ctx context.Context, method, url string, body []byte, out any) error {
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(body))

@@ -155,7 +155,7 @@ func (w *writer) Close() error {
 			w.err = errFinished
 		}
 	}
-	if w.err == errFinished {
+	if errors.Is(w.err, errFinished) {
 		return nil
 	}
 	return w.err

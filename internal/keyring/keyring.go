@@ -258,7 +258,9 @@ func (k *key) inTurn(ctx context.Context, call func(context.Context)) error {
 var errSlow = errors.New("the keeper of the key takes too long")
 
 // abandoned tells that a call ended because its caller left, which says nothing of the key.
-func abandoned(ctx context.Context) bool { return ctx.Err() != nil && context.Cause(ctx) != errSlow }
+func abandoned(ctx context.Context) bool {
+	return ctx.Err() != nil && !errors.Is(context.Cause(ctx), errSlow)
+}
 
 // unwrap asks for one data key. That the keeper refuses it says nothing of the others: an alias may have moved.
 func (r *Ring) unwrap(ctx context.Context, k *key, wrapped []byte) {

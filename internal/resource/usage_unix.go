@@ -25,5 +25,5 @@ func DiskBytes(dir string) (used, total uint64) {
 		return 0, 0
 	}
 	size := uint64(s.Bsize)
-	return (uint64(s.Blocks) - uint64(s.Bfree)) * size, (uint64(s.Blocks) - uint64(s.Bfree) + uint64(s.Bavail)) * size
+	return (uint64(s.Blocks) - uint64(s.Bfree)) * size, (uint64(s.Blocks) - uint64(s.Bfree) + uint64(s.Bavail)) * size //nolint:unconvert // the field types differ between systems
 }

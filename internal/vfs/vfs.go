@@ -107,7 +107,7 @@ func ReadFile(fsys FS, name string) ([]byte, error) {
 		return nil, err
 	}
 	b := make([]byte, size)
-	if n, err := f.ReadAt(b, 0); err != nil && err != io.EOF {
+	if n, err := f.ReadAt(b, 0); err != nil && err != io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
 		return b[:n], err
 	}
 	return b, nil

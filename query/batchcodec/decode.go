@@ -30,7 +30,7 @@ func Decode(data []byte) (b *column.Batch, err error) {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if !r.Next() {
-		return nil, fmt.Errorf("%w: no record: %v", ErrMalformed, r.Err())
+		return nil, fmt.Errorf("%w: no record: %v", ErrMalformed, r.Err()) //nolint:errorlint // r.Err() is nil if the stream is empty
 	}
 	return decodeRecord(r.Record(), len(data))
 }

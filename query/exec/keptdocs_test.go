@@ -55,7 +55,7 @@ func testKeptPartners(t *testing.T, values int) {
 						want := 0
 						for i := range rows {
 							has := !vec.IsNull(i) && key(i)%int64(step) == 0
-							want += b2int(has == (kind == plan.JoinSemi))
+							want += b2i(has == (kind == plan.JoinSemi))
 						}
 						cols := []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int32}}
 						k := &plan.ColRef{Index: 0, Name: "k", Typ: schema.Int32}
@@ -98,7 +98,7 @@ func TestDocumentsOfOtherMasksAreNotKept(t *testing.T) {
 					key = 1
 				}
 				v.Append(column.IntValue(schema.Int32, int64(key)))
-				want += b2int(key%3 == 0 && i < rows-1)
+				want += b2i(key%3 == 0 && i < rows-1)
 			}
 			seg := testseg.New("s", rows, testseg.Col{ID: 1, Name: "k", Vec: v, Dict: true, Sorted: true})
 			cols := []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int32}}

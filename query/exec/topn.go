@@ -55,7 +55,7 @@ func (op *topN) orderMorsels(m []morsel) {
 		y, okY := op.best(&b)
 		switch {
 		case !okX || !okY:
-			return int(b2i(okX)) - int(b2i(okY))
+			return b2i(okX) - b2i(okY)
 		case desc:
 			return cmp.Compare(y, x)
 		}

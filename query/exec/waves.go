@@ -51,7 +51,7 @@ func (op *topN) inOrder(segs []segment.Segment) []waveSegment {
 	slices.SortStableFunc(out, func(a, b waveSegment) int {
 		switch {
 		case !a.known || !b.known:
-			return int(b2i(a.known)) - int(b2i(b.known))
+			return b2i(a.known) - b2i(b.known)
 		case desc:
 			return cmp.Compare(b.best, a.best)
 		}

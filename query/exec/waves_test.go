@@ -45,12 +45,12 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 			t.Fatal(err)
 		}
 		compareTexts(t, fmt.Sprint("limit ", limit), texts(batchRowsOf(batches)), texts(out[:min(len(out), int(limit))]))
-		if st.SegmentsQueried != 8 || int64(st.SegmentsProcessed) != wantRead || st.TotalDocs != 800 {
+		if st.SegmentsQueried != 8 || st.SegmentsProcessed != wantRead || st.TotalDocs != 800 {
 			t.Errorf("limit %d: %d of %d segments read, want %d", limit, st.SegmentsProcessed, st.SegmentsQueried, wantRead)
 		}
 		beaten := 0
 		for _, s := range st.Segments {
-			beaten += b2int(s.Method == "pruned by order")
+			beaten += b2i(s.Method == "pruned by order")
 		}
 		if key < 10 && int64(beaten) != 8-wantRead {
 			t.Errorf("limit %d: %d segments pruned by order", limit, beaten)
@@ -65,5 +65,3 @@ func TestTopNReadsTheBestSegmentsFirst(t *testing.T) {
 	f(5, true, false, 1000, 8)
 	f(77, true, false, 1, 0)
 }
-
-func b2int(b bool) int { return int(b2i(b)) }

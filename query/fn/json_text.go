@@ -9,14 +9,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-func badJSON(t string) error {
+func badJSON(t string) *sqlerr.Error {
 	return sqlerr.New(sqlerr.InvalidText, "invalid input syntax for type %s", t)
 }
 
 // parseJSON checks a JSON text and keeps it as it was written.
 func parseJSON(s []byte) ([]byte, error) {
 	if !json.Valid(s) {
-		return nil, badJSON("json").(*sqlerr.Error).WithDetail("The text is not valid JSON: %.60q.", s)
+		return nil, badJSON("json").WithDetail("The text is not valid JSON: %.60q.", s)
 	}
 	return bytes.Clone(s), nil
 }
@@ -25,7 +25,7 @@ func parseJSON(s []byte) ([]byte, error) {
 func parseJSONB(s []byte) ([]byte, error) {
 	doc, err := jsonb.Canonical(s)
 	if err != nil {
-		return nil, badJSON("jsonb").(*sqlerr.Error).WithDetail("The text is not valid JSON: %.60q.", s)
+		return nil, badJSON("jsonb").WithDetail("The text is not valid JSON: %.60q.", s)
 	}
 	return doc, nil
 }

@@ -35,7 +35,7 @@ func (c *call) printStored(k, i int) {
 	case v.Type.ID == schema.TypeTimestamp || v.Type.ID == schema.TypeTimestampTZ:
 		c.out.Data = strconv.AppendInt(c.out.Data, floorDiv(c.i64(k, i), 1000), 10)
 	case v.Type.ID == schema.TypeBool:
-		c.out.Data = append(c.out.Data, '0'+byte(boolByte(c.bool(k, i))))
+		c.out.Data = append(c.out.Data, '0'+boolByte(c.bool(k, i)))
 	default:
 		c.printArg(k, i)
 	}

@@ -21,7 +21,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if len(f.Args) != len(f.AggOrder) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s needs as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
-	s := syntax{int32(f.Location)}
+	s := syntax{f.Location}
 	before, equal := s.places(f)
 	if f.AggFilter != nil {
 		before, equal = s.and(f.AggFilter, before), s.and(f.AggFilter, equal)

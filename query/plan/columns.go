@@ -1,22 +1,52 @@
 package plan
 
-// Columns implements Node for each of the operators.
-func (n *Leaf) Columns() []OutCol         { return n.Out }
-func (n *MergeAgg) Columns() []OutCol     { return n.Out }
-func (n *Aggregate) Columns() []OutCol    { return n.Out }
-func (n *Filter) Columns() []OutCol       { return n.Input.Columns() }
-func (n *Project) Columns() []OutCol      { return n.Out }
-func (n *Sort) Columns() []OutCol         { return n.Input.Columns() }
-func (n *Limit) Columns() []OutCol        { return n.Input.Columns() }
-func (n *Distinct) Columns() []OutCol     { return n.Input.Columns() }
-func (n *Join) Columns() []OutCol         { return n.Out }
-func (n *SetOp) Columns() []OutCol        { return n.Out }
-func (n *Values) Columns() []OutCol       { return n.Out }
-func (n *VirtualScan) Columns() []OutCol  { return n.Out }
+// Columns implements Node.
+func (n *Leaf) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *MergeAgg) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *Aggregate) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *Filter) Columns() []OutCol { return n.Input.Columns() }
+
+// Columns implements Node.
+func (n *Project) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *Sort) Columns() []OutCol { return n.Input.Columns() }
+
+// Columns implements Node.
+func (n *Limit) Columns() []OutCol { return n.Input.Columns() }
+
+// Columns implements Node.
+func (n *Distinct) Columns() []OutCol { return n.Input.Columns() }
+
+// Columns implements Node.
+func (n *Join) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *SetOp) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *Values) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *VirtualScan) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
 func (n *FunctionScan) Columns() []OutCol { return n.Out }
-func (n *CTE) Columns() []OutCol          { return n.Out }
-func (n *CTEScan) Columns() []OutCol      { return n.Out }
-func (n *Window) Columns() []OutCol       { return n.Out }
+
+// Columns implements Node.
+func (n *CTE) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *CTEScan) Columns() []OutCol { return n.Out }
+
+// Columns implements Node.
+func (n *Window) Columns() []OutCol { return n.Out }
 
 // Inputs returns the build sides of the leaf's joins.
 func (n *Leaf) Inputs() []Node {
@@ -29,22 +59,47 @@ func (n *Leaf) Inputs() []Node {
 	return out
 }
 
-// Inputs implements Node for each of the other operators. A CTEScan has none: its
-// CTE is shared.
-func (n *MergeAgg) Inputs() []Node     { return []Node{n.Input} }
-func (n *Aggregate) Inputs() []Node    { return []Node{n.Input} }
-func (n *Filter) Inputs() []Node       { return []Node{n.Input} }
-func (n *Project) Inputs() []Node      { return []Node{n.Input} }
-func (n *Sort) Inputs() []Node         { return []Node{n.Input} }
-func (n *Limit) Inputs() []Node        { return []Node{n.Input} }
-func (n *Distinct) Inputs() []Node     { return []Node{n.Input} }
-func (n *Join) Inputs() []Node         { return []Node{n.Left, n.Right} }
-func (n *SetOp) Inputs() []Node        { return []Node{n.Left, n.Right} }
-func (n *Values) Inputs() []Node       { return nil }
-func (n *VirtualScan) Inputs() []Node  { return nil }
+// Inputs implements Node.
+func (n *MergeAgg) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Aggregate) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Filter) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Project) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Sort) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Limit) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Distinct) Inputs() []Node { return []Node{n.Input} }
+
+// Inputs implements Node.
+func (n *Join) Inputs() []Node { return []Node{n.Left, n.Right} }
+
+// Inputs implements Node.
+func (n *SetOp) Inputs() []Node { return []Node{n.Left, n.Right} }
+
+// Inputs implements Node.
+func (n *Values) Inputs() []Node { return nil }
+
+// Inputs implements Node.
+func (n *VirtualScan) Inputs() []Node { return nil }
+
+// Inputs implements Node.
 func (n *FunctionScan) Inputs() []Node { return nil }
-func (n *CTEScan) Inputs() []Node      { return nil }
-func (n *Window) Inputs() []Node       { return []Node{n.Input} }
+
+// Inputs implements Node. The CTE is not an input, because several scans share it.
+func (n *CTEScan) Inputs() []Node { return nil }
+
+// Inputs implements Node.
+func (n *Window) Inputs() []Node { return []Node{n.Input} }
 
 // Inputs returns the plan of a CTE, or its base and step.
 func (n *CTE) Inputs() []Node {

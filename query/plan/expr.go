@@ -138,20 +138,46 @@ type SortKey struct {
 	NullsFirst bool
 }
 
-// Type implements Expr for each of the expression types.
-func (e *ColRef) Type() schema.Type   { return e.Typ }
-func (e *Const) Type() schema.Type    { return e.Value.Type }
-func (e *Param) Type() schema.Type    { return e.Typ }
-func (e *Call) Type() schema.Type     { return e.Typ }
-func (e *Cast) Type() schema.Type     { return e.Typ }
-func (e *And) Type() schema.Type      { return schema.Bool }
-func (e *Or) Type() schema.Type       { return schema.Bool }
-func (e *Not) Type() schema.Type      { return schema.Bool }
-func (e *IsNull) Type() schema.Type   { return schema.Bool }
-func (e *In) Type() schema.Type       { return schema.Bool }
-func (e *Case) Type() schema.Type     { return e.Typ }
-func (e *Array) Type() schema.Type    { return e.Typ }
+// Type implements Expr.
+func (e *ColRef) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
+func (e *Const) Type() schema.Type { return e.Value.Type }
+
+// Type implements Expr.
+func (e *Param) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
+func (e *Call) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
+func (e *Cast) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
+func (e *And) Type() schema.Type { return schema.Bool }
+
+// Type implements Expr.
+func (e *Or) Type() schema.Type { return schema.Bool }
+
+// Type implements Expr.
+func (e *Not) Type() schema.Type { return schema.Bool }
+
+// Type implements Expr.
+func (e *IsNull) Type() schema.Type { return schema.Bool }
+
+// Type implements Expr.
+func (e *In) Type() schema.Type { return schema.Bool }
+
+// Type implements Expr.
+func (e *Case) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
+func (e *Array) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
 func (e *OuterRef) Type() schema.Type { return e.Typ }
+
+// Type implements Expr.
 func (e *Subquery) Type() schema.Type { return e.Typ }
 
 func (*ColRef) expr()   {}

@@ -54,7 +54,7 @@ func (z *normalizer) uncastZone(e *Call, c *Cast, k column.Value) Expr {
 	}
 	local.Type = schema.Timestamp
 	compare := func(op string, v column.Value) Expr {
-		wide := Expr(c.Arg)
+		wide := c.Arg
 		if c.Arg.Type().ID != schema.TypeTimestamp {
 			wide = &Cast{Arg: c.Arg, Typ: schema.Timestamp}
 		}

@@ -206,8 +206,7 @@ func (s *Session) attempt(ctx context.Context, o *Object, off int64, p []byte) e
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case timed.Err() != nil:
-		// Not wrapped: the deadline is none of the query's.
-		err = fmt.Errorf("no answer within %v: %v", limit, err)
+		err = fmt.Errorf("no answer within %v: %v", limit, err) //nolint:errorlint // this deadline is not the query's
 	}
 	s.count(o, func(c *Counters) { c.Failures.Add(1) })
 	return &SourceError{err}

@@ -37,7 +37,7 @@ func openNumbers(seg segment.Segment, id uint32, null int64) (*numbers, error) {
 	return x, nil
 }
 
-// read fills dst with the values of documents from, from+1, …
+// read fills dst with the values of consecutive documents, starting at from.
 func (x *numbers) read(from uint32, dst []int64) error {
 	if err := x.col.Read(from, len(dst), &x.buf); err != nil {
 		return err

@@ -98,7 +98,7 @@ func (x *Index) Forget(before time.Time) {
 func (x *Index) Close() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.err != ErrClosed {
+	if !errors.Is(x.err, ErrClosed) {
 		x.keys.free()
 		x.keys, x.err = newKeyMap(nil), ErrClosed
 	}

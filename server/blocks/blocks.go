@@ -354,7 +354,7 @@ func (s *Store) Get(id string) ([]byte, error) {
 	}
 	data := make([]byte, b.size)
 	if _, err := b.in.f.ReadAt(data, b.at); errors.Is(err, segment.ErrCorrupt) {
-		return nil, fmt.Errorf("%w: %v", ErrNone, err)
+		return nil, fmt.Errorf("%w: %v", ErrNone, err) //nolint:errorlint // a corrupt block counts as missing
 	} else if err != nil {
 		return nil, fmt.Errorf("reading block %s: %w", id, err)
 	}

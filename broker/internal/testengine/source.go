@@ -42,15 +42,23 @@ func (c *Cluster) Observe(context.Context) catalog.Observation { return catalog.
 // QueryStats implements catalog.Source.
 func (c *Cluster) QueryStats() []catalog.QueryStat { return nil }
 
-// Gaps implements catalog.Source.
-func (c *Cluster) Routes() []catalog.Route                           { return nil }
+// Routes implements catalog.Source.
+func (c *Cluster) Routes() []catalog.Route { return nil }
+
+// Commits implements catalog.Source.
 func (c *Cluster) Commits(context.Context) ([]catalog.Commit, error) { return nil, nil }
 
 // Erasures implements catalog.Source.
 func (c *Cluster) Erasures(uint32, uint64) []uint64 { return nil }
-func (c *Cluster) Keys() []catalog.Key              { return nil }
-func (c *Cluster) Gaps() []catalog.Gap              { return nil }
-func (c *Cluster) Lineage() []catalog.Descent       { return nil }
+
+// Keys implements catalog.Source.
+func (c *Cluster) Keys() []catalog.Key { return nil }
+
+// Gaps implements catalog.Source.
+func (c *Cluster) Gaps() []catalog.Gap { return nil }
+
+// Lineage implements catalog.Source.
+func (c *Cluster) Lineage() []catalog.Descent { return nil }
 
 // Jobs implements catalog.Source.
 func (c *Cluster) Jobs() []catalog.Job { return nil }

@@ -95,7 +95,7 @@ type sequenceRange struct {
 }
 
 type shardDescription struct {
-	ShardId               string //nolint:revive // Amazon's spelling
+	ShardId               string
 	ParentShardId         string `json:",omitempty"`
 	AdjacentParentShardId string `json:",omitempty"`
 	HashKeyRange          struct{ StartingHashKey, EndingHashKey string }
@@ -214,7 +214,7 @@ type putEntry struct {
 }
 
 type putResult struct {
-	ShardId, SequenceNumber string //nolint:revive // Amazon's spelling
+	ShardId, SequenceNumber string
 }
 
 func (s *Server) put(st *stream, e putEntry) (putResult, error) {

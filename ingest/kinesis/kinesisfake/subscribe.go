@@ -29,7 +29,7 @@ type subscription struct {
 }
 
 type childShard struct {
-	ShardId      string //nolint:revive // Amazon's spelling
+	ShardId      string
 	ParentShards []string
 	HashKeyRange struct{ StartingHashKey, EndingHashKey string }
 }

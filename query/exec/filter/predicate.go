@@ -65,6 +65,7 @@ type (
 		// guards must be TRUE as well, and are applied before x; see onlyIf.
 		guards []predicate
 	}
+	// And is a conjunction of predicates.
 	And    []predicate
 	predOr []predicate
 )

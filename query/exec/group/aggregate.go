@@ -273,8 +273,10 @@ type Sink struct {
 	turn     *resource.Worker // while rows are read
 }
 
+// Done implements scan.Sink.
 func (s *Sink) Done() bool { return false }
 
+// Bytes implements scan.Sink.
 func (s *Sink) Bytes() int64 {
 	n := s.table.bytes()
 	for _, a := range s.aggs {
@@ -286,6 +288,7 @@ func (s *Sink) Bytes() int64 {
 	return n
 }
 
+// Open implements scan.Sink.
 func (s *Sink) Open(sp *scan.Segment) error {
 	if err := s.leave(); err != nil {
 		return err
@@ -316,6 +319,7 @@ func (s *Sink) leave() error {
 	return s.settle()
 }
 
+// Consume implements scan.Sink.
 func (s *Sink) Consume(c *scan.Chunk) error {
 	if err := s.relieve(); err != nil {
 		return err

@@ -38,6 +38,7 @@ func (x *Expr) IsColumn() bool { return x.col >= 0 }
 // Mode says how an expression is computed in a segment.
 type Mode uint8
 
+// The modes of an expression.
 const (
 	ModeEval   Mode = iota // by its program over the rows
 	ModeColumn             // it is a column

@@ -3,6 +3,7 @@ package peers
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,8 +63,14 @@ func TestHedgesAreBounded(t *testing.T) {
 // left the cluster is forgotten.
 func TestProbes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pings, err := 0, errors.New("no route")
-		f := New(func(context.Context, string) error { pings++; time.Sleep(time.Millisecond); return err }, nil)
+		var pings atomic.Int32
+		var pingErr atomic.Pointer[error]
+		pingErr.Store(new(errors.New("no route")))
+		f := New(func(context.Context, string) error {
+			pings.Add(1)
+			time.Sleep(time.Millisecond)
+			return *pingErr.Load()
+		}, nil)
 		defer f.Close()
 		p := f.Peer("a")
 		results := make(chan bool)
@@ -75,15 +82,15 @@ func TestProbes(t *testing.T) {
 				t.Error("alive")
 			}
 		}
-		if pings != 1 || f.Health().Grade("a") != routing.Silent {
-			t.Errorf("%d pings, grade %s", pings, f.Health().Grade("a"))
+		if pings.Load() != 1 || f.Health().Grade("a") != routing.Silent {
+			t.Errorf("%d pings, grade %s", pings.Load(), f.Health().Grade("a"))
 		}
-		err = nil
+		pingErr.Store(new(error))
 		time.Sleep(2 * time.Second)
 		if f.Health().Grade("a") != routing.Good || !p.Alive(t.Context()) {
 			t.Error("still silent")
 		}
-		err = ErrGone
+		pingErr.Store(&ErrGone)
 		p.Begin()
 		p.Failed(errors.New("connection refused"), true)
 		time.Sleep(2 * time.Second)

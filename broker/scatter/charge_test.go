@@ -22,7 +22,7 @@ import (
 func TestOutrunPartsAreCharged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
-		g.servers["a"].ping = frozenPing
+		g.servers["a"].setPing(frozenPing)
 		g.servers["a"].execute = func(ctx context.Context, _ *plan.Fragment, _ func(*column.Batch) error) (stats.Leaf, error) {
 			<-ctx.Done()
 			return stats.Leaf{Work: 7 * time.Second}, ctx.Err()

@@ -106,7 +106,7 @@ func TestGatherWithoutAServer(t *testing.T) {
 					g.place("s3", "b")
 					g.exchangers()
 					well := g.servers["a"].execute
-					g.servers["a"].ping = ping
+					g.servers["a"].setPing(ping)
 					g.servers["a"].execute = func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 						if next := map[bool]execute{true: stage, false: leaf}[f.Stage != nil]; next != nil {
 							return next(ctx, f, emit)

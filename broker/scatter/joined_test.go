@@ -50,7 +50,7 @@ func TestSidesWithoutAServer(t *testing.T) {
 					g.place("s3", "b")
 					hubs := g.exchangers()
 					well := g.servers["a"].execute
-					g.servers["a"].ping = ping
+					g.servers["a"].setPing(ping)
 					g.servers["a"].execute = func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error) {
 						if next := map[bool]execute{true: gets, false: gives}[f.Inputs != nil]; next != nil {
 							return next(ctx, f, emit)

@@ -44,7 +44,7 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 				t.Errorf("the dead replica was asked %d times, want %d", n, wantCalls)
 			}
 		}
-		g.servers["a"].ping = func(context.Context) error { return errors.New("connection refused") }
+		g.servers["a"].setPing(func(context.Context) error { return errors.New("connection refused") })
 		ask(1)
 		ask(1)
 		if d := time.Since(start); d > 0 {
@@ -52,7 +52,8 @@ func TestOtherReplicaIsAskedAtOnce(t *testing.T) {
 		}
 		time.Sleep(time.Minute) // no query tries it out
 		ask(1)
-		g.servers["a"].execute, g.servers["a"].ping = nil, nil
+		g.servers["a"].execute = nil
+		g.servers["a"].setPing(nil)
 		time.Sleep(2 * time.Second)
 		ask(2)
 		ask(3)

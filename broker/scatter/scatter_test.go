@@ -53,13 +53,16 @@ func (f *feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEv
 type server struct {
 	execute func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	calls   atomic.Int32
-	// ping answers pings; nil does at once.
-	ping func(ctx context.Context) error
+	// ping is atomic because the broker probes an unresponsive server in the background.
+	ping atomic.Pointer[func(context.Context) error]
 }
 
+// setPing replaces the handler of pings. With nil, pings succeed immediately.
+func (s *server) setPing(handler func(context.Context) error) { s.ping.Store(&handler) }
+
 func (s *server) Ping(ctx context.Context) error {
-	if s.ping != nil {
-		return s.ping(ctx)
+	if handler := s.ping.Load(); handler != nil && *handler != nil {
+		return (*handler)(ctx)
 	}
 	return nil
 }

@@ -41,7 +41,7 @@ func TestSeenRows(t *testing.T) {
 		g.place("s1", "a", "b")
 		f(100, "[{0 0}]")
 		f(150, "[{0 100}]")
-		g.servers["a"].ping = func(context.Context) error { return errors.New("gone") }
+		g.servers["a"].setPing(func(context.Context) error { return errors.New("gone") })
 		g.sc.fleet.Peer("a").Doubt()
 		f(120, "[{0 150}]") // the end of a stream that lost rows
 		f(130, "[{0 120}]")

@@ -65,7 +65,8 @@ func (g *rig) must(want string) session.LeafStats {
 func TestFrozenServer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, all := twoReplicas(t)
-		g.servers["a"].execute, g.servers["a"].ping = frozen, frozenPing
+		g.servers["a"].execute = frozen
+		g.servers["a"].setPing(frozenPing)
 		start := time.Now()
 		var wg sync.WaitGroup
 		for range 50 { // more than any budget of hedges
@@ -89,7 +90,8 @@ func TestFrozenServer(t *testing.T) {
 			t.Errorf("ten more took %v", d)
 		}
 		calls := g.servers["a"].calls.Load()
-		g.servers["a"].execute, g.servers["a"].ping = nil, nil
+		g.servers["a"].execute = nil
+		g.servers["a"].setPing(nil)
 		time.Sleep(3 * time.Second)
 		if g.must(all); g.servers["a"].calls.Load() == calls {
 			t.Error("it is not asked although it is back")
@@ -200,7 +202,7 @@ func TestOneFaultyServerFailsNoQuery(t *testing.T) {
 				}
 				g.servers["b"].execute = fault
 				if name == "frozen" {
-					g.servers["b"].ping = frozenPing
+					g.servers["b"].setPing(frozenPing)
 				}
 				for range 20 {
 					start := time.Now()
@@ -270,7 +272,8 @@ func TestCompleteOrError(t *testing.T) {
 func TestTraceNamesReplicas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g, _ := twoReplicas(t)
-		g.servers["a"].execute, g.servers["a"].ping = frozen, frozenPing
+		g.servers["a"].execute = frozen
+		g.servers["a"].setPing(frozenPing)
 		for _, want := range []string{"asked because a is s", "other replicas: a silent"} {
 			_, st, err := g.run(t.Context(), session.LeafOptions{Trace: true})
 			if err != nil {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -39,9 +40,9 @@ func TestSilentMinionLosesItsPiece(t *testing.T) {
 }
 
 func testSilentMinionLosesItsPiece(t *testing.T) {
-	var ahead time.Duration
+	var ahead atomic.Int64 // a time.Duration
 	n := one(t, func(c *Config) {
-		c.Now = func() time.Time { return time.Now().Add(ahead) }
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
 		c.Lease, c.TasksPeriod = time.Hour, time.Hour
 	})
 	ctx := t.Context()
@@ -49,7 +50,7 @@ func testSilentMinionLosesItsPiece(t *testing.T) {
 	sealed(t, n, tab, 12)
 	register(t, n, &pb.Instance{Id: "Minion_a_1", Role: pb.Role_ROLE_MINION})
 	register(t, n, &pb.Instance{Id: "Minion_b_1", Role: pb.Role_ROLE_MINION})
-	ahead = mergeWait
+	ahead.Store(int64(mergeWait))
 	var names map[string]string
 	n.json(t, "POST", "/tasks/schedule?taskType=MergeRollupTask&tableName=events_REALTIME", "", &names)
 	task := names[schema.TaskMerge]
@@ -74,13 +75,13 @@ func testSilentMinionLosesItsPiece(t *testing.T) {
 	if other := lease("Minion_b_1"); other != nil {
 		t.Errorf("two minions have the same piece: %v", other)
 	}
-	ahead += time.Minute // the lease of the piece is over; it rests a moment
+	ahead.Add(int64(time.Minute)) // the lease of the piece is over; it rests a moment
 	eventually(t, "the piece waits again", func() bool {
 		var states map[string]string
 		n.json(t, "GET", "/tasks/subtask/"+task+"/state", "", &states)
 		return states[task+"_0"] == "INIT"
 	})
-	ahead += time.Minute
+	ahead.Add(int64(time.Minute))
 	second := lease("Minion_b_1")
 	if second == nil || second.Load == first.Load {
 		t.Fatalf("the piece is given to nobody else: %v", second)

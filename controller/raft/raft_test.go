@@ -280,7 +280,8 @@ func TestHandshake(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s := newStreamLayer(l, "", secret, func() string { return cluster })
+		own := cluster // a server may still read it after its client has returned
+		s := newStreamLayer(l, "", secret, func() string { return own })
 		got := make(chan error, 1)
 		go func() {
 			c, err := s.Accept()

@@ -202,6 +202,7 @@ func TestFloodOfLogins(t *testing.T) {
 			r.Attempt(auth.Attempt{Client: auth.Client{Protocol: "http", Addr: fmt.Sprint("10.1.1.1:", i)}, User: "ann"}, false)
 		}
 		time.Sleep(window + time.Second)
+		synctest.Wait() // orders the writes of c.text before the reads below
 		var v Verifier
 		refused := int64(0)
 		for _, line := range linesOf(t, c.text) {

@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// The range lies below the ephemeral ports of Linux (from 32768) and macOS (from 49152).
-const firstPort, numPorts = 12_000, 18_000
+// The range is below the ephemeral ports of Linux (from 32768) and macOS (from 49152), and below
+// the fixed ports of the integration tests (from 17000).
+const firstPort, numPorts = 10_000, 7_000
 
 // Reserve returns a loopback address whose TCP port is free and stays reserved until the test ends.
 //

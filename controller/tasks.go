@@ -36,30 +36,42 @@ func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*
 		if len(out.Units) >= int(r.Free) {
 			break
 		}
-		l, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
-		if isRejection(err) {
-			continue // another worker has it, or the segments or their table went
+		unit, err := c.grantSubtask(ctx, begin)
+		if err != nil && len(out.Units) > 0 {
+			break // the grants so far count against their attempts, so the worker must receive them
 		}
 		if err != nil {
 			return nil, err
 		}
-		if !c.units.Grant(l.Id, c.cfg.Now()) {
-			reason := fmt.Sprintf("the worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
-			if err := c.failAttempt(ctx, l, reason); err != nil {
-				return nil, err
-			}
-			continue
+		if unit != nil {
+			out.Units = append(out.Units, unit)
 		}
-		unit, err := c.unitOf(c.State(), l)
-		if errors.Is(err, api.ErrConflict) {
-			continue // its lease ends soon
-		}
-		if err != nil {
-			return nil, err
-		}
-		out.Units = append(out.Units, unit)
 	}
 	return out, nil
+}
+
+// grantSubtask begins or resumes an attempt at a subtask and starts its lease. It returns nil
+// without an error if the subtask is not available.
+func (c *Controller) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
+	l, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
+	if isRejection(err) {
+		return nil, nil // another worker has it, or its segments or table were deleted
+	}
+	if err != nil {
+		return nil, err
+	}
+	unit, err := c.unitOf(c.State(), l)
+	if errors.Is(err, api.ErrConflict) {
+		return nil, nil // the attempt is aborted when its lease expires
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !c.units.Grant(l.Id, c.cfg.Now()) {
+		reason := fmt.Sprintf("the worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
+		return nil, c.failAttempt(ctx, l, reason)
+	}
+	return unit, nil
 }
 
 // isRejection reports whether the state machine rejected a command. Unlike a timeout or a change of

@@ -2,7 +2,7 @@
 
 GO        ?= go
 BIN       := bin/alluvium
-PKGS      ?= ./...
+PKGS      ?=
 TESTFLAGS ?=
 FUZZTIME  ?= 10s
 UI        := controller/ui/app
@@ -15,8 +15,8 @@ $(error $(GO_PROBLEM))
 endif
 NODE_PROBLEM := $(shell scripts/prerequisites.sh node)
 
-# Every target compiles with the same settings, so each package is compiled once for `make run`,
-# `make test` and the scripts. -trimpath also lets all clones share the build cache.
+# Targets other than race and release compile with the same settings, so each package is compiled
+# once for `make run`, `make test` and the scripts. -trimpath also lets clones share the build cache.
 #
 # The SIMD kernels need this experiment. A plain `go build` works without it, and
 # `make GOEXPERIMENT= test` tests that build.
@@ -29,7 +29,7 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS 2> /dev/null) -trimpath
 # Releases optimize everything.
 UNOPTIMIZED := \
 	$(addprefix apache/arrow/go/v17/arrow/,compute/... flight/... scalar) goccy/go-json/... \
-	$(addprefix aws/aws-sdk-go-v2/service/,s3/... kms/... sqs/... sts/... sso/... ssooidc/... signin/...) \
+	$(addprefix aws/aws-sdk-go-v2/service/,kms/... sqs/... sts/... sso/... ssooidc/... signin/...) \
 	aws/aws-sdk-go-v2/config aws/aws-sdk-go-v2/credentials/... bufbuild/protocompile/... go-ldap/... \
 	prometheus/procfs/... spf13/... twmb/franz-go/pkg/kadm
 
@@ -48,7 +48,7 @@ FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
 .PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
-	chaos vulncheck nightly docs release image deploy-check cluster-up cluster-down generate clean
+	chaos vulncheck nightly docs release-ui release image deploy-check cluster-up cluster-down generate clean
 
 # Part of the standard library compiles while the Go modules and the console's packages download.
 build:
@@ -94,24 +94,24 @@ ui-shots: build
 
 # The fast tests of every package.
 test: ui
-	$(GO_TEST) -short $(PKGS)
+	$(GO_TEST) -short $(or $(PKGS),./...)
 
 # The fast and the slow tests, and the type check and unit tests of the console.
-test-all: ui-test
-	$(GO_TEST) -timeout 20m $(PKGS)
+test-all: $(if $(PKGS),ui,ui-test)
+	$(GO_TEST) -timeout 20m $(or $(PKGS),./...)
 
-# The race detector, on the packages that import a synchronization package. RACEFLAGS= adds the
-# slow tests.
+# The race detector, by default on the packages that import a synchronization package. RACEFLAGS=
+# adds the slow tests.
 RACEFLAGS ?= -short
-CONCURRENT_PKGS = $(GO) list -f '{{.ImportPath}}{{range .Imports}} {{.}}{{end}}' $(PKGS) | awk '/ (golang.org\/x\/)?sync( |\/|$$)/ { print $$1 }'
+CONCURRENT_PKGS = $$($(GO) list -f '{{.ImportPath}}{{range .Imports}} {{.}}{{end}}' ./... | awk '/ (golang.org\/x\/)?sync( |\/|$$)/ { print $$1 }')
 race: export CGO_ENABLED = 1
 race: ui
-	$(GO_TEST) -race $(RACEFLAGS) -timeout 60m $$($(CONCURRENT_PKGS))
+	$(GO_TEST) -race $(RACEFLAGS) -timeout 60m $(or $(PKGS),$(CONCURRENT_PKGS))
 
 # gofmt, vet, staticcheck and the other linters of .golangci.yml; then the GitHub workflows.
 lint:
-	$$($(FAST_GC) scripts/go-tool.sh golangci-lint) run $(PKGS)
-	$$(scripts/go-tool.sh actionlint) .github/workflows/*.yml
+	tool=$$($(FAST_GC) scripts/go-tool.sh golangci-lint) && $$tool run $(or $(PKGS),./...)
+	tool=$$($(FAST_GC) scripts/go-tool.sh actionlint) && $$tool .github/workflows/*.yml
 
 # Each fuzzer for FUZZTIME; `make fuzz` is the long form.
 fuzz-short:
@@ -147,14 +147,17 @@ nightly: bench-tools
 docs:
 	scripts/docs.sh
 
+release-ui: ui
+	$(if $(NODE_PROBLEM),$(error A release includes the web console: $(NODE_PROBLEM)))
+
 # Archives, packages, bills of materials and checksums in dist/: make release PLATFORMS=linux/arm64 VERSION=1.0.0
-release: ui
+release: release-ui
 	scripts/release.sh $(PLATFORMS)
 
 # The container image, of the binary of a release: make image ARCH=arm64 IMAGE=registry/alluvium:1.0.0
 ARCH  ?= $(shell $(GO) env GOARCH)
 IMAGE ?= alluvium
-image: ui
+image: release-ui
 	PACKAGES= scripts/release.sh linux/$(ARCH)
 	docker build --platform linux/$(ARCH) --tag $(IMAGE) --file deploy/container/Dockerfile dist
 

@@ -178,7 +178,7 @@ func ask(ctx context.Context, client *http.Client, method, url, body, key string
 // leaders are killed, paused and cut off, and looks for an order of all operations
 // that explains every answer. ALLUVIUM_LINEARIZABLE names a longer duration.
 func TestLinearizable(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that requests overlap
 	length := 6 * time.Second
 	if d, err := time.ParseDuration(os.Getenv("ALLUVIUM_LINEARIZABLE")); err == nil {

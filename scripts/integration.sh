@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/steps.sh
 
-all_suites=(sources demo examples docs pgclients identity api deploy peers cluster)
+all_suites=(sources models demo examples docs pgclients identity api deploy peers cluster)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -17,13 +17,15 @@ go_test() { go test -tags integration -vet=off -count=1 "$@"; }
 # concurrently BACKGROUND FOREGROUND runs two commands at the same time and fails if either fails.
 # BACKGROUND should be the one that mostly waits. Its output is printed after FOREGROUND's.
 concurrently() {
-  local log status=0 pid
+  local log status pid
   log=$(mktemp -p "$work")
   "$1" > "$log" 2>&1 &
   pid=$!
-  # Waiting for a job keeps errexit active inside it; calling it before "||" would not.
-  "$2" &
-  wait $! || status=$?
+  # As in step, "||" would disable errexit inside the command.
+  set +e
+  (set -e; "$2")
+  status=$?
+  set -e
   wait $pid || status=$?
   cat "$log"
   return $status
@@ -62,6 +64,12 @@ suite_sources() {
   export ALLUVIUM_TEST_S3_KEY=$AWS_ACCESS_KEY_ID ALLUVIUM_TEST_S3_SECRET=$AWS_SECRET_ACCESS_KEY
   go_test -timeout 8m -run '^TestReal' ./ingest/kafka ./ingest/kinesis ./internal/objstore ./server
   go_test -timeout 4m -run 'TestFormatsOverKafka|TestCopyS3|TestTiers|TestIceberg|TestBackupAndClone' ./internal/node
+}
+
+# Temporal tables compared with their reference model, on more random programs than in `make test-all`.
+suite_models() {
+  go_test -timeout 4m -run TestResolve ./segment/temporal -programmes 2000
+  go_test -timeout 4m -run TestTemporalModel ./internal/node -temporal-programmes 60
 }
 
 # The demo through psql, a browser and Pinot's clients.

@@ -21,14 +21,13 @@ run() {
 }
 failed=0
 { echo "# Long runs of $(date -u +%F)"; echo; } > "$out"
-run "make race, with the slow tests" make race RACEFLAGS=
+run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=./...
 run "make fuzz (60 s each)" make fuzz
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
 run "segments cut and restored (60 seeds)" go test -timeout 30m ./segment/mutable -seeds 60
 run "keys of partitions (20,000)" go test -timeout 60m ./segment/upsert -run Partitions -runs 20000
 run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/temporal -run Resolve -programmes 20000
-run "temporal tables over SQL, on a whole node (60)" go test -count=1 -timeout 30m ./internal/node -run TestTemporalModel -temporal-programmes 60
 run "temporal tables over SQL, with crashes (3000)" go test -timeout 90m ./server -run TemporalWithCrashes -temporal-programmes 3000
 run "pitfalls of temporal tables without their cures" scripts/pitfalls.py
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000

@@ -15,9 +15,9 @@ step() {
   (set -e; "$@")
   status=$?
   set -e
+  [ $status = 0 ] || name+=" FAILED"
   step_durations+=("$(printf '%5d s  %s' $((SECONDS - start)) "$name")")
   if [ $status != 0 ]; then
-    step_durations[-1]+=" FAILED"
     print_durations
     exit $status
   fi

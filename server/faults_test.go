@@ -28,7 +28,7 @@ func (c *cluster) sealedRows() (n int64) {
 // Whatever fails meanwhile, a query sees no more than was produced and no less
 // than was sealed before it began; in the end each record is there once.
 func TestQueriesDuringFaults(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 2, 100, "")
 	var produced atomic.Int64
@@ -116,7 +116,7 @@ func testRowsWhileEndIsAwaited(t *testing.T) {
 
 // When a server has closed, none of its segments is retained by anything.
 func TestNothingStaysRetained(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 100, "")
 	c.deep.down.Store(true)

@@ -46,7 +46,7 @@ func testNoCountGoesBackAfterAKill(t *testing.T) {
 // TestCountsOnlyGrow asks all the time while segments end, answers to their ends
 // get lost, and the server is stopped and killed.
 func TestCountsOnlyGrow(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 100, "")
 	last := int64(0)

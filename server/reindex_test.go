@@ -58,7 +58,7 @@ const (
 // TestIndexesOfALiveTable drops and adds indexes while queries run; none fails,
 // and all give the same answer. The committed files stay as they are.
 func TestIndexesOfALiveTable(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that queries race with the server
 	c := newCluster(t, 1, 200, "")
 	c.add(0, 0, 1000)

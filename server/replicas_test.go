@@ -133,7 +133,7 @@ func alike(t *testing.T, servers []*cluster) {
 // Replicas that read the stream in batches of their own, lose answers and restart
 // come to the same segments, byte for byte, and upload each once.
 func TestReplicasComeToTheSameSegments(t *testing.T) {
-	testutil.Slow(t)
+	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that faults interrupt work in progress
 	r := newReplicas(t, 3, 2, 100, "")
 	r[0].stream.Ragged(50)

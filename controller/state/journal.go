@@ -69,9 +69,12 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 			next.Index = max(s.Index, h.Index)
 			return &next, nil
 		}
+		if rec.GetEntry() == nil {
+			return nil, fmt.Errorf("%w: a record is not a log entry", ErrSnapshot)
+		}
 		cmd := &pb.Command{}
-		if err := proto.Unmarshal(rec.GetEntry().GetCommand(), cmd); err != nil || rec.GetEntry() == nil {
-			return nil, fmt.Errorf("%w: an entry that is no command: %w", ErrSnapshot, err)
+		if err := proto.Unmarshal(rec.GetEntry().Command, cmd); err != nil {
+			return nil, fmt.Errorf("%w: invalid command in a log entry: %w", ErrSnapshot, err)
 		}
 		index := rec.GetEntry().Index
 		if index <= s.Index {

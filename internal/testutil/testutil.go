@@ -17,6 +17,15 @@ func Slow(t testing.TB) {
 	}
 }
 
+// SlowUnlessRace is Slow for a test that provokes races between goroutines: `make race` runs the
+// test although it passes -short.
+func SlowUnlessRace(t testing.TB) {
+	t.Helper()
+	if !RaceEnabled {
+		Slow(t)
+	}
+}
+
 // Scale returns short in `make test` and full in every other run. Randomized tests use it for
 // their number of seeds or iterations, so that the fast tier still runs each of them.
 func Scale[T any](short, full T) T {

@@ -721,6 +721,9 @@ func TestPartsTakeMemory(t *testing.T) {
 // TestSamePeriodsAgain writes the same intervals over and over, which must not take longer
 // each time: what they take the place of is found by search.
 func TestSamePeriodsAgain(t *testing.T) {
+	if testutil.RaceEnabled {
+		t.Skip("the race detector checks every byte of a copy onto itself, which makes the test quadratic")
+	}
 	const readings, rounds = 1 << 20, 3 // whoever looks for the place of each from one end is not done within the day
 	f := fold{events: make([]event, readings)}
 	ended := 0

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -167,6 +168,8 @@ type guardedTransport struct {
 	rpcs   chan raft.RPC
 	stop   chan struct{}
 	done   chan struct{}
+	// heartbeats is held for reading while a heartbeat is handled, and for writing to close stop.
+	heartbeats sync.RWMutex
 }
 
 func guardVotes(inner *raft.NetworkTransport, r *refilling) *guardedTransport {
@@ -177,6 +180,29 @@ func guardVotes(inner *raft.NetworkTransport, r *refilling) *guardedTransport {
 
 // Consumer implements raft.Transport.
 func (g *guardedTransport) Consumer() <-chan raft.RPC { return g.rpcs }
+
+// SetHeartbeatHandler implements raft.Transport.
+func (g *guardedTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
+	g.NetworkTransport.SetHeartbeatHandler(g.untilClosed(handle))
+}
+
+// untilClosed returns a handler that close waits for, and that rejects heartbeats afterwards.
+//
+// The library handles heartbeats on the goroutines of the transport, which its Shutdown does not
+// wait for. A heartbeat with a new term writes to the stable store, and the library panics if that
+// store has been closed in the meantime.
+func (g *guardedTransport) untilClosed(handle func(raft.RPC)) func(raft.RPC) {
+	return func(rpc raft.RPC) {
+		g.heartbeats.RLock()
+		defer g.heartbeats.RUnlock()
+		select {
+		case <-g.stop:
+			rpc.Respond(nil, raft.ErrRaftShutdown)
+		default:
+			handle(rpc)
+		}
+	}
+}
 
 func (g *guardedTransport) run() {
 	defer close(g.done)
@@ -217,7 +243,9 @@ func refuse(rpc raft.RPC) bool {
 }
 
 func (g *guardedTransport) close() {
+	g.heartbeats.Lock()
 	close(g.stop)
+	g.heartbeats.Unlock()
 	<-g.done
 }
 

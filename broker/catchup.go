@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -18,12 +19,11 @@ const (
 	quietTime = 2 * time.Second
 )
 
-// catchUp waits until this broker knows all that was committed before the call, by whomever. Without
-// must it is content with what is known when no controller answers.
-func (b *Broker) catchUp(must bool) error {
-	limit := mustCatchUpTime
+// catchUp implements session.Config.CatchUp.
+func (b *Broker) catchUp(mode session.CatchUpMode) error {
+	limit, must := mustCatchUpTime, mode == session.CatchUpStrict
 	if !must {
-		if time.Now().UnixNano() < b.quiet.Load() || b.alone() {
+		if time.Now().UnixNano() < b.quiet.Load() || mode == session.CatchUpWrites && b.alone() {
 			return nil
 		}
 		limit = catchUpTime

@@ -19,6 +19,19 @@ const (
 	readLinearizable = "linearizable"
 )
 
+// CatchUpMode says what a statement needs the broker to have caught up with.
+type CatchUpMode int
+
+const (
+	// CatchUpWrites is a best effort to see what other brokers have committed.
+	CatchUpWrites CatchUpMode = iota
+	// CatchUpDefinitions is a best effort that also covers changes through the controller's HTTP
+	// API, so it applies even in a cluster with a single broker.
+	CatchUpDefinitions
+	// CatchUpStrict covers every change, and fails if no controller responds.
+	CatchUpStrict
+)
+
 // catchUp is LeafOptions.CatchUp for a statement.
 func (s *Session) catchUp(r *Result) func() error {
 	if s.eng.cfg.CatchUp == nil || r.heard {
@@ -26,10 +39,13 @@ func (s *Session) catchUp(r *Result) func() error {
 	}
 	switch s.settings.known().consistency {
 	case readLinearizable:
-		return func() error { return s.eng.cfg.CatchUp(true) }
+		return func() error { return s.eng.cfg.CatchUp(CatchUpStrict) }
 	case readLatest:
+		if r.prepared.define != nil {
+			return func() error { return s.eng.cfg.CatchUp(CatchUpDefinitions) }
+		}
 		if r.prepared.readsWritten() {
-			return func() error { return s.eng.cfg.CatchUp(false) }
+			return func() error { return s.eng.cfg.CatchUp(CatchUpWrites) }
 		}
 	}
 	return nil
@@ -41,7 +57,7 @@ func (s *Session) hear(r *Result) error {
 	if s.eng.cfg.CatchUp == nil || r.heard || s.settings.known().consistency != readLinearizable || s.repeatable() && s.tx.reading != nil {
 		return nil
 	}
-	err := s.eng.cfg.CatchUp(true)
+	err := s.eng.cfg.CatchUp(CatchUpStrict)
 	r.heard = err == nil
 	return err
 }
@@ -66,7 +82,7 @@ func (s *Session) prepareKnown(ctx context.Context, stmt *Statement, types []sch
 		return s.prepare(ctx, stmt, types)
 	}
 	if level == readLinearizable {
-		if err := wait(true); err != nil {
+		if err := wait(CatchUpStrict); err != nil {
 			return nil, err
 		}
 	}
@@ -77,7 +93,7 @@ func (s *Session) prepareKnown(ctx context.Context, stmt *Statement, types []sch
 	default:
 		return p, err
 	}
-	if level != readLatest || wait(false) != nil || s.catalog().Version() == known {
+	if level != readLatest || wait(CatchUpDefinitions) != nil || s.catalog().Version() == known {
 		return p, err
 	}
 	return s.prepare(ctx, stmt, types)

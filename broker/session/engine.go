@@ -169,9 +169,9 @@ type Config struct {
 	Writer Writer
 	// Files are those that COPY reads and writes beside the client's; nil: there are none.
 	Files Files
-	// CatchUp waits until this broker knows all that was committed before the call. Without must it is content with
-	// less when no controller answers. nil: nobody else commits.
-	CatchUp func(must bool) error
+	// CatchUp waits until this broker has applied the changes that were committed before the call.
+	// It is nil if nothing else changes the cluster.
+	CatchUp func(CatchUpMode) error
 	// Definer changes definitions; nil: they are read-only.
 	Definer Definer
 	// MaxStatementTime bounds every statement, whatever the client asks; 0

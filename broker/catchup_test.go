@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/session"
+)
+
+// laggingWatch is a controller of a cluster with one broker. Its watch delivers the latest change late.
+type laggingWatch struct{ script }
+
+func (laggingWatch) Watch(ctx context.Context, _ *pb.WatchRequest, f func(*pb.WatchEvent) error) error {
+	f(&pb.WatchEvent{Index: 5, ClusterId: "c", Snapshot: true, SnapshotEnd: true})
+	time.Sleep(catchUpTime / 2)
+	f(&pb.WatchEvent{Index: 7, ClusterId: "c"})
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// The only broker of a cluster commits all writes itself, but definitions also change over HTTP.
+func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: laggingWatch{}, Logger: slog.New(slog.DiscardHandler)})
+		defer b.scatter.Close()
+		go b.view.Run(t.Context(), laggingWatch{})
+		synctest.Wait()
+		f := func(mode session.CatchUpMode, want uint64) {
+			t.Helper()
+			if err := b.catchUp(mode); err != nil || b.view.State().Index != want {
+				t.Errorf("mode %d: index %d, %v; want index %d", mode, b.view.State().Index, err, want)
+			}
+		}
+		f(session.CatchUpWrites, 5)
+		f(session.CatchUpDefinitions, 7)
+	})
+}

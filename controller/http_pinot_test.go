@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/pinot-controller-api.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/pinot-controller-api.md")
 
 // pinotOp is one of Pinot's: a method and a path whose parameters are {}.
 type pinotOp struct{ method, path string }

@@ -47,10 +47,10 @@ func clockFaults(c *Cluster) []fault {
 	return out
 }
 
-// TestChaos injects one fault after the other into a cluster with two replicas of everything, under
-// a producer and queries. While a single node is away no query fails, no broker's count goes back,
-// and in the end the table is what was acknowledged. Every kind of fault is injected at least once.
-// The long form goes on for 4 minutes; CHAOS_TIME sets another duration.
+// TestChaos injects one fault at a time into a cluster with two replicas, under ingestion and query
+// load. It checks that no query fails, that no broker's row count decreases, and that the table
+// finally holds exactly the acknowledged records. Every kind of fault is injected at least once.
+// The long form runs for 4 minutes; CHAOS_TIME sets another duration.
 //
 // The test does not run in parallel with others, because it asserts that replicas are at most
 // replicasApart behind each other, which only holds while they get enough CPU time.

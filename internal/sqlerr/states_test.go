@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/reference/error-codes.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/error-codes.md")
 
 const errorsHead = `# Error codes
 

@@ -213,8 +213,8 @@ func (c *Controller) State() *state.State {
 	return c.node.State()
 }
 
-// Health returns the state of the controller's components. It is ready when
-// the cluster has a leader and was set up.
+// Health returns the state of the controller's components. The controller is ready when the
+// cluster has a leader, has been bootstrapped, and knows this controller's command version.
 func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
 	if c.node == nil || c.node.Leader() == "" {
@@ -229,6 +229,8 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	}
 	if !c.synced() {
 		h["cluster"] = "not set up, or not read from the log yet"
+	} else if !c.versionRegistered() {
+		h["cluster"] = "this controller has not registered its version yet"
 	}
 	if why := c.unarchived.Load(); why != nil && c.leads() {
 		h["state archive"] = *why

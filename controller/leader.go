@@ -241,7 +241,11 @@ func (c *Controller) reportSelf() {
 		if err := c.reportOnce(); err != nil && c.ctx.Err() == nil {
 			c.log.Debug("heartbeat failed", "err", err)
 		}
-		if !sleep(c.ctx, c.ctx, min(time.Second, c.cfg.Lease/4)) {
+		period := min(time.Second, c.cfg.Lease/4)
+		if !c.versionRegistered() {
+			period /= 10 // readiness depends on the registration
+		}
+		if !sleep(c.ctx, c.ctx, period) {
 			return
 		}
 	}

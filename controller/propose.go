@@ -112,6 +112,13 @@ func (c *Controller) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.Appl
 	if c.node == nil {
 		return nil, raft.ErrNotLeader
 	}
+	if !c.node.IsLeader() && cmd.GetPutInstance() == nil && c.hasUnregisteredVoter() {
+		// The registration may be committed but not applied here yet. Without it the voter would
+		// count as a controller of the first release.
+		if err := c.catchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
 	// Asked here as well as by the leader, which may be too old to ask.
 	if res := c.tooNew(cmd); res != nil {
 		return res, nil

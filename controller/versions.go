@@ -40,6 +40,23 @@ func (c *Controller) tooNew(cmd *pb.Command) *pb.ApplyResponse {
 		state.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
 }
 
+// versionRegistered reports whether the cluster state has this controller's command version. Until
+// it has, the other controllers reject the commands that they cannot assume this one to know.
+func (c *Controller) versionRegistered() bool {
+	return c.State().Instance(c.cfg.ID).GetCommandVersion() == state.CommandVersion
+}
+
+// hasUnregisteredVoter reports whether another voter is missing from the local state.
+func (c *Controller) hasUnregisteredVoter() bool {
+	st := c.State()
+	for id := range c.node.Voters() {
+		if id != c.cfg.ID && st.Instance(id) == nil {
+			return true
+		}
+	}
+	return false
+}
+
 // commandLevel returns the newest version of commands that all voters know, and
 // names those that know no newer one. A voter tells its version when it
 // registers; those that never did are of the first release.

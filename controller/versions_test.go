@@ -52,3 +52,15 @@ func testRefusesWhatVotersDoNotKnow(t *testing.T) {
 		return n.State().Instance(n.Controller.cfg.ID).GetCommandVersion() == state.CommandVersion
 	})
 }
+
+// TestReadyClusterAcceptsNewCommands sends a command that the first release did not have as soon as
+// every controller of a new cluster is ready.
+func TestReadyClusterAcceptsNewCommands(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		for _, n := range three(t, nil) {
+			if code, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.merge.age":"0s","alluvium.rebalance":"off"}`); code != http.StatusOK {
+				t.Errorf("%s: status %d: %s", n.id, code, body)
+			}
+		}
+	})
+}

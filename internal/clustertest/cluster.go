@@ -71,7 +71,13 @@ func (c *Cluster) Errorf(t *testing.T, format string, args ...any) {
 	c.wrong.first = append(c.wrong.first, said)
 }
 
+// fatalErrors maps a *testing.T to the error that ended the test, which is repeated below the logs.
+var fatalErrors sync.Map
+
 func (w *complaints) log(t *testing.T) {
+	if err, ok := fatalErrors.LoadAndDelete(t); ok {
+		t.Logf("the test ended with: %v", err)
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(w.first) > 0 {

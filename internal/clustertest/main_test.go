@@ -39,6 +39,7 @@ func scale[T any](short, full T) T {
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
+		fatalErrors.Store(t, err)
 		t.Fatal(err)
 	}
 }

@@ -37,6 +37,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -191,11 +192,11 @@ func (b *Broker) Gate() *auth.Gate { return b.gate }
 
 // Start begins to follow the cluster and serves the PostgreSQL protocol on l.
 func (b *Broker) Start(l net.Listener) {
-	b.wg.Go(func() { b.view.Run(b.ctx, b.cfg.Controller) })
-	b.wg.Go(b.heartbeats)
-	b.wg.Go(b.dropOwnPending)
+	safego.Daemon(&b.wg, func() { b.view.Run(b.ctx, b.cfg.Controller) })
+	safego.Daemon(&b.wg, b.heartbeats)
+	safego.Daemon(&b.wg, b.dropOwnPending)
 	b.recorder.Start()
-	b.wg.Go(func() {
+	safego.Daemon(&b.wg, func() {
 		if err := b.pg.Serve(l); !errors.Is(err, pgwire.ErrServerClosed) {
 			b.cfg.Logger.Error("PostgreSQL listener ended", "err", err)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // brokerNumber is the number that the process ids of a broker's sessions begin with. Two
@@ -47,7 +48,7 @@ func (b *Broker) activities(ctx context.Context) []session.Activity {
 		if in.PgAddr == "" {
 			continue
 		}
-		wg.Go(func() {
+		safego.BestEffort(&wg, func() {
 			list := b.peers.Activities(ctx, in.PgAddr)
 			mu.Lock()
 			defer mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -55,7 +56,7 @@ func (d *definer) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.
 // Abandon implements session.Definer.
 func (d *definer) Abandon(table string) {
 	b := d.src.b
-	b.wg.Go(func() {
+	safego.BestEffort(&b.wg, func() {
 		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: session.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
 			b.cfg.Logger.Warn("a table of a transaction that was rolled back is still there", "table", table, "err", err)

@@ -21,6 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -321,24 +322,33 @@ func (s *source) ask(ctx context.Context, table string, row func(instance string
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	failed := map[string]error{}
+	fail := func(id string, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		failed[id] = err
+	}
 	for id, inst := range st.Instances {
 		if inst.Role != pb.Role_ROLE_SERVER {
 			continue
 		}
 		if seen[id].State == api.InstanceSilent {
-			failed[id] = sqlerr.New(sqlerr.ConnectionFailure, "server %s is silent", id)
+			fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s is silent", id))
 			continue
 		}
-		wg.Go(func() {
+		safego.Go(&wg, func() error {
 			b, err := s.askOne(ctx, st, id, table)
+			if err != nil {
+				return err
+			}
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil {
-				failed[id] = sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", id, err)
-				return
-			}
 			for i := range b.N {
 				row(id, b, i)
+			}
+			return nil
+		}, func(err error) {
+			if err != nil {
+				fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s: %w", id, err))
 			}
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/mutable"
@@ -28,7 +29,7 @@ const (
 	consumerStoppedGap = "STOPPED_GAP"
 	consumerEnded      = "ENDED"
 	consumerPaused     = "PAUSED"
-	consumerStuck      = "STUCK"     // see findStuck
+	consumerStuck      = "STUCK"     // see findStuck and halt
 	consumerNoStream   = "NO_STREAM" // of a table whose stream was never read
 	// NO_PARTITION is no fault: the stream was made anew with fewer partitions, and may
 	// get more.
@@ -135,17 +136,18 @@ func (s *Server) startConsumer(t *clusterview.Table, seg *pb.Segment) {
 	if rt == nil || s.tables.consumes(seg.TableId, seg.Partition) || !s.tasks.begin(seg.Name) {
 		return
 	}
-	launch := func() {
-		err := failed(stepOpen, s.launch(rt, t, seg, &heritage{cold: true}))
+	launch := func() error { return s.launch(rt, t, seg, &heritage{cold: true}) }
+	launched := func(err error) {
+		err = failed(stepOpen, err)
 		s.tasks.end(seg.Name, err)
 		if err != nil {
 			s.taskFailed(seg.Name, err)
 		}
 	}
 	if s.hasRows(seg) {
-		s.wg.Go(launch) // it takes a while to take them up
+		safego.Go(&s.wg, launch, launched) // it takes a while to take them up
 	} else {
-		launch()
+		launched(safego.Call(launch))
 	}
 }
 
@@ -193,13 +195,32 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 		return nil
 	}
 	s.set.add(c.h)
-	s.wg.Go(func() {
+	safego.Go(&s.wg, func() error { c.run(ctx); return nil }, func(err error) {
 		defer s.poke()
 		defer close(c.done)
-		c.run(ctx)
+		if err != nil {
+			c.halt(ctx, err)
+		}
 		c.finish()
 	})
 	return nil
+}
+
+// halt reports a panic of the consumer as the partition's error. The panic may have left the
+// decoder or the segment half updated, so the consumer does not retry: it waits until the server
+// closes or another replica ends the segment. The rows that were published stay queryable.
+func (c *consumer) halt(ctx context.Context, err error) {
+	c.closeReader()
+	c.setState(consumerStuck, err)
+	c.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
+	c.srv.log.Error("consumption stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
+	for ctx.Err() == nil {
+		if end := c.fixed.Load(); end != nil {
+			c.abandon(end, err)
+			return
+		}
+		sleep(ctx, time.Second)
+	}
 }
 
 // finish gives back what the consumer holds and takes it out of the reports.

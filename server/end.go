@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // endTimeout bounds one proposal; consumption goes on when it passes.
@@ -61,10 +62,13 @@ func (c *consumer) ask(ctx context.Context, reason string, partitionDone bool) {
 	c.asked, c.lastTry = a, a.start
 	c.propose()
 	request := c.endRequest(reason, partitionDone)
-	c.srv.wg.Go(func() {
+	safego.Go(&c.srv.wg, func() (err error) {
 		ctx, cancel := context.WithTimeout(ctx, endTimeout)
 		defer cancel()
-		a.res, a.err = c.srv.cfg.Controller.EndSegment(ctx, request)
+		a.res, err = c.srv.cfg.Controller.EndSegment(ctx, request)
+		return err
+	}, func(err error) {
+		a.err = err
 		close(a.done)
 		c.wake()
 	})

@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -57,7 +58,7 @@ func (rt *tableRuntime) keepFed() {
 			continue
 		}
 		begun := time.Now()
-		err := rt.feed(def)
+		err := safego.Call(func() error { return rt.feed(def) })
 		if rt.ctx.Err() != nil || errors.Is(err, errFeedsNoMore) {
 			continue
 		}
@@ -135,15 +136,16 @@ func (s *Server) isThere(in *pb.Instance, seg *pb.Segment) bool {
 // is to be otherwise. Readers, one for each partition, hand parts to gather, which makes cuts of them,
 // and commit carries these out one after the other while the next is gathered.
 type feeder struct {
-	srv   *Server
-	rt    *tableRuntime
-	table *schema.Table
-	rules *eventRules
-	src   ingest.Source
-	ctx   context.Context
-	parts chan *feedPart
-	cuts  chan *feedCut
-	id    string // of the session, in the ids of its blocks
+	srv    *Server
+	rt     *tableRuntime
+	table  *schema.Table
+	rules  *eventRules
+	src    ingest.Source
+	ctx    context.Context
+	cancel context.CancelCauseFunc
+	parts  chan *feedPart
+	cuts   chan *feedCut
+	id     string // of the session, in the ids of its blocks
 
 	moves   uint32     // of the stream's partitions before the session
 	staging sync.Mutex // held by who makes blocks
@@ -167,26 +169,22 @@ func (rt *tableRuntime) feed(def *schema.Table) error {
 		s.log.Info("stream configuration", "table", def.Name, "warning", w)
 	}
 	ctx, cancel := context.WithCancelCause(rt.ctx)
-	f := &feeder{srv: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, parts: make(chan *feedPart), cuts: make(chan *feedCut), id: newFeedID(), moves: rt.moves()}
+	f := &feeder{srv: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, parts: make(chan *feedPart), cuts: make(chan *feedCut), id: newFeedID(), moves: rt.moves()}
 	s.log.Info("feeding a table from its stream", "table", def.Name)
-	done := make(chan struct{})
-	until := func(run func() error) {
-		go func() {
-			if err := run(); err != nil {
-				cancel(err)
-			}
-			done <- struct{}{}
-		}()
+	var tasks sync.WaitGroup
+	for _, run := range []func() error{f.watch, f.discover, f.gather, f.commits} {
+		safego.Go(&tasks, run, f.abortOn)
 	}
-	tasks := []func() error{f.watch, f.discover, f.gather, f.commits}
-	for _, run := range tasks {
-		until(run)
-	}
-	for range tasks {
-		<-done
-	}
+	tasks.Wait()
 	cancel(nil)
 	return context.Cause(ctx)
+}
+
+// abortOn ends the session with err, unless err is nil.
+func (f *feeder) abortOn(err error) {
+	if err != nil {
+		f.cancel(err)
+	}
 }
 
 // watch ends the session when the table is to be fed otherwise, or not by this server.
@@ -257,7 +255,7 @@ func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) e
 			return err
 		}
 		readers[p.ID] = r
-		running.Go(r.run)
+		safego.Go(running, func() error { r.run(); return nil }, f.abortOn)
 	}
 	return nil
 }

@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/exchange"
@@ -328,13 +329,13 @@ func (s *Server) Start() error {
 		return err
 	}
 	s.view.OnDeleted(s.deletions.add)
-	s.wg.Go(func() { s.view.Run(s.ctx, s.cfg.Controller) })
-	s.wg.Go(s.heartbeats)
-	s.wg.Go(s.keepRows)
-	s.wg.Go(s.reconcileLoop)
-	s.wg.Go(s.scrub)
-	s.wg.Go(s.keepBlocks)
-	s.wg.Go(s.keepHeld)
+	safego.Daemon(&s.wg, func() { s.view.Run(s.ctx, s.cfg.Controller) })
+	safego.Daemon(&s.wg, s.heartbeats)
+	safego.Daemon(&s.wg, s.keepRows)
+	safego.Daemon(&s.wg, s.reconcileLoop)
+	safego.Daemon(&s.wg, s.scrub)
+	safego.Daemon(&s.wg, s.keepBlocks)
+	safego.Daemon(&s.wg, s.keepHeld)
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 const (
@@ -83,7 +84,7 @@ func (s *Server) tellServing(st *clusterview.State) {
 	}
 	on, off = on[:min(len(on), maxClaims)], off[:min(len(off), maxClaims)]
 	c.busy.Store(true)
-	s.wg.Go(func() {
+	safego.Daemon(&s.wg, func() {
 		defer s.poke()
 		defer c.busy.Store(false)
 		if err := s.claim(s.ctx, on, off); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/bucket"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -163,7 +164,7 @@ func (s *Server) leaveStream(def *schema.Table) {
 	if s.cfg.LeaveStream == nil || def.Config.Stream == nil {
 		return
 	}
-	s.wg.Go(func() {
+	safego.BestEffort(&s.wg, func() {
 		var wait backoff
 		for attempt := 1; ; attempt++ {
 			err := s.tryLeave(def.Config.Stream)

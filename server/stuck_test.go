@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -62,4 +63,38 @@ func testStuckConsumer(t *testing.T) {
 	c.srv.tables.runtimes()[0].reopen() // as another server would
 	c.holds(20)
 	eventually(t, "the consumer is well", func() bool { return c.srv.tables.allConsumers()[0].describe().State == consumerConsuming })
+}
+
+// panickingStream opens readers that panic.
+type panickingStream struct{ *servertest.Stream }
+
+func (panickingStream) Open(context.Context, uint32, ingest.Position) (ingest.Reader, error) {
+	return panickingReader{}, nil
+}
+
+type panickingReader struct{ deafReader }
+
+func (panickingReader) Fetch(context.Context) (*ingest.RawBatch, error) { panic("bug in a reader") }
+
+// A panic stops only its partition, is reported, and loses no rows.
+func TestConsumerPanic(t *testing.T) { testutil.VirtualTime(t, testConsumerPanic) }
+
+func testConsumerPanic(t *testing.T) {
+	c := newCluster(t, 1, 1000, "")
+	c.add(0, 0, 10)
+	c.holds(10)
+	c.open = func() ingest.Source { return panickingStream{c.stream} }
+	c.restart()
+	eventually(t, "the panic is reported", func() bool {
+		consumers := c.srv.tables.allConsumers()
+		if len(consumers) == 0 {
+			return false
+		}
+		report := consumers[0].describe()
+		return report.State == consumerStuck && strings.Contains(report.Error, "internal error")
+	})
+	c.add(0, 10, 10)
+	c.open = nil
+	c.restart()
+	c.holds(20)
 }

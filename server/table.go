@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -90,9 +91,9 @@ func (ts *tableSet) ensure(t *clusterview.Table) {
 	ts.mu.Lock()
 	ts.tables[t.Def.ID] = rt
 	ts.mu.Unlock()
-	ts.srv.wg.Go(rt.run)
+	safego.Daemon(&ts.srv.wg, rt.run)
 	if t.Def.Config.Stream != nil && !t.Def.Config.Consumes() {
-		ts.srv.wg.Go(rt.keepFed)
+		safego.Daemon(&ts.srv.wg, rt.keepFed)
 	}
 }
 
@@ -246,7 +247,7 @@ func (rt *tableRuntime) run() {
 	var wait backoff
 	for rt.ctx.Err() == nil {
 		pause := rt.srv.cfg.DiscoveryInterval
-		if err := rt.look(); err != nil {
+		if err := safego.Call(rt.look); err != nil {
 			rt.srv.log.Warn("partitions of the stream could not be listed", "table", rt.table().Name, "err", err)
 			rt.show(err.Error())
 			pause = min(pause, wait.next())

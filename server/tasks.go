@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -155,8 +156,8 @@ func (s *Server) task(name string, f func(context.Context) error) {
 	if !s.tasks.begin(name) {
 		return
 	}
-	s.wg.Go(func() {
-		err := segment.Guard(func() error { return f(s.ctx) })
+	work := func() error { return segment.Guard(func() error { return f(s.ctx) }) }
+	safego.Go(&s.wg, work, func(err error) {
 		s.tasks.end(name, err)
 		if s.ctx.Err() != nil {
 			return

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/alluviumdb/alluvium/broker/routing"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // Errors of pings that tell nothing about a server's health.
@@ -81,7 +82,7 @@ func (f *Fleet) spawn(run func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.closed {
-		f.wg.Go(run)
+		safego.Daemon(&f.wg, run)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
@@ -128,7 +129,7 @@ func (c *conn) serve() {
 	}()
 	err := c.open()
 	if err == nil {
-		c.session.OnNotification(func() { go c.notify() })
+		c.session.OnNotification(func() { safego.Daemon(nil, c.notify) })
 		c.session.OnTermination(c.hangUp)
 		err = c.loop()
 	}

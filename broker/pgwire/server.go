@@ -19,6 +19,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // Config configures a Server.
@@ -151,7 +152,7 @@ func (s *Server) start(nc net.Conn) {
 	c := newConn(s, nc)
 	s.conns[c] = struct{}{}
 	s.metrics.connections.Inc()
-	s.wg.Go(func() {
+	safego.BestEffort(&s.wg, func() {
 		defer s.forget(c)
 		c.serve()
 	})
@@ -183,10 +184,10 @@ func (s *Server) Drain(ctx context.Context) error {
 // ended returns a channel that is closed when no connection is left.
 func (s *Server) ended() <-chan struct{} {
 	done := make(chan struct{})
-	go func() {
+	safego.Daemon(nil, func() {
 		s.wg.Wait()
 		close(done)
-	}()
+	})
 	return done
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/metering"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
@@ -59,9 +60,8 @@ func (r *remote) executeCharged(ctx context.Context, queryID string, f *plan.Fra
 	batches, left := make(chan *column.Batch), make(chan struct{})
 	var st stats.Leaf
 	var failed error
-	go func() {
-		defer hangUp()
-		st, failed = r.receive(open, req, func(b *column.Batch) error {
+	safego.Go(nil, func() (err error) {
+		st, err = r.receive(open, req, func(b *column.Batch) error {
 			select {
 			case batches <- b:
 			case <-left:
@@ -69,11 +69,15 @@ func (r *remote) executeCharged(ctx context.Context, queryID string, f *plan.Fra
 			return nil
 		})
 		charge(&st)
-	}()
+		return err
+	}, func(err error) {
+		failed = err
+		hangUp()
+	})
 	defer func() {
 		close(left)
 		if open.Err() == nil {
-			go r.recall(open, hangUp, req.QueryId)
+			safego.BestEffort(nil, func() { r.recall(open, hangUp, req.QueryId) })
 		}
 	}()
 	for err == nil {

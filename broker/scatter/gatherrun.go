@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -122,7 +123,7 @@ func (x *gatherRun) begin() {
 	list := x.launches()
 	slices.SortStableFunc(list, func(a, b launch) int { return cmp.Compare(a.depth, b.depth) })
 	var ready, top, work sync.WaitGroup
-	x.wg.Go(x.watch)
+	safego.Daemon(&x.wg, x.watch)
 	for i, l := range list {
 		if i > 0 && l.depth > list[i-1].depth {
 			ready.Wait()
@@ -132,17 +133,19 @@ func (x *gatherRun) begin() {
 		if l.result {
 			top.Add(1)
 		}
-		x.wg.Go(func() {
-			defer work.Done()
-			if l.result {
-				defer top.Done()
+		began := sync.OnceFunc(ready.Done)
+		safego.Go(&x.wg, func() error { l.run(began); return nil }, func(err error) {
+			if err != nil {
+				x.fail(err, false)
 			}
-			began := sync.OnceFunc(ready.Done)
-			defer began()
-			l.run(began)
+			began()
+			if l.result {
+				top.Done()
+			}
+			work.Done()
 		})
 	}
-	x.wg.Go(func() {
+	safego.Daemon(&x.wg, func() {
 		top.Wait()
 		x.finish(&work)
 	})

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -148,23 +149,13 @@ func abreast(ctx *fn.Context, n int, f func(ctx *fn.Context, i int) error) error
 	if n == 1 {
 		return f(ctx, 0)
 	}
-	gctx, cancel := context.WithCancelCause(ctx)
-	defer cancel(nil)
+	g, gctx := safego.NewGroup(ctx)
 	fctx := *ctx
 	fctx.Context = gctx
-	var wg sync.WaitGroup
-	var first error
-	var once sync.Once
 	for i := range n {
-		wg.Go(func() {
-			if err := f(&fctx, i); err != nil {
-				once.Do(func() { first = err })
-				cancel(err)
-			}
-		})
+		g.Start(func() error { return f(&fctx, i) })
 	}
-	wg.Wait()
-	return first
+	return g.Wait()
 }
 
 // empty gives the answer of a leaf without segments: an aggregate without

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -47,7 +48,13 @@ func (l *leafRun) ask(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 		defer close(r.done)
 		beside := *fctx // the caller's may be another one by now
 		beside.Context = parent
-		l.second(&beside, p, want, tried, r, patience)
+		err := safego.Call(func() error {
+			l.second(&beside, p, want, tried, r, patience)
+			return nil
+		})
+		if err != nil {
+			r.err, r.again = err, false
+		}
 	})
 	a := l.one(fctx, st, p, want, o)
 	if timer.Stop() || !r.leave(o, a.err != nil && a.again) {
@@ -159,9 +166,13 @@ func (l *leafRun) all(ctx *fn.Context, st *clusterview.State, parts []routing.As
 	var wg sync.WaitGroup
 	var once sync.Once
 	for i := range parts {
-		wg.Go(func() {
-			if e, a := l.try(fctx, st, &parts[i], nil, o); e != nil {
-				once.Do(func() { err, again = e, a })
+		var retryable bool
+		safego.Go(&wg, func() (e error) {
+			e, retryable = l.try(fctx, st, &parts[i], nil, o)
+			return e
+		}, func(e error) {
+			if e != nil {
+				once.Do(func() { err, again = e, retryable })
 				cancel()
 			}
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -228,10 +229,11 @@ func (k *intake) stage() error {
 	flight := make(chan stagedBlock, 1)
 	k.flight = flight
 	carry := k.s.tx.writes.room()
-	go func() {
-		b, err := k.s.eng.cfg.Writer.Stage(k.ctx, k.table, rows, carry)
-		flight <- stagedBlock{b, spare, err}
-	}()
+	var b *pb.WriteBlock
+	safego.Go(nil, func() (err error) {
+		b, err = k.s.eng.cfg.Writer.Stage(k.ctx, k.table, rows, carry)
+		return err
+	}, func(err error) { flight <- stagedBlock{b, spare, err} })
 	return nil
 }
 

@@ -3,11 +3,12 @@ package session
 import (
 	"context"
 
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// longText is the length from which on parsing and planning a text can take so
-// much time and memory that both are bounded as execution is, in bytes.
+// longText is the length in bytes from which parsing is subject to statement_timeout, and from
+// which the syntax tree and the plan are charged to the statement's memory.
 const longText = 64 << 10
 
 // treeFactor is what a text's tree and plan take for each of its bytes.
@@ -31,11 +32,14 @@ func (s *Session) parse(text string, pinot bool) ([]Statement, error) {
 		return nil, err
 	}
 	result := make(chan parsed, 1)
-	go func() {
-		defer done()
-		stmts, err := sql.Parse(text, pinot)
+	var stmts []Statement
+	safego.Go(nil, func() (err error) {
+		stmts, err = sql.Parse(text, pinot)
+		return err
+	}, func(err error) {
 		result <- parsed{stmts, err}
-	}()
+		done()
+	})
 	select {
 	case p := <-result:
 		return p.stmts, p.err
@@ -44,19 +48,20 @@ func (s *Session) parse(text string, pinot bool) ([]Statement, error) {
 	}
 }
 
-// prepares begins work on a long text before its execution: it can be cancelled,
-// ends with statement_timeout, and its memory is the statement's. done ends it.
+// prepares begins parsing or planning a text. The work ends with statement_timeout, because even
+// a short text can fold an expensive constant. Work on a long text is also listed as a running
+// statement, so that it can be canceled, and is charged to the statement's memory. done ends it.
 func (s *Session) prepares(ctx context.Context, text string) (_ context.Context, done func(), err error) {
-	if len(text) < longText {
-		return ctx, func() {}, nil
-	}
-	cctx, cancel := context.WithCancelCause(ctx)
 	limit := s.eng.cfg.MaxStatementTime
 	if t := s.settings.known().timeout; t > 0 {
 		limit = min(limit, t)
 	}
-	dctx, stop := context.WithTimeoutCause(cctx, limit, errTimeout)
-	memory := s.eng.cfg.Memory.Open(dctx.Done(), s.MemoryLimit(), cancel)
+	ctx, stop := context.WithTimeoutCause(ctx, limit, errTimeout)
+	if len(text) < longText {
+		return ctx, stop, nil
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	memory := s.eng.cfg.Memory.Open(ctx.Done(), s.MemoryLimit(), cancel)
 	q := &runningQuery{id: s.newID(), session: s, text: text, start: s.eng.now(), cancel: cancel}
 	s.eng.begin(q)
 	done = func() {
@@ -69,5 +74,5 @@ func (s *Session) prepares(ctx context.Context, text string) (_ context.Context,
 		done()
 		return nil, nil, err
 	}
-	return dctx, done, nil
+	return ctx, done, nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -81,7 +82,7 @@ func (s *groups) join(t *schema.Table, rows *column.Batch) (*group, *part) {
 	g.statements++
 	s.underWay++
 	if next := s.ready(); next != nil {
-		s.wg.Go(func() { s.fly(next) })
+		safego.Daemon(s.wg, func() { s.fly(next) })
 	} else if g.statements == 1 {
 		time.AfterFunc(company, s.hurry)
 	}
@@ -96,7 +97,7 @@ func (s *groups) hurry() {
 		return
 	}
 	if next := s.ready(); next != nil {
-		s.wg.Go(func() { s.fly(next) })
+		safego.Daemon(s.wg, func() { s.fly(next) })
 	}
 }
 
@@ -145,11 +146,14 @@ func (g *group) part(t *schema.Table) *part {
 func (w *Writer) run(g *group) {
 	defer close(g.done)
 	var wg sync.WaitGroup
-	stage := func(p *part) { p.block, p.err = w.Stage(w.ctx, p.table, &p.rows, api.SmallBlock) }
-	for _, p := range g.parts[1:] {
-		wg.Go(func() { stage(p) })
+	stage := func(p *part) (err error) {
+		p.block, err = w.Stage(w.ctx, p.table, &p.rows, api.SmallBlock)
+		return err
 	}
-	stage(g.parts[0])
+	for _, p := range g.parts[1:] {
+		safego.Go(&wg, func() error { return stage(p) }, func(err error) { p.err = err })
+	}
+	g.parts[0].err = safego.Call(func() error { return stage(g.parts[0]) })
 	wg.Wait()
 	staged := make([]*part, 0, len(g.parts))
 	for _, p := range g.parts {

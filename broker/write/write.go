@@ -30,6 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -174,7 +175,7 @@ func (w *Writer) send(ctx context.Context, t *schema.Table, b *pb.WriteBlock, da
 		results := make([]error, n)
 		var wg sync.WaitGroup
 		for i := 1; i < n; i++ {
-			wg.Go(func() { results[i] = w.stageOn(ctx, next[i], b, data) })
+			safego.Go(&wg, func() error { return w.stageOn(ctx, next[i], b, data) }, func(err error) { results[i] = err })
 		}
 		results[0] = w.stageOn(ctx, next[0], b, data)
 		wg.Wait()
@@ -229,7 +230,7 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 		}
 	}
 	for server, list := range ids {
-		w.wg.Go(func() {
+		safego.BestEffort(&w.wg, func() {
 			k, err := w.keeper(server)
 			if err != nil {
 				return

@@ -8,9 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // isNew tells whether a key is that of a finished file which the ledger is not known to have.
@@ -92,10 +91,10 @@ func (s *Source) listen(ctx context.Context) error {
 // gone or cannot be asked for has no bytes.
 func (s *Source) describe(ctx context.Context, keys []string) ([]objstore.Info, error) {
 	objects := make([]objstore.Info, len(keys))
-	var g errgroup.Group
+	var g safego.Group
 	g.SetLimit(aheadFiles)
 	for i, key := range keys {
-		g.Go(func() (err error) {
+		g.Start(func() (err error) {
 			if objects[i], err = s.store.Head(ctx, key); errors.Is(err, objstore.ErrNotFound) || errors.Is(err, objstore.ErrKey) {
 				return nil
 			}

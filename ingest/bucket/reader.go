@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 const (
@@ -40,10 +41,10 @@ type reader struct {
 func (s *Source) startReader(at position) *reader {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reader{Source: s, batches: make(chan *ingest.RawBatch), stop: cancel, at: at}
-	go func() {
-		defer close(r.batches)
-		r.err = r.run(ctx)
-	}()
+	safego.Go(nil, func() error { return r.run(ctx) }, func(err error) {
+		r.err = err
+		close(r.batches)
+	})
 	return r
 }
 
@@ -178,7 +179,7 @@ func (r *reader) readEntry(ctx context.Context) error {
 		for ; len(todo) > 0 && len(ahead) < aheadFiles; todo = todo[1:] {
 			c := &content{store: r.store, found: todo[0], ready: make(chan struct{})}
 			ahead = append(ahead, c)
-			fetches.Go(func() { c.fetch(ctx) })
+			safego.BestEffort(&fetches, func() { c.fetch(ctx) })
 		}
 		err := r.readFile(ctx, e, ahead[0])
 		if gone := new(goneError); errors.As(err, &gone) {

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 const (
@@ -87,9 +88,9 @@ func (s *Stores) Ahead(ctx context.Context, inputs []Input) (stop func()) {
 	next := make(chan *fetch)
 	var readers sync.WaitGroup
 	for range min(aheadFiles, len(small)) {
-		readers.Go(func() { s.readAhead(ctx, next) })
+		safego.Daemon(&readers, func() { s.readAhead(ctx, next) })
 	}
-	readers.Go(func() {
+	safego.Daemon(&readers, func() {
 		defer close(next)
 		for _, f := range small {
 			select {
@@ -114,7 +115,10 @@ func (s *Stores) Ahead(ctx context.Context, inputs []Input) (stop func()) {
 // readAhead reads objects and keeps each until its reader comes.
 func (s *Stores) readAhead(ctx context.Context, next <-chan *fetch) {
 	for f := range next {
-		f.data, f.err = s.read(ctx, f.in)
+		f.err = safego.Call(func() (err error) {
+			f.data, err = s.read(ctx, f.in)
+			return err
+		})
 		close(f.done)
 		select {
 		case <-f.taken:

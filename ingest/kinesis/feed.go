@@ -13,6 +13,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
+
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // shard is what the tables of a process share of a shard: the turns in which it
@@ -130,7 +132,7 @@ func (s *shard) start(f *feed) {
 	ctx, cancel := context.WithCancel(context.Background())
 	f.shard, f.cancel, f.done, f.subs = s, cancel, make(chan struct{}), map[*subscriber]struct{}{}
 	s.feed, s.left = f, nil
-	go f.run(ctx)
+	safego.Daemon(nil, func() { f.run(ctx) })
 }
 
 func (s *shard) subscribe(p *poller) *subscriber {
@@ -176,7 +178,10 @@ func (f *feed) run(ctx context.Context) {
 			f.rest()
 			return
 		}
-		more = f.read(ctx)
+		// After a panic the feed ends, and each subscriber polls the shard itself.
+		if safego.Call(func() error { more = f.read(ctx); return nil }) != nil {
+			more = false
+		}
 		f.shard.turn.give()
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // reader hands over what its poller fetched. The poller runs ahead by one
@@ -42,13 +43,13 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 		p.tap = s.consumer.tap(p.shard)
 	}
 	p.shard.pollers.Add(1)
-	go func() {
+	safego.Daemon(nil, func() {
 		defer close(r.done)
 		defer p.shard.pollers.Add(-1)
 		defer p.leaveSubscription()
 		defer p.leave()
 		p.run(ctx, r.results)
-	}()
+	})
 	return r, nil
 }
 
@@ -77,7 +78,11 @@ func (r *reader) Close() error {
 // run fetches batches until something final happens or ctx ends.
 func (p *poller) run(ctx context.Context, out chan<- result) {
 	for {
-		b, err := p.fetch(ctx)
+		var b *ingest.RawBatch
+		err := safego.Call(func() (err error) {
+			b, err = p.fetch(ctx)
+			return err
+		})
 		if ctx.Err() != nil {
 			return
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/aws/smithy-go"
 
 	"github.com/alluviumdb/alluvium/internal/awsconf"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // tap is a consumer's end of one shard in this process: it decides when the shard
@@ -91,9 +92,8 @@ func (t *tap) begin(identity string, at position) {
 	ctx, cancel := context.WithCancel(st.ctx)
 	s := newSubscription(t, identity, at, cancel)
 	t.sub = s
-	st.running.Go(func() {
+	safego.Go(&st.running, func() error { return t.run(ctx, s, at.start()) }, func(err error) {
 		defer cancel()
-		err := t.run(ctx, s, at.start())
 		if ctx.Err() != nil {
 			err = nil // nobody needs it
 		}

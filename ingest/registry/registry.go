@@ -23,9 +23,8 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -139,10 +138,10 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 	if len(wanted) == 0 {
 		return doubt
 	}
-	asking, ctx := errgroup.WithContext(ctx)
+	asking, ctx := safego.NewGroup(ctx)
 	asking.SetLimit(asksAtOnce)
 	for _, id := range wanted {
-		if asking.Go(func() error { return c.learn(ctx, id) }); ctx.Err() != nil {
+		if asking.Start(func() error { return c.learn(ctx, id) }); ctx.Err() != nil {
 			break
 		}
 	}

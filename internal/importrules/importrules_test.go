@@ -36,6 +36,7 @@ var rules = []rule{
 	{"internal/jsonmatch", []string{"internal/jsontext"}},
 	{"internal/schema", []string{"internal/jsonmatch", "internal/timetext"}},
 	{"internal/sqlerr", nil},
+	{"internal/safego", []string{"internal/sqlerr"}},
 	{"internal/resource", []string{"internal/sqlerr", "internal/vfs"}},
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
@@ -219,6 +220,9 @@ func TestLeafLayers(t *testing.T) {
 
 func check(t *testing.T, from, to string, r rule) {
 	t.Helper()
+	if to == "internal/safego" { // every package that starts a goroutine needs it
+		return
+	}
 	for prefix, bad := range forbidden {
 		if from != testTables && strings.HasPrefix(from, prefix) && matchesAny(to, bad) {
 			t.Errorf("%s must not import %s", from, to)

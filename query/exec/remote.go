@@ -4,9 +4,8 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -174,12 +173,12 @@ func (far *remoteLeaf) wave(segs []segment.Segment, most int) int {
 // planRemote calls planOne for the remote ones of some segments, side by side, and counts what
 // they hold then.
 func (q *query) planRemote(segs []segment.Segment, plans []*segPlan, planOne func(i int) error) error {
-	var g errgroup.Group
+	var g safego.Group
 	var failed atomic.Bool
 	g.SetLimit(planners)
 	for i := 0; i < len(segs) && !failed.Load(); i++ {
 		if q.far.reads(segs[i]) {
-			g.Go(func() error {
+			g.Start(func() error {
 				err := pool.Guard(func() error { return planOne(i) })
 				failed.CompareAndSwap(false, err != nil)
 				return err

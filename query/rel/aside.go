@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/reduce"
 )
@@ -97,8 +98,7 @@ func (a *aside) open() error {
 		defer a.mu.Unlock()
 		a.changed.Broadcast()
 	})
-	a.wg.Go(func() {
-		err := a.run()
+	safego.Go(&a.wg, a.run, func(err error) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		a.done, a.err = true, err

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -92,4 +93,18 @@ func TestCloseEndsWhatRunsAside(t *testing.T) {
 		}
 		rows.Close()
 	})
+}
+
+type panickingLeaves struct{}
+
+func (panickingLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) error {
+	panic("bug in a leaf")
+}
+
+// Leaves and build sides run on goroutines of their own.
+func TestPanicFailsOnlyTheQuery(t *testing.T) {
+	_, err := drainAll(t, testContext(), leafWithSides(3), Env{Leaves: panickingLeaves{}})
+	if sqlerr.Code(err) != sqlerr.InternalError {
+		t.Errorf("got %v, want an internal error", err)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -24,9 +25,8 @@ func (r *remote) start(ctx *fn.Context, f func(ctx *fn.Context, emit func(*colum
 	own.Context = inner
 	batches := make(chan *column.Batch, 4)
 	r.batches, r.stop = batches, stop
-	r.wg.Go(func() {
-		defer close(batches)
-		r.err = f(&own, func(b *column.Batch) error {
+	safego.Go(&r.wg, func() error {
+		return f(&own, func(b *column.Batch) error {
 			select {
 			case batches <- b:
 				return nil
@@ -34,6 +34,9 @@ func (r *remote) start(ctx *fn.Context, f func(ctx *fn.Context, emit func(*colum
 				return inner.Err()
 			}
 		})
+	}, func(err error) {
+		r.err = err
+		close(batches)
 	})
 }
 

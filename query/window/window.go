@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/kernel"
@@ -180,7 +181,7 @@ func sideBySide(n int, f func(i int) error) error {
 	}
 	work := func() {
 		for i := take(); i >= 0; i = take() {
-			if err := f(i); err != nil {
+			if err := safego.Call(func() error { return f(i) }); err != nil {
 				mu.Lock()
 				if failed == nil {
 					failed = err
@@ -190,7 +191,7 @@ func sideBySide(n int, f func(i int) error) error {
 		}
 	}
 	for range min(resource.Cores(), n) - 1 {
-		wg.Go(work)
+		safego.Daemon(&wg, work)
 	}
 	work()
 	wg.Wait()

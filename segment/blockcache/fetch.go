@@ -8,8 +8,7 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/format"
 )
@@ -65,7 +64,7 @@ func (s *Session) launch(o *Object, missing []*entry) {
 	for _, f := range flights {
 		var ctx context.Context
 		ctx, f.cancel = context.WithCancel(context.Background())
-		s.cache.fetching.Go(func() { f.run(ctx) })
+		safego.Go(&s.cache.fetching, func() error { return f.run(ctx) }, f.land)
 	}
 }
 
@@ -74,12 +73,11 @@ func (f *flight) takes(p *Piece) bool {
 	return p.Offset <= f.end+maxGap && p.Offset+p.Length-f.entries[0].piece.Offset <= maxRequest
 }
 
-func (f *flight) run(ctx context.Context) {
+func (f *flight) run(ctx context.Context) error {
 	defer f.cancel()
 	c := f.session.cache
 	if f.file != nil && f.fromDisk(ctx) {
-		f.land(nil)
-		return
+		return nil
 	}
 	err := f.fromSource(ctx)
 	if errors.Is(err, segment.ErrCorrupt) { // on the way, perhaps
@@ -91,7 +89,7 @@ func (f *flight) run(ctx context.Context) {
 			c.store(f.object, e.piece, e.raw)
 		}
 	}
-	f.land(err)
+	return err
 }
 
 // land wakes those who wait. An error is theirs alone: the next reader asks anew.
@@ -162,9 +160,9 @@ func (f *flight) read(ctx context.Context, off int64, p []byte) error {
 	if len(p) <= maxRequest {
 		return f.session.request(ctx, f.object, off, p)
 	}
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := safego.NewGroup(ctx)
 	for at := 0; at < len(p); at += maxRequest {
-		g.Go(func() error {
+		g.Start(func() error {
 			return f.session.request(ctx, f.object, off+int64(at), p[at:min(at+maxRequest, len(p))])
 		})
 	}

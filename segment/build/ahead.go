@@ -3,6 +3,7 @@ package build
 import (
 	"sync"
 
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -52,12 +53,14 @@ func (b *builder) load(p *plan) (*data, error) {
 func (b *builder) loadAhead() (next func(*plan) (*data, error), stop func()) {
 	columns, quit := make(chan loaded), make(chan struct{})
 	var loader sync.WaitGroup
-	loader.Go(func() {
+	safego.Daemon(&loader, func() {
 		for i := range b.plans {
 			var d *data
-			err := segment.Guard(func() (err error) {
-				d, err = b.load(&b.plans[i])
-				return err
+			err := safego.Call(func() error {
+				return segment.Guard(func() (err error) {
+					d, err = b.load(&b.plans[i])
+					return err
+				})
 			})
 			select {
 			case columns <- loaded{d, err}:

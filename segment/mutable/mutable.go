@@ -29,6 +29,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/invariants"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -241,16 +242,20 @@ func (s *Segment) takeApart(cols []column.Encoded, from, n, at int) {
 			s.cols[i].take(&cols[i], from, n, at, scratch)
 		}
 	}
-	var wg sync.WaitGroup
+	var g safego.Group
 	for range min(runtime.GOMAXPROCS(0), len(cols)) - 1 {
-		wg.Go(func() {
+		g.Start(func() error {
 			own := scratches.Get().(*[segment.BlockRows]uint32)
 			defer scratches.Put(own)
 			work(own[:])
+			return nil
 		})
 	}
-	work(s.scratch)
-	wg.Wait()
+	g.Run(func() error { work(s.scratch); return nil })
+	if err := g.Wait(); err != nil {
+		// The columns now differ in length. An error would let the caller append again.
+		panic(err)
+	}
 }
 
 // growScratch gives the scratch room for a batch and, once a block may close,

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/hnsw"
@@ -56,10 +57,9 @@ func (c *Column) Vectors() (segment.VectorIndex, error) {
 	}
 	docs := x.docs.Load()
 	if c.rows >= max(docs+vectorLag, vectorStart) && !x.seg.sealed.Load() && x.busy.CompareAndSwap(false, true) {
-		go func() {
-			// Rows that cannot be read are left to queries, which report why. So are those of a sparse column.
-			x.busy.Store(segment.Guard(func() error { return x.extend(c) }) != nil)
-		}()
+		// Rows that cannot be read are left to queries, which report why. So are those of a sparse column.
+		extend := func() error { return segment.Guard(func() error { return x.extend(c) }) }
+		safego.Go(nil, extend, func(err error) { x.busy.Store(err != nil) })
 	}
 	if docs == 0 {
 		return nil, nil

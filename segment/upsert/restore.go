@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -86,8 +87,12 @@ func (s *restorer) sections() error {
 		}
 		if kind == sectionKeys && headed {
 			at := s.add()
-			s.wg.Go(func() {
-				s.made(at, data)
+			var one *shard
+			safego.Go(&s.wg, func() (err error) {
+				one, err = s.x.keys.shardOf(data)
+				return err
+			}, func(err error) {
+				s.made(at, one, err)
 				s.slots <- data
 			})
 			continue
@@ -147,8 +152,7 @@ func (s *restorer) add() int {
 }
 
 // made puts the shard of a section in its place.
-func (s *restorer) made(at int, data []byte) {
-	one, err := s.x.keys.shardOf(data)
+func (s *restorer) made(at int, one *shard, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.shards[at] = one; err != nil && s.err == nil {

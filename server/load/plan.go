@@ -9,9 +9,9 @@ import (
 	"strconv"
 
 	"github.com/cespare/xxhash/v2"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/server/transform"
 )
@@ -150,10 +150,10 @@ const footersAtOnce = 16
 // groups reads the rows of the row groups of Parquet files from…to.
 func (p *planner) groups(ctx context.Context, from, to int) ([][]int64, error) {
 	out := make([][]int64, to-from)
-	g, ctx := errgroup.WithContext(ctx)
+	g, ctx := safego.NewGroup(ctx)
 	g.SetLimit(footersAtOnce)
 	for i := range out {
-		g.Go(func() error {
+		g.Start(func() error {
 			f, err := file.OpenParquet(ctx, p.inputs[from+i], p.opt.Table.Schema, p.opt.File)
 			if err != nil {
 				return err

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
@@ -106,9 +107,9 @@ func (l *loader) work(ctx context.Context) error {
 	units := make(chan int)
 	var workers sync.WaitGroup
 	for range min(l.opt.Workers, len(l.plan.units)) {
-		workers.Go(func() {
+		safego.Daemon(&workers, func() {
 			for i := range units {
-				if err := l.unit(ctx, i); err != nil {
+				if err := safego.Call(func() error { return l.unit(ctx, i) }); err != nil {
 					cancel(err)
 				}
 			}

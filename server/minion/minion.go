@@ -28,6 +28,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/keyring"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/obs"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -105,9 +106,9 @@ func (m *Minion) Start() error {
 	if err := os.MkdirAll(m.cfg.Dir, 0o750); err != nil {
 		return fmt.Errorf("folder of tasks: %w", err)
 	}
-	m.wg.Go(func() { m.view.Run(m.ctx, m.cfg.Controller) })
-	m.wg.Go(m.heartbeats)
-	m.wg.Go(m.lease)
+	safego.Daemon(&m.wg, func() { m.view.Run(m.ctx, m.cfg.Controller) })
+	safego.Daemon(&m.wg, m.heartbeats)
+	safego.Daemon(&m.wg, m.lease)
 	return nil
 }
 
@@ -239,7 +240,7 @@ func (m *Minion) begin(u *pb.TaskUnit) {
 	}
 	w := newWork(m, u)
 	m.working[u.Load] = w
-	m.wg.Go(func() {
+	safego.Daemon(&m.wg, func() {
 		w.run()
 		m.mu.Lock()
 		delete(m.working, u.Load)

@@ -18,6 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/segment"
@@ -70,14 +71,14 @@ func (w *Work) run() {
 	ctx, cancel := context.WithCancel(w.m.ctx)
 	defer cancel()
 	var beats sync.WaitGroup
-	beats.Go(func() {
+	safego.Daemon(&beats, func() {
 		for sleep(ctx, time.Duration(w.Unit.LeaseMillis)*time.Millisecond/6) {
 			if res, err := w.report(ctx, pb.UnitStatus_UNIT_RUNNING, ""); err == nil && res.Lost {
 				cancel()
 			}
 		}
 	})
-	err := w.execute(ctx)
+	err := safego.Call(func() error { return w.execute(ctx) })
 	lost := ctx.Err() != nil
 	cancel()
 	beats.Wait()

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/segment"
@@ -71,9 +72,11 @@ func (h *Helpers) ParallelThen(n, maxWorkers int, work func(worker, task int) er
 		if !h.acquire() {
 			break
 		}
-		wg.Go(func() {
-			defer h.release()
-			run(w)
+		safego.Go(&wg, func() error { run(w); return nil }, func(err error) {
+			h.release()
+			if err != nil { // leave panicked
+				failed.CompareAndSwap(nil, &err)
+			}
 		})
 	}
 	run(0)

@@ -1,63 +1,92 @@
 package sql
 
-// chainCounter bounds how many tokens of a text can lie below each other in its
-// tree without a look at the tree. Operators in a row do, and so do joins and
-// set operations; what AND, OR and commas separate lies side by side.
+// chainCounter computes an upper bound on the number of tokens that can lie on one path of the
+// syntax tree, without building the tree. That number also bounds the parser's recursion.
+//
+// Consecutive operators nest, and so do joins and set operations. Commas, AND and OR separate
+// siblings. The counter may overestimate but must never underestimate, so it ignores a keyword
+// wherever the grammar could read that keyword as a name.
 type chainCounter struct {
-	open    []int // tokens in a row, for each open parenthesis and CASE
-	sum     int   // of open
-	sticky  int   // joins and set operations, which nothing separates
-	between bool  // the next AND belongs to BETWEEN
+	levels []chainLevel // the top level, then each open parenthesis, bracket and CASE
+	sum    int          // of the levels' tokens
+	// joins counts the joins and set operations of the current statement. No separator ends them.
+	joins int
+	// bodies counts BEGIN ATOMIC bodies, which nest across semicolons.
+	bodies  int
 	deepest int
 }
 
-func (c *chainCounter) next(t token, word string) {
+type chainLevel struct {
+	tokens   int // since the last separator
+	betweens int // BETWEEN keywords whose AND has not been seen
+	isCase   bool
+}
+
+func newChainCounter() chainCounter { return chainCounter{levels: make([]chainLevel, 1, 32)} }
+
+// open returns the number of open parentheses, brackets and CASE expressions.
+func (c *chainCounter) open() int { return len(c.levels) - 1 }
+
+func (c *chainCounter) top() *chainLevel { return &c.levels[len(c.levels)-1] }
+
+// next counts a token. keyword is its lower-case text if it can be a keyword, and otherwise empty.
+func (c *chainCounter) next(t token, keyword string) {
 	switch t.kind {
 	case '(', '[':
-		c.push()
+		c.levels = append(c.levels, chainLevel{})
 	case ')', ']':
+		for c.top().isCase { // a column label named "case"
+			c.pop()
+		}
 		c.pop()
-	case ',', ';':
-		c.reset()
+	case ';':
+		if c.open() == 0 {
+			c.joins = 0
+		}
+		c.separate()
+	case ',':
+		c.separate()
 	case tokWord:
-		c.word(word)
+		c.keyword(keyword)
 	}
-	c.open[len(c.open)-1]++
+	c.top().tokens++
 	c.sum++
-	c.deepest = max(c.deepest, c.sum+c.sticky)
+	c.deepest = max(c.deepest, c.sum+c.joins+c.bodies)
 }
-
-func (c *chainCounter) push() { c.open = append(c.open, 0) }
 
 func (c *chainCounter) pop() {
-	if n := len(c.open) - 1; n > 0 {
-		c.sum -= c.open[n]
-		c.open = c.open[:n]
+	if c.open() > 0 {
+		c.sum -= c.top().tokens
+		c.levels = c.levels[:len(c.levels)-1]
 	}
 }
 
-func (c *chainCounter) reset() {
-	n := len(c.open) - 1
-	c.sum -= c.open[n]
-	c.open[n] = 0
+func (c *chainCounter) separate() {
+	c.sum -= c.top().tokens
+	c.top().tokens = 0
 }
 
-func (c *chainCounter) word(w string) {
+func (c *chainCounter) keyword(w string) {
 	switch w {
 	case "case":
-		c.push()
+		c.levels = append(c.levels, chainLevel{isCase: true})
 	case "end":
-		c.pop()
-	case "when", "then", "else", "or":
-		c.reset()
-	case "between":
-		c.between = true
-	case "and":
-		if !c.between {
-			c.reset()
+		if c.top().isCase {
+			c.pop()
 		}
-		c.between = false
+	case "when", "then", "else", "or":
+		c.separate()
+	case "between":
+		c.top().betweens++
+	case "and":
+		if c.top().betweens > 0 {
+			c.top().betweens--
+		} else {
+			c.separate()
+		}
 	case "join", "union", "except", "intersect":
-		c.sticky++
+		c.joins++
+	case "atomic":
+		c.bodies++
 	}
 }

@@ -19,6 +19,9 @@ const (
 	// treeDepthPerToken bounds how many levels of the tree one token adds;
 	// texts with few tokens need no look at the tree.
 	treeDepthPerToken = 4
+	// maxChainTokens bounds the parser's recursion even where the count of nesting levels, which
+	// only approximates the grammar, misses a construct. It allows ten tokens per tree level.
+	maxChainTokens = 10 * maxTreeDepth
 )
 
 // summary is what the pass before parsing finds out.
@@ -29,15 +32,14 @@ type summary struct {
 	deepest   int // the most tokens that can lie below each other in the tree
 }
 
-// nesting counts what makes the parser recurse.
+// nesting counts what makes the parser recurse, in addition to chainCounter.open.
 type nesting struct {
-	open   int // parentheses, brackets, CASE
 	prefix int // NOT and prefix operators without an end of their operand
 	signs  int // + and - in a row: they bind tighter than anything else
 	joins  int // JOIN without its ON or USING
 }
 
-func (n *nesting) total() int { return n.open + n.prefix + n.signs + n.joins }
+func (n *nesting) total() int { return n.prefix + n.signs + n.joins }
 
 // checkLimits bounds nesting in one pass over the text.
 func checkLimits(text string) (summary, error) {
@@ -46,7 +48,7 @@ func checkLimits(text string) (summary, error) {
 	var lists listFinder
 	var runs comparisonFinder
 	var buf [longestKeyword]byte
-	chains := chainCounter{open: make([]int, 1, 32)}
+	chains := newChainCounter()
 	s := scanner{text: text}
 	operand := false // the token before ended an operand
 	var before token
@@ -58,15 +60,17 @@ func checkLimits(text string) (summary, error) {
 			sum.lists, sum.runs, sum.deepest = lists.found, runs.found, chains.deepest
 			return sum, nil
 		}
+		keyword := word
+		if before.kind == '.' || before.kind == tokWord && isWord(text, before, "as") && word == "case" {
+			keyword = "" // a name, as in t.end
+		}
 		sum.extension, before = sum.extension || mayBePinots(text, before, t), t
 		lists.next(text, t, word)
-		chains.next(t, word)
+		chains.next(t, keyword)
 		switch t.kind {
 		case '(', '[':
-			n.open++
 			operand = false
 		case ')', ']':
-			n.open = max(n.open-1, 0)
 			operand = true
 		case tokOp:
 			if !operand {
@@ -78,7 +82,7 @@ func checkLimits(text string) (summary, error) {
 		case ';':
 			n.prefix, n.signs, n.joins, operand = 0, 0, 0, false
 		case tokWord:
-			operand = n.word(word)
+			operand = n.word(keyword)
 			sum.extension = sum.extension || isExtensionWord(word)
 		default:
 			operand = true
@@ -87,8 +91,11 @@ func checkLimits(text string) (summary, error) {
 		if operand {
 			n.signs = 0
 		}
-		if n.total() > MaxNesting {
+		if chains.open()+n.total() > MaxNesting {
 			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", MaxNesting).At(t.start)
+		}
+		if chains.deepest > maxChainTokens {
+			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", maxTreeDepth).At(t.start)
 		}
 	}
 }
@@ -124,10 +131,7 @@ func (n *nesting) operator(op string) {
 func (n *nesting) word(w string) bool {
 	switch w {
 	case "case":
-		n.open++
 		return false
-	case "end":
-		n.open = max(n.open-1, 0)
 	case "not":
 		n.prefix++
 		return false

@@ -206,6 +206,15 @@ func TestParseLimits(t *testing.T) {
 	f("parentheses", "select "+strings.Repeat("(", n)+"1"+strings.Repeat(")", n))
 	f("brackets", "select array"+strings.Repeat("[", n)+strings.Repeat("]", n))
 	f("case", "select "+strings.Repeat("case when 1 then ", n))
+	// Keywords that are used as names, and separators that do not end the enclosing expression.
+	for _, unit := range []string{
+		"(t.end + ", "(select 1 end, ", "case when t.end then ", "not t.and = ", "not t.or = ", "not f(1, 2) = ", "@ f(1, 2) + ",
+		"not a between (b and c) and ", "not a is distinct from ",
+	} {
+		f(unit, "select "+strings.Repeat(unit, n)+"1")
+	}
+	f("joins with a column named on", "select from a "+strings.Repeat("join (select t.on) b ", n+1))
+	f("function bodies", strings.Repeat("create function f() returns int begin atomic select 1; ", n+1))
 	f("not", "select "+strings.Repeat("not ", n)+"true")
 	f("nested not", "select "+strings.Repeat("a = not ", n)+"true")
 	f("minus", "select "+strings.Repeat("- ", n)+"1")
@@ -224,6 +233,8 @@ func TestParseWideStatements(t *testing.T) {
 	for _, text := range []string{
 		"select 1 where a in (1" + strings.Repeat(",1", 20_000) + ")",
 		"select 1 where a = 1" + strings.Repeat(" or a = -1 and not b", 5_000),
+		"select 1" + strings.Repeat(", t.case, 1 as case, case when a then 1. end", 1000),
+		strings.Repeat("select 1 from a join b on true join c on true;", 100),
 		"select -1" + strings.Repeat(" + -1", 400),
 		"values (1)" + strings.Repeat(", (1)", 10_000),
 		"select 1 from a" + strings.Repeat(" join b on x = y", 300),

@@ -266,6 +266,9 @@ func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Ty
 		SystemTime: s.settings.known().systemTime, TableAt: s.eng.cfg.TableAt, Pinot: s.pinot, Guard: s.guardOf(ctx, stmt),
 	})
 	s.eng.metrics.plan.Observe(s.eng.now().Sub(start).Seconds())
+	if ctx.Err() != nil { // constant folding ignores errors, including this one
+		return nil, s.FnContext(ctx).Canceled()
+	}
 	return q, err
 }
 

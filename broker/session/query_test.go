@@ -257,6 +257,7 @@ func TestTimeoutInterruptsComputation(t *testing.T) {
 		}
 	}
 	f("50", "SELECT count(*) FROM numbers a, numbers b, numbers c WHERE a.n + b.n + c.n = -1")
+	f("50", "SELECT jsonb_path_exists('1', ('$' || repeat(' ? (exists($[0,0,0,0,0,0,0,0]', 12) || ' ? (@ == 2)' || repeat('))', 12))::jsonpath)")
 	f("1", longStatement()) // the timeout covers parsing and planning
 }
 

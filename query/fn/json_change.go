@@ -87,7 +87,11 @@ func registerJSONChange(r *registry) {
 		if err != nil {
 			return badJSON("jsonb")
 		}
-		return c.putBytes(appendPrettyJSON(nil, v, "\n"))
+		if err := c.room(len(c.bytes(0, i)) + indentBytes(v, 0)); err != nil {
+			return err
+		}
+		c.out.Data = appendPrettyJSON(c.out.Data, v, 0)
+		return c.endRow()
 	})
 	for _, op := range []struct {
 		name string
@@ -289,9 +293,10 @@ func appendPlainJSON(dst []byte, v any) []byte {
 	return jsonb.Append(dst, v)
 }
 
-// appendPrettyJSON prints a value on many lines; each begins with indent.
-func appendPrettyJSON(dst []byte, v any, indent string) []byte {
-	inner := indent + "    "
+const prettyIndent = "    "
+
+// appendPrettyJSON prints a value at the given nesting depth, with one member or element per line.
+func appendPrettyJSON(dst []byte, v any, depth int) []byte {
 	switch v := v.(type) {
 	case jsonb.Object:
 		dst = append(dst, '{')
@@ -299,21 +304,48 @@ func appendPrettyJSON(dst []byte, v any, indent string) []byte {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = append(jsonb.AppendString(append(dst, inner...), m.Key), ": "...)
-			dst = appendPrettyJSON(dst, m.Value, inner)
+			dst = append(jsonb.AppendString(appendLineBreak(dst, depth+1), m.Key), ": "...)
+			dst = appendPrettyJSON(dst, m.Value, depth+1)
 		}
-		return append(append(dst, indent...), '}')
+		return append(appendLineBreak(dst, depth), '}')
 	case []any:
 		dst = append(dst, '[')
 		for i, x := range v {
 			if i > 0 {
 				dst = append(dst, ',')
 			}
-			dst = appendPrettyJSON(append(dst, inner...), x, inner)
+			dst = appendPrettyJSON(appendLineBreak(dst, depth+1), x, depth+1)
 		}
-		return append(append(dst, indent...), ']')
+		return append(appendLineBreak(dst, depth), ']')
 	}
 	return jsonb.Append(dst, v)
+}
+
+func appendLineBreak(dst []byte, depth int) []byte {
+	dst = append(dst, '\n')
+	for range depth {
+		dst = append(dst, prettyIndent...)
+	}
+	return dst
+}
+
+// indentBytes returns the bytes of white space that appendPrettyJSON adds to a value.
+func indentBytes(v any, depth int) int {
+	line := 1 + (depth+1)*len(prettyIndent)
+	n := line // for the closing bracket
+	switch v := v.(type) {
+	case jsonb.Object:
+		for _, m := range v {
+			n += line + indentBytes(m.Value, depth+1)
+		}
+	case []any:
+		for _, x := range v {
+			n += line + indentBytes(x, depth+1)
+		}
+	default:
+		return 0
+	}
+	return n
 }
 
 // registerJSONObject makes json_object, which takes keys and values from texts.

@@ -17,9 +17,9 @@ import (
 
 // parseJSONPath checks a path and writes it in its canonical form.
 func parseJSONPath(s string) ([]byte, error) {
-	p, err := path.Parse(s)
+	p, err := compileJSONPath(s)
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "invalid input syntax for type jsonpath: %q", s).WithDetail("%v", err)
+		return nil, err
 	}
 	return []byte(p.String()), nil
 }
@@ -35,14 +35,15 @@ func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
 	if err := c.work(treeBytes(c.bytes(0, i))); err != nil {
 		return nil, err
 	}
-	p, err := memoize(c, func() (*path.Path, error) { return path.Parse(c.str(1, i)) }, 1)
+	p, err := memoize(c, func() (*path.Path, error) { return compileJSONPath(c.str(1, i)) }, 1)
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "%w", err)
+		return nil, err
 	}
 	out := &pathCall{path: p}
 	if out.value, err = plainJSONValue(c.bytes(0, i)); err != nil {
 		return nil, err
 	}
+	inputs, inputBytes := []any{out.value}, len(c.bytes(0, i))
 	if len(c.args) > 2 {
 		vars, err := plainJSONValue(c.bytes(2, i))
 		if err != nil {
@@ -54,6 +55,16 @@ func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
 				WithDetail("Jsonpath parameters should be encoded as key-value pairs of \"vars\" object.")
 		}
 		out.opts = append(out.opts, exec.WithVars(m))
+		inputs, inputBytes = append(inputs, vars), inputBytes+len(c.bytes(2, i))
+	}
+	if jsonPathFanOut(p.Root(), 1) > 1 {
+		// The library builds its sequences outside the memory budget. Each item has at least one
+		// byte in the document, and takes an interface value in a slice that grows by doubling.
+		const itemBytes = 32
+		fanOut := jsonPathFanOut(p.Root(), plainJSONDepth(inputs))
+		if err := c.work(times(fanOut, inputBytes*itemBytes)); err != nil {
+			return nil, err
+		}
 	}
 	if silent || len(c.args) > 3 && c.bool(3, i) {
 		out.opts = append(out.opts, exec.WithSilent())
@@ -117,7 +128,10 @@ func fromPlainJSON(v any) any {
 }
 
 // pathError gives an error of an evaluation its SQLSTATE.
-func pathError(err error) error {
+func (c *call) pathError(err error) error {
+	if canceled := c.ctx.Canceled(); canceled != nil {
+		return canceled
+	}
 	return sqlerr.New("22033", "%w", err)
 }
 
@@ -138,7 +152,7 @@ func registerJSONPath(r *registry) {
 			case errors.Is(err, exec.NULL):
 				return c.null()
 			case err != nil:
-				return pathError(err)
+				return c.pathError(err)
 			}
 			return c.putBool(ok)
 		}
@@ -158,7 +172,7 @@ func registerJSONPath(r *registry) {
 				}
 				list, err := p.path.Query(c.ctx, p.value, p.opts...)
 				if err != nil && !errors.Is(err, exec.NULL) {
-					return nil, pathError(err)
+					return nil, c.pathError(err)
 				}
 				return list, nil
 			}

@@ -1,9 +1,12 @@
 package fn
 
 import (
+	"bytes"
+
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // registerRecord makes the functions of rows that are values. row(names, fields…) is
@@ -11,12 +14,12 @@ import (
 // where a join may have put NULLs in the place of a row.
 func registerRecord(r *registry) {
 	r.row("row(text[],any...) record stable null", func(c *call, i int) error {
-		return c.putBytes(c.record(i))
+		return c.putRecord(i)
 	})
 	r.row("whole_row(text[],any...) record stable null", func(c *call, i int) error {
 		for k := 1; k < len(c.args); k++ {
 			if !c.isNull(k, i) {
-				return c.putBytes(c.record(i))
+				return c.putRecord(i)
 			}
 		}
 		return c.null()
@@ -29,14 +32,52 @@ func registerRecord(r *registry) {
 	r.row("row_to_json(record,bool) json stable", toJSON)
 }
 
-// record makes the row of arguments 1…, named by argument 0.
-func (c *call) record(i int) []byte {
+// putRecord appends the row of arguments 1…, named by argument 0.
+func (c *call) putRecord(i int) error {
 	names := c.list(0, i)
 	var b []byte
+	nested := false
 	for k := range min(names.N, len(c.args)-1) { // who calls it by name may give any
 		b = column.AppendRecord(b, string(names.Bytes(k)), c.args[k+1].Value(i))
+		nested = nested || c.args[k+1].Type.ID == schema.TypeRecord
 	}
-	return b
+	if nested {
+		// Every level of nesting doubles the quotes in the text of a row. FormatText cannot fail,
+		// so a row whose text would not fit is rejected here.
+		size, _ := textSize(column.BytesValue(RecordType, b))
+		if size > maxValueBytes {
+			return sqlerr.New("54000", "row is nested too deeply").WithDetail("Its text would exceed %d bytes.", maxValueBytes)
+		}
+		if err := c.ctx.Room(int64(size) * workFactor); err != nil {
+			return err
+		}
+	}
+	return c.putBytes(b)
+}
+
+// textSize estimates the length of a value's text and the number of quotes and backslashes in it.
+// Values of a fixed width count as empty, since they do not grow with nesting.
+func textSize(v column.Value) (size, quotes int) {
+	var parts []column.Value
+	switch {
+	case v.Null:
+	case v.List != nil:
+		for i := range v.List.N {
+			parts = append(parts, v.List.Value(i))
+		}
+	case v.Type.ID == schema.TypeRecord:
+		fields, _ := column.Record(v.B) // a malformed row is printed without fields
+		for _, f := range fields {
+			parts = append(parts, f.Value)
+		}
+	default:
+		return len(v.B), bytes.Count(v.B, []byte(`"`)) + bytes.Count(v.B, []byte(`\`))
+	}
+	for _, part := range parts {
+		s, q := textSize(part)
+		size, quotes = min(size+s+q+3, maxValueBytes+1), min(quotes+2*q+2, maxValueBytes+1)
+	}
+	return size, quotes
 }
 
 // eachField calls f for the fields of a row; one that is malformed has none.

@@ -34,6 +34,31 @@ func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 	if len(r.Commands) == 1 && r.Commands[0].GetBeginJob() != nil {
 		return c.erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
 	}
+	res, err := c.define(ctx, r)
+	if index, done := c.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
+		// The broker retried a request whose response was lost. The retry was checked against the
+		// state that the first attempt had already changed.
+		return c.repeatResponse(r, index)
+	}
+	return res, err
+}
+
+// repeatResponse rebuilds the response to a request that was applied at index.
+func (c *Controller) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
+	var created []*pb.Command
+	for _, cmd := range r.Commands {
+		if t := cmd.GetCreateTable().GetTable(); t != nil {
+			def, err := c.readTable(t.ConfigJson, t.SchemaJson)
+			if err != nil {
+				return nil, err
+			}
+			created = append(created, createCommand(def, true))
+		}
+	}
+	return &pb.DefineResponse{Index: index, Changes: c.createdTables(created)}, nil
+}
+
+func (c *Controller) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	d := &definer{c: c, st: c.State(), out: &pb.DefineResponse{}}
 	for _, cmd := range r.Before {
 		if err := d.apply(cmd, r.User); err != nil {
@@ -66,16 +91,22 @@ func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 		return nil, err
 	}
 	d.out.Index = res.Index
-	d.out.Changes = nil // ids were chosen anew
-	for _, cmd := range d.out.Commands {
+	d.out.Changes = c.createdTables(d.out.Commands) // the log assigned other ids than the check did
+	c.log.Info("definitions changed by SQL", "user", r.User, "commands", len(d.out.Commands))
+	return d.out, nil
+}
+
+// createdTables returns the current definitions of the tables that cmds have created.
+func (c *Controller) createdTables(cmds []*pb.Command) []*pb.Change {
+	var out []*pb.Change
+	for _, cmd := range cmds {
 		if t := cmd.GetCreateTable().GetTable(); t != nil {
 			if made := c.State().TableOfType(t.Name, t.Type); made != nil {
-				d.out.Changes = append(d.out.Changes, shownChange(&pb.Change{Entity: &pb.Change_Table{Table: made}}))
+				out = append(out, shownChange(&pb.Change{Entity: &pb.Change_Table{Table: made}}))
 			}
 		}
 	}
-	c.log.Info("definitions changed by SQL", "user", r.User, "commands", len(d.out.Commands))
-	return d.out, nil
+	return out
 }
 
 // batchOf makes one command of several.

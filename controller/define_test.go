@@ -34,6 +34,27 @@ func takesName(tab *pb.Table, name string) *pb.Command {
 
 // A transaction checks each change after those before it, and nobody sees any of them
 // until all are made in one step.
+// A broker sends a request again if the response was lost.
+func TestDefineIsIdempotent(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		n := one(t, nil)
+		register(t, n, serverInstance("Server_a_1", 1))
+		define := func(key string) (*pb.DefineResponse, error) {
+			return n.Define(t.Context(), &pb.DefineRequest{Key: key, Commands: []*pb.Command{defined("t", false)}})
+		}
+		first, err := define("a")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if retry, err := define("a"); err != nil || retry.Index != first.Index || len(retry.Changes) != 1 {
+			t.Errorf("the retry got %v, %v; want index %d and the table", retry, err, first.Index)
+		}
+		if _, err := define("b"); !errors.Is(err, api.ErrConflict) {
+			t.Errorf("another request for the same name got %v, want a conflict", err)
+		}
+	})
+}
+
 func TestDefine(t *testing.T) { testutil.VirtualTime(t, testDefine) }
 
 func testDefine(t *testing.T) {

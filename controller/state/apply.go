@@ -49,6 +49,12 @@ func (s *State) ApplyPart(index uint64, cmd *pb.Command) (*State, *Result) {
 	return s.apply(index, cmd, func(*tx) error { return nil })
 }
 
+// Applied reports whether a recent command with an idempotency key succeeded, and at which index.
+func (s *State) Applied(key string) (index uint64, ok bool) {
+	a, ok := s.answers.get(key)
+	return a.GetIndex(), ok && a.Code == 0
+}
+
 func (s *State) apply(index uint64, cmd *pb.Command, stands func(*tx) error) (*State, *Result) {
 	if cmd.Key != "" {
 		if a, ok := s.answers.get(cmd.Key); ok {

@@ -4,6 +4,7 @@ import (
 	"crypto/md5"
 	"math/big"
 	"slices"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/kinesis"
@@ -19,11 +20,18 @@ type answer struct {
 	records []types.Record
 	late    int64 // ms behind the end of the shard
 	last    bool  // the shard has ended
+	// requested is when the records were requested; zero if they were pushed. The response may have
+	// been delayed, so it describes the shard's end only as of that time.
+	requested time.Time
 }
 
 func answerOf(out *kinesis.GetRecordsOutput) answer {
-	return answer{records: out.Records, late: aws.ToInt64(out.MillisBehindLatest), last: out.NextShardIterator == nil}
+	requested, _ := out.ResultMetadata.Get(requestTimeKey{}).(time.Time)
+	return answer{records: out.Records, late: aws.ToInt64(out.MillisBehindLatest), last: out.NextShardIterator == nil, requested: requested}
 }
+
+// requestTimeKey is the key of the request's time in the metadata of a GetRecords response.
+type requestTimeKey struct{}
 
 // batchRecords is the number of user records at which a batch takes no further
 // record of Kinesis. An answer of aggregates may hold a million.

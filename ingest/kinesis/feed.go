@@ -59,6 +59,9 @@ func (s *shard) read(ctx context.Context, iterator *string, limit int32) (*kines
 	} else {
 		s.refused = 0
 	}
+	if err == nil {
+		out.ResultMetadata.Set(requestTimeKey{}, start)
+	}
 	if err == nil && !s.stream.isStandIn() {
 		wait = max(wait, time.Duration(sizeOf(out.Records))*time.Second/amazonBytes)
 	}

@@ -302,3 +302,27 @@ func TestStandInReplacedAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// A delayed response describes the end of the shard as of its request, not as of its arrival.
+func TestHeardIsTheTimeOfTheRequest(t *testing.T) {
+	inBubble(t, 1, func(b *bed) {
+		start, err := b.src.Resolve(b.ctx, 0, ingest.Start{})
+		b.must(err)
+		r := b.follow(b.src, start)
+		age := func() time.Duration { return time.Since(r.(ingest.Listener).Heard()) }
+		b.quiet(5*time.Second, r)
+		if age() > 2*time.Second {
+			b.t.Errorf("an idle shard was last heard of %v ago", age())
+		}
+		const delay = 10 * time.Second
+		b.fake.SetDelay(delay)
+		b.quiet(delay, r)
+		for range 20 {
+			if b.quiet(time.Second, r); age() < delay {
+				b.t.Fatalf("responses take %v, but the shard was last heard of %v ago", delay, age())
+			}
+		}
+		b.fake.SetDelay(0)
+		b.quiet(delay, r)
+	})
+}

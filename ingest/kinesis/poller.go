@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/big"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -62,6 +63,11 @@ type poller struct {
 	check    bool
 	expected *big.Int
 	skip     bool
+
+	// answered is the time that the latest response describes. heard is that of the latest
+	// response whose records have all been handed to the reader.
+	answered time.Time
+	heard    atomic.Pointer[time.Time]
 
 	told   uint32 // the end's time in the last batch without records
 	behind bool   // the last batch was not at the shard's end
@@ -417,6 +423,9 @@ func (p *poller) take(ctx context.Context, a answer) (_ *ingest.RawBatch, err er
 	}
 	if a.records, err = p.verify(a.records, a.last); err != nil {
 		return nil, err
+	}
+	if p.answered = a.requested; p.answered.IsZero() {
+		p.answered = time.Now()
 	}
 	if len(a.records) == 0 {
 		p.ended = a.last

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -17,6 +18,7 @@ import (
 // of two answers, each of at most 10 MiB of records, and what waits for it in the
 // shard's feed or subscription.
 type reader struct {
+	heard   *atomic.Pointer[time.Time] // the poller's
 	results chan result
 	cancel  context.CancelFunc
 	done    chan struct{}
@@ -38,6 +40,7 @@ func (s *Source) Open(_ context.Context, partition uint32, from ingest.Position)
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reader{results: make(chan result), cancel: cancel, done: make(chan struct{})}
 	p := &poller{src: s, partition: partition, shard: s.stream.shard(s.shardID(partition)), identity: from.Stream, at: at, ended: at.kind == atEnd}
+	r.heard = &p.heard
 	// Who names no stream only looks at it, as for a sample.
 	if s.consumer != nil && from.Stream != "" {
 		p.tap = s.consumer.tap(p.shard)
@@ -66,6 +69,14 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// Heard implements ingest.Listener.
+func (r *reader) Heard() time.Time {
+	if at := r.heard.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
 }
 
 // Close ends the reader.
@@ -103,6 +114,8 @@ func (p *poller) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if b := p.batches.next(); b != nil {
 			return b, nil
 		}
+		answered := p.answered
+		p.heard.Store(&answered)
 		if p.ended {
 			return nil, ingest.ErrEndOfPartition
 		}

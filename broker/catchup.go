@@ -15,13 +15,21 @@ const (
 	catchUpTime = 250 * time.Millisecond
 	// mustCatchUpTime is that of one that cannot.
 	mustCatchUpTime = 5 * time.Second
+	// writeCatchUpTime is that of a write, which outlasts a leader election as its commit does.
+	writeCatchUpTime = 15 * time.Second
 	// quietTime is how long nobody waits again after no controller answered.
 	quietTime = 2 * time.Second
 )
 
 // catchUp implements session.Config.CatchUp.
 func (b *Broker) catchUp(mode session.CatchUpMode) error {
-	limit, must := mustCatchUpTime, mode == session.CatchUpStrict
+	limit, must := mustCatchUpTime, mode == session.CatchUpStrict || mode == session.CatchUpBeforeWrite
+	if mode == session.CatchUpBeforeWrite {
+		if b.alone() && b.view.Stale() == 0 {
+			return nil
+		}
+		limit = writeCatchUpTime
+	}
 	if !must {
 		if time.Now().UnixNano() < b.quiet.Load() || mode == session.CatchUpWrites && b.alone() {
 			return nil
@@ -39,6 +47,9 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 	switch {
 	case known:
 		return nil
+	case mode == session.CatchUpBeforeWrite:
+		return sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
+			WithHint("Nothing was written. Retry the statement, or use another broker.")
 	case must:
 		return sqlerr.New(sqlerr.CannotConnectNow, "no controller tells what was committed last").
 			WithHint("SET read_consistency = latest reads what this broker knows in that case.")

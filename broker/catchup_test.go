@@ -7,8 +7,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // laggingWatch is a controller of a cluster with one broker. Its watch delivers the latest change late.
@@ -37,5 +39,34 @@ func TestSingleBrokerCatchesUpWithDefinitions(t *testing.T) {
 		}
 		f(session.CatchUpWrites, 5)
 		f(session.CatchUpDefinitions, 7)
+	})
+}
+
+// unreachable is a controller that does not respond.
+type unreachable struct{ script }
+
+func (unreachable) Watch(context.Context, *pb.WatchRequest, func(*pb.WatchEvent) error) error {
+	return api.ErrUnavailable
+}
+
+func (unreachable) LatestIndex(ctx context.Context) (uint64, error) {
+	<-ctx.Done()
+	return 0, ctx.Err()
+}
+
+// A broker that is cut off from the controllers serves stale reads, but must not write based on them.
+func TestCutOffBrokerRejectsWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := New(Config{Instance: &pb.Instance{Id: "Broker_1"}, Controller: unreachable{}, Logger: slog.New(slog.DiscardHandler)})
+		defer b.scatter.Close()
+		defer b.cancel()
+		go b.view.Run(t.Context(), unreachable{})
+		time.Sleep(time.Second)
+		if err := b.catchUp(session.CatchUpWrites); err != nil {
+			t.Errorf("a read: %v", err)
+		}
+		if err := b.catchUp(session.CatchUpBeforeWrite); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+			t.Errorf("a write: got %v, want SQLSTATE %s", err, sqlerr.CannotConnectNow)
+		}
 	})
 }

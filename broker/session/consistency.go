@@ -28,6 +28,10 @@ const (
 	// CatchUpDefinitions is a best effort that also covers changes through the controller's HTTP
 	// API, so it applies even in a cluster with a single broker.
 	CatchUpDefinitions
+	// CatchUpBeforeWrite is CatchUpWrites for a statement that writes depending on what it reads.
+	// It fails if no controller responds, because a DELETE that finds no row in a stale state has
+	// nothing to commit and would report success.
+	CatchUpBeforeWrite
 	// CatchUpStrict covers every change, and fails if no controller responds.
 	CatchUpStrict
 )
@@ -43,6 +47,9 @@ func (s *Session) catchUp(r *Result) func() error {
 	case readLatest:
 		if r.prepared.define != nil {
 			return func() error { return s.eng.cfg.CatchUp(CatchUpDefinitions) }
+		}
+		if r.prepared.writing != nil {
+			return func() error { return s.eng.cfg.CatchUp(CatchUpBeforeWrite) }
 		}
 		if r.prepared.readsWritten() {
 			return func() error { return s.eng.cfg.CatchUp(CatchUpWrites) }
@@ -71,7 +78,7 @@ func (p *Prepared) readsWritten() bool {
 	case p.query != nil:
 		return p.query.Written
 	}
-	return p.writing != nil || p.define != nil
+	return p.writing != nil
 }
 
 // prepareKnown prepares a statement by the definitions of this broker. One with a name that it does not know may

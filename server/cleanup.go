@@ -227,6 +227,7 @@ func (s *Server) bindCluster() error {
 	raw, err := vfs.ReadFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterFile))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
+		s.emptyAtStart = true
 		return nil
 	case err != nil:
 		return fmt.Errorf("data folder: %w", err)

@@ -74,6 +74,7 @@ type consumer struct {
 	records  uint64
 	rejected uint64
 	full     bool
+	refillTo uint64      // see beginRefill
 	floor    *floor      // nil: queries see the segment
 	goal     *pb.Segment // the segment with its fixed end while that is not reached, else nil
 	goalSet  time.Time
@@ -188,6 +189,9 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 	c.resume(rows)
 	c.h.account(live.Bytes())
 	c.findFloor(rows)
+	if from.cold || from.refilling {
+		c.beginRefill(t, rows)
+	}
 	if !s.tables.addConsumer(c) {
 		cancel()
 		c.h.drop()
@@ -407,6 +411,8 @@ func (c *consumer) fetchFailed(ctx context.Context, err error) (done bool, _ err
 		return c.fellBehind(ctx, out)
 	case errors.As(err, &other):
 		return c.renewed(ctx, other)
+	case c.h.refilling.Load() && c.rowsFromPeers(ctx): // a replica may have the rows but not the block
+		return true, nil
 	}
 	return false, err
 }
@@ -535,6 +541,9 @@ func (c *consumer) take(b *ingest.RawBatch) error {
 	c.keys.follow(c.live)
 	c.h.account(c.live.Bytes())
 	c.checkFloor(b)
+	if c.refilled() {
+		c.endRefill()
+	}
 	c.srv.set.grew()
 	c.observeBatch(b, newestArrival(b))
 	return nil

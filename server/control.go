@@ -50,6 +50,9 @@ func (c *consumer) idles() bool {
 func (c *consumer) rest(ctx context.Context) {
 	c.closeReader()
 	c.standsNoMore()
+	if c.floor != nil && c.floor.seq == unknownFloor { // a paused consumer would never reach it
+		c.release()
+	}
 	c.level()
 	c.setState(consumerPaused, nil)
 	c.pause(ctx, wishPause)

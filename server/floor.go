@@ -63,7 +63,7 @@ func (c *consumer) findFloor(rows journal.Restored) {
 		// the end of the segment before.
 		c.atLeast(before.FirstSeq + uint64(journal.ReadShown(c.srv.cfg.FS, c.srv.journalDir(before.TableId, before.Name))))
 	}
-	if c.floor != nil && c.floor.seq > c.seg.FirstSeq+uint64(rows.Shown) {
+	if c.floor != nil && c.floor.seq != unknownFloor && c.floor.seq > c.seg.FirstSeq+uint64(rows.Shown) {
 		c.show(uint32(c.floor.seq - c.seg.FirstSeq)) // for the next start
 	}
 	if c.floor != nil && c.floor.seq <= c.seg.FirstSeq+uint64(c.live.Rows()) {

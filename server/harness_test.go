@@ -68,6 +68,7 @@ type cluster struct {
 	data       string       // the server's data folder
 	grpc       net.Listener // of the controller, not served
 	srv        *Server
+	disconnect func() // makes srv unreachable for other servers
 	// shown is what answers of all servers have shown, as a broker remembers it; nil
 	// for a broker that does not.
 	shown map[uint32]uint64

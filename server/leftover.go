@@ -23,6 +23,8 @@ type leftover struct {
 type heritage struct {
 	left *leftover // nil for nothing
 	cold bool      // the partition is not yet near the end of the stream
+	// refilling is true if the previous segment ended before the replica had refilled.
+	refilling bool
 }
 
 // leftover returns what lies behind the fixed end, nil if there is nothing or next

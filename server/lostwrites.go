@@ -45,36 +45,6 @@ func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc 
 	return res.Data, nil
 }
 
-// block returns the data of a block, from here or from another server. The error is errBlockLost only if nobody can
-// have it.
-func (s *Server) block(ctx context.Context, id string, servers []string, crc uint32) ([]byte, error) {
-	data, err := s.blocks.Get(id)
-	if err == nil {
-		return data, nil
-	}
-	var away []error
-	if !errors.Is(err, blocks.ErrNone) {
-		away = append(away, err)
-	}
-	st := s.view.State()
-	for _, server := range servers {
-		if server == s.cfg.Instance.Id {
-			continue
-		}
-		data, err := s.blockFrom(ctx, st.Instances[server], id, crc)
-		if err == nil {
-			return data, nil
-		}
-		if !errors.Is(err, errBlockLost) {
-			away = append(away, err)
-		}
-	}
-	if len(away) > 0 {
-		return nil, errors.Join(away...)
-	}
-	return nil, errBlockLost
-}
-
 // gone tells which rows are lost, from a block on.
 func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 	to := first.FirstSeq + first.Rows
@@ -86,7 +56,7 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 		if b.FirstSeq != to || len(b.Data) > 0 {
 			break
 		}
-		if _, err := r.w.srv.block(ctx, b.Id, b.Servers, b.Crc); !errors.Is(err, errBlockLost) {
+		if _, err := r.w.srv.block(ctx, b.Id, blockSources(t, b), b.Crc); !errors.Is(err, errBlockLost) {
 			break
 		}
 		to += b.Rows

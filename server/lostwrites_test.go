@@ -15,8 +15,14 @@ import (
 // makeWritten makes a table that takes its rows by SQL.
 func (c *cluster) makeWritten(name string) {
 	c.t.Helper()
+	c.makeReplicated(name, 1)
+}
+
+// makeReplicated is makeWritten with a number of replicas.
+func (c *cluster) makeReplicated(name string, replicas int) {
+	c.t.Helper()
 	schema := fmt.Sprintf(`{"schemaName":%q,"metricFieldSpecs":[{"name":"id","dataType":"INT"},{"name":"v","dataType":"INT"}]}`, name)
-	table := fmt.Sprintf(`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`, name)
+	table := fmt.Sprintf(`{"tableName":%q,"tableType":"OFFLINE","segmentsConfig":{"replication":"%d"},"tableIndexConfig":{},"tenants":{},"metadata":{}}`, name, replicas)
 	if _, err := c.ctl.EnsureTable(context.Background(), []byte(schema), []byte(table)); err != nil {
 		c.t.Fatal(err)
 	}

@@ -245,7 +245,7 @@ func (s *Server) isMissing(t *clusterview.Table, seg *pb.Segment) bool {
 	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
 		return h == nil || !h.isSealed() || !h.keys.has(seg)
 	case h != nil:
-		return h.behind.Load() || !h.keys.has(seg)
+		return h.behind.Load() || h.refilling.Load() || !h.keys.has(seg)
 	}
 	// It is begun in a moment, unless that failed or is not wanted.
 	return t.Def != nil && !s.draining.Load() && !s.tasks.failed(seg.Name)

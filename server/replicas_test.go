@@ -65,7 +65,8 @@ func (c *cluster) serve(l net.Listener, s *Server) {
 	s.RegisterGRPC(g)
 	done := make(chan struct{})
 	go func() { defer close(done); g.Serve(l) }()
-	c.t.Cleanup(func() { g.Stop(); <-done })
+	c.disconnect = func() { g.Stop(); <-done }
+	c.t.Cleanup(c.disconnect)
 }
 
 // feed is the stream as one of several servers reads it.
@@ -398,7 +399,7 @@ func testMoveWithoutDeepStore(t *testing.T) {
 	b.holds(150)
 }
 
-// A server that has lost its disk is still known to serve. The copy that leaves does not
+// A server that has lost the files of its rows is still known to serve. The copy that leaves does not
 // take its word for it: the stream may have forgotten the rows.
 func TestLeavingCopyWaitsForRows(t *testing.T) { testutil.VirtualTime(t, testLeavingCopyWaitsForRows) }
 
@@ -409,7 +410,7 @@ func testLeavingCopyWaitsForRows(t *testing.T) {
 	a.holds(50)
 	b.holds(50)
 	b.srv.Close()
-	mustRemove(t, b.data)
+	mustRemove(t, b.srv.consumingDir())
 	b.feed.held.Store(true)
 	b.start()
 	seg := a.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0]

@@ -60,8 +60,8 @@ func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.S
 		case <-grown:
 		case <-time.After(seenCheck):
 		case <-end:
-			if f.Seen[short].Partition == api.WritePartition {
-				end = make(chan time.Time) // a large commit takes a while to be read
+			if m := f.Seen[short]; m.Partition == api.WritePartition && s.expectsWrites(f.Leaf.Table.ID, m.Seq) {
+				end = time.After(seenWait) // a large commit takes a while to be read
 				continue
 			}
 			return nil, nil, s.shortOf(f, f.Seen[short].Partition)
@@ -69,6 +69,30 @@ func (s *Server) acquireSeen(ctx context.Context, f *plan.Fragment) ([]segment.S
 			return nil, nil, interruption(ctx)
 		}
 	}
+}
+
+// expectsWrites reports whether a query should keep waiting for the committed rows of a table up to
+// seq. It should not if this server has lost contact with the controllers, or if this replica is
+// not making progress and another one serves the rows.
+func (s *Server) expectsWrites(table uint32, seq uint64) bool {
+	t := s.view.State().Tables[table]
+	seg := t.WriteSegment()
+	alone := seg == nil || !s.others(seg)
+	if t.Written() < seq {
+		return alone && s.view.Stale() == 0
+	}
+	if alone {
+		return true
+	}
+	c := s.tables.consumer(seg.Name)
+	return c == nil || !c.h.refilling.Load() && !c.failing()
+}
+
+// failing reports whether the consumer's last attempt to read ended with an error.
+func (c *consumer) failing() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.report.Error != ""
 }
 
 // reached returns how far segments go in partitions.

@@ -40,6 +40,8 @@ type holder struct {
 	// cold tells that the copy was loaded and not yet warmed: it can be asked, and
 	// the cluster is not yet told so.
 	cold atomic.Bool
+	// refilling is true while a new replica of a write partition lacks committed rows (refill.go).
+	refilling atomic.Bool
 	// left tells that another server was found to have the segment, which is no
 	// longer placed here.
 	left atomic.Bool

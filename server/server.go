@@ -250,7 +250,9 @@ type Server struct {
 	beats     beats // belongs to heartbeats
 	// These belong to Start and then to reconcile.
 	clusterID string
-	swept     time.Time
+	// emptyAtStart is true if the data directory was new when this process started.
+	emptyAtStart bool
+	swept        time.Time
 	// wipedBefore is when the last wipe began: the state knows the segments of all files from before. It is
 	// reconcile's. wiped is the number of the last one that is done here.
 	wipedBefore time.Time

@@ -45,7 +45,7 @@ type claims struct {
 // is as good as others: warmed, or near the end of its stream.
 func (s *Server) answers(seg *pb.Segment) (can, good bool) {
 	h := s.set.get(seg.Name)
-	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || h.isSealed()) && h.keys.has(seg)
+	can = h != nil && !h.behind.Load() && (seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && !h.refilling.Load() || h.isSealed()) && h.keys.has(seg)
 	return can, can && !h.cold.Load()
 }
 
@@ -111,7 +111,7 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 			switch can, good := s.answers(seg); {
 			case good && !told && !c.leaving.Load(): // what was left to others stays with them
 				on = append(on, seg.Name)
-			case !can && told && !c.starting.Load():
+			case !can && told && (!c.starting.Load() || s.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.silent[seg.Name]
 				if !known {
 					since = now

@@ -130,6 +130,7 @@ func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
 	}
 	c.stopped = true
 	c.release() // the loss is shown; what is there can be asked
+	c.endRefill()
 	c.level()
 	c.setState(consumerStoppedGap, why)
 	c.srv.health.set(c.gapKey(), "stopped: "+why.Error())

@@ -5,14 +5,18 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
 // writeSource is a table's write partition as a stream: its records are the committed blocks,
@@ -94,7 +98,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 			return nil, errNoTable
 		}
 		for b := range t.Blocks(r.next) {
-			return r.read(ctx, b, t.Written())
+			return r.read(ctx, t, b)
 		}
 		if t.Written() > r.next {
 			return nil, r.lost(t.Written())
@@ -114,13 +118,14 @@ func (r *writeReader) lost(from uint64) error {
 		Latest: ingest.Offset(api.WriteOffset(from)), Missing: int64(from - r.next)}
 }
 
-func (r *writeReader) read(ctx context.Context, b *pb.WriteBlock, written uint64) (*ingest.RawBatch, error) {
+func (r *writeReader) read(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) (*ingest.RawBatch, error) {
+	written := t.Written()
 	if b.FirstSeq != r.next {
 		return nil, r.lost(b.FirstSeq)
 	}
 	data, err := b.Data, error(nil)
 	if len(data) == 0 {
-		data, err = r.w.srv.block(ctx, b.Id, b.Servers, b.Crc)
+		data, err = r.fetchBlock(ctx, t, b)
 		switch {
 		case errors.Is(err, errBlockLost):
 			return nil, r.gone(ctx, b)
@@ -140,6 +145,34 @@ func (r *writeReader) read(ctx context.Context, b *pb.WriteBlock, written uint64
 		Records: []ingest.Record{{Key: data[rows:], Value: data[:rows], Timestamp: b.TimeMicros}}, Offset: func(int) ingest.Offset { return at },
 		Next: ingest.Offset(api.WriteOffset(r.next)), HighWatermark: ingest.Offset(api.WriteOffset(written)), Lag: lag,
 	}, nil
+}
+
+// blockSources returns the servers that may have a committed block: those that staged it, and then
+// the current replicas, which store the blocks that they fetch.
+func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
+	sources := slices.Clone(b.Servers)
+	for _, id := range t.WriteSegment().GetReplicas() {
+		if !slices.Contains(sources, id) {
+			sources = append(sources, id)
+		}
+	}
+	return sources
+}
+
+// fetchBlock returns the data of a committed block and makes sure that it is on this server's disk.
+// A replica that cannot store the block falls behind, so that it does not count as a copy. The
+// exception is the only replica that serves the segment, since queries have no other choice.
+func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
+	s := r.w.srv
+	data, err := s.block(ctx, b.Id, blockSources(t, b), b.Crc)
+	if err != nil {
+		return nil, err
+	}
+	err = s.blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
+	if seg := t.WriteSegment(); err != nil && seg != nil && s.others(seg) {
+		return nil, err
+	}
+	return data, nil
 }
 
 // Close implements ingest.Reader.

@@ -159,41 +159,6 @@ func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error
 	return st.Tables[t.ID].WriteSegment(), nil
 }
 
-// send stages a block on the first servers of a list that take it.
-func (w *Writer) send(ctx context.Context, t *schema.Table, b *pb.WriteBlock, data []byte, replicas []string) error {
-	need := min(api.BlockCopies, max(t.Config.Replication, 1), len(replicas))
-	var errs []error
-	for len(b.Servers) < need {
-		n := min(need-len(b.Servers), len(replicas))
-		if n == 0 {
-			w.Discard([]*pb.WriteBlock{b})
-			return sqlerr.New(sqlerr.IOError, "rows for table %q could not be written: %w", t.Name, errors.Join(errs...)).
-				WithHint("Nothing of them was kept. The statement can be repeated.")
-		}
-		next := replicas[:n]
-		replicas = replicas[n:]
-		results := make([]error, n)
-		var wg sync.WaitGroup
-		for i := 1; i < n; i++ {
-			safego.Go(&wg, func() error { return w.stageOn(ctx, next[i], b, data) }, func(err error) { results[i] = err })
-		}
-		results[0] = w.stageOn(ctx, next[0], b, data)
-		wg.Wait()
-		for i, err := range results {
-			if err == nil {
-				b.Servers = append(b.Servers, next[i])
-			} else {
-				errs = append(errs, err)
-			}
-		}
-		if ctx.Err() != nil {
-			w.Discard([]*pb.WriteBlock{b})
-			return context.Cause(ctx)
-		}
-	}
-	return nil
-}
-
 func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, data []byte) error {
 	k, err := w.keeper(server)
 	if err != nil {
@@ -201,7 +166,6 @@ func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, d
 	}
 	ctx, cancel := context.WithTimeout(ctx, stageTime)
 	defer cancel()
-	// What is sent must not change while the list of servers grows.
 	head := &pb.WriteBlock{Id: b.Id, TableId: b.TableId, Rows: b.Rows, Bytes: b.Bytes, Crc: b.Crc, SchemaVersion: b.SchemaVersion, StagedMicros: b.StagedMicros}
 	if err := k.StageBlock(ctx, head, data); err != nil {
 		return api.Plain(err)

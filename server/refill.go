@@ -1,0 +1,46 @@
+package server
+
+import (
+	"math"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/segment/journal"
+)
+
+// A replica of a consuming segment that starts without the segment's rows, because it is new or
+// has lost its disk, must refill before it counts as a replica.
+//
+// Rows written with SQL exist only on the replicas. An operator who saw "ready" too early would
+// stop the last server that has them. A replica of the write partition therefore is not ready,
+// and does not report itself as serving, until it has stored every block that was committed when
+// it started. Queries need no such protection: each names the committed rows that it must see.
+//
+// Rows of a stream can be read again, but a query must not see fewer of them than an earlier query
+// did. A server that has lost its disk does not know how many rows it had shown, so it hides the
+// partition until it has reached the end of the stream.
+
+// unknownFloor is the floor.seq of a partition that stays hidden until the end of its stream.
+const unknownFloor = math.MaxUint64
+
+// beginRefill decides whether a consumer that is about to start has rows to refill. It is not
+// called for the successor of a segment that was complete on this server.
+func (c *consumer) beginRefill(t *clusterview.Table, restored journal.Restored) {
+	s := c.srv
+	if c.seg.Partition == api.WritePartition {
+		c.refillTo = t.Written()
+		c.h.refilling.Store(!c.refilled())
+	} else if s.emptyAtStart && s.claims.starting.Load() && s.serves(c.seg) && restored.Shown == 0 {
+		c.floor = &floor{seq: unknownFloor}
+		c.h.behind.Store(true)
+	}
+}
+
+func (c *consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows()) >= c.refillTo }
+
+// endRefill makes the replica count.
+func (c *consumer) endRefill() {
+	if c.h.refilling.Swap(false) {
+		c.srv.poke()
+	}
+}

@@ -1,0 +1,194 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/scatter"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// replicatedWrites is a cluster with a broker and a table "w" that has two replicas.
+type replicatedWrites struct {
+	t       *testing.T
+	servers []*cluster
+	conn    *pgx.Conn
+	running sync.Map // of *Server by instance id
+}
+
+// rowsPerCopy is enough rows for a block to be staged instead of traveling in its commit.
+const rowsPerCopy = 10_001
+
+func newReplicatedWrites(t *testing.T, servers int) *replicatedWrites {
+	w := &replicatedWrites{t: t}
+	w.servers = startServers(t, servers, 1, func(c *cluster) { c.makeReplicated("w", 2) })
+	for _, c := range w.servers {
+		w.running.Store(c.id, c.srv)
+	}
+	w.conn = connectTo(t, w.servers[0].ctl, w)
+	w.copyRows()
+	w.awaitServing(2)
+	return w
+}
+
+// Server implements scatter.Servers.
+func (w *replicatedWrites) Server(_ *clusterview.State, id string) (scatter.Server, error) {
+	if s, ok := w.running.Load(id); ok {
+		return s.(*Server), nil
+	}
+	return nil, sqlerr.New(sqlerr.ConnectionFailure, "server %s is stopped", id)
+}
+
+func (w *replicatedWrites) stop(c *cluster) {
+	w.running.Delete(c.id)
+	c.disconnect()
+	c.srv.Close()
+}
+
+func (w *replicatedWrites) start(c *cluster) {
+	c.start()
+	w.running.Store(c.id, c.srv)
+}
+
+func (w *replicatedWrites) copyRows() {
+	w.t.Helper()
+	if _, err := w.conn.PgConn().CopyFrom(w.t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY w FROM STDIN"); err != nil {
+		w.t.Fatal(err)
+	}
+}
+
+func (w *replicatedWrites) segment() *pb.Segment {
+	st := w.servers[0].ctl.State()
+	return slices.Collect(st.TableSegments(st.TableByName("w").GetId()))[0]
+}
+
+func (w *replicatedWrites) replicas() []*cluster {
+	return slices.DeleteFunc(slices.Clone(w.servers), func(c *cluster) bool { return !slices.Contains(w.segment().Replicas, c.id) })
+}
+
+func (w *replicatedWrites) awaitServing(n int) {
+	w.t.Helper()
+	eventually(w.t, fmt.Sprint(n, " replicas serve"), func() bool { return len(w.segment().Serving) == n })
+}
+
+func (w *replicatedWrites) checkCount(want int) {
+	w.t.Helper()
+	ctx, cancel := context.WithTimeout(w.t.Context(), 20*time.Second)
+	defer cancel()
+	var got int
+	if err := w.conn.QueryRow(ctx, "SELECT count(*) FROM w").Scan(&got); err != nil || got != want {
+		w.t.Fatalf("got %d rows, %v; want %d", got, err, want)
+	}
+}
+
+func (c *cluster) isReady() bool {
+	_, ready := c.srv.Health()
+	return ready
+}
+
+// A rolling update that gives each server an empty disk loses no rows if it waits for readiness.
+func TestReadyOnlyAfterRefill(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		w := newReplicatedWrites(t, 2)
+		first, second := w.servers[0], w.servers[1]
+		w.stop(first)
+		mustRemove(t, first.data)
+		w.stop(second)
+		w.start(first)
+		for range 100 {
+			if time.Sleep(100 * time.Millisecond); first.isReady() {
+				t.Fatal("the server is ready without the committed rows")
+			}
+		}
+		if slices.Contains(w.segment().Serving, first.id) {
+			t.Error("the server counts as a replica without the committed rows")
+		}
+		w.start(second)
+		eventually(t, "the first server is ready", first.isReady)
+		w.stop(second)
+		mustRemove(t, second.data)
+		w.start(second)
+		eventually(t, "the second server is ready", second.isReady)
+		w.stop(first)
+		w.checkCount(rowsPerCopy)
+	})
+}
+
+// A replica takes the rows from any current replica, not only from the servers that staged them.
+func TestRefillAfterBothReplicasWereReplaced(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		w := newReplicatedWrites(t, 4)
+		for _, c := range w.replicas() {
+			w.stop(c)
+			testutil.EventuallyWithin(t, 10*time.Minute, func() error {
+				if seg := w.segment(); slices.Contains(seg.Replicas, c.id) || slices.Contains(seg.Serving, c.id) || len(seg.Serving) != 2 {
+					return fmt.Errorf("after %s stopped: replicas %v, serving %v", c.id, seg.Replicas, seg.Serving)
+				}
+				return nil
+			})
+		}
+		for _, c := range w.replicas() {
+			if rows := c.srv.tables.consumer(w.segment().Name).describe().Rows; rows != rowsPerCopy {
+				t.Errorf("%s serves %d rows, want %d", c.id, rows, rowsPerCopy)
+			}
+		}
+	})
+}
+
+func TestWriteWhileAReplicaIsStopped(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		w := newReplicatedWrites(t, 3)
+		replicas := w.replicas()
+		w.stop(replicas[0])
+		w.copyRows()
+		w.checkCount(2 * rowsPerCopy)
+		// The write has a second copy although only one replica took it.
+		w.stop(replicas[1])
+		w.start(replicas[0])
+		eventually(t, "the restarted replica is ready", replicas[0].isReady)
+		w.checkCount(2 * rowsPerCopy)
+	})
+}
+
+func TestQueriesAvoidAReplicaWithoutControllers(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		w := newReplicatedWrites(t, 2)
+		defer w.servers[0].link.lag.hold(t)()
+		w.copyRows()
+		for range 10 {
+			w.checkCount(2 * rowsPerCopy)
+		}
+	})
+}
+
+func TestNoCountGoesBackAfterALostDisk(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 150)
+		c.holds(150)
+		eventually(t, "the server serves", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Serving) == 1 })
+		c.srv.Close()
+		mustRemove(t, c.data)
+		c.stream.Fail(errors.New("stream is unreachable"))
+		c.start()
+		for range 100 {
+			time.Sleep(100 * time.Millisecond)
+			if count, _, err := c.total(); err == nil || c.isReady() {
+				t.Fatalf("before the stream was read again: count %d, error %v, ready %t", count, err, c.isReady())
+			}
+		}
+		c.stream.Fail(nil)
+		c.holds(150)
+	})
+}

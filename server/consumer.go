@@ -287,6 +287,7 @@ func (c *consumer) run(ctx context.Context) {
 		}
 		c.closeReader()
 		if errors.Is(err, ingest.ErrUnknownPartition) {
+			c.releaseUnknownFloor()
 			c.setState(consumerNoPartition, err)
 			c.pause(ctx, wait.next())
 			continue

@@ -16,11 +16,12 @@ import (
 const wishPause = time.Second
 
 // paused tells whether the table is to consume nothing. Rows that queries have
-// seen before are read all the same.
+// seen before are read all the same, and so are the committed rows that a new replica lacks. An
+// unknown floor does not override a pause, because reaching it means reading the whole stream.
 func (c *consumer) paused() bool {
 	t := c.srv.view.State().Tables[c.table.ID]
 	switch {
-	case t == nil || c.floor != nil:
+	case t == nil || c.floor != nil && c.floor.seq != unknownFloor || c.h.refilling.Load():
 		return false
 	case c.seg.Partition == api.WritePartition && c.table.Config.Stream != nil: // a pause is about the stream
 		return t.Disabled() != nil
@@ -50,9 +51,7 @@ func (c *consumer) idles() bool {
 func (c *consumer) rest(ctx context.Context) {
 	c.closeReader()
 	c.standsNoMore()
-	if c.floor != nil && c.floor.seq == unknownFloor { // a paused consumer would never reach it
-		c.release()
-	}
+	c.releaseUnknownFloor()
 	c.level()
 	c.setState(consumerPaused, nil)
 	c.pause(ctx, wishPause)

@@ -36,6 +36,15 @@ func (c *consumer) beginRefill(t *clusterview.Table, restored journal.Restored) 
 	}
 }
 
+// releaseUnknownFloor makes the partition visible although the consumer has not reached the end of
+// the stream. It is for a consumer that cannot get there: the table is paused, or the stream no
+// longer has the partition.
+func (c *consumer) releaseUnknownFloor() {
+	if c.floor != nil && c.floor.seq == unknownFloor {
+		c.release()
+	}
+}
+
 func (c *consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows()) >= c.refillTo }
 
 // endRefill makes the replica count.

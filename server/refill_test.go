@@ -192,3 +192,35 @@ func TestNoCountGoesBackAfterALostDisk(t *testing.T) {
 		c.holds(150)
 	})
 }
+
+func TestLostDiskDoesNotOverrideAPause(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 100)
+		c.holds(100)
+		c.ask("POST", "/tables/events/pauseConsumption", "", &pauseAnswer{})
+		c.rests()
+		c.durableRows(100)
+		c.add(0, 100, 50)
+		c.srv.Close()
+		mustRemove(t, c.data)
+		c.start()
+		eventually(t, "the server is ready", c.isReady)
+		c.rests()
+		c.holds(100)
+	})
+}
+
+func TestReadyAfterALostDiskAndALostPartition(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 2, 1000, "")
+		eventually(t, "both partitions are open", func() bool { return len(c.segments(pb.SegmentStatus_SEGMENT_CONSUMING)) == 2 })
+		c.srv.Close()
+		mustRemove(t, c.data)
+		c.stream.Remake(1)
+		c.add(0, 0, 10)
+		c.start()
+		eventually(t, "the server is ready", c.isReady)
+		c.holds(10)
+	})
+}

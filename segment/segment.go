@@ -79,6 +79,9 @@ type ColumnMeta struct {
 	// (raw columns).
 	Cardinality uint32
 	Nulls       uint32
+	// NullsInexact is true if Nulls was counted over other documents, as in a view of a segment.
+	// Nulls then only indicates whether the column can contain NULLs. It is never stored.
+	NullsInexact bool
 	// Sorted tells that values do not descend with the document id and none is NULL.
 	Sorted bool
 	// Min and Max bound the non-NULL values; HasRange is false when there is

@@ -63,7 +63,7 @@ func MetadataRanges(s *segment.Metadata) RangeFunc {
 		}
 		return Range{
 			Type: m.Type, HasRange: m.HasRange, Min: m.Min, Max: m.Max,
-			HasNulls: m.Nulls > 0, AllNull: m.Nulls >= s.NumDocs,
+			HasNulls: m.Nulls > 0, AllNull: !m.NullsInexact && m.Nulls >= s.NumDocs,
 		}
 	}
 }

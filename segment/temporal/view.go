@@ -23,7 +23,7 @@ func newView(of segment.Segment, docs []uint32) *view {
 	}
 	v.meta.NumDocs, v.meta.RowSum = uint32(len(docs)), 0
 	for i := range v.meta.Columns {
-		v.meta.Columns[i] = *gathered(&v.meta.Columns[i])
+		v.meta.Columns[i] = *pickedMeta(&v.meta.Columns[i])
 	}
 	return v
 }
@@ -34,6 +34,15 @@ func gathered(m *segment.ColumnMeta) *segment.ColumnMeta {
 	out := *m
 	out.Indexes, out.Bytes = nil, 0
 	return &out
+}
+
+// pickedMeta returns the metadata of a column whose documents are omitted or repeated. Counting
+// the remaining NULLs would read the null bitmap of every column, including those that the query
+// does not use.
+func pickedMeta(m *segment.ColumnMeta) *segment.ColumnMeta {
+	out := gathered(m)
+	out.NullsInexact = m.Nulls > 0
+	return out
 }
 
 // add gives the view a column of its own. What kind it is, and its bounds, the column says;

@@ -41,7 +41,7 @@ type picked struct {
 }
 
 func newPicked(of segment.Column, docs []uint32) *picked {
-	return &picked{of: of, docs: docs, meta: gathered(of.Meta())}
+	return &picked{of: of, docs: docs, meta: pickedMeta(of.Meta())}
 }
 
 // Meta implements segment.Column, as the methods below do.

@@ -57,6 +57,8 @@ type Options struct {
 	// Lenient keeps a row of which a value does not fit its field, without the value; a text ends
 	// before its first NUL.
 	Lenient bool
+	// Strict names the fields that are exempt from Lenient.
+	Strict map[string]bool
 	// CutAtNUL ends a text before its first NUL also without Lenient.
 	CutAtNUL bool
 	// Delimiter, if set, lets a field with a path also take the key that is its keys joined by this.
@@ -64,6 +66,9 @@ type Options struct {
 	// Format is what binary records and CSV do not tell of themselves.
 	Format schema.RecordFormat
 }
+
+// LenientFor reports whether a row is kept if its value for a field is invalid.
+func (o *Options) LenientFor(f *schema.Field) bool { return o.Lenient && !o.Strict[f.Name] }
 
 // factories holds the record formats by name.
 var factories = map[string]func(*schema.Schema, Options) (ingest.Decoder, error){

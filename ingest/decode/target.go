@@ -74,7 +74,7 @@ func newTarget(f *schema.Field, opt Options) (*target, error) {
 	}
 	if f.Type.List {
 		elem := t
-		t = &target{name: f.Name, typ: f.Type, elem: elem, lenient: opt.Lenient}
+		t = &target{name: f.Name, typ: f.Type, elem: elem, lenient: elem.lenient}
 		t.vec = column.New(f.Type, 0)
 		t.vec.Elems = elem.vec
 	}
@@ -139,7 +139,8 @@ func (t *target) excused() bool {
 }
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
-	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: opt.Lenient, cutAtNUL: opt.Lenient || opt.CutAtNUL, maxDepth: opt.MaxDepth}
+	lenient := opt.LenientFor(f)
+	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: lenient, cutAtNUL: lenient || opt.CutAtNUL, maxDepth: opt.MaxDepth}
 	if t.maxDepth <= 0 {
 		t.maxDepth = DefaultMaxDepth
 	}

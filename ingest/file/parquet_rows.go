@@ -70,7 +70,7 @@ func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (
 			return nil
 		}, func(row int64, reason string) error {
 			switch {
-			case p.opt.Decode.Lenient && (p.cols[i].standIn != nil || !p.required(i)):
+			case p.opt.Decode.LenientFor(&p.schema.Fields[i]) && (p.cols[i].standIn != nil || !p.required(i)):
 				excused[int(row-from)] = true
 			case p.opt.Rejected == nil:
 				return p.misfit(group, i, row, reason)

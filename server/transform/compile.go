@@ -55,8 +55,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	c := &compiler{cfg: cfg, schema: s, streamed: streamed, opt: opt, p: &pipeline{read: &schema.Schema{Name: s.Name}},
 		byName: map[string]*rule{}, sources: map[string]schema.Field{}, values: map[string]*value{}}
 	c.opt.TimeColumn, c.opt.FillDefault, c.opt.Runs = "", nil, false
-	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
 	filter := c.readRules()
+	c.opt.Strict = c.withInputs(opt.Strict)
+	c.p.readOptions, c.p.levels = c.opt, []*level{{}}
 	for _, r := range c.rules {
 		c.typeRule(r)
 	}
@@ -357,7 +358,7 @@ func (c *compiler) computed(f schema.Field, s *step) *value {
 		s.to.level = max(s.to.level, in.level)
 	}
 	s.fill = c.filler(f)
-	s.lenient, s.anyText = c.opt.Lenient, f.Type == schema.Text && f.MaxLength == 0
+	s.lenient, s.anyText = c.opt.LenientFor(&f), f.Type == schema.Text && f.MaxLength == 0
 	l := c.p.levels[s.to.level]
 	l.steps, l.values = append(l.steps, s), append(l.values, s.to)
 	return s.to

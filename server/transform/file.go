@@ -21,7 +21,7 @@ func ChangesFiles(t *schema.Table) bool { return t.Config != nil && needed(t.Con
 func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.Options) ([]string, error) {
 	s := t.Schema
 	if ChangesFiles(t) {
-		p, err := compile(t.Config, s, withRules(t.Config, opt.Decode), false)
+		p, err := compile(t.Config, s, withRules(t.Config, t.Schema, opt.Decode), false)
 		if err != nil {
 			return nil, err
 		}
@@ -33,7 +33,7 @@ func Unused(ctx context.Context, inputs []file.Input, t *schema.Table, opt file.
 // FileOptions adds to options what a table's config says of values that do not fit.
 func FileOptions(t *schema.Table, opt file.Options) file.Options {
 	if t.Config != nil {
-		opt.Decode = withRules(t.Config, opt.Decode)
+		opt.Decode = withRules(t.Config, t.Schema, opt.Decode)
 	}
 	return opt
 }

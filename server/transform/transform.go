@@ -23,7 +23,7 @@ func Options(t *schema.Table) decode.Options {
 }
 
 // withRules adds to options what a config says.
-func withRules(cfg *schema.TableConfig, opt decode.Options) decode.Options {
+func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) decode.Options {
 	if cfg.Stream != nil {
 		opt.Format = cfg.Stream.Format
 	}
@@ -32,8 +32,11 @@ func withRules(cfg *schema.TableConfig, opt decode.Options) decode.Options {
 	}
 	opt.CutAtNUL = cutsAtNUL(cfg)
 	if fills := opt.FillDefault; cfg.Ingestion.Lenient {
-		opt.Lenient = true
-		opt.FillDefault = func(f *schema.Field) bool { return f.NotNull && f.HasDefault || fills != nil && fills(f) }
+		strict := strictColumns(cfg, s)
+		opt.Lenient, opt.Strict = true, strict
+		opt.FillDefault = func(f *schema.Field) bool {
+			return f.NotNull && f.HasDefault && !strict[f.Name] || fills != nil && fills(f)
+		}
 	}
 	return opt
 }
@@ -68,7 +71,7 @@ func generates(cfg *schema.TableConfig, f *schema.Field, streamed bool) bool {
 // Check returns all that is wrong with how a table reads its records or files.
 func Check(t *schema.Table) error {
 	cfg, streamed := t.Config, t.Config.Stream != nil
-	opt, s := withRules(cfg, Options(t)), t.Schema
+	opt, s := withRules(cfg, t.Schema, Options(t)), t.Schema
 	if needed(cfg, s, streamed) {
 		p, err := compile(cfg, s, opt, streamed)
 		if err != nil {
@@ -90,7 +93,7 @@ func Check(t *schema.Table) error {
 
 // NewDecoder returns the decoder of the records of a table's stream, as columns of s.
 func NewDecoder(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) (ingest.Decoder, error) {
-	if opt = withRules(cfg, opt); !needed(cfg, s, true) {
+	if opt = withRules(cfg, s, opt); !needed(cfg, s, true) {
 		return decode.New(cfg.Stream.Decoder, s, opt)
 	}
 	p, err := compileToRun(cfg, s, opt, true)

@@ -27,6 +27,10 @@ func Locked(table string, p *pb.TablePause) string {
 // Resting says who wants a table to consume nothing, nil when it consumes.
 func Resting(tab *pb.Table) *pb.TablePause { return cmp.Or(tab.GetDisabled(), tab.GetPause()) }
 
+// TableRepartitioned is the code of the pause of an upsert or dedup table whose stream has gained
+// partitions.
+const TableRepartitioned = "PARTITIONS_ADDED"
+
 // Paused says in a sentence that a table consumes nothing by somebody's wish.
 func Paused(table string, p *pb.TablePause) string {
 	if p.Code == TableLocked {

@@ -132,6 +132,9 @@ func (c *Controller) ProposePartitions(ctx context.Context, r *pb.ProposePartiti
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
+	if err := c.pauseIfRepartitioned(ctx, r); err != nil {
+		return nil, err
+	}
 	return c.propose(ctx, &pb.Command{
 		TimeMicros: r.TimeMicros,
 		Body:       &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{Request: r}},

@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -51,8 +52,16 @@ func (c *consumer) rest(ctx context.Context) {
 	c.closeReader()
 	c.standsNoMore()
 	c.level()
-	c.setState(consumerPaused, nil)
+	c.setState(consumerPaused, c.pauseError())
 	c.pause(ctx, wishPause)
+}
+
+// pauseError returns the reason for a pause that requires a decision by an operator, or nil.
+func (c *consumer) pauseError() error {
+	if t := c.srv.view.State().Tables[c.table.ID]; t != nil && t.Pause().GetCode() == api.TableRepartitioned {
+		return errors.New(t.Pause().Reason)
+	}
+	return nil
 }
 
 // skip ends the segment, so that the next one begins further on.

@@ -335,6 +335,9 @@ func streamFaultsOf(observed map[string]observation) streamFaults {
 type auditDoc struct {
 	Table      string             `json:"table"`
 	Partitions []ledger.Partition `json:"partitions"`
+	// HidesRows is true if queries can return fewer rows than the segments store, because rows
+	// supersede others.
+	HidesRows bool `json:"hidesRows,omitempty"`
 }
 
 func (c *Controller) v1Audit(r *http.Request) (any, error) {
@@ -354,7 +357,11 @@ func (c *Controller) v1Audit(r *http.Request) (any, error) {
 	}
 	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !api.Visible(s) || !api.InPlace(tab.Type, s) })
 	parts := ledger.Check(segs, gaps)
-	return auditDoc{tab.Name, append([]ledger.Partition{}, parts...)}, nil
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Config.Together()}, nil
 }
 
 type gapInfo struct {

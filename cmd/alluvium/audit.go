@@ -20,6 +20,7 @@ func tableAudit(c *client) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var doc struct {
 				Partitions []ledger.Partition `json:"partitions"`
+				HidesRows  bool               `json:"hidesRows"`
 			}
 			if err := c.do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
 				return err
@@ -31,7 +32,7 @@ func tableAudit(c *client) *cobra.Command {
 			if err := addStopped(cmd, c, args[0], doc.Partitions); err != nil {
 				return err
 			}
-			return printAudit(cmd, doc.Partitions, counted)
+			return printAudit(cmd, doc.Partitions, counted, doc.HidesRows)
 		},
 	}
 }
@@ -63,7 +64,11 @@ func querySQL[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
 }
 
 // unchecked says what the audit does not prove.
-func unchecked(parts []ledger.Partition, counted map[uint32]uint64) string {
+func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) string {
+	if hidesRows {
+		return "not checked: counted rows, which exclude superseded rows; consuming segments, which are in the ledger once sealed; " +
+			"the bytes of files (alluvium segment verify)"
+	}
 	var consuming uint64
 	for _, p := range parts {
 		if n := counted[p.Partition]; n > p.Rows {
@@ -109,15 +114,15 @@ func addStopped(cmd *cobra.Command, c *client, table string, parts []ledger.Part
 
 // printAudit prints the account and fails when it does not balance. The rows
 // of consuming segments are counted but not in the ledger yet, so a partition
-// may hold more rows than its sealed segments, never fewer.
-func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64) error {
+// may hold more rows than its sealed segments, never fewer, unless hidesRows is true.
+func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
 	w := newTabWriter(cmd)
 	fmt.Fprintln(w, "partition\tsegments\tsealed rows\trecords\trejected\tpurged\trolled up\tgaps\tmissing\tsealed to\tcounted rows\tresult\t")
 	bad := 0
 	var faults []string
 	for _, p := range parts {
 		list := p.Faults
-		if n := counted[p.Partition]; n < p.Rows {
+		if n := counted[p.Partition]; n < p.Rows && !hidesRows {
 			list = append(list, fmt.Sprintf("queries count %d rows, sealed segments alone hold %d", n, p.Rows))
 		}
 		result := "ok"
@@ -137,7 +142,7 @@ func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32
 	for _, f := range faults {
 		fmt.Fprintln(cmd.OutOrStdout(), f)
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), unchecked(parts, counted))
+	fmt.Fprintln(cmd.OutOrStdout(), unchecked(parts, counted, hidesRows))
 	if bad > 0 {
 		return &exitError{1}
 	}

@@ -91,6 +91,7 @@ export interface ApplyResult {
 }
 
 export interface AuditDoc {
+  "hidesRows"?: boolean;
   "partitions": Partition[];
   "table": string;
 }

@@ -71,7 +71,7 @@ func moments(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (ma
 		open[m.Partition] = open[m.Partition] || slices.Contains(f.Consuming, m.Name)
 	}
 	for partition := range ends {
-		if !open[partition] { // no rows come any more; the last ones may have been left out by the filter
+		if !open[partition] { // the filter may have pruned the segments with the newest rows
 			ends[partition] = max(ends[partition], lastRow(t, partition))
 		}
 	}
@@ -80,21 +80,19 @@ func moments(t *clusterview.Table, f *plan.Fragment, segs []segment.Segment) (ma
 		marks = slices.DeleteFunc(slices.Clone(f.Seen), func(m plan.SnapshotMark) bool { return m.Partition != api.WritePartition })
 	}
 	for _, mark := range marks {
-		if end, ok := ends[mark.Partition]; ok {
-			ends[mark.Partition] = min(end, mark.Seq)
+		if open[mark.Partition] {
+			ends[mark.Partition] = min(ends[mark.Partition], mark.Seq)
+		} else { // the filter may have pruned the segments with the newest rows of the snapshot
+			ends[mark.Partition] = mark.Seq
 		}
 	}
 	return ends, nil
 }
 
-// lastRow returns the number behind the last row of a partition whose stream has ended, 0 for
-// others.
+// lastRow returns the number after the last row of a partition's ended segments.
 func lastRow(t *clusterview.Table, partition uint32) (end uint64) {
 	for seg := range t.From(partition, 0) {
-		switch {
-		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
-			return 0
-		case api.Visible(seg):
+		if api.Visible(seg) && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			end = max(end, seg.FirstSeq+api.Numbers(seg))
 		}
 	}

@@ -228,8 +228,14 @@ func (c *pasts) of(router *routing.Router, st *clusterview.State, t *schema.Tabl
 	p := c.m[key]
 	if p == nil || p.of != now && !p.of.Alike(now) {
 		p = &past{of: now, table: now.AsOf(at.Index, at.EndsByPartition()), router: router.Beside()}
-		for _, partition := range slices.Sorted(maps.Keys(p.table.Cut)) {
-			p.cut = append(p.cut, plan.SnapshotMark{Partition: partition, Seq: p.table.Cut[partition]})
+		ends := p.table.Cut
+		if t.Config != nil && t.Config.Replaces() {
+			// Rows in pruned segments still supersede others, so servers need the end of every
+			// partition, even if it coincides with the end of a segment.
+			ends = at.EndsByPartition()
+		}
+		for _, partition := range slices.Sorted(maps.Keys(ends)) {
+			p.cut = append(p.cut, plan.SnapshotMark{Partition: partition, Seq: ends[partition]})
 		}
 		c.keep(key, p)
 	}

@@ -60,6 +60,11 @@ func TestUpsertTable(t *testing.T) {
 		c.eventually("SELECT sum(n)::bigint FROM sales", int64(n*cities))
 		c.do("POST", "/tables/sales/forceCommit", nil, nil)
 		c.eventually("SELECT count(*) FROM system.segments WHERE state = 'DURABLE'", int64(n+1))
+		// Reading the table twice takes a snapshot, and the filter prunes the newest segment.
+		twice := fmt.Sprintf("SELECT (SELECT count(*) FROM sales WHERE n < %d) + (SELECT count(*) FROM sales)", n)
+		if got := one[int64](t, conn, twice); got != cities {
+			t.Errorf("%s: got %d, want %d", twice, got, cities)
+		}
 	}
 	exec("BEGIN ISOLATION LEVEL REPEATABLE READ")
 	one[int64](t, conn, "SELECT count(*) FROM sales")

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
@@ -27,20 +30,28 @@ func (s *Server) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Se
 		return segs, nil
 	}
 	st, out := s.view.State(), slices.Clone(segs)
+	t := st.Tables[f.Leaf.Table.ID]
+	if t != nil && t.Def != nil && t.Def.Config.Replaces() {
+		return segs, nil // its only dead rows are late rows, which the primary-key index hides
+	}
 	for i, seg := range segs {
 		name := seg.Metadata().Name
-		sets := st.Segment(f.Leaf.Table.ID, name).GetDead()
-		for len(sets) > 0 && sets[len(sets)-1].Index > f.Fence.Index {
-			if sets[len(sets)-1].United {
-				return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: which rows of segment %s were dead then is not known any more", name)
-			}
-			sets = sets[:len(sets)-1]
+		recorded := st.Segment(f.Leaf.Table.ID, name)
+		sets, err := deadSetsAt(recorded, f.Fence.Index)
+		if err != nil {
+			return nil, err
 		}
-		own := slices.DeleteFunc(slices.Clone(f.Dead), func(d plan.DeadRows) bool { return d.Segment != name })
-		var err error
+		extra := slices.DeleteFunc(slices.Clone(f.Dead), func(d plan.DeadRows) bool { return d.Segment != name })
+		if f.Fence.Dead > 0 && crossesBoundary(seg, recorded) {
+			rows, err := deadInNeighbors(t, seg, f.Fence.Index)
+			if err != nil {
+				return nil, err
+			}
+			extra = append(extra, plan.DeadRows{Segment: name, Rows: rows})
+		}
 		switch {
-		case len(own) > 0:
-			out[i], err = maskedOwn(seg, sets, own)
+		case len(extra) > 0:
+			out[i], err = maskedOwn(seg, sets, extra)
 		case len(sets) > 0:
 			out[i], err = s.masked(seg, name, sets)
 		}
@@ -51,7 +62,69 @@ func (s *Server) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Se
 	return out, nil
 }
 
-// maskedOwn is masked with rows that only one transaction has deleted.
+// deadSetsAt returns the dead rows of a segment as of a log index.
+func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
+	sets := seg.GetDead()
+	for len(sets) > 0 && sets[len(sets)-1].Index > index {
+		if sets[len(sets)-1].United {
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: which rows of segment %s were dead then is not known any more", seg.Name)
+		}
+		sets = sets[:len(sets)-1]
+	}
+	return sets, nil
+}
+
+// crossesBoundary reports whether seg has rows that the cluster state does not assign to it. recorded
+// is the segment in that state, or nil.
+//
+// A segment can end before the last row that its consumer has appended. The state then moves the dead
+// rows after the end to the next segment, and the consumer moves the rows themselves. Either can
+// happen first: the state may have ended a segment that still holds the rows, or the next segment may
+// hold them before the state has arrived.
+func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
+	if recorded == nil {
+		return seg.Metadata().FirstSeq != privateSeq
+	}
+	return recorded.Partition == api.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
+		uint64(seg.NumDocs()) > api.Numbers(recorded)
+}
+
+// deadInNeighbors returns the dead rows of seg that the state records with other segments, encoded
+// like plan.DeadRows. It returns a *MissingError unless the state accounts for every row of seg.
+func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([]byte, error) {
+	m, dead := seg.Metadata(), roaring.New()
+	missing := &MissingError{Segments: []string{m.Name}}
+	if t == nil || m.Partition != api.WritePartition || !m.Consuming && t.Segment(m.Name) == nil {
+		return nil, missing
+	}
+	next, end := m.FirstSeq, m.FirstSeq+uint64(seg.NumDocs())
+	for other := range t.From(m.Partition, 0) {
+		otherEnd := other.FirstSeq + api.Numbers(other)
+		if other.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			otherEnd = end
+		}
+		// A merged segment has dropped its dead rows and no longer lists them.
+		if other.Staged || other.Purged > 0 || other.FirstSeq > next || otherEnd <= next {
+			continue
+		}
+		sets, err := deadSetsAt(other, index)
+		if err != nil {
+			return nil, err
+		}
+		rows, err := api.UnionOfDead(sets)
+		if err != nil {
+			return nil, fmt.Errorf("dead rows of segment %s: %w", other.Name, err)
+		}
+		dead.Or(roaring.AddOffset64(rows, int64(other.FirstSeq)-int64(m.FirstSeq)))
+		next = otherEnd
+	}
+	if next < end {
+		return nil, missing
+	}
+	return dead.ToBytes()
+}
+
+// maskedOwn is masked with further dead rows, such as those that only one transaction has deleted.
 func maskedOwn(seg segment.Segment, sets []*pb.DeadSet, own []plan.DeadRows) (segment.Segment, error) {
 	dead, err := api.UnionOfDead(sets)
 	if err != nil {

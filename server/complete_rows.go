@@ -57,7 +57,7 @@ func (c *consumer) complete() error {
 	defer view.Release()
 	next := view.Metadata().FirstSeq + uint64(view.NumDocs())
 	if x.Next() < next && x.Next() >= view.Metadata().FirstSeq {
-		if err := x.Take(view, c.srv.cfg.Now()); err != nil {
+		if err := c.keys.take(x, view, c.srv.cfg.Now()); err != nil {
 			return err
 		}
 	}

@@ -43,6 +43,8 @@ type keySet struct {
 	def *schema.Table
 	// purged is the last purge of whose rows the index and its file know nothing: see purgedkeys.go.
 	purged atomic.Uint64
+	// lateRowsDue is the earliest time, in µs, at which late rows are recorded again.
+	lateRowsDue atomic.Int64
 
 	work sync.Mutex // held by who takes rows up
 	// begin is the first row of the partition, as the state shows it; guarded by work.
@@ -211,7 +213,7 @@ func (k *keySet) advance(ctx context.Context, x *upsert.Index, end uint64) error
 			}
 			return nil // it is on its way
 		}
-		err := segment.Guard(func() error { return x.Take(seg, k.came(seg)) })
+		err := segment.Guard(func() error { return k.take(x, seg, k.came(seg)) })
 		if errors.Is(err, segment.ErrCorrupt) {
 			k.srv.checkCorrupt([]segment.Segment{seg}, err)
 		}
@@ -275,7 +277,7 @@ func (k *keySet) follow(live *mutable.Segment) {
 	if x.Next() < view.Metadata().FirstSeq {
 		return
 	}
-	if err := x.Take(view, k.came(view)); err != nil && !k.gone {
+	if err := k.take(x, view, k.came(view)); err != nil && !k.gone {
 		k.srv.log.Warn("keys are read again", "table", k.def.Name, "partition", k.id.partition, "err", err)
 		k.dropKept()
 		k.reset()
@@ -314,6 +316,7 @@ func (s *Server) followKeys(st *clusterview.State) {
 				k.tidy()
 			}
 			s.takeUp(st, k, span, purgedIndex(t, partition))
+			k.reconcileLateRows(t)
 		}
 	}
 	if gone := s.keys.retain(wanted); st.Synced && (gone || !s.keys.swept) {

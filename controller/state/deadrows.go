@@ -43,6 +43,13 @@ func (t *tx) kill(tab *pb.Table, dead []*pb.DeadRows) error {
 	return nil
 }
 
+// recordsLateRows reports whether w only deletes rows that came from a stream. SQL never does that.
+// Servers do, for rows of an upsert or dedup table that lost to a row of a deleted segment.
+func (t *tx) recordsLateRows(tab *pb.Table, w *pb.TableWrites) bool {
+	return t.cmd.Version >= withLateRows && len(w.Dead) > 0 && len(w.Blocks) == 0 && !w.Truncate &&
+		tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) && t.OtherHalf(tab) == nil
+}
+
 // freshDead are rows of a block that died before their transaction was committed.
 type freshDead struct {
 	rows     *pb.DeadRows
@@ -221,6 +228,7 @@ func (t *tx) passDead(ended, next *pb.Segment) {
 		first = next.FirstSeq - ended.FirstSeq // behind those that were lost
 	}
 	var stay, pass []*pb.DeadSet
+	moved := false
 	for _, s := range ended.Dead {
 		rows := unionOf([]*pb.DeadSet{s})
 		behind := roaring.New()
@@ -233,11 +241,12 @@ func (t *tx) passDead(ended, next *pb.Segment) {
 		if !rows.IsEmpty() {
 			stay = append(stay, deadSet(rows, s))
 		}
-		if !behind.IsEmpty() {
+		// The next segment of a stream may give the same numbers to other rows, for example after a gap.
+		if moved = moved || !behind.IsEmpty(); !behind.IsEmpty() && ended.Partition == api.WritePartition {
 			pass = append(pass, deadSet(behind, s))
 		}
 	}
-	if len(pass) == 0 {
+	if !moved {
 		return
 	}
 	ended, next = clone(ended), clone(next)

@@ -62,20 +62,23 @@ func TestDeadRows(t *testing.T) {
 	}
 }
 
-// The rows behind the end of a segment are in the next one, and so are the dead among them.
+// The written rows behind the end of a segment are in the next one, and so are the dead among them. A
+// stream can give their numbers to other rows.
 func TestDeadRowsBehindAnEnd(t *testing.T) {
-	m := newMachine(t)
-	ended := &pb.Segment{Name: "a", Rows: 10, Dead: []*pb.DeadSet{
-		{Index: 1, Rows: rowsOf(2, 9, 10)}, {Index: 2, Rows: rowsOf(12)}, {Index: 3, Rows: rowsOf(0)},
-	}}
-	next := &pb.Segment{Name: "b"}
-	s := newTx(m.st, 9, &pb.Command{})
-	s.setSegment(ended)
-	s.setSegment(next)
-	s.passDead(ended, next)
-	m.st = &s.State
-	if got := m.deadIn("a") + " " + m.deadIn("b"); got != "[2 9][0] [0][2]" {
-		t.Errorf("dead are %s", got)
+	for partition, want := range map[uint32]string{api.WritePartition: "[2 9][0] [0][2]", 0: "[2 9][0] "} {
+		m := newMachine(t)
+		ended := &pb.Segment{Name: "a", Partition: partition, Rows: 10, Dead: []*pb.DeadSet{
+			{Index: 1, Rows: rowsOf(2, 9, 10)}, {Index: 2, Rows: rowsOf(12)}, {Index: 3, Rows: rowsOf(0)},
+		}}
+		next := &pb.Segment{Name: "b", Partition: partition, Sequence: 1, FirstSeq: 10}
+		s := newTx(m.st, 9, &pb.Command{})
+		s.setSegment(ended)
+		s.setSegment(next)
+		s.passDead(ended, next)
+		m.st = &s.State
+		if got := m.deadIn("a") + " " + m.deadIn("b"); got != want {
+			t.Errorf("partition %d: dead are %s, want %s", partition, got, want)
+		}
 	}
 }
 

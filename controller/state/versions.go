@@ -61,6 +61,9 @@ const WithPrivacy = 6
 // came logical tables, and that the last administrator keeps its password.
 const WithErasure = 7
 
+// withLateRows is the version in which servers record the late rows of upsert and dedup tables.
+const withLateRows = 8
+
 // commands lists every command with the version that it came with, and behind
 // it the versions that changed what applying it does. All that is new since the
 // last release shares one number.
@@ -111,7 +114,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"commit_load":        {1, WithErasure},
 	"abort_load":         {1},
 	"revert_load":        {withReplicas},
-	"commit_writes":      {withReplicas, withHorizons},
+	"commit_writes":      {withReplicas, withHorizons, withLateRows},
 	"keep_writes":        {withReplicas},
 	"archive_commits":    {withHorizons},
 	"tidy_loads":         {1},

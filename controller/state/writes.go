@@ -102,6 +102,8 @@ func (t *tx) write(w *pb.TableWrites) error {
 	switch {
 	case tab == nil:
 		return notFound("no table with id %d", w.TableId)
+	case t.recordsLateRows(tab, w):
+		return t.kill(tab, w.Dead)
 	case tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) || t.OtherHalf(tab) != nil:
 		return invalid("table %s follows a stream: its rows come from there alone", tab.Name)
 	case tab.Disabled.GetCode() == api.TableLocked:

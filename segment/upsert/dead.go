@@ -29,6 +29,7 @@ type deadBlock struct {
 	bits [segment.BlockRows / 64]uint64
 	// changed is the number behind the last row that took one of these away.
 	changed uint64
+	late    *lateRows // nil if there are none
 }
 
 // deaths are those that came one after the other, with the time of the last.
@@ -209,6 +210,9 @@ func (d *dead) bytes() int64 {
 	n := int64(0)
 	for _, b := range d.blocks {
 		if b != nil {
+			n += segment.BlockRows/8 + 16
+		}
+		if b != nil && b.late != nil {
 			n += segment.BlockRows/8 + 8
 		}
 	}

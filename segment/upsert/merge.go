@@ -159,7 +159,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		}
 	}
 	// latest are the rows of the batch that stand for their keys so far.
-	latest, highest := map[hash]int{}, x.values.highest
+	latest, watermark := map[hash]int{}, x.watermark.clone()
 	m.before = m.before[:0]
 	for i := range rows.N {
 		h := m.keys.at(i)
@@ -174,8 +174,10 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 			}
 		}
 		if x.rule.Compare != 0 {
-			highest = max(highest, m.values[i])
-			if value < x.rule.oldest(highest, m.gone(x, rows, prior)) {
+			if x.rule.expires() {
+				watermark.add(b.seqs[i], m.values[i])
+			}
+			if value < x.rule.oldest(watermark.value, m.gone(x, rows, prior)) {
 				prior = before{} // it is forgotten
 			}
 			late = prior.kind != nothing && m.values[i] < value

@@ -6,8 +6,11 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -38,7 +41,8 @@ type model struct {
 	cfg    *schema.TableConfig
 	rows   []event
 	latest map[string]int
-	high   int64
+	high   int64 // the watermark
+	begin  int   // the rows before it were deleted with their segments
 }
 
 func (m *model) add(e event) {
@@ -52,10 +56,18 @@ func (m *model) add(e event) {
 		ttl, gone, compared = m.cfg.Upsert.TTL, m.cfg.Upsert.DeletedTTL, m.cfg.Upsert.Compare != ""
 	}
 	old, had := m.latest[e.key]
-	if compared && at == 0 {
-		m.high = e.value
+	had = had && old >= m.begin
+	if at == 0 {
+		m.high = nullValue
+	} else if at%watermarkRows == 0 {
+		var window []int64
+		for _, r := range m.rows[at-watermarkRows:] {
+			window = append(window, r.value)
+		}
+		slices.Sort(window)
+		m.high = max(m.high, window[watermarkRows/2-1])
 	}
-	if m.high = max(m.high, e.value); compared && m.high != nullValue {
+	if compared && m.high != nullValue {
 		had = had && !(ttl > 0 && m.rows[old].value < m.high-int64(ttl))
 		had = had && !(gone > 0 && m.rows[old].deleted && m.rows[old].value < m.high-int64(gone))
 	}
@@ -75,7 +87,9 @@ func (m *model) add(e event) {
 }
 
 // stands tells whether a reader of the rows before end sees a row.
-func (m *model) stands(row, end uint64) bool { return row < end && m.rows[row].cause >= end }
+func (m *model) stands(row, end uint64) bool {
+	return row >= uint64(m.begin) && row < end && m.rows[row].cause >= end
+}
 
 // partition is rows in segments that are sealed and merged as they come.
 type partition struct {
@@ -87,7 +101,8 @@ type partition struct {
 	files []*immutable.Segment
 	live  *mutable.Segment
 	names int
-	lost  uint64 // moments before it are not known any more: rows that stood then are gone
+	late  roaring.Bitmap // rows that were recorded as late when a segment was deleted
+	lost  uint64         // moments before it are not known any more: rows that stood then are gone
 }
 
 func tableOf(rng *rand.Rand) *schema.Table {
@@ -139,6 +154,9 @@ func (p *partition) grow(n, keys int) {
 	for range n {
 		k, part := int64(p.rng.IntN(keys)), int64(p.rng.IntN(2))
 		e := event{key: fmt.Sprint(k, "/", part), value: int64(len(p.model.rows) - p.rng.IntN(1+p.rng.IntN(500))), deleted: p.rng.IntN(8) == 0}
+		if p.rng.IntN(200) == 0 { // from a producer with a wrong clock
+			e.value += 1 << 40
+		}
 		cell := column.IntValue(p.def.Schema.Fields[0].Type, k)
 		switch cell.Type.Kind() {
 		case schema.KindBytes:
@@ -203,7 +221,7 @@ func (p *partition) merge() {
 func (p *partition) join(at int, leave bool) {
 	name := p.name()
 	pieces := []build.Piece{{Segment: p.files[at]}, {Segment: p.files[at+1]}}
-	if leave {
+	if leave && p.late.IsEmpty() {
 		gone, err := Replaced(*RuleOf(p.def), []segment.Segment{p.files[at], p.files[at+1]})
 		if err != nil {
 			p.t.Fatal(err)
@@ -235,7 +253,7 @@ func (p *partition) index() *Index {
 }
 
 func (p *partition) newIndex() *Index {
-	return New(*RuleOf(p.def), 0, func(row uint64) segment.Segment {
+	return New(*RuleOf(p.def), uint64(p.model.begin), func(row uint64) segment.Segment {
 		for _, s := range p.segments() {
 			if end, err := End(s); err == nil && row >= s.Metadata().FirstSeq && row < end {
 				s.Retain()
@@ -248,9 +266,27 @@ func (p *partition) newIndex() *Index {
 
 func (p *partition) follow(x *Index) {
 	for _, s := range p.segments() {
-		if err := x.Take(s, time.Now()); err != nil {
+		if err := x.TakeExcept(s, time.Now(), roaring.AddOffset64(&p.late, -int64(s.Metadata().FirstSeq))); err != nil {
 			p.t.Fatal(err)
 		}
+	}
+}
+
+// deleteOldest deletes the first segment, as retention does, and records the rows that lost to it.
+func (p *partition) deleteOldest(x *Index) {
+	if len(p.files) == 0 || x.rule.expires() { // the model's watermark includes deleted rows
+		return
+	}
+	p.files = p.files[1:]
+	first := p.segments()[0].Metadata().FirstSeq
+	p.model.begin = int(first)
+	x.Begin(first)
+	rows := x.Late(first, math.MaxInt)
+	for _, row := range rows {
+		p.late.Add(uint32(row))
+	}
+	if x.ForgetLate(rows); len(x.Late(first, 1)) > 0 {
+		p.t.Fatal("late rows are still tracked after ForgetLate")
 	}
 }
 
@@ -308,7 +344,12 @@ func TestPartitions(t *testing.T) {
 			x := p.index()
 			defer x.Close()
 			for range 12 {
-				switch rng.IntN(6) {
+				switch rng.IntN(8) {
+				case 7:
+					p.seal()
+					p.grow(1+rng.IntN(200), 1+rng.IntN(300))
+				case 6:
+					p.deleteOldest(x)
 				case 5:
 					x = p.restored(x)
 				case 0:
@@ -331,6 +372,22 @@ func TestPartitions(t *testing.T) {
 		if *seed != 0 {
 			return
 		}
+	}
+}
+
+func TestFutureDatedRowExpiresNoKeys(t *testing.T) {
+	w := newWatermark()
+	for row := range uint64(4 * watermarkRows) {
+		value := int64(row)
+		if row%10 == 0 {
+			value = math.MaxInt64
+		}
+		if w.add(row, value); w.value > int64(row) {
+			t.Fatalf("the watermark is %d at row %d", w.value, row)
+		}
+	}
+	if w.value < 2*watermarkRows {
+		t.Errorf("the watermark is stuck at %d", w.value)
 	}
 }
 

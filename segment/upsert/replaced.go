@@ -25,7 +25,7 @@ func End(seg segment.Segment) (uint64, error) {
 // to be taken.
 func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	out := make([]*roaring.Bitmap, len(segs))
-	if rule.ttl > 0 || rule.deletedTTL > 0 || len(segs) == 0 {
+	if rule.expires() || len(segs) == 0 {
 		return out, nil
 	}
 	x, err := indexOf(rule, segs)

@@ -103,6 +103,10 @@ func (s *restorer) sections() error {
 			s.bounds(n)
 		case kind == sectionBlock && len(n) == 2+segment.BlockRows/64:
 			err = s.block(n)
+		case kind == sectionLate && len(n) == 2+segment.BlockRows/64:
+			s.late(n)
+		case kind == sectionWatermark && len(n) >= 2:
+			s.watermark(n)
 		case kind == sectionLog && len(n)%2 == 1:
 			s.log(n)
 		case kind == sectionKnown && len(n) == 1:
@@ -239,6 +243,21 @@ func (s *restorer) block(n []uint64) error {
 	copy(b.bits[:], n[2:])
 	d.blocks = append(d.blocks, b)
 	return nil
+}
+
+func (s *restorer) late(n []uint64) {
+	b, late := s.x.dead.block(n[0]), &lateRows{lowestWinner: n[1]}
+	if copy(late.bits[:], n[2:]); b != nil && !late.isEmpty() {
+		b.late = late
+	}
+}
+
+func (s *restorer) watermark(n []uint64) {
+	w := &s.x.watermark
+	w.value, w.window = int64(n[0]), n[1]
+	for _, value := range n[2:] {
+		w.pending = append(w.pending, int64(value))
+	}
 }
 
 func (s *restorer) log(n []uint64) {

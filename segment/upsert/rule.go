@@ -20,7 +20,7 @@ type Rule struct {
 	Deleted uint32
 
 	float bool // Compare has the order of floats
-	// ttl is how far a key may fall behind the highest value of Compare until it counts as
+	// ttl is how far a key may fall behind the watermark until it counts as
 	// new again, deletedTTL the same for deleted keys; 0 means for ever.
 	ttl, deletedTTL float64
 }
@@ -85,13 +85,16 @@ func (r *Rule) before(value int64, period float64) int64 {
 	return value - int64(period)
 }
 
+// expires reports whether keys are forgotten after a TTL.
+func (r *Rule) expires() bool { return r.ttl > 0 || r.deletedTTL > 0 }
+
 // oldest returns the least value with which the row of a key still counts, given the
-// highest value of all. One below it is forgotten: the next row of the key is as good as the
+// watermark. One below it is forgotten: the next row of the key is as good as the
 // first. gone tells that the row took its key away.
-func (r *Rule) oldest(highest int64, gone bool) int64 {
-	limit := r.before(highest, r.ttl)
+func (r *Rule) oldest(watermark int64, gone bool) int64 {
+	limit := r.before(watermark, r.ttl)
 	if gone && r.deletedTTL > 0 {
-		limit = max(limit, r.before(highest, r.deletedTTL))
+		limit = max(limit, r.before(watermark, r.deletedTTL))
 	}
 	return limit
 }

@@ -24,15 +24,17 @@ import (
 //
 //	head    version, the rule (its hash), first row that exists, end, highest value to compare (whether
 //	        there is one), first block
+//	watermark  its value, its window, the values of that window
 //	keys    first hash, bits that all share, then for each key 16 bytes as in a slot; many sections
 //	bounds  first block, forgotten blocks; lowest value, highest value, rows of each block
 //	blocks  number of a block, number behind its last change, a bit for each row; one section each
+//	late    number of a block, lowest winner, a bit for each late row; one section each
 //	log     time, then cause and row of each death; many sections
 //	known   first moment that can be told
 //
 // each with its kind, the CRC32C of what follows, and its length (4 bytes each) before it.
 
-const saveVersion = 1
+const saveVersion = 2
 
 type sectionKind uint32
 
@@ -43,6 +45,8 @@ const (
 	sectionBlock
 	sectionLog
 	sectionKnown
+	sectionWatermark
+	sectionLate
 )
 
 const (
@@ -57,9 +61,10 @@ var ErrMoved = errors.New("what was known of keys at this row is forgotten")
 
 // mark is what an index knew of values when the segment began whose first row it names.
 type mark struct {
-	row     uint64
-	highest int64
-	any     bool
+	row       uint64
+	highest   int64
+	any       bool
+	watermark watermark
 }
 
 // maxMarks is how many beginnings of segments are known.
@@ -69,13 +74,13 @@ func (x *Index) mark(row uint64) {
 	if len(x.marks) == maxMarks {
 		x.marks = slices.Delete(x.marks, 0, 1)
 	}
-	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any})
+	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any, x.watermark.clone()})
 }
 
 // marked returns the mark of a row.
 func (x *Index) marked(row uint64) (mark, error) {
 	if x.next == row {
-		return mark{row, x.values.highest, x.values.any}, nil
+		return mark{row, x.values.highest, x.values.any, x.watermark.clone()}, nil
 	}
 	i := slices.IndexFunc(x.marks, func(m mark) bool { return m.row == row })
 	if i < 0 || x.forgot > row {
@@ -87,11 +92,12 @@ func (x *Index) marked(row uint64) (mark, error) {
 // Save writes what the index knew when it had taken up the rows before end, where a segment began.
 func (x *Index) Save(w io.Writer, end uint64) error {
 	s := &saver{w: w, end: end}
-	head, err := s.head(x)
+	head, watermark, err := s.head(x)
 	if err != nil {
 		return err
 	}
 	s.write(sectionHead, head)
+	s.write(sectionWatermark, watermark)
 	for from, more := uint64(0), true; more && s.err == nil; {
 		var buf []byte
 		if from, more, buf, err = s.keys(x, from); err != nil {
@@ -132,18 +138,22 @@ func numbers(dst []byte, all ...uint64) []byte {
 	return dst
 }
 
-func (s *saver) head(x *Index) ([]byte, error) {
+func (s *saver) head(x *Index) (head, watermark []byte, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {
-		return nil, x.err
+		return nil, nil, x.err
 	}
 	m, err := x.marked(s.end)
 	known := uint64(0)
 	if m.any {
 		known = 1
 	}
-	return numbers(nil, saveVersion, x.rule.id(), x.begin, s.end, uint64(m.highest), known, x.dead.base), err
+	watermark = numbers(nil, uint64(m.watermark.value), m.watermark.window)
+	for _, value := range m.watermark.pending {
+		watermark = numbers(watermark, uint64(value))
+	}
+	return numbers(nil, saveVersion, x.rule.id(), x.begin, s.end, uint64(m.highest), known, x.dead.base), watermark, err
 }
 
 // id tells rules apart.
@@ -188,6 +198,9 @@ func (s *saver) rest(x *Index) error {
 	s.write(sectionBounds, bounds)
 	for _, b := range blocks {
 		s.write(sectionBlock, b)
+	}
+	for _, b := range s.late(x) {
+		s.write(sectionLate, b)
 	}
 	for _, d := range log {
 		s.buf = numbers(s.buf[:0], uint64(d.at.UnixMicro()))
@@ -247,6 +260,24 @@ func (s *saver) others(x *Index) (blocks [][]byte, log []deaths, bounds []byte, 
 		bounds = numbers(bounds, uint64(b.lo), uint64(b.hi), min(uint64(b.rows), s.end-first))
 	}
 	return blocks, slices.Clone(d.log), bounds, d.known, nil
+}
+
+// late returns the sections of the late rows before the end.
+func (s *saver) late(x *Index) (sections [][]byte) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i, b := range x.dead.blocks {
+		k := x.dead.base + uint64(i)
+		if b == nil || b.late == nil || k*segment.BlockRows >= s.end {
+			continue
+		}
+		section := numbers(numbers(nil, k, b.late.lowestWinner), b.late.bits[:]...)
+		for row := s.end; row < (k+1)*segment.BlockRows; row++ {
+			clearBit(section, row)
+		}
+		sections = append(sections, section)
+	}
+	return sections
 }
 
 // clearBit has a row stand in a section of a block.

@@ -8,6 +8,8 @@
 // an Index how the rows are divided into segments, or in which form these are: sealing,
 // merging and fetching a segment change nothing.
 //
+// The exception is a row that lost to one that has since been deleted: see late.go.
+//
 // Only a purge changes what follows from the rows (Purged). An index from before it goes on working with
 // the segments from after it, until a new one has taken these up.
 //
@@ -19,6 +21,8 @@ import (
 	"errors"
 	"sync"
 	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -40,8 +44,10 @@ type Index struct {
 	keys   *keyMap
 	dead   dead
 	values values
-	rows   batch
-	masks  map[string]*masked // by segment
+	// watermark advances only if the rule has a TTL.
+	watermark watermark
+	rows      batch
+	masks     map[string]*masked // by segment
 	// marks tell how the latest segments began, forgot up to where rows were taken up when keys were
 	// forgotten last: see Save.
 	marks  []mark
@@ -52,7 +58,7 @@ type Index struct {
 // New returns the index of a partition that begins with a row. find is asked for rows
 // that were taken up before. arena has the memory of keys; nil is without a limit.
 func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
-	x := &Index{rule: rule, find: find, next: first, keys: newKeyMap(arena), masks: map[string]*masked{}}
+	x := &Index{rule: rule, find: find, next: first, keys: newKeyMap(arena), masks: map[string]*masked{}, watermark: newWatermark()}
 	x.Begin(first)
 	return x
 }
@@ -117,20 +123,25 @@ const touchRows = 256
 // Take takes up the rows of a segment that follow those taken up before, as far as it has
 // them. now is when they came, zero for so long ago that no reader asks for a moment before
 // them. Where the segment begins behind Next, rows in between do not exist any more.
-func (x *Index) Take(seg segment.Segment, now time.Time) error {
+func (x *Index) Take(seg segment.Segment, now time.Time) error { return x.TakeExcept(seg, now, nil) }
+
+// TakeExcept is Take for a segment with rows that are known to be late (see Late). These rows are
+// never visible and replace no other row. rejected has their numbers relative to the segment's first
+// row, and may be nil.
+func (x *Index) TakeExcept(seg segment.Segment, now time.Time, rejected *roaring.Bitmap) error {
 	r, err := newReader(seg, &x.rule)
 	if err != nil {
 		return err
 	}
 	for {
-		more, err := x.takeSome(r, now)
+		more, err := x.takeSome(r, now, rejected)
 		if err != nil || !more {
 			return err
 		}
 	}
 }
 
-func (x *Index) takeSome(r *reader, now time.Time) (more bool, err error) {
+func (x *Index) takeSome(r *reader, now time.Time, rejected *roaring.Bitmap) (more bool, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {
@@ -149,6 +160,7 @@ func (x *Index) takeSome(r *reader, now time.Time) (more bool, err error) {
 	if err := r.read(x.next, &x.rows); err != nil {
 		return false, err
 	}
+	x.rows.first, x.rows.rejected = r.first, rejected
 	if err := x.take(&x.rows, now); err != nil {
 		x.err = err
 		return false, err
@@ -164,12 +176,20 @@ func (x *Index) take(b *batch, now time.Time) error {
 			return err
 		}
 	}
+	expires := x.rule.expires()
 	for i, row := range b.seqs {
 		if i%touchRows == 0 {
 			x.keys.touch(b.keys.a[i:min(i+touchRows, len(b.seqs))])
 		}
 		if x.rule.Compare != 0 {
 			x.values.note(row, b.values[i])
+			if expires {
+				x.watermark.add(row, b.values[i])
+			}
+		}
+		if b.rejected != nil && b.rejected.Contains(uint32(row-b.first)) {
+			x.dead.kill(row, row, now)
+			continue
 		}
 		h := b.keys.at(i)
 		at := x.keys.find(h)
@@ -180,11 +200,14 @@ func (x *Index) take(b *batch, now time.Time) error {
 			old = at.row()
 			if x.rule.Compare != 0 {
 				value := x.values.of(b, i, old)
-				replaces, newer = value >= x.rule.oldest(x.values.highest, x.dead.has(old)), b.values[i] >= value
+				replaces, newer = value >= x.rule.oldest(x.watermark.value, x.dead.has(old)), b.values[i] >= value
 			}
 		}
 		if replaces && (x.rule.First || !newer) {
 			x.dead.kill(row, row, now)
+			if old < b.first {
+				x.dead.markLate(row, old)
+			}
 			continue
 		}
 		if err := x.keys.put(at, h, row); err != nil {
@@ -208,7 +231,7 @@ func (x *Index) forget() error {
 	if x.rule.ttl == 0 {
 		return nil
 	}
-	limit := x.rule.before(x.values.highest, x.rule.ttl)
+	limit := x.rule.before(x.watermark.value, x.rule.ttl)
 	if x.values.passed(limit) < x.keys.n/4 {
 		return nil
 	}
@@ -241,4 +264,7 @@ type batch struct {
 	deleted []bool  // empty when none is
 	was     []int64 // see Index.compare
 	vec     column.Vector
+
+	first    uint64          // of the segment
+	rejected *roaring.Bitmap // see TakeExcept
 }

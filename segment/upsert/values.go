@@ -27,7 +27,7 @@ const nullValue = math.MinInt64
 
 type bounds struct {
 	lo, hi int64
-	rows   int
+	rows   int // whose keys have not been forgotten
 }
 
 // latestRows is how many values are kept at least: those of a batch and of some before it.
@@ -89,19 +89,24 @@ func (v *values) below(row uint64, limit int64) bool {
 	return b == nil || b.hi < limit
 }
 
-// passed counts the rows of blocks that lie below a value and were not yet forgotten.
+// passed counts the rows of blocks that lie below a value and were not yet forgotten. A block with
+// a future-dated row does not hold back the blocks after it.
 func (v *values) passed(limit int64) (rows int) {
 	for _, b := range v.blocks[min(v.swept, len(v.blocks)):] {
-		if b.hi >= limit {
-			break
+		if b.hi < limit {
+			rows += b.rows
 		}
-		rows += b.rows
 	}
 	return rows
 }
 
 func (v *values) forget(limit int64) {
-	for v.swept < len(v.blocks) && v.blocks[v.swept].hi < limit {
+	for i := v.swept; i < len(v.blocks); i++ {
+		if v.blocks[i].hi < limit {
+			v.blocks[i].rows = 0
+		}
+	}
+	for v.swept < len(v.blocks)-1 && v.blocks[v.swept].rows == 0 {
 		v.swept++
 	}
 }
@@ -119,14 +124,15 @@ type doubt struct {
 // the bounds of an old row's block decide already, one of them stands for its value.
 func (x *Index) compare(b *batch) error {
 	b.was = slices.Grow(b.was[:0], len(b.seqs))[:len(b.seqs)]
-	highest := x.values.highest
-	if x.rule.ttl == 0 && x.rule.deletedTTL == 0 && x.values.any && slices.Min(b.values) >= highest {
+	if !x.rule.expires() && x.values.any && slices.Min(b.values) >= x.values.highest {
 		for i := range b.was { // all are newer than any row before them
 			b.was[i] = nullValue
 		}
 		return nil
 	}
-	for _, value := range b.values {
+	// The watermark stays between its current value and highest while the batch is applied.
+	highest := max(x.watermark.value, slices.Max(b.values))
+	for _, value := range x.watermark.pending {
 		highest = max(highest, value)
 	}
 	var open []doubt
@@ -144,7 +150,7 @@ func (x *Index) compare(b *batch) error {
 		switch {
 		case known == nil || row < x.begin:
 			b.was[i] = nullValue
-		case known.hi < x.rule.before(x.values.highest, x.rule.ttl): // forgotten, whatever it is
+		case known.hi < x.rule.before(x.watermark.value, x.rule.ttl): // forgotten, whatever it is
 			b.was[i] = known.hi
 		case known.lo < x.rule.before(highest, x.rule.ttl), x.rule.deletedTTL > 0 && x.dead.has(row),
 			!x.rule.First && b.values[i] < known.hi && b.values[i] >= known.lo:

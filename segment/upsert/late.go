@@ -1,0 +1,95 @@
+package upsert
+
+import (
+	"math/bits"
+
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// A late row is one that was rejected on arrival because an earlier row of its key, the winner, has
+// a higher comparison value or, under deduplication, simply came first. Late rows are stored like
+// any others. Once the winner's segment has been deleted, nothing in the remaining rows says that
+// they lost, so a rebuilt index would show them.
+//
+// The index therefore tracks the late rows whose winner is in an earlier segment. When the oldest
+// segments are deleted, the caller stores the affected rows durably (Late, ForgetLate) and passes
+// them to TakeExcept whenever it builds an index.
+
+// lateRows are the late rows of one block whose winner is in an earlier segment.
+type lateRows struct {
+	bits         [segment.BlockRows / 64]uint64
+	lowestWinner uint64
+}
+
+func (l *lateRows) isEmpty() bool { return l.bits == [len(l.bits)]uint64{} }
+
+// markLate records a late row, which must already be dead.
+func (d *dead) markLate(row, winner uint64) {
+	b := d.block(row / segment.BlockRows)
+	if b == nil {
+		return // the row no longer exists
+	}
+	if b.late == nil {
+		b.late = &lateRows{lowestWinner: winner}
+	}
+	i := row % segment.BlockRows
+	b.late.bits[i/64] |= 1 << (i % 64)
+	b.late.lowestWinner = min(b.late.lowestWinner, winner)
+}
+
+// Late returns, in ascending order, up to limit late rows whose winner precedes the row first. The
+// result can also contain late rows with other winners.
+func (x *Index) Late(first uint64, limit int) (rows []uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for i, b := range x.dead.blocks {
+		if b == nil || b.late == nil || b.late.lowestWinner >= first {
+			continue
+		}
+		base := (x.dead.base + uint64(i)) * segment.BlockRows
+		for w, word := range &b.late.bits {
+			for ; word != 0; word &= word - 1 {
+				if len(rows) == limit {
+					return rows
+				}
+				rows = append(rows, base+uint64(w*64+bits.TrailingZeros64(word)))
+			}
+		}
+	}
+	return rows
+}
+
+// ForgetLate stops tracking rows that Late returned. They remain invisible.
+func (x *Index) ForgetLate(rows []uint64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for n, row := range rows {
+		k, i := row/segment.BlockRows, row%segment.BlockRows
+		b := x.dead.block(k)
+		if b == nil || b.late == nil {
+			continue
+		}
+		b.late.bits[i/64] &^= 1 << (i % 64)
+		if last := n+1 == len(rows) || rows[n+1]/segment.BlockRows != k; last && b.late.isEmpty() {
+			b.late = nil
+		}
+	}
+}
+
+// Stored returns those of the rows in the range of a segment that no merge or purge has removed.
+func Stored(seg segment.Segment, rows []uint64) (stored []uint64, err error) {
+	r, err := newReader(seg, &Rule{})
+	if err != nil {
+		return nil, err
+	}
+	for _, row := range rows {
+		_, ok, err := r.locate(row)
+		if err != nil {
+			return nil, err
+		}
+		if ok {
+			stored = append(stored, row)
+		}
+	}
+	return stored, nil
+}

@@ -1,0 +1,41 @@
+package upsert
+
+import (
+	"math"
+	"slices"
+)
+
+// watermarkRows is the number of consecutive row numbers that form one window.
+const watermarkRows = 256
+
+// watermark is the comparison value that TTLs are measured from: the highest median of any complete
+// window of rows.
+//
+// The highest single value would not do. One record from a producer with a wrong clock would expire
+// every key until real time caught up, and each update would then add a row instead of replacing
+// one. Windows are aligned to row numbers, so the watermark does not depend on batches, segments or
+// the row at which a replica started to build its index.
+type watermark struct {
+	value   int64
+	window  uint64  // row / watermarkRows of the rows in pending
+	pending []int64 // values of the current window
+}
+
+func newWatermark() watermark { return watermark{value: math.MinInt64} }
+
+// add records the comparison value of the next row.
+func (w *watermark) add(row uint64, value int64) {
+	if window := row / watermarkRows; window != w.window {
+		// A window that has lost most of its rows to a purge is too small for a reliable median.
+		if n := len(w.pending); n >= watermarkRows/2 {
+			slices.Sort(w.pending)
+			w.value = max(w.value, w.pending[(n-1)/2])
+		}
+		w.window, w.pending = window, w.pending[:0]
+	}
+	w.pending = append(w.pending, value)
+}
+
+func (w *watermark) clone() watermark {
+	return watermark{value: w.value, window: w.window, pending: slices.Clone(w.pending)}
+}

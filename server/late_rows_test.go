@@ -1,0 +1,53 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// Rows that lost to a row of a deleted segment stay invisible when the index is rebuilt, and do not
+// beat later rows.
+func TestLateRowsStayHiddenAfterRestart(t *testing.T) {
+	for name, how := range map[string]string{"upsert": keyedFull, "dedup": `"dedupConfig":{"dedupEnabled":true}`} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) { testLateRowsStayHiddenAfterRestart(t, how) })
+		})
+	}
+}
+
+func testLateRowsStayHiddenAfterRestart(t *testing.T, how string) {
+	c := startKeyed(t, 1, 2, how)[0]
+	record := func(user string, n, at int) string { return fmt.Sprintf(`{"user":%q,"n":%d,"at":%d}`, user, n, at) }
+	c.stream.Add(0, record("a", 1, 10), record("b", 1, 10))
+	c.durable(1)
+	c.stream.Add(0, record("a", 100, 5), record("c", 10, 1))
+	c.durable(2)
+	c.stream.Add(0, record("b", 100, 5)) // stays in the consuming segment
+	eventually(t, "the last row is indexed", func() bool { return c.srv.keys.all()[0].index().Next() == 5 })
+	c.shows(3, 12)
+
+	oldest := c.srv.View().State().TableByName("events").Sorted()[0]
+	drop := &pb.DeleteSegments{TableId: oldest.TableId, Segments: []string{oldest.Name}}
+	if _, err := c.ctl.Propose(t.Context(), &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: drop}}); err != nil {
+		t.Fatal(err)
+	}
+	testutil.Eventually(t, func() error {
+		recorded := uint64(0)
+		for seg := range c.ctl.State().TableSegments(oldest.TableId) {
+			recorded += api.DeadRows(seg)
+		}
+		if recorded != 2 {
+			return fmt.Errorf("%d late rows are recorded, want 2", recorded)
+		}
+		return nil
+	})
+	c.shows(1, 10)
+	c.restart()
+	c.shows(1, 10)
+	c.stream.Add(0, record("a", 1000, 3))
+	c.shows(2, 1010)
+}

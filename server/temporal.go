@@ -247,7 +247,7 @@ func (s *Server) askSystem(q *temporal.Query, t *clusterview.Table, r plan.TimeS
 		q.Seen = rowsOf(t.VisibleAt(uint64(r.From)))
 		return
 	}
-	sys := &temporal.System{From: uint64(r.From), To: uint64(r.To), Shadowed: r.Shadowed, Changes: r.Changes}
+	sys := &temporal.System{From: uint64(r.From), To: uint64(r.To), Shadowed: r.Shadowed, Changes: r.Changes, PerCommit: r.PerCommit}
 	first := temporal.Epoch{Commit: base}
 	if base > 0 {
 		first.Next, first.Seen = t.RowsAt(base), rowsOf(t.VisibleAt(base))

@@ -28,19 +28,20 @@ type binder struct {
 	stmt   *sql.Statement
 	params []schema.Type // TypeUnknown until something decides
 	// literals remembers where untyped literals stand, for errors in them.
-	literals map[*Const]int
-	sizes    map[Expr]int // of large expressions
-	steps    int          // expressions bound so far
-	chained  int          // operators that calls of ADD and MULT around what is bound stand for
-	repeats  int          // how often aggregations around what is bound bind it; 0 for once
-	args     []Expr       // those of the function whose body is bound, nil outside of one
-	nested   int          // views and functions around what is bound
-	asOf     string       // the snapshot that tables are read as of which name no other
-	past     bool         // some table is read as of a snapshot
-	known    []Expr       // conditions of the join at hand about when its right side was known
-	demanded *demanded    // of the rows of its left side, nil for nothing
-	moving   bool         // as Query.Moving
-	times    *times       // clauses about time that temporal tables without one have, nil for none
+	literals    map[*Const]int
+	sizes       map[Expr]int // of large expressions
+	steps       int          // expressions bound so far
+	chained     int          // operators that calls of ADD and MULT around what is bound stand for
+	repeats     int          // how often aggregations around what is bound bind it; 0 for once
+	args        []Expr       // those of the function whose body is bound, nil outside of one
+	nested      int          // views and functions around what is bound
+	asOf        string       // the snapshot that tables are read as of which name no other
+	past        bool         // some table is read as of a snapshot
+	known       []Expr       // conditions of the join at hand about when its right side was known
+	demanded    *demanded    // of the rows of its left side, nil for nothing
+	moving      bool         // as Query.Moving
+	periodScans int          // counts the scans of temporal tables that are not AS OF one valid time
+	times       *times       // clauses about time that temporal tables without one have, nil for none
 	guarded
 }
 

@@ -30,9 +30,9 @@ func addItems(sc *scope, items []*nsItem) error {
 func (b *binder) fromItem(n *pg.Node, sc *scope) (fromItem, []*nsItem, error) {
 	switch v := n.Node.(type) {
 	case *pg.Node_RangeVar:
-		return b.rangeVar(v.RangeVar, sc)
+		return b.notePeriodScans(func() (fromItem, []*nsItem, error) { return b.rangeVar(v.RangeVar, sc) })
 	case *pg.Node_RangeSubselect:
-		return b.rangeSubselect(v.RangeSubselect, sc)
+		return b.notePeriodScans(func() (fromItem, []*nsItem, error) { return b.rangeSubselect(v.RangeSubselect, sc) })
 	case *pg.Node_RangeFunction:
 		return b.rangeFunction(v.RangeFunction, sc)
 	case *pg.Node_JoinExpr:
@@ -205,6 +205,7 @@ func (r *relation) addColumns(cols []queryCol) {
 
 func (b *binder) cteItem(c *cteDef, r *pg.RangeVar) (fromItem, []*nsItem, error) {
 	c.refs++
+	b.periodScans += c.periodScans
 	rel := &relation{name: c.name, cte: c}
 	rel.addColumns(c.cols)
 	if r.Alias != nil {

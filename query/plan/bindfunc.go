@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -33,6 +34,9 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
 	name, err := x.funcName(f)
 	if err != nil {
 		return nil, err
+	}
+	if name == sql.SampleFunc && len(f.Args) == 3 {
+		return x.validAtSample(f)
 	}
 	if name == "lookup" {
 		return x.lookUp(f)

@@ -235,7 +235,7 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e Expr) string {
 	if isElement(e) {
 		e = e.(*Call).Args[0]
 	}
-	if v, ok := e.(*colVar); ok && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
+	if v, ok := e.(*colVar); ok && v.rel.cols[v.col].pseudo == "" && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
 		return v.rel.cols[v.col].name
 	}
 	return sb.targetName(rt.Val)

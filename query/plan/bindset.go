@@ -253,6 +253,7 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
 		return sqlerr.Unsupported("SEARCH and CYCLE").At(loc)
 	}
 	def := &cteDef{name: c.Ctename, materialized: c.Ctematerialized == pg.CTEMaterialize_CTEMaterializeAlways}
+	defer func(before int) { def.periodScans = b.periodScans - before }(b.periodScans)
 	if recursive && Mentions(c.Ctequery, c.Ctename) {
 		return b.recursiveCTE(def, c, sel, sc)
 	}

@@ -11,6 +11,8 @@ import (
 
 var errOldHorizon = sqlerr.Unsupported("this question to a temporal table that has forgotten a part of its past, while servers of an older release are among the others")
 
+var errOldPerCommit = sqlerr.Unsupported("FOR SYSTEM_TIME AS OF a column before all servers have been upgraded")
+
 var errOldTemporal = sqlerr.Unsupported("reading temporal tables while servers of an older release are among the others")
 
 // times are clauses about time around what is bound: those of a view are of the temporal tables in
@@ -41,7 +43,7 @@ func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*re
 	case row != nil && found.Table.Temporal() == nil:
 		return nil, sqlerr.Unsupported("a column in FOR SYSTEM_TIME of anything but a temporal table").At(own.At)
 	case row != nil:
-		t.system = &TimeClause{Kind: sql.TimeAll, PerRow: true}
+		t.system = &TimeClause{Kind: sql.TimeAll, From: TimePoint{Kind: row.Kind}, PerRow: true}
 	case own.System != nil:
 		if t.system, err = b.timeClause(own.System, schema.TimestampTZ, "FOR SYSTEM_TIME"); err != nil {
 			return nil, err
@@ -77,6 +79,9 @@ func (b *binder) temporal() *Temporal {
 			return nil
 		}
 		out.Asked.System, out.Asked.Valid = b.times.system, b.times.valid
+	}
+	if valid := out.Asked.Valid; valid == nil || valid.Kind != sql.TimeAsOf {
+		b.periodScans++
 	}
 	return out
 }

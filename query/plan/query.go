@@ -84,6 +84,7 @@ type cteDef struct {
 	all          bool
 	materialized bool // MATERIALIZED was written
 	refs         int
+	periodScans  int        // its share of binder.periodScans
 	node         *CTE       // once planned
 	link         *outerLink // the surroundings in which it was planned
 }

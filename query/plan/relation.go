@@ -31,6 +31,8 @@ type relation struct {
 	asOf   string  // the snapshot that a stored table is read as of, "" for none
 	// temporal is of a temporal table, nil for others.
 	temporal *Temporal
+	// readsTemporal is true if the relation reads a temporal table at more than one valid time.
+	readsTemporal bool
 	// events tells that the rows of a temporal table are read as they were written.
 	events bool
 	// filled tells that the columns of a stored table are read with defaults in the place of NULL.

@@ -45,6 +45,9 @@ func (it *nsItem) find(id sql.Ident, loc int) (Expr, match) {
 		if m == noMatch || m == doubleMatch {
 			return nil, m
 		}
+		if e := it.rel.perRowSystemTime(c, loc); e != nil {
+			return e, m
+		}
 		return it.rel.ref(c, loc), m
 	}
 	i, m := findName(len(it.cols), func(i int) (string, bool) { return it.cols[i].name, true }, id)

@@ -39,6 +39,9 @@ type TimeSpan struct {
 	// otherwise later on. Changes may leave out keys of which the first and the last state know the same, and
 	// tells no _sys_from of what was known before.
 	Shadowed, Changes bool
+	// PerCommit makes the rows of each commit in a range of system time equal to the result of a
+	// query as of that commit, including their valid time.
+	PerCommit bool
 }
 
 // Always is the range of all times.
@@ -179,7 +182,7 @@ func (p TimePoint) String() string {
 // temporalFragment is the first version in which leaves read temporal tables.
 const temporalFragment = 6
 
-// temporalMark begins the times of a leaf, changesMark, shadowedMark and forgottenMark those that ask for
+// temporalMark begins the times of a leaf, changesMark to perCommitMark those that ask for
 // something else, and knownMark is added where a table has forgotten something. No share of a sample, which may
 // follow, has these bits.
 const (
@@ -187,6 +190,7 @@ const (
 	changesMark
 	shadowedMark
 	forgottenMark
+	perCommitMark
 	knownMark = 8
 )
 
@@ -207,6 +211,11 @@ func (w *encoder) temporal(t *Temporal) {
 		mark = shadowedMark
 	case t.System.Forgotten:
 		mark = forgottenMark
+	case t.System.PerCommit && w.version < perCommitFragment:
+		w.err = errOldPerCommit
+		return
+	case t.System.PerCommit:
+		mark = perCommitMark
 	}
 	if known {
 		mark |= knownMark
@@ -229,12 +238,13 @@ func (w *encoder) temporal(t *Temporal) {
 }
 
 func (d *decoder) temporal() *Temporal {
-	if d.version < temporalFragment || len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > forgottenMark {
+	if d.version < temporalFragment || len(d.src) == 0 || d.src[0]&^knownMark < temporalMark || d.src[0]&^knownMark > perCommitMark {
 		return nil
 	}
 	mark, t := d.uvarint(), &Temporal{}
 	kind := mark &^ knownMark
 	t.System.Changes, t.System.Shadowed, t.System.Forgotten = kind == changesMark, kind == shadowedMark, kind == forgottenMark
+	t.System.PerCommit = kind == perCommitMark
 	for _, r := range []*TimeSpan{&t.System, &t.Valid} {
 		r.AsOf, r.From, r.To = d.bool(), d.varint(), d.varint()
 	}

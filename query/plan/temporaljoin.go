@@ -115,6 +115,26 @@ func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
 	return nil
 }
 
+// perRowSystemTime returns the value of a system time pseudocolumn of a table that is read as of a
+// column, or nil for any other column. The scan reads all of system time, but the statement must
+// see what a query as of a single commit sees: no row has been superseded yet.
+func (r *relation) perRowSystemTime(col, loc int) Expr {
+	if r.temporal == nil || r.temporal.Asked.System == nil || !r.temporal.Asked.System.PerRow {
+		return nil
+	}
+	switch r.cols[col].pseudo {
+	case "_sys_from":
+		col, _ = r.pseudo("_commit")
+	case "_sys_from_at":
+		col, _ = r.pseudo("_asserted_at")
+	case "_sys_to", "_sys_to_at":
+		return &Const{Value: column.NullValue(r.cols[col].typ)}
+	default:
+		return nil
+	}
+	return r.ref(col, loc)
+}
+
 // mustRemember has each row of the other side fail that tells a time which a temporal table has forgotten, whether or not
 // anything is known of its key by now. All of these rows have to be looked at for that, also where the join drops some.
 func (b *binder) mustRemember(rel *relation, at Expr) error {

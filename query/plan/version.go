@@ -16,7 +16,7 @@ import (
 // fragment. oldestFragment rises when no release in use writes it any more.
 const (
 	oldestFragment = 2
-	newestFragment = 8
+	newestFragment = 9
 )
 
 // joinFragment is the first version in which leaves join, and know which rows of each
@@ -34,6 +34,9 @@ const sidesFragment = 7
 
 // horizonFragment is the first version in which leaves say what temporal tables have forgotten.
 const horizonFragment = 8
+
+// perCommitFragment is the first version that supports TimeSpan.PerCommit.
+const perCommitFragment = 9
 
 // ServersSendSides reports whether servers that read a version of fragments can send each other
 // the rows that leaves are joined with.

@@ -1,6 +1,8 @@
 package sql
 
 import (
+	"cmp"
+	"fmt"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -36,7 +38,7 @@ func every(s *source, toks []token, i int) (int, error) {
 }
 
 // expandEverys has SELECTs with EVERY read each row at each moment at which it is true: the moments are
-// one more relation, valid_time, joined to the temporal table.
+// one more relation, valid_time, joined to the temporal tables.
 func (s *source) expandEverys(tree *pg.ParseResult) error {
 	for _, e := range s.everys {
 		sel := groupedAt(tree.ProtoReflect(), e.at)
@@ -76,45 +78,106 @@ func groupedAt(m protoreflect.Message, at int) (found *pg.SelectStmt) {
 	return found
 }
 
+// SampleFunc is the name of the call that VALID_TIME EVERY adds to WHERE for each table in FROM,
+// because only the binder knows which tables are temporal. Its arguments are the table's _valid_from
+// column, the condition that a row is valid at the sampled time, and a boolean constant that is true
+// if an outer join can null-extend the table.
+const SampleFunc = "valid_time every"
+
+// fromTable is a table, view, CTE or subquery in FROM.
+type fromTable struct {
+	name     string
+	at       int  // the offset of its name, -1 for a subquery
+	nullable bool // an outer join can null-extend it
+}
+
+// appendFromTables appends the tables of an item of FROM, but not those of its subqueries.
+func appendFromTables(dst []fromTable, n *pg.Node, nullable bool) []fromTable {
+	switch x := n.GetNode().(type) {
+	case *pg.Node_RangeVar:
+		r := x.RangeVar
+		return append(dst, fromTable{cmp.Or(r.Alias.GetAliasname(), r.Relname), int(r.Location), nullable})
+	case *pg.Node_RangeSubselect:
+		r := x.RangeSubselect
+		if r.Alias == nil {
+			r.Alias = &pg.Alias{Aliasname: fmt.Sprint("subquery ", len(dst)+1)}
+		}
+		return append(dst, fromTable{r.Alias.Aliasname, -1, nullable})
+	case *pg.Node_RangeTableSample:
+		return appendFromTables(dst, x.RangeTableSample.Relation, nullable)
+	case *pg.Node_JoinExpr:
+		j := x.JoinExpr
+		full := j.Jointype == pg.JoinType_JOIN_FULL
+		dst = appendFromTables(dst, j.Larg, nullable || full || j.Jointype == pg.JoinType_JOIN_RIGHT)
+		return appendFromTables(dst, j.Rarg, nullable || full || j.Jointype == pg.JoinType_JOIN_LEFT)
+	}
+	return dst
+}
+
+// expandEvery samples the intersection of the valid time ranges in FROM.
 func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
-	var table *pg.RangeVar
-	var times *TimeClause
+	var tables []fromTable
 	for _, n := range sel.FromClause {
-		if r := n.GetRangeVar(); r != nil && s.exts[int(r.Location)].Kind == ExtTimes {
-			table, times = r, s.exts[int(r.Location)].Times.Valid
+		tables = appendFromTables(tables, n, false)
+	}
+	var args []*pg.Node
+	timestamp := func(n *pg.Node) string {
+		args = append(args, n)
+		return fmt.Sprintf("$%d::timestamp", len(args))
+	}
+	var starts, ends, conds []string
+	for _, t := range tables {
+		var valid *TimeClause
+		if ext := s.exts[t.at]; ext.Kind == ExtTimes && ext.Times != nil {
+			valid = ext.Times.Valid
+		}
+		if valid != nil && valid.Kind == TimeAsOf {
+			continue // the statement fixes this table at one point in time
+		}
+		name := `"` + strings.ReplaceAll(t.name, `"`, `""`) + `"`
+		from, to := name+"._valid_from", name+"._valid_to"
+		conds = append(conds, fmt.Sprintf("%q(%s, %s and %s, %t)", SampleFunc, from, e.compare(from, " <= "), e.compare(to, " > "), t.nullable))
+		if valid == nil || valid.Kind == TimeAll {
+			continue
+		}
+		start, end, less := timestamp(valid.From.Node), timestamp(valid.To.Node), " < "
+		if valid.Kind == TimeBetween {
+			less = " <= "
+		}
+		starts, ends, conds = append(starts, start), append(ends, end), append(conds, "valid_time.valid_time"+less+end)
+		if e.zone != "" {
+			valid.From.Node, valid.To.Node = shift(valid.From.Node, "-"), shift(valid.To.Node, "+")
 		}
 	}
-	if times == nil || times.Kind == TimeAsOf || times.Kind == TimeAll {
+	if len(starts) == 0 {
 		return sqlerr.New(invalidRange, "VALID_TIME EVERY needs a table with a finite FOR VALID_TIME FROM a TO b").At(e.at)
 	}
-	name := table.Relname
-	if table.Alias != nil {
-		name = table.Alias.Aliasname
-	}
-	name = `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
-	less := " < "
-	if times.Kind == TimeBetween {
-		less = " <= "
-	}
-	more, err := pg.Parse("select from generate_series((1)::timestamp, (2)::timestamp, interval " + e.width + ") as valid_time(valid_time) where valid_time.valid_time" + less +
-		"(3)::timestamp and " + e.compare(name+"._valid_from", " <= ") + " and " + e.compare(name+"._valid_to", " > "))
+	// generate_series only numbers the samples. It adds the width repeatedly, so that a series from
+	// January 31 would stay on the 28th after February.
+	more, err := pg.Parse(fmt.Sprintf("select from (select %[1]s + (n - 1) * %[3]s from generate_series(%[1]s, %[2]s + %[3]s, %[3]s) with ordinality s(t, n)) "+
+		"valid_time(valid_time) where %[4]s",
+		"greatest("+strings.Join(starts, ", ")+")", "least("+strings.Join(ends, ", ")+")", "interval "+e.width, strings.Join(conds, " and ")))
 	if err != nil {
 		return sqlerr.New(sqlerr.SyntaxError, "%s is no width of EVERY", e.width).At(e.at)
 	}
 	x := more.Stmts[0].Stmt.GetSelectStmt()
 	unplaced(x.ProtoReflect())
-	args := x.FromClause[0].GetRangeFunction().Functions[0].GetList().Items[0].GetFuncCall().Args
-	conds := x.WhereClause.GetBoolExpr()
-	args[0].GetTypeCast().Arg, args[1].GetTypeCast().Arg = times.From.Node, times.To.Node
-	conds.Args[0].GetAExpr().Rexpr.GetTypeCast().Arg = times.To.Node
+	substituteParams(x.ProtoReflect(), args)
 	if sel.WhereClause != nil {
-		conds.Args = append(conds.Args, sel.WhereClause)
+		where := x.WhereClause.GetBoolExpr()
+		where.Args = append(where.Args, sel.WhereClause)
 	}
 	sel.FromClause, sel.WhereClause = append(sel.FromClause, x.FromClause...), x.WhereClause
-	if e.zone != "" {
-		times.From.Node, times.To.Node = shift(times.From.Node, "-"), shift(times.To.Node, "+")
-	}
 	return nil
+}
+
+// substituteParams replaces each parameter $n of a generated tree with args[n-1].
+func substituteParams(m protoreflect.Message, args []*pg.Node) {
+	if n, ok := m.Interface().(*pg.Node); ok && n.GetParamRef() != nil {
+		n.Node = args[n.GetParamRef().Number-1].Node
+		return
+	}
+	eachChild(m, func(child protoreflect.Message) { substituteParams(child, args) })
 }
 
 // compare returns the comparison of a column of valid time with a moment of the series, as SQL. In a zone the series is

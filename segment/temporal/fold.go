@@ -31,8 +31,10 @@ type cell struct {
 type fold struct {
 	forward bool
 	forever int64
-	events  []event
-	cells   []cell
+	// perCommit is System.PerCommit. INVARIANT: if it is set, adjacent cells have different events.
+	perCommit bool
+	events    []event
+	cells     []cell
 	// facts are, in FORWARD tables, what begins when, whether it is still true or not.
 	facts []fact
 	// ended is told of cells that an event took away, and of the commit.
@@ -93,12 +95,19 @@ func b2i(b bool) int {
 
 // assign gives an interval to an event, -1 for none.
 func (f *fold) assign(from, to int64, owner int, commit uint64) {
+	if f.perCommit && owner >= 0 {
+		from = f.extendBack(from, owner)
+	}
 	lo := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to > from })
 	hi := lo
 	f.buf = f.buf[:0]
 	var right cell
 	for ; hi < len(f.cells) && f.cells[hi].from < to; hi++ {
 		c := f.cells[hi]
+		ended := cell{max(c.from, from), min(c.to, to), c.event, c.since}
+		if f.perCommit {
+			ended, c.since = c, commit
+		}
 		if c.from < from {
 			f.buf = append(f.buf, cell{c.from, from, c.event, c.since})
 		}
@@ -106,7 +115,7 @@ func (f *fold) assign(from, to int64, owner int, commit uint64) {
 			right = cell{to, c.to, c.event, c.since}
 		}
 		if f.ended != nil {
-			f.ended(cell{max(c.from, from), min(c.to, to), c.event, c.since}, commit)
+			f.ended(ended, commit)
 		}
 	}
 	if owner >= 0 {
@@ -118,6 +127,16 @@ func (f *fold) assign(from, to int64, owner int, commit uint64) {
 	f.cells = slices.Replace(f.cells, lo, hi, f.buf...)
 }
 
+// extendBack returns the start of the cell of an event that ends at from, or from if there is none.
+// In a FORWARD table, deleting an observation extends the previous one.
+func (f *fold) extendBack(from int64, event int) int64 {
+	i := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].to >= from })
+	if i < len(f.cells) && f.cells[i].to == from && f.cells[i].event == event {
+		return f.cells[i].from
+	}
+	return from
+}
+
 // back takes the key to what other events say, which were folded by old: cells that stay as
 // they are go on, all others end, or begin, with the commit.
 func (f *fold) back(to *fold, commit uint64) {
@@ -127,8 +146,22 @@ func (f *fold) back(to *fold, commit uint64) {
 		f.cells[i].since = commit
 	}
 	for _, c := range was {
-		f.goOn(c, commit)
+		if f.perCommit {
+			f.keepIfUnchanged(c, commit)
+		} else {
+			f.goOn(c, commit)
+		}
 	}
+}
+
+// keepIfUnchanged ends a cell at a commit unless its event has the same interval afterwards.
+func (f *fold) keepIfUnchanged(c cell, commit uint64) {
+	i := sort.Search(len(f.cells), func(i int) bool { return f.cells[i].from >= c.from })
+	if i < len(f.cells) && f.cells[i] == (cell{c.from, c.to, c.event, commit}) {
+		f.cells[i].since = c.since
+		return
+	}
+	f.ended(c, commit)
 }
 
 // goOn ends a cell with a commit, but for the parts that the same event has after it.

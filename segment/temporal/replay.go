@@ -21,7 +21,7 @@ func (r *resolver) replay() (*answer, error) {
 	p.now.forward, p.now.forever = r.t.cols.Forward(), r.t.cols.forever()
 	p.before = p.now
 	if r.q.System != nil {
-		p.now.ended = p.show
+		p.now.ended, p.now.perCommit = p.show, r.q.System.PerCommit
 		p.before.ended = func(cell, uint64) {}
 	}
 	err := r.eachBatch(func(events []event) error {

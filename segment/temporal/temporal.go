@@ -179,6 +179,11 @@ type System struct {
 	// Changes leaves out what was known before the span and after it, and SystemFrom is NULL of what was known
 	// before.
 	Changes bool
+	// PerCommit makes the rows of each commit equal to what a query as of that commit returns. A
+	// commit that shortens or extends an interval ends the whole row and starts new ones. Without
+	// PerCommit it ends only the affected part, so later commits determine the valid time of
+	// earlier rows.
+	PerCommit bool
 }
 
 // Extra is a column that no segment has.

@@ -35,6 +35,7 @@ const (
 	colTo
 	colEvent
 	colOp
+	colNote // NULL in every other event
 )
 
 // layouts are the orders that files may have, other than that of commits.
@@ -77,6 +78,7 @@ func newHistory(r *rand.Rand) *history {
 	s := &schema.Schema{Name: "t", Fields: []schema.Field{
 		{ID: colKey, Name: "k", Type: schema.Int32}, {ID: colField, Name: "f", Type: schema.Text}, {ID: colFrom, Name: "vf", Type: date},
 		{ID: colTo, Name: "vt", Type: date}, {ID: colEvent, Name: "event", Type: schema.Int64}, {ID: colOp, Name: "_op", Type: schema.Int32},
+		{ID: colNote, Name: "note", Type: schema.Int32},
 	}}
 	cfg := &schema.TableConfig{}
 	for _, f := range s.Fields {
@@ -134,6 +136,11 @@ func (h *history) store(t *testing.T, from int) {
 		b.Cols[3].Append(column.IntValue(b.Cols[3].Type, e.To))
 		b.Cols[4].Append(column.IntValue(schema.Int64, int64(from+i)))
 		b.Cols[5].Append(column.IntValue(schema.Int32, int64(e.Op)))
+		if (from+i)%2 == 0 {
+			b.Cols[6].AppendNull()
+		} else {
+			b.Cols[6].Append(column.IntValue(schema.Int32, 1))
+		}
 	}
 	h.stored = len(h.Events)
 	if err := h.open.Append(b); err != nil {
@@ -314,6 +321,7 @@ func (h *history) ask(t *testing.T, q *Query, extra bool) []row {
 			return v.Flatten()
 		}
 		event, from, to := read(colEvent), read(colFrom), read(colTo)
+		read(colNote)
 		var since, until, begins, ends, asserted *column.Vector
 		if extra {
 			since, until, asserted = read(SystemFrom.ID()), read(SystemTo.ID()), read(AssertedAt.ID())
@@ -357,6 +365,13 @@ func checkColumn(t *testing.T, seg segment.Segment, c segment.Column, v *column.
 	m := c.Meta()
 	if in := seg.Metadata().Column(m.ID); in == nil || in.HasRange != m.HasRange || in.HasRange && (in.Min.I != m.Min.I || in.Max.I != m.Max.I) {
 		t.Errorf("column %d is not described by its segment as by itself", m.ID)
+	}
+	nulls := uint32(0)
+	for i := range v.N {
+		nulls += uint32(b2i(v.IsNull(i)))
+	}
+	if in := seg.Metadata().Column(m.ID); in != nil && (!in.NullsInexact && in.Nulls != nulls || in.Nulls == 0 && nulls > 0) {
+		t.Errorf("column %d has %d NULLs, but its metadata says %d", m.ID, nulls, in.Nulls)
 	}
 	for i := range v.N {
 		if x := v.Value(i); !x.Null && m.HasRange && x.Type.Kind() != schema.KindBytes && (x.I < m.Min.I || x.I > m.Max.I) {
@@ -419,10 +434,28 @@ func TestResolve(t *testing.T) {
 		}
 		h.checkSystem(t, r)
 		h.checkShadowed(t)
+		h.checkPerCommit(t)
 		h.checkChanged(t, r.Uint64N(uint64(len(h.Commits)+1)), r.Uint64N(uint64(len(h.Commits)+1)))
 		if t.Failed() {
 			t.Fatalf("seed %d: forward %v, %d keys, events %+v, commits %+v", seed, h.Forward, h.keys, h.Events, h.Commits)
 		}
+	}
+}
+
+// checkPerCommit checks that the rows of each commit have the intervals of a query as of that commit.
+func (h *history) checkPerCommit(t *testing.T) {
+	t.Helper()
+	head := uint64(len(h.Commits))
+	sys := &System{To: head + 1, Epochs: h.epochs(), PerCommit: true}
+	all := h.ask(t, &Query{Seen: []Rows{{0, uint64(len(h.Events))}}, System: sys, Valid: Always, Commits: h, Extra: extraColumns(h.def)}, true)
+	for commit := range head + 1 {
+		var got []row
+		for _, r := range all {
+			if r.since <= commit && (r.until == 0 || commit < r.until) {
+				got = append(got, row{event: r.event, from: r.from, to: r.to})
+			}
+		}
+		h.same(t, fmt.Sprint("per-commit rows of commit ", commit), got, h.rows(commit, Always, true))
 	}
 }
 

@@ -101,6 +101,7 @@ func TestTimesOfMergedFiles(t *testing.T) {
 	h.def = &schema.Table{ID: 1, Name: "t", Config: &schema.TableConfig{}, Schema: &schema.Schema{Name: "t", Fields: []schema.Field{
 		{ID: colKey, Name: "k", Type: schema.Int32}, {ID: colField, Name: "f", Type: schema.Text}, {ID: colFrom, Name: "vf", Type: date},
 		{ID: colTo, Name: "vt", Type: date}, {ID: colEvent, Name: "event", Type: schema.Int64}, {ID: colOp, Name: "_op", Type: schema.Int32},
+		{ID: colNote, Name: "note", Type: schema.Int32},
 	}}}
 	h.table = NewTable(Columns{Key: []uint32{colKey}, From: colFrom, To: colTo, Op: colOp, Time: date})
 	for range 2 {

@@ -64,6 +64,9 @@ func Day(day int64) string {
 // keyed is a key of the model as values of SQL.
 func keyed(key int) (k int, f string) { return key / 2, [...]string{"'bid'", "'ask'"}[key%2] }
 
+// hasNullPad reports whether the column pad of an event is NULL.
+func hasNullPad(event int) bool { return event%2 == 1 }
+
 // Step adds a commit, of random events or one that takes the table back. Some get a tag.
 func (h *Table) Step(t testing.TB) {
 	t.Helper()
@@ -178,6 +181,10 @@ func (h *Table) write(t testing.TB) {
 			e.Op = Put
 		}
 		k, f := keyed(e.Key)
+		pad := pad
+		if hasNullPad(i) {
+			pad = "NULL"
+		}
 		portion, where := fmt.Sprintf(" FOR PORTION OF VALID_TIME FROM %s TO %s", Day(e.From), Day(e.To)), fmt.Sprintf(" WHERE k = %d AND f = %s", k, f)
 		if h.Forward {
 			portion, where = "", where+" AND vf = "+Day(e.From)
@@ -225,6 +232,8 @@ func (h *Table) Check(t testing.TB, commit uint64) {
 		{" FOR VALID_TIME BETWEEN " + Day(from) + " AND " + Day(to), "", from, to + 1, all},
 		// What newer events took away does not come back where a condition leaves these out.
 		{"", fmt.Sprint(" WHERE event < ", least), 0, Forever, func(x Interval) bool { return x.Event < least }},
+		{"", " WHERE pad >= ''", 0, Forever, func(x Interval) bool { return !hasNullPad(x.Event) }},
+		{"", " WHERE pad IS NULL", 0, Forever, func(x Interval) bool { return hasNullPad(x.Event) }},
 	} {
 		want := slices.DeleteFunc(h.True(commit, h.Keys, q.from, q.to), func(x Interval) bool { return !q.of(x) })
 		h.same(t, h.Name+system+q.valid+q.where, want)
@@ -255,6 +264,8 @@ func (h *Table) CheckAll(t testing.TB) {
 	}
 	h.diff(t, h.rng.IntN(len(h.Versions)), h.rng.IntN(len(h.Versions)))
 	h.nearest(t)
+	h.backtest(t)
+	h.sampledJoin(t)
 	h.rectangles(t)
 	if n := one[int64](t, h, "SELECT count(*) FROM (SELECT committed_at AS at, lag(committed_at) OVER (ORDER BY commit) AS before FROM system.commits) c WHERE at <= before"); n > 0 {
 		t.Errorf("%d commits are not later than the ones before them", n)
@@ -349,4 +360,43 @@ func (h *Table) nearest(t testing.TB) {
 	check("ASOF LEFT JOIN")
 	want = slices.DeleteFunc(want, func(event int64) bool { return event < 0 })
 	check("ASOF JOIN")
+}
+
+// backtest checks that a join as of a column returns, for each commit, the rows of a query as of that
+// commit, with the same valid time.
+func (h *Table) backtest(t testing.TB) {
+	t.Helper()
+	var probes []string
+	var want []Interval
+	for commit, version := range h.Versions {
+		probes = append(probes, fmt.Sprintf("(%d, %d)", commit, version))
+		want = append(want, h.True(uint64(commit), h.Keys, 0, Forever)...)
+	}
+	sql := "SELECT event, " + daysOf("_valid") + " FROM (VALUES " + strings.Join(probes, ", ") + ") p(i, known) JOIN " + h.Name +
+		" FOR SYSTEM_TIME AS OF VERSION (p.known) h ON true WHERE h._sys_to IS NULL AND h._sys_from = h._commit ORDER BY p.i, event, _valid_from"
+	if got := collect(t, h, sql, pgx.RowToStructByPos[Interval]); !slices.Equal(got, want) {
+		t.Errorf("%s:\n got %v\nwant %v", sql, got, want)
+	}
+}
+
+// sampledJoin reads the table twice, as of a random and of the latest commit, and samples both sides
+// every day.
+func (h *Table) sampledJoin(t testing.TB) {
+	t.Helper()
+	type pair struct{ Day, Old, New int }
+	commit := h.rng.IntN(len(h.Versions))
+	var want []pair
+	for day := range Days {
+		for key := range h.Keys {
+			if a, b := h.At(uint64(commit), key, int64(day)), h.At(uint64(len(h.Commits)), key, int64(day)); a >= 0 && b >= 0 {
+				want = append(want, pair{day, a, b})
+			}
+		}
+	}
+	join := [...]string{"JOIN", "SEQUENCED JOIN"}[h.rng.IntN(2)]
+	sql := fmt.Sprintf("SELECT valid_time::date - DATE '1970-01-01', sum(a.event)::int, sum(b.event)::int FROM %[1]s a FOR SYSTEM_TIME AS OF VERSION %d FOR VALID_TIME FROM %s TO %s "+
+		"%s %[1]s b ON a.k = b.k AND a.f = b.f GROUP BY a.k, a.f, VALID_TIME EVERY '1 day' ORDER BY 1, a.k, a.f DESC", h.Name, h.Versions[commit], Day(0), Day(Days), join)
+	if got := collect(t, h, sql, pgx.RowToStructByPos[pair]); !slices.Equal(got, want) {
+		t.Errorf("%s:\n got %v\nwant %v", sql, got, want)
+	}
 }

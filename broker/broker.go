@@ -122,6 +122,7 @@ func New(cfg Config) *Broker {
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
 	b.scatter.CountBy(cfg.Meter)
+	b.scatter.CloseTimeWith(b.closeTime)
 	src := &source{b: b, servers: cfg.Servers, seen: observer{status: cfg.Controller.Status,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)

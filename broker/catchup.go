@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
@@ -45,6 +46,21 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 	}
 	b.quiet.Store(time.Now().Add(quietTime).UnixNano())
 	return nil
+}
+
+// closeTime waits until this broker knows every commit that will ever have a timestamp up to micros.
+func (b *Broker) closeTime(ctx context.Context, micros int64) error {
+	wait, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	defer cancel()
+	_, err := b.cfg.Controller.Propose(wait, api.TimeBarrier(micros))
+	if err == nil {
+		err = b.catchUp(session.CatchUpStrict)
+	}
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return sqlerr.New(sqlerr.CannotConnectNow, "could not determine the commits up to the requested system time").
+		WithDetail("%v", err).WithHint("FOR SYSTEM_TIME AS OF VERSION does not need a controller.")
 }
 
 // alone tells whether the cluster has no other broker: what SQL commits comes from here then.

@@ -64,6 +64,8 @@ type Controller struct {
 	// caughtUp tells that the state here was once the cluster's: before, after
 	// a start, it may lack what the log still holds.
 	caughtUp atomic.Bool
+	// closedTime is the latest system time that a broker has read while this controller led.
+	closedTime closedTime
 	// stuck remembers the partitions that were moved for their consumers' sake.
 	stuck stuckMoves
 	// bounds is what the leader knows of time boundaries.

@@ -53,10 +53,11 @@ func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 	}
 	cmd.Proposer = c.cfg.ID
 	cmd.User = cmp.Or(cmd.User, auth.User(ctx))
-	if cmd.TimeMicros == 0 {
-		cmd.TimeMicros = c.cfg.Now().UnixMicro()
-	}
+	hasTime := cmd.TimeMicros != 0
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		if !hasTime { // set for each attempt, see closedTime
+			cmd.TimeMicros = c.cfg.Now().UnixMicro()
+		}
 		res, err := c.proposeOnce(ctx, cmd)
 		if err == nil {
 			return res, refused(res)
@@ -124,6 +125,9 @@ func (c *Controller) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.Appl
 
 // applyHere decides what is the leader's to decide and applies the command.
 func (c *Controller) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if api.IsTimeBarrier(cmd) {
+		return c.closeTime(ctx, cmd.TimeMicros)
+	}
 	start := time.Now()
 	if res := c.tooNew(cmd); res != nil {
 		return res, nil
@@ -132,11 +136,7 @@ func (c *Controller) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 		return res, nil
 	}
 	c.decide(cmd)
-	raw, err := proto.Marshal(cmd)
-	if err != nil {
-		return nil, fmt.Errorf("encoding a command: %w", err)
-	}
-	res, err := c.node.Apply(ctx, raw)
+	res, err := c.applyAfterClosedTime(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}

@@ -98,13 +98,15 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	if l.positions {
 		l.src = source{st: st, router: l.r.s.router, index: st.Index}
 	} else {
-		leaf, err := l.r.atTimes(ctx, l.leaf)
+		leaf, newer, err := l.r.atTimes(ctx, l.leaf)
 		if err != nil {
 			return nil, err
 		}
 		l.leaf = leaf
-		src, err := l.r.source(ctx, l.leaf, st)
-		if err != nil {
+		var src *source
+		if newer != nil {
+			src = &source{st: newer, router: l.r.s.router, index: newer.Index}
+		} else if src, err = l.r.source(ctx, l.leaf, st); err != nil {
 			return nil, err
 		}
 		l.src = *src

@@ -61,6 +61,8 @@ type Scatter struct {
 	seen    seen
 	gathers atomic.Uint64 // numbers attempts at exchanges
 	eager   bool
+
+	closedTime closedTime
 }
 
 // New returns a Scatter over the servers that a view of the cluster names. reg may be

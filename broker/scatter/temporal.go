@@ -51,25 +51,43 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 }
 
 // atTimes returns the leaf of a temporal table with what its clauses mean, and other leaves as they
-// are.
-func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (*plan.Leaf, error) {
+// are. If the leaf needs commits that the statement's pinned state lacks, newer is a state that has
+// them.
+func (r *runner) atTimes(ctx *fn.Context, leaf *plan.Leaf) (_ *plan.Leaf, newer *clusterview.State, _ error) {
 	if leaf.Temporal == nil {
-		return leaf, nil
+		return leaf, nil, nil
 	}
 	m := moments{ctx: ctx, st: r.pinned()}
 	m.now = cmp.Or(r.opt.Present, m.st.Head())
-	if snap, err := r.named(leaf); err != nil {
-		return nil, err
-	} else if snap != nil {
+	snap, err := r.named(leaf)
+	if err != nil {
+		return nil, nil, err
+	}
+	switch system := cmp.Or(leaf.Temporal.Asked.System, r.opt.SystemTime); {
+	case snap != nil:
 		at, err := tableOf(snap, m.st, leaf.Table)
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		m.now = m.st.CommitAsOf(at.Index)
+	case system != nil && r.opt.Present == 0:
+		advanced, err := r.s.includePastCommits(&m, system)
+		if err != nil {
+			return nil, nil, err
+		}
+		if advanced {
+			newer = m.st
+		}
 	}
+	leaf, err = r.resolveTimes(&m, leaf)
+	return leaf, newer, err
+}
+
+// resolveTimes returns the leaf of a temporal table with the commits and valid times of its clauses.
+func (r *runner) resolveTimes(m *moments, leaf *plan.Leaf) (*plan.Leaf, error) {
 	if leaf.AsOf == "" {
 		r.mu.Lock()
-		r.commit = m.now
+		r.commit = max(r.commit, m.now)
 		r.mu.Unlock()
 	}
 	asked := leaf.Temporal.Asked
@@ -150,7 +168,7 @@ func backwards(cols []plan.LeafCol) []plan.LeafCol {
 func (m *moments) system(c *plan.TimeClause) (r plan.TimeSpan, err error) {
 	switch c.Kind {
 	case sql.TimeAll, sql.TimeShadowed:
-		return plan.TimeSpan{From: 0, To: int64(m.now) + 1, Shadowed: c.Kind == sql.TimeShadowed}, nil
+		return plan.TimeSpan{From: 0, To: int64(m.now) + 1, Shadowed: c.Kind == sql.TimeShadowed, PerCommit: c.PerRow}, nil
 	case sql.TimeForgotten:
 		r.Forgotten = true
 		r.From, err = m.commit(c.From, 0)

@@ -235,10 +235,20 @@ func HasState(dir string) bool {
 
 // Apply proposes an encoded command and waits until it is applied here.
 func (n *Node) Apply(ctx context.Context, command []byte) (*state.Result, error) {
+	return n.Enqueue(ctx, command)()
+}
+
+// Enqueue proposes an encoded command, which precedes all later proposals and barriers in the log.
+// The caller must call wait exactly once. It returns when the command is applied here.
+func (n *Node) Enqueue(ctx context.Context, command []byte) (wait func() (*state.Result, error)) {
 	if !n.pending.begin() {
-		return nil, ErrClosed
+		return func() (*state.Result, error) { return nil, ErrClosed }
 	}
 	f := n.raft.Apply(command, timeoutOf(ctx))
+	return func() (*state.Result, error) { return n.result(ctx, f) }
+}
+
+func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, error) {
 	if err := n.wait(ctx, f); err != nil {
 		return nil, err
 	}

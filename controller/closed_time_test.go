@@ -1,0 +1,36 @@
+package controller
+
+import (
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// A commit that got its timestamp before a time barrier but reaches the leader after it moves past
+// the barrier.
+func TestCommitFollowsTimeBarrier(t *testing.T) {
+	testutil.VirtualTime(t, testCommitFollowsTimeBarrier)
+}
+
+func testCommitFollowsTimeBarrier(t *testing.T) {
+	n := one(t, nil)
+	register(t, n, serverInstance("s1", 1))
+	tab := temporalTable(t, n)
+	proposed, read := time.Now().UnixMicro(), time.Now().Add(time.Second).UnixMicro()
+	if _, err := n.Propose(t.Context(), api.TimeBarrier(read)); err != nil {
+		t.Fatal(err)
+	}
+	writes := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Rollback: api.BackToNothing}}}
+	if _, err := n.Propose(t.Context(), &pb.Command{TimeMicros: proposed, Body: &pb.Command_CommitWrites{CommitWrites: writes}}); err != nil {
+		t.Fatal(err)
+	}
+	if got := n.State().Commit(1).GetTimeMicros(); got <= read {
+		t.Errorf("the commit has the timestamp %d, but %d was already read", got, read)
+	}
+	if _, err := n.Propose(t.Context(), api.TimeBarrier(time.Now().Add(time.Hour).UnixMicro())); err == nil {
+		t.Error("a barrier one hour ahead was accepted")
+	}
+}

@@ -221,8 +221,9 @@ func (p *partition) merge() {
 func (p *partition) join(at int, leave bool) {
 	name := p.name()
 	pieces := []build.Piece{{Segment: p.files[at]}, {Segment: p.files[at+1]}}
-	if leave && p.late.IsEmpty() {
-		gone, err := Replaced(*RuleOf(p.def), []segment.Segment{p.files[at], p.files[at+1]})
+	if leave {
+		a, b := p.files[at], p.files[at+1]
+		gone, err := Replaced(*RuleOf(p.def), []segment.Segment{a, b}, []*roaring.Bitmap{p.lateIn(a), p.lateIn(b)})
 		if err != nil {
 			p.t.Fatal(err)
 		}
@@ -266,10 +267,15 @@ func (p *partition) newIndex() *Index {
 
 func (p *partition) follow(x *Index) {
 	for _, s := range p.segments() {
-		if err := x.TakeExcept(s, time.Now(), roaring.AddOffset64(&p.late, -int64(s.Metadata().FirstSeq))); err != nil {
+		if err := x.TakeExcept(s, time.Now(), p.lateIn(s)); err != nil {
 			p.t.Fatal(err)
 		}
 	}
+}
+
+// lateIn returns the recorded late rows relative to the first row of a segment.
+func (p *partition) lateIn(s segment.Segment) *roaring.Bitmap {
+	return roaring.AddOffset64(&p.late, -int64(s.Metadata().FirstSeq))
 }
 
 // deleteOldest deletes the first segment, as retention does, and records the rows that lost to it.
@@ -372,6 +378,30 @@ func TestPartitions(t *testing.T) {
 		if *seed != 0 {
 			return
 		}
+	}
+}
+
+// A row that arrives after the winner of its key was deleted must not lose to a late row of that key,
+// neither in a rebuilt index nor in a merge.
+func TestLateRowsOutliveTheirWinner(t *testing.T) {
+	for _, cfg := range []*schema.TableConfig{{Upsert: &schema.UpsertConfig{Compare: "v"}}, {Dedup: &schema.DedupConfig{}}} {
+		p := newPartition(t, rand.New(rand.NewPCG(5, 5)))
+		p.def.Config, p.model.cfg = cfg, cfg
+		x := p.index()
+		for i := range 3 {
+			if i == 2 {
+				p.deleteOldest(x)
+			}
+			p.grow(100, 30)
+			p.seal()
+			p.follow(x)
+		}
+		x.Close()
+		p.join(0, true)
+		x = p.index()
+		p.follow(x)
+		p.check(x, x.Next())
+		x.Close()
 	}
 }
 

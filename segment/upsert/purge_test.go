@@ -26,7 +26,7 @@ func (p *partition) purge(named func(row uint64) bool) {
 			}
 		}
 	}
-	if err := Purged(*RuleOf(p.def), segs, gone); err != nil {
+	if err := Purged(*RuleOf(p.def), segs, nil, gone); err != nil {
 		p.t.Fatal(err)
 	}
 	for i, s := range segs {

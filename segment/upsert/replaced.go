@@ -22,13 +22,13 @@ func End(seg segment.Segment) (uint64, error) {
 // a merged one can do without: others of these rows took their place, or were there first. Whoever reads
 // all rows that are left comes to the same as before. Where keys are forgotten after a time there are none,
 // since that depends on the rows before. The last row always stays, so that the numbers up to it are known
-// to be taken.
-func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
+// to be taken. late is nil or has the recorded late rows of each segment, as for TakeExcept.
+func Replaced(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) ([]*roaring.Bitmap, error) {
 	out := make([]*roaring.Bitmap, len(segs))
 	if rule.expires() || len(segs) == 0 {
 		return out, nil
 	}
-	x, err := indexOf(rule, segs)
+	x, err := indexOf(rule, segs, late)
 	if err != nil {
 		return nil, err
 	}
@@ -56,12 +56,12 @@ func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 // Purged adds to the documents that are to go from each segment of a partition those that must go with
 // them: the rows of the same keys that do not stand, for one of these would stand in the place of a row that
 // is gone. So a key whose row goes is as if it had never been. Other rows that stand stay, and so does one that
-// took its key away.
-func Purged(rule Rule, segs []segment.Segment, gone []*roaring.Bitmap) error {
+// took its key away. late is as for Replaced.
+func Purged(rule Rule, segs []segment.Segment, late, gone []*roaring.Bitmap) error {
 	if !slices.ContainsFunc(gone, func(docs *roaring.Bitmap) bool { return !docs.IsEmpty() }) {
 		return nil
 	}
-	x, err := indexOf(rule, segs)
+	x, err := indexOf(rule, segs, late)
 	if err != nil {
 		return err
 	}
@@ -97,7 +97,7 @@ func Purged(rule Rule, segs []segment.Segment, gone []*roaring.Bitmap) error {
 }
 
 // indexOf returns an index that has taken up some segments of a partition that follow one another.
-func indexOf(rule Rule, segs []segment.Segment) (*Index, error) {
+func indexOf(rule Rule, segs []segment.Segment, late []*roaring.Bitmap) (*Index, error) {
 	x := New(rule, segs[0].Metadata().FirstSeq, func(row uint64) segment.Segment {
 		for _, s := range segs {
 			if end, err := End(s); err == nil && row >= s.Metadata().FirstSeq && row < end {
@@ -107,8 +107,11 @@ func indexOf(rule Rule, segs []segment.Segment) (*Index, error) {
 		}
 		return nil
 	}, nil)
-	for _, s := range segs {
-		if err := x.Take(s, time.Time{}); err != nil {
+	if late == nil {
+		late = make([]*roaring.Bitmap, len(segs))
+	}
+	for i, s := range segs {
+		if err := x.TakeExcept(s, time.Time{}, late[i]); err != nil {
 			x.Close()
 			return nil, err
 		}

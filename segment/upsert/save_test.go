@@ -90,7 +90,7 @@ func TestLastRowStays(t *testing.T) {
 	p.grow(100, 2)
 	rows := p.live.Snapshot()
 	p.open()
-	gone, err := Replaced(*RuleOf(p.def), []segment.Segment{rows, p.live.Snapshot()})
+	gone, err := Replaced(*RuleOf(p.def), []segment.Segment{rows, p.live.Snapshot()}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/RoaringBitmap/roaring/v2"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -129,7 +131,11 @@ func (w *Work) dropReplaced(pieces []build.Piece) error {
 			return nil
 		}
 	}
-	gone, err := upsert.Replaced(*rule, segs)
+	late, err := w.lateRows()
+	if err != nil {
+		return err
+	}
+	gone, err := upsert.Replaced(*rule, segs, late)
 	if err != nil {
 		return fmt.Errorf("rows that others replaced: %w", err)
 	}
@@ -141,6 +147,17 @@ func (w *Work) dropReplaced(pieces []build.Piece) error {
 		}
 	}
 	return nil
+}
+
+// lateRows returns the recorded late rows of each input segment of an upsert or dedup table.
+func (w *Work) lateRows() (late []*roaring.Bitmap, err error) {
+	late = make([]*roaring.Bitmap, len(w.Unit.Replaces))
+	for i, seg := range w.Unit.Replaces {
+		if late[i], err = api.UnionOfDead(seg.Dead); err != nil {
+			return nil, fmt.Errorf("segment %s: late rows: %w", seg.Name, err)
+		}
+	}
+	return late, nil
 }
 
 // dropped returns how many rows of a piece are left out.

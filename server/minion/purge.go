@@ -63,7 +63,11 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 			return fmt.Errorf("segment %s: %w", w.Unit.Replaces[i].Name, err)
 		}
 	}
-	if err := upsert.Purged(rule, segs, gone); err != nil {
+	late, err := w.lateRows()
+	if err != nil {
+		return err
+	}
+	if err := upsert.Purged(rule, segs, late, gone); err != nil {
 		return fmt.Errorf("other rows of the same keys: %w", err)
 	}
 	var purged uint64
@@ -77,13 +81,16 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 }
 
 // without writes the segments of the piece anew without some documents of each. Those that lose none stay
-// as they are. It is for tables that have no dead rows.
+// as they are. A rewritten segment also loses its dead rows.
 func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
 		if gone[i].IsEmpty() {
 			w.Unchanged(seg.Name)
 			continue
+		}
+		if dead := pieces[i].Drop; dead != nil {
+			gone[i].Or(dead)
 		}
 		pieces[i].Drop = gone[i]
 		if err := w.anew(ctx, seg, pieces[i], seg.SchemaVersion, true); err != nil {

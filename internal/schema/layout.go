@@ -37,8 +37,11 @@ func (ix *IndexingConfig) For(s *Schema) IndexingConfig {
 	if !has(ix.SortedColumn) {
 		out.SortedColumn = ""
 	}
-	out.Inverted, out.NoDictionary = kept(ix.Inverted, has), kept(ix.NoDictionary, has)
-	out.Dictionary, out.Range = kept(ix.Dictionary, has), kept(ix.Range, has)
+	// Validate rejects a dictionary that the type cannot have, but earlier releases stored such
+	// configs. Leaving the index out keeps those tables readable.
+	encodable := func(name string) bool { return has(name) && s.Fields[s.Index(name)].Type.AllowsDictionary() }
+	out.Inverted, out.NoDictionary = kept(ix.Inverted, encodable), kept(ix.NoDictionary, has)
+	out.Dictionary, out.Range = kept(ix.Dictionary, encodable), kept(ix.Range, has)
 	out.Text, out.FST, out.Geo = kept(ix.Text, has), kept(ix.FST, has), keptKeys(ix.Geo, has)
 	out.Bloom, out.JSON, out.Timestamps = keptKeys(ix.Bloom, has), keptKeys(ix.JSON, has), keptKeys(ix.Timestamps, has)
 	out.Vector = keptKeys(ix.Vector, has)

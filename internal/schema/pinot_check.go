@@ -125,6 +125,11 @@ func (v *validator) indexes(ix *IndexingConfig) {
 			v.fail("tableIndexConfig.invertedIndexColumns: %q has no dictionary (noDictionaryColumns), which an inverted index needs", n)
 		}
 	}
+	for _, n := range slices.Concat(ix.Inverted, ix.Dictionary) {
+		if i := v.schema.Index(n); i >= 0 && !v.schema.Fields[i].Type.AllowsDictionary() {
+			v.fail("tableIndexConfig: %q of type %s cannot have a dictionary or an inverted index", n, dataTypeName(v.schema.Fields[i].Type))
+		}
+	}
 	for _, n := range ix.NoDictionary {
 		if i := v.schema.Index(n); i >= 0 && needsDictionary(v.schema.Fields[i].Type) {
 			v.fail("tableIndexConfig.noDictionaryColumns: %q of type %s always has a dictionary", n, dataTypeName(v.schema.Fields[i].Type))
@@ -134,6 +139,10 @@ func (v *validator) indexes(ix *IndexingConfig) {
 		v.fail("tableIndexConfig.sortedColumn: %q has several values", ix.SortedColumn)
 	}
 }
+
+// AllowsDictionary reports whether values of the type, or its elements, can be dictionary-encoded.
+// Intervals cannot, because different intervals compare equal.
+func (t Type) AllowsDictionary() bool { return t.ID != TypeInterval }
 
 func needsDictionary(t Type) bool { return !t.List && t.ID == TypeSymbol }
 

@@ -374,8 +374,8 @@ func TestDecimalsOfSeveralScales(t *testing.T) {
 	if m := build(schema.IndexingConfig{}); m.Encoding != segment.EncodingRaw {
 		t.Errorf("equal decimals of different scale got encoding %d", m.Encoding)
 	}
-	if m := build(schema.IndexingConfig{Inverted: []string{"d"}}); m.Encoding != segment.EncodingDict || m.Cardinality != 3 {
-		t.Errorf("forced dictionary: %+v", m)
+	if m := build(schema.IndexingConfig{Inverted: []string{"d"}}); m.Encoding != segment.EncodingRaw {
+		t.Errorf("an inverted index merged equal decimals of different scale: %+v", m)
 	}
 }
 

@@ -69,8 +69,8 @@ func (d *data) nullCount() int {
 	return int(d.nulls.GetCardinality())
 }
 
-// normalise makes equal values have one form: NULL rows hold zero, -0 becomes
-// 0 and every NaN the same NaN, so that bytes depend on the rows alone.
+// normalise removes differences that no query can observe, so that the bytes of a segment depend
+// on its rows alone: NULL rows hold zero, and every NaN becomes the same NaN.
 func (d *data) normalise() {
 	if d.nulls != nil && d.nulls.IsEmpty() {
 		d.nulls = nil
@@ -100,9 +100,7 @@ func normaliseFloats(v *column.Vector) {
 
 func canonicalFloats[T float32 | float64](v []T) {
 	for i, x := range v {
-		if x == 0 {
-			v[i] = 0
-		} else if x != x {
+		if x != x {
 			v[i] = T(math.NaN())
 		}
 	}

@@ -78,24 +78,18 @@ func sortedOrder(v vector) []uint32 {
 	return order
 }
 
-// sortDictionary orders the dictionary and renumbers the ids. Values that
-// compare equal share an id. Decimals of different scale do that too, but are
-// shown differently: unless merge is set they make it return false and change
-// nothing; with merge the form with the largest scale is kept.
-func (d *data) sortDictionary(merge bool) bool {
+// sortDictionary orders the dictionary and renumbers the ids. Readers rely on the entries of a
+// dictionary being distinct in comparisons. If two values compare equal but print differently, such
+// as 2.5 and 2.50 or 0 and -0, sortDictionary returns false and changes nothing.
+func (d *data) sortDictionary() bool {
 	order, same := sortedOrder(d.dict), equalRows(d.dict)
 	renumber := make([]uint32, d.dict.N)
 	kept := make([]uint32, 0, d.dict.N)
 	for i, old := range order {
 		if i == 0 || !same(order[i-1], old) {
 			kept = append(kept, old)
-		} else if last := &kept[len(kept)-1]; d.dict.Kind() == schema.KindDecimal {
-			if !merge {
-				return false
-			}
-			if largerScale(d.dict, old, *last) {
-				*last = old
-			}
+		} else if !sameRepresentation(d.dict, order[i-1], old) {
+			return false
 		}
 		renumber[old] = uint32(len(kept) - 1)
 	}
@@ -107,8 +101,26 @@ func (d *data) sortDictionary(merge bool) bool {
 	return true
 }
 
-func largerScale(v vector, a, b uint32) bool {
-	return v.Decimals[a].Scale > v.Decimals[b].Scale
+// sameRepresentation reports whether two rows that compare equal are interchangeable.
+func sameRepresentation(v vector, a, b uint32) bool {
+	switch v.Kind() {
+	case schema.KindDecimal:
+		return v.Decimals[a] == v.Decimals[b]
+	case schema.KindFloat32:
+		return floatIdentity(float64(v.Float32s[a])) == floatIdentity(float64(v.Float32s[b]))
+	case schema.KindFloat64:
+		return floatIdentity(v.Float64s[a]) == floatIdentity(v.Float64s[b])
+	}
+	return true
+}
+
+// floatIdentity maps floats to integers that are equal only for interchangeable values. All NaNs
+// are one value; 0 and -0 are two.
+func floatIdentity(f float64) uint64 {
+	if f != f {
+		return math.MaxUint64
+	}
+	return math.Float64bits(f)
 }
 
 // buildDictionary turns the values form into the dictionary form (in order of

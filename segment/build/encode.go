@@ -87,7 +87,7 @@ func (e *encoded) indexes(d *data, p *plan) error {
 // useDictionary decides between the dictionary form and the values form and
 // leaves d in that form, its dictionary sorted.
 func useDictionary(d *data, p *plan) (bool, error) {
-	if p.noDict {
+	if p.noDict || noDictKind(d.typ.Kind()) { // The plans of array elements do not depend on the kind.
 		d.materialise()
 		return false, nil
 	}
@@ -103,14 +103,19 @@ func useDictionary(d *data, p *plan) (bool, error) {
 	if d.dict.N == 1 {
 		return true, nil
 	}
-	distinct := d.sortDictionary(p.dict)
+	if !d.sortDictionary() {
+		// The values take precedence over the config. This segment has no index that needs the
+		// dictionary, and queries scan the column instead.
+		d.materialise()
+		return false, nil
+	}
 	size, fits := index.DictionarySize(d.dict)
 	switch {
 	case p.dict && !fits:
 		return false, segment.Unsupportedf("dictionary of more than 4 GiB for column %q", p.field.Name)
 	case p.dict:
 		return true, nil
-	case !fits || !distinct || d.dict.N > limit:
+	case !fits || d.dict.N > limit:
 		d.materialise()
 		return false, nil
 	}

@@ -74,7 +74,11 @@ func hashKeys(v vector, from int, keys []uint64) {
 		}
 	case schema.KindFloat64:
 		for i, x := range v.Float64s[from : from+n] {
-			keys[i] = floatKey(x)
+			keys[i] = floatIdentity(x)
+		}
+	case schema.KindFloat32:
+		for i, x := range v.Float32s[from : from+n] {
+			keys[i] = floatIdentity(float64(x))
 		}
 	case schema.KindBytes:
 		for i := range keys {

@@ -111,11 +111,11 @@ func (d *data) micros(row uint32) int64 {
 // rankRows returns for each row the rank of its value among the distinct
 // values, NULLs having the last, and the number of ranks.
 func (d *data) rankRows() (ranks []uint32, groups int) {
-	if d.dict != nil {
-		d.sortDictionary(true)
+	if d.dict != nil && d.sortDictionary() {
 		ranks = slices.Clone(d.ids)
 		groups = d.dict.N
 	} else {
+		d.materialise()
 		ranks, groups = d.rankValues()
 	}
 	d.eachNull(func(i int) { ranks[i] = uint32(groups) })

@@ -31,6 +31,7 @@ type starTrees struct {
 	auto    bool
 	wanted  map[uint32]bool // ids of the columns to keep
 	kept    map[uint32]*treeDimension
+	raw     map[uint32]bool // dimensions whose values allow no dictionary: see sortDictionary
 }
 
 // starTreePlan returns the star-trees that the table asks for, nil for none.
@@ -45,7 +46,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 	if cfg.StarTrees == nil {
 		return nil, segment.Unsupportedf("star-trees without a compiler of their aggregations")
 	}
-	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, kept: map[uint32]*treeDimension{}}
+	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, kept: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
 	for i := range t.configs {
 		for _, n := range t.configs[i].Dimensions {
 			if id, ok := dimensionID(cfg.Table.Schema, n); ok {
@@ -84,7 +85,11 @@ func (t *starTrees) keep(f *schema.Field, d *data) {
 		return
 	}
 	auto := t.auto && f.Role != schema.Metric && schema.CanSplitStarTree(f.Type) && d.dict != nil && d.dict.N <= autoCardinality
-	if !t.wanted[f.ID] && !auto || d.dict == nil && !d.allNull {
+	if !t.wanted[f.ID] && !auto {
+		return
+	}
+	if d.dict == nil && !d.allNull {
+		t.raw[f.ID] = schema.CanSplitStarTree(f.Type)
 		return
 	}
 	k := &treeDimension{field: f, nulls: d.nullBits()}
@@ -146,12 +151,15 @@ func (b *builder) starTrees() error {
 }
 
 // starTree builds one tree, nil when the segment's dimensions have too many
-// values for it.
+// values for it or one of them has no dictionary.
 func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 	var dims []startree.Dimension
 	var kept []*treeDimension
 	for _, n := range c.Dimensions {
 		id, _ := dimensionID(b.cfg.Table.Schema, n)
+		if b.trees.raw[id] {
+			return nil, nil
+		}
 		k := b.trees.kept[id]
 		if k == nil {
 			return nil, segment.Unsupportedf("dimension %q", n)

@@ -36,8 +36,19 @@ const (
 // The table's own endpoint comes first.
 const DefaultEndpoint = "alluvium.s3.default.endpoint"
 
-// awsNames are the properties that objstore.Options knows. SQL gives them in lower case.
+// awsNames are the properties that objstore.Options knows. SQL spells them like access_key.
 var awsNames = []string{"region", "endpoint", "accessKey", "secretKey", "roleArn", "externalId", "roleSessionName", "stsEndpoint", "requesterPays"}
+
+// propertyOf returns the name of a property in lower case and without its prefix.
+func propertyOf(key string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(key), "stream."), "s3.")
+}
+
+// KnowsProperty reports whether the source reads the stream property with this key.
+func KnowsProperty(key string) bool {
+	known, _ := new(options).set(propertyOf(key), "") // Only the name matters here.
+	return known
+}
 
 // readOptions reads the properties, with or without stream.s3. or stream. before them.
 func readOptions(cfg *schema.StreamConfig) (o options, warnings []string, err error) {
@@ -46,8 +57,7 @@ func readOptions(cfg *schema.StreamConfig) (o options, warnings []string, err er
 	}
 	o.s3.S3Endpoint = cfg.Properties[DefaultEndpoint]
 	for _, key := range slices.Sorted(maps.Keys(cfg.Properties)) {
-		name := strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(key), "stream."), "s3.")
-		known, err := o.set(name, cfg.Properties[key])
+		known, err := o.set(propertyOf(key), cfg.Properties[key])
 		if err != nil {
 			return o, nil, fmt.Errorf("%s: %w", key, err)
 		}
@@ -79,7 +89,7 @@ func (o *options) setAddress(address string) error {
 }
 
 func (o *options) set(name, value string) (known bool, err error) {
-	if i := slices.IndexFunc(awsNames, func(n string) bool { return strings.EqualFold(n, name) }); i >= 0 {
+	if i := slices.IndexFunc(awsNames, func(n string) bool { return strings.EqualFold(n, strings.ReplaceAll(name, "_", "")) }); i >= 0 {
 		return o.s3.Set(awsNames[i], value)
 	}
 	switch name {

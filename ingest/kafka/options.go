@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -25,17 +26,40 @@ type properties struct {
 // prefixes are tried in turn; a property without one stands for itself.
 var prefixes = []string{"stream.kafka.consumer.prop.", "stream.kafka.", "kafka.consumer.prop.", "kafka.", "stream.", ""}
 
-func (p *properties) get(name string) string {
+// propertyNames lists every name that is passed to properties.get.
+var propertyNames = []string{
+	"broker.list", "bootstrap.servers", "isolation.level", "max.partition.fetch.bytes", "partition.ids", "security.protocol",
+	"sasl.mechanism", "sasl.jaas.config", "sasl.username", "sasl.password", "sasl.client.callback.handler.class",
+	"ssl.endpoint.identification.algorithm", "ssl.key.password",
+	"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
+	"ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
+	"roleArn", "externalId", "roleSessionName", "stsEndpoint", "accessKey", "secretKey",
+}
+
+// KnowsProperty reports whether the source reads the stream property with this key.
+func KnowsProperty(key string) bool {
+	return slices.ContainsFunc(propertyNames, func(name string) bool { return slices.Contains(spellings(name), key) })
+}
+
+// spellings returns the keys that a property can be written with, in order of precedence.
+func spellings(name string) []string {
+	keys := make([]string, 0, len(prefixes)+1)
 	for _, prefix := range prefixes {
-		if v, ok := p.values[prefix+name]; ok {
-			p.used[prefix+name] = true
+		keys = append(keys, prefix+name)
+	}
+	// SQL says stream.security_protocol and stream.role_arn.
+	return append(keys, "stream."+strings.ToLower(strings.ReplaceAll(capital.ReplaceAllString(name, "_$0"), ".", "_")))
+}
+
+// get returns the value of a property. The name must be in propertyNames.
+func (p *properties) get(name string) string {
+	for _, key := range spellings(name) {
+		if v, ok := p.values[key]; ok {
+			p.used[key] = true
 			return v
 		}
 	}
-	// SQL says stream.security_protocol and stream.role_arn.
-	key := "stream." + strings.ToLower(strings.ReplaceAll(capital.ReplaceAllString(name, "_$0"), ".", "_"))
-	p.used[key] = true
-	return p.values[key]
+	return ""
 }
 
 var capital = regexp.MustCompile(`[A-Z]`)

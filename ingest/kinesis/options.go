@@ -82,6 +82,11 @@ func propertyOf(key string) string {
 	return name
 }
 
+// KnowsProperty reports whether the source reads the stream property with this key.
+func KnowsProperty(key string) bool {
+	return slices.Contains(properties, propertyOf(key)) || key == "shardIteratorType"
+}
+
 // readOptions reads Pinot's stream properties, with or without their prefix.
 func readOptions(cfg *schema.StreamConfig) (options, []string, error) {
 	o := options{limit: maxLimit, access: access{name: cfg.Topic}}

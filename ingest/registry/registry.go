@@ -63,6 +63,17 @@ type answer struct {
 	asked, since time.Time
 }
 
+// propertyNames lists the properties that New reads.
+var propertyNames = []string{
+	schema.RegistryURL, "basic.auth.user.info", "basic.auth.credentials.source", "bearer.auth.token", "bearer.auth.credentials.source",
+	"ssl.truststore.certificates", "ssl.keystore.certificate.chain", "ssl.keystore.key",
+}
+
+// KnowsProperty reports whether New reads the property with this key.
+func KnowsProperty(key string) bool {
+	return slices.Contains(propertyNames, key) || slices.Contains(propertyNames, strings.TrimPrefix(key, "schema.registry."))
+}
+
 // New returns a client by the properties of a decoder, without their prefix, and deletes those that it took.
 // It does not wait for the registry.
 func New(properties map[string]string) (*Client, error) {

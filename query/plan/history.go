@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+	"strconv"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -109,21 +111,33 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 		return "", sqlerr.New(sqlerr.SyntaxError, "DIFF takes a table and two moments: DIFF(t, VERSION 1, VERSION 2)")
 	}
 	x := t.Temporal()
-	var key, rest []string
+	// The table's columns are renamed to _k0_, _v0_ and so on where the table is read, and get their
+	// names back in the result. No name inside the query can therefore collide with one of them.
+	var key, rest, keyNames, restNames, sources []string
 	for i := range t.Schema.Fields {
 		switch name := t.Schema.Fields[i].Name; {
 		case x.InKey(name):
-			key = append(key, quoted(name))
+			key, keyNames = append(key, "_k"+strconv.Itoa(len(key))+"_"), append(keyNames, quoted(name))
+			sources = append(sources, quoted(name)+" AS "+key[len(key)-1])
 		case name != x.ValidFrom && name != x.ValidTo:
-			rest = append(rest, name)
+			rest, restNames = append(rest, "_v"+strconv.Itoa(len(rest))+"_"), append(restNames, name)
+			sources = append(sources, quoted(name)+" AS "+rest[len(rest)-1])
 		}
 	}
-	keys, where := strings.Join(key, ", "), ""
+	keys, source, where := strings.Join(key, ", "), strings.Join(sources, ", ")+", ", ""
 	if d.Keys != "" {
-		if err := b.aboutKeys(d.Keys, keys, from); err != nil {
+		if err := b.aboutKeys(d.Keys, strings.Join(keyNames, ", "), from); err != nil {
 			return "", err
 		}
 		where = " WHERE (" + d.Keys + ")"
+	}
+	var results []string
+	for i, k := range key {
+		results = append(results, "r."+k+" AS "+keyNames[i])
+	}
+	results = append(results, "r.valid_from, r.valid_to, r.change")
+	for i, v := range rest {
+		results = append(results, "r.old_"+v+" AS "+quoted("old_"+restNames[i]), "r.new_"+v+" AS "+quoted("new_"+restNames[i]))
 	}
 	each := func(list []string, sep string, f func(string) string) string {
 		out := make([]string, len(list))
@@ -143,7 +157,7 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 	}
 	state := func(at, other, bound string) string {
 		if forgets { // it may keep a state without what happened since
-			return "(SELECT " + keys + ", " + cols + "_valid_from AS _from_, _valid_to AS _to_ FROM " + from + " FOR SYSTEM_TIME AS OF " + at + " UNLIKE " + other + where + ")"
+			return "(SELECT " + source + "_valid_from AS _from_, _valid_to AS _to_ FROM " + from + " FOR SYSTEM_TIME AS OF " + at + " UNLIKE " + other + where + ")"
 		}
 		// What began or ended to be known tells both states where they differ: what the one knows has no beginning, and what the
 		// other knows has no end.
@@ -158,7 +172,7 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 		return " AND lag(" + quoted("old_"+n) + ") OVER w IS NOT DISTINCT FROM " + quoted("old_"+n) + " AND lag(" + quoted("new_"+n) + ") OVER w IS NOT DISTINCT FROM " + quoted("new_"+n)
 	})
 	changed := each(rest, ", ", func(n string) string {
-		return "CASE WHEN change = 'CHANGED' AND " + quoted("old_"+n) + " IS DISTINCT FROM " + quoted("new_"+n) + " THEN '" + strings.ReplaceAll(n, "'", "''") + "' END"
+		return "CASE WHEN change = 'CHANGED' AND " + quoted("old_"+n) + " IS DISTINCT FROM " + quoted("new_"+n) + " THEN '" + strings.ReplaceAll(restNames[slices.Index(rest, n)], "'", "''") + "' END"
 	})
 	columns := "NULL::text[]"
 	if len(rest) > 0 {
@@ -168,7 +182,7 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 	together := func(side string) string {
 		return each(key, "", func(k string) string { return side + "." + k + " = r." + k + " AND " })
 	}
-	return "WITH h AS (SELECT " + keys + ", " + cols + "_valid_from AS _from_, _valid_to AS _to_, _sys_from, _sys_to FROM " + from + changes + where + ")" +
+	return "WITH h AS (SELECT " + source + "_valid_from AS _from_, _valid_to AS _to_, _sys_from, _sys_to FROM " + from + changes + where + ")" +
 		", a AS " + state(d.From, d.To, "_sys_from") + ", z AS " + state(d.To, d.From, "_sys_to") +
 		", cuts AS (SELECT " + keys + ", _from_ FROM a UNION SELECT " + keys + ", _to_ FROM a UNION SELECT " + keys + ", _from_ FROM z UNION SELECT " + keys + ", _to_ FROM z)" +
 		", c AS (SELECT " + keys + ", _from_, lead(_from_) OVER (PARTITION BY " + keys + " ORDER BY _from_) AS _to_ FROM cuts)" +
@@ -181,7 +195,7 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 		", j AS (SELECT " + of("r") + "r.valid_from, h._sys_from, h._sys_to FROM r JOIN h ON " + together("h") + "h._from_ < r.valid_to AND r.valid_from < h._to_)" +
 		", m AS (SELECT " + keys + ", valid_from, array_agg(DISTINCT _commit_ ORDER BY _commit_) AS commits FROM (SELECT " + keys + ", valid_from, _sys_from AS _commit_ FROM j" +
 		" UNION ALL SELECT " + keys + ", valid_from, _sys_to FROM j) AS u WHERE _commit_ IS NOT NULL GROUP BY " + keys + ", valid_from)" +
-		" SELECT r.*, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + askedOf(d), nil
+		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + askedOf(d), nil
 }
 
 // forgets tells whether a table has forgotten a part of its past by now.

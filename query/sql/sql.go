@@ -10,6 +10,7 @@ package sql
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -139,7 +140,11 @@ type Extension struct {
 // Text without a statement (empty, comments) gives none.
 // Errors are *sqlerr.Error with a position: 42601, and 54001 for text beyond
 // the limits of this package.
-func Parse(text string, pinot bool) ([]Statement, error) {
+func Parse(text string, pinot bool) ([]Statement, error) { return parseText(text, pinot, true) }
+
+// parseText implements Parse. With compact set, long lists of constants are kept outside the tree
+// (ExtIntegers, ExtComparisons).
+func parseText(text string, pinot, compact bool) ([]Statement, error) {
 	if len(text) > MaxTextBytes {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is larger than %d bytes", MaxTextBytes)
 	}
@@ -160,13 +165,17 @@ func Parse(text string, pinot bool) ([]Statement, error) {
 		}
 		parse = string(src.parse)
 	}
-	if len(sum.lists)+len(sum.runs) > 0 {
+	compact = compact && len(sum.lists)+len(sum.runs) > 0
+	if compact {
 		src.blankConstants(&sum)
 		parse = string(src.parse)
 	}
 	tree, err := pg.Parse(parse)
 	if err != nil {
 		return nil, syntaxError(text, err)
+	}
+	if compact && slices.ContainsFunc(tree.Stmts, storesExpressions) {
+		return parseText(text, pinot, false)
 	}
 	if sum.deepest > maxTreeDepth/treeDepthPerToken {
 		if err := checkDepth(tree); err != nil {

@@ -1,0 +1,68 @@
+package sql
+
+import (
+	"strings"
+	"testing"
+
+	pg "github.com/sqlc-dev/oliphant"
+)
+
+func TestDefiningQuery(t *testing.T) {
+	for _, c := range [][2]string{
+		{"SELECT a FROM t WITH /* x */ DATA", "SELECT a FROM t"},
+		{"SELECT a FROM t -- x\nWITH NO DATA -- y", "SELECT a FROM t"},
+		{"SELECT(1)WITH DATA;", "SELECT(1)"},
+		{"SELECT a AS data", "SELECT a AS data"},
+		{"SELECT 1 -- with data", "SELECT 1 -- with data"},
+	} {
+		list, err := Parse("CREATE MATERIALIZED VIEW v AS "+c[0], false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := list[0].DefiningQuery(); got != c[1] {
+			t.Errorf("%q: got %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
+func TestQueryOffset(t *testing.T) {
+	for _, prefix := range []string{"", "SET a = 1; ", "SET a = 'x;y'; ", "/* ; */ SET a = 1; -- x\nSET/**/b = 2;"} {
+		if got := QueryOffset(prefix + "SELECT 1"); got != len(prefix) {
+			t.Errorf("%q: got %d, want %d", prefix, got, len(prefix))
+		}
+	}
+}
+
+func TestWithDefaultLimit(t *testing.T) {
+	for _, c := range [][2]string{
+		{"SELECT a FROM t;", "SELECT a FROM t LIMIT 9;"},
+		{"SELECT a FROM t -- limit 5", "SELECT a FROM t LIMIT 9 -- limit 5"},
+		{"SET x = 1; SELECT a FROM (SELECT a FROM t LIMIT 5)", "SET x = 1; SELECT a FROM (SELECT a FROM t LIMIT 5) LIMIT 9"},
+		{"SELECT a FROM t OPTION(x=1)", "SELECT a FROM t LIMIT 9 OPTION(x=1)"},
+		{"SELECT a FROM t LIMIT 5 -- x", "SELECT a FROM t LIMIT 5 -- x"},
+		{"SELECT a FROM t LIMIT 2, 5", "SELECT a FROM t LIMIT 2, 5"},
+		{"SELECT a FROM t FETCH FIRST 5 ROWS ONLY", "SELECT a FROM t FETCH FIRST 5 ROWS ONLY"},
+	} {
+		if got := WithDefaultLimit(c[0], 9); got != c[1] {
+			t.Errorf("%q: got %q, want %q", c[0], got, c[1])
+		}
+	}
+}
+
+// A definition is stored by printing its tree, so the tree must not abbreviate long lists.
+func TestDefinitionsKeepAllConstants(t *testing.T) {
+	const n = 2 * minIntegers
+	list, err := Parse("CREATE TABLE t (a int CHECK (a IN ("+strings.Repeat("1, ", n-1)+"1)))", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	constants := 0
+	Walk(list[0].Node, func(n *pg.Node) {
+		if n.GetAConst() != nil {
+			constants++
+		}
+	})
+	if constants != n {
+		t.Errorf("the tree has %d constants, want %d", constants, n)
+	}
+}

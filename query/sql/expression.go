@@ -1,0 +1,99 @@
+package sql
+
+import (
+	"slices"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// storesExpressions reports whether a statement can define expressions that are stored by printing
+// their syntax trees. Such a tree must contain every constant.
+func storesExpressions(raw *pg.RawStmt) bool {
+	switch raw.Stmt.GetNode().(type) {
+	case *pg.Node_CreateStmt, *pg.Node_AlterTableStmt, *pg.Node_IndexStmt:
+		return true
+	}
+	return false
+}
+
+// Expression is a stored expression, such as a CHECK constraint, with its complete syntax tree.
+type Expression struct {
+	stmt *Statement
+}
+
+// An expression is parsed as the only target of a SELECT. The newline ends a trailing comment.
+const expressionPrefix, expressionSuffix = "SELECT (", "\n)"
+
+// ParseExpression parses one expression. With pinot set it also accepts Pinot's syntax.
+func ParseExpression(text string, pinot bool) (*Expression, error) {
+	list, err := parseText(expressionPrefix+text+expressionSuffix, pinot, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) != 1 || !Balanced(text) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "this is not one expression: %s", text)
+	}
+	return &Expression{&list[0]}, nil
+}
+
+// Root returns the syntax tree, which the caller must not modify.
+func (e *Expression) Root() *pg.Node { return e.stmt.Node }
+
+// Walk calls visit for n and every node below it, parents first.
+func Walk(n *pg.Node, visit func(*pg.Node)) {
+	var walk func(protoreflect.Message)
+	walk = func(m protoreflect.Message) {
+		if n, ok := m.Interface().(*pg.Node); ok {
+			visit(n)
+		}
+		eachChild(m, walk)
+	}
+	walk(n.ProtoReflect())
+}
+
+// Spelling returns the parts of a column reference as they were written.
+func (e *Expression) Spelling(c *pg.ColumnRef) []Ident {
+	if ids := e.stmt.Idents(int(c.Location)); len(ids) == len(c.Fields) {
+		return ids
+	}
+	ids := make([]Ident, len(c.Fields))
+	for i, field := range c.Fields {
+		ids[i] = Ident{Name: field.GetString_().GetSval(), Quoted: true}
+	}
+	return ids
+}
+
+// Edit replaces the source text of a node: a number of tokens, starting at the node's location.
+type Edit struct {
+	Location int32
+	Tokens   int
+	Text     string
+}
+
+// Apply returns the text of the expression with the edits made. The rest of the text is preserved
+// byte for byte.
+func (e *Expression) Apply(edits []Edit) string {
+	slices.SortFunc(edits, func(a, b Edit) int { return int(a.Location - b.Location) })
+	text := strings.TrimSuffix(e.stmt.Text, expressionSuffix)
+	var out strings.Builder
+	done := len(expressionPrefix)
+	for _, edit := range edits {
+		start := int(edit.Location)
+		if start < done { // Expanded syntax, such as a period predicate, can repeat a node.
+			continue
+		}
+		scan := scanner{text: text, pos: start}
+		for range edit.Tokens {
+			scan.next()
+		}
+		out.WriteString(text[done:start])
+		out.WriteString(edit.Text)
+		done = scan.pos
+	}
+	out.WriteString(text[done:])
+	return out.String()
+}

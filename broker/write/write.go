@@ -285,6 +285,10 @@ func (w *Writer) propose(cmd *pb.Command) error {
 	ctx, cancel := context.WithTimeout(w.ctx, commitTime)
 	defer cancel()
 	res, err := w.ctl.Propose(ctx, cmd)
+	if errors.Is(err, api.ErrConflict) && writesDisabledTable(w.view.State(), cmd) {
+		// Unlike other conflicts, this one persists, so it must not be a serialization failure.
+		return sqlerr.New(sqlerr.ObjectNotInState, "%w", err)
+	}
 	if err != nil {
 		return refusal(err)
 	}
@@ -297,6 +301,16 @@ func (w *Writer) propose(cmd *pb.Command) error {
 		w.log.Warn("a commit is done, and this broker does not see it yet", "index", res.Index)
 	}
 	return nil
+}
+
+// writesDisabledTable reports whether a command writes rows to a table that is disabled or locked.
+func writesDisabledTable(st *clusterview.State, cmd *pb.Command) bool {
+	for _, writes := range cmd.GetCommitWrites().GetTables() {
+		if t := st.Tables[writes.TableId]; t != nil && t.Disabled() != nil {
+			return true
+		}
+	}
+	return slices.ContainsFunc(cmd.GetBatch().GetCommands(), func(part *pb.Command) bool { return writesDisabledTable(st, part) })
 }
 
 // refusal gives an error of the controllers the SQLSTATE that clients go by.

@@ -62,6 +62,7 @@ func registerRegexp(r *registry) {
 		}
 		r.row(op.name+"(text,text) bool", f)
 		r.row(op.name+"(name,text) bool", f)
+		r.row(op.name+"(bpchar,text) bool", f)
 	}
 	r.row("regexp_like(text,text) bool", regexpLike)
 	r.row("regexp_like(text,text,text) bool", regexpLike)

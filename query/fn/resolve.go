@@ -251,7 +251,8 @@ func exactMatch(name string, cands []candidate, types []schema.Type) *candidate 
 	if isOperator(name) && len(types) == 2 {
 		want = slices.Clone(types)
 		for i := range want {
-			if want[i].ID == schema.TypeUnknown {
+			// PostgreSQL compares varchar with char(n) as char(n), ignoring trailing spaces.
+			if want[i].ID == schema.TypeUnknown || want[i] == schema.Varchar && types[1-i] == (schema.Type{ID: schema.TypeChar}) {
 				want[i] = types[1-i]
 			}
 		}

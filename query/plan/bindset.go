@@ -44,14 +44,32 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*query, error) {
 		types[i] = t
 		cols[i] = queryCol{name: l[i].name, typ: t}
 	}
-	if err := b.castColumns(body.left, types, -1); err != nil {
-		return nil, err
-	}
-	if err := b.castColumns(body.right, types, -1); err != nil {
-		return nil, err
+	for _, step := range castSteps(types) {
+		if err := b.castColumns(body.left, step, -1); err != nil {
+			return nil, err
+		}
+		if err := b.castColumns(body.right, step, -1); err != nil {
+			return nil, err
+		}
 	}
 	q := &query{body: body, cols: cols}
 	return q, b.setOrder(q, s)
+}
+
+// castSteps returns the casts that bring the inputs of a set operation to its column types. Rows
+// are matched by their bytes, so char(n) values of different lengths must lose their padding, which
+// the cast from character to text removes.
+func castSteps(types []schema.Type) [][]schema.Type {
+	unpadded := slices.Clone(types)
+	for i, t := range types {
+		if t == (schema.Type{ID: schema.TypeChar}) {
+			unpadded[i] = schema.Text
+		}
+	}
+	if slices.Equal(unpadded, types) {
+		return [][]schema.Type{types}
+	}
+	return [][]schema.Type{types, unpadded, types}
 }
 
 // selectLoc is the position of the first output expression of a SELECT.

@@ -135,6 +135,7 @@ func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
 	for _, c := range t.GetColumnIds() {
 		names[c.GetId()], taken[c.GetName()] = c.GetName(), true
 	}
+	renames := map[string]string{}
 	for i := range sch.Fields {
 		f := &sch.Fields[i]
 		if f.ID = ids[f.Name]; f.ID == 0 {
@@ -142,11 +143,12 @@ func bindColumnIDs(sch *schema.Schema, t *pb.Table, version uint32) error {
 		}
 		switch now := names[f.ID]; {
 		case now != "" && now != f.Name:
-			sch.Rename(i, now)
+			renames[f.Name] = now
 		case now == "" && taken[f.Name]: // dropped, and another column has its name
-			sch.Rename(i, fmt.Sprintf("%s (dropped column %d)", f.Name, f.ID))
+			renames[f.Name] = fmt.Sprintf("%s (dropped column %d)", f.Name, f.ID)
 		}
 	}
+	sch.UseCurrentNames(renames)
 	return nil
 }
 

@@ -70,6 +70,8 @@ type Config struct {
 	HeartbeatInterval time.Duration
 	// Files are those that COPY reads and writes beside the client's.
 	Files session.Files
+	// KnowsStreamProperty is session.Config.KnowsStreamProperty.
+	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// Meter counts the queries of tables; nil counts nothing.
 	Meter *metering.Meter
 	// Memory is what the statements of this process share; nil has no end.
@@ -131,7 +133,7 @@ func New(cfg Config) *Broker {
 	b.engine = session.New(session.Config{
 		Writer: &boundedWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
-		Definer: &definer{src: src}, Files: cfg.Files,
+		Definer: &definer{src: src}, Files: cfg.Files, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets,
 		Rules: func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.cancelElsewhere, CatchUp: b.catchUp,

@@ -117,6 +117,15 @@ type Config struct {
 	CheckCondition func(t *schema.Table, where string) error
 	// TableNames returns the names of the tables that SQL reads; nil knows none.
 	TableNames func(sql string) ([]string, error)
+	// RenameColumns renames columns in stored expressions. If it is nil, the columns of a table with
+	// expressions cannot be renamed through the HTTP API.
+	RenameColumns schema.ExpressionRenamer
+	// QueryOffset returns the byte offset of the query that follows leading SET statements. If it is
+	// nil, the query is assumed to start the text.
+	QueryOffset func(sql string) int
+	// WithDefaultLimit adds a LIMIT to a query that has none. If it is nil, materialized views cannot
+	// be refreshed.
+	WithDefaultLimit func(sql string, limit int64) string
 	// ReadsOnly tells whether SQL changes nothing, so that another broker may run it
 	// again when one was lost that ran it; nil means that it may not.
 	ReadsOnly func(sql string) bool

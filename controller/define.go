@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -160,7 +161,18 @@ func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, e
 	}
 	d.out.Warnings = append(d.out.Warnings, def.warnings...)
 	l := liveChange{renamed: c.Renamed, drop: true, proved: c.Proved, words: cmp.Or(c.Change, "by SQL")}
-	return d.c.redefine(ctx, tab, def, l)
+	return d.redefine(ctx, tab, def, l)
+}
+
+// redefine validates a change against the table version that the broker expects. Brokers report a
+// conflict as a serialization failure, which clients retry. A change that fails this validation
+// would fail again, so it is reported as unsupported instead.
+func (d *definer) redefine(ctx context.Context, tab *pb.Table, def *definition, l liveChange) (*pb.Command, error) {
+	cmd, err := d.c.redefine(ctx, tab, def, l)
+	if errors.Is(err, api.ErrConflict) {
+		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)
+	}
+	return cmd, err
 }
 
 // rename gives a table another name in both of its documents. All else stays.
@@ -177,7 +189,7 @@ func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) 
 	if err != nil {
 		return nil, err
 	}
-	return d.c.redefine(ctx, tab, def, liveChange{name: c.Name, words: "renamed from " + tab.Name})
+	return d.redefine(ctx, tab, def, liveChange{name: c.Name, words: "renamed from " + tab.Name})
 }
 
 // pendingGrace is how long the tables of transactions outlive the broker that knows of them.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"regexp"
 
 	"github.com/alluviumdb/alluvium/api"
 )
@@ -28,9 +27,6 @@ var errorNames = map[int]string{
 	100: "JSON_PARSING", 150: "SQL_PARSING", 180: "ACCESS_DENIED", 190: "TABLE_DOES_NOT_EXIST", 191: "TABLE_IS_DISABLED", 200: "QUERY_EXECUTION",
 	245: "SERVER_RESOURCE_LIMIT_EXCEEDED", 410: "BROKER_RESOURCE_MISSING", 429: "TOO_MANY_REQUESTS", 450: "INTERNAL", 700: "QUERY_VALIDATION", 710: "UNKNOWN_COLUMN", 720: "QUERY_PLANNING",
 }
-
-// leadingSettings are the SET statements before a query.
-var leadingSettings = regexp.MustCompile(`(?is)^(\s*SET\s[^;]*;)*`)
 
 // validateQueries has a broker plan each statement, without running it.
 func (c *Controller) validateQueries(r *http.Request) (any, error) {
@@ -61,7 +57,10 @@ func (c *Controller) validateQuery(r *http.Request, sql string) (validation, err
 	if len(brokers) == 0 {
 		return out, api.Errorf(http.StatusServiceUnavailable, "no broker is alive")
 	}
-	at := len(leadingSettings.FindString(sql))
+	at := 0
+	if c.cfg.QueryOffset != nil {
+		at = c.cfg.QueryOffset(sql)
+	}
 	res, err := c.askBroker(r, brokers[0].HttpAddr, encodeJSON(sqlRequest{SQL: sql[:at] + "EXPLAIN " + sql[at:]}))
 	if err != nil {
 		return out, api.Errorf(http.StatusBadGateway, "broker %s cannot be reached: %v", brokers[0].Id, err)

@@ -226,11 +226,11 @@ func (c *Controller) renameColumn(r *http.Request) (any, error) {
 	case s.Index(now) >= 0:
 		return nil, conflict("the schema %s has a column %q already", s.Name, now)
 	}
-	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now)
+	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, c.cfg.RenameColumns)
 	if err != nil {
 		return nil, err
 	}
-	configJSON, err := schema.RenameInConfig(tab.ConfigJson, old, now)
+	configJSON, err := schema.RenameInConfig(tab.ConfigJson, old, now, c.cfg.RenameColumns)
 	if err != nil {
 		return nil, err
 	}

@@ -76,7 +76,7 @@ func (c *Controller) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab
 	if next == nil {
 		config, err := other.ConfigJson, error(nil)
 		for now, old := range l.renamed {
-			if config, err = schema.RenameInConfig(config, old, now); err != nil {
+			if config, err = schema.RenameInConfig(config, old, now, c.cfg.RenameColumns); err != nil {
 				return err
 			}
 		}

@@ -361,7 +361,7 @@ func testWrongTimesHideNoStream(t *testing.T) {
 
 // TestRenamedMetricsKeepTheirAggregation: under the old name they would be summed.
 func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
-	got, err := schema.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top")
+	got, err := schema.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
 	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {
 		t.Errorf("%s, %v, want %s", got, err, want)
 	}

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net/http"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -139,8 +139,13 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	if len(brokers) == 0 {
 		return errors.New("no broker that answers for its tables is alive")
 	}
+	if c.cfg.WithDefaultLimit == nil {
+		return errors.New("this controller reads no SQL")
+	}
+	// Like Pinot's task, override the broker's default limit of ten rows.
+	text = c.cfg.WithDefaultLimit(text, math.MaxInt32)
 	// Rows that are streamed keep their NULLs unless told otherwise; the view has to agree with Pinot's answers.
-	body, err := json.Marshal(sqlRequest{SQL: withoutDefaultLimit(text), Options: "enableNullHandling=false"})
+	body, err := json.Marshal(sqlRequest{SQL: text, Options: "enableNullHandling=false"})
 	if err != nil {
 		return err
 	}
@@ -157,16 +162,6 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	}
 	defer res.Body.Close()
 	return copyRows(w, res.Body, def.Schema)
-}
-
-var endsWithLimit = regexp.MustCompile(`(?i)\blimit\s+\d+\s*((,|offset)\s*\d+)?$`)
-
-// withoutDefaultLimit gives a query that has no LIMIT the largest, as Pinot's task does: it would get ten rows.
-func withoutDefaultLimit(text string) string {
-	if text = strings.TrimRight(text, "; \t\r\n"); endsWithLimit.MatchString(text) {
-		return text
-	}
-	return text + "\nLIMIT 2147483647"
 }
 
 // answerLine is the first line of a broker's answer, which names the columns, or the last, which tells how it ended.

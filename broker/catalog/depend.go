@@ -32,7 +32,11 @@ func dependRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 				continue
 			}
 			r.add(oidPgAttrdef, e.defaultOID(i), oidPgClass, e.oid, i+1, "a")
-			if sequence := c.drawsFrom(f); sequence != 0 {
+			if f.Computed == "" {
+				continue
+			}
+			sequences, _ := c.objectsOf(f.Computed)
+			for _, sequence := range sequences {
 				r.add(oidPgAttrdef, e.defaultOID(i), oidPgClass, sequence, 0, "n")
 			}
 		}

@@ -67,7 +67,8 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 		"character_maximum_length", "character_octet_length", "numeric_precision", "numeric_precision_radix",
 		"numeric_scale", "datetime_precision", "udt_name", "dtd_identifier", "column_default", "is_identity", "identity_generation", "is_updatable",
 		"is_generated", "generation_expression")
-	add := func(schemaName, table, name string, t schema.Type, num int, required bool, def, identity any, writes bool, expression any) {
+	add := func(schemaName, table string, f *schema.Field, num int, required bool, def, identity any, writes bool, expression any) {
+		name, t := f.Name, f.Type
 		is := "NEVER"
 		if expression != nil {
 			is, def = "ALWAYS", nil
@@ -77,12 +78,15 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			nullable = "NO"
 		}
 		x := facetsOf(t)
+		if f.HasTimePrecision && !t.List {
+			x.timePrecision = f.TimeDigits()
+		}
 		r.add(schemaName, table, name, num, nullable, dataType(t), x.length, x.octets, x.precision, x.radix, x.scale,
 			x.timePrecision, fn.InternalName(t), itoa(num), def, yesNo(identity != nil), identity, yesNo(writes), is, expression)
 	}
 	for _, v := range s.defs {
 		for i, col := range v.cols {
-			add(v.schema, v.name, col.Name, col.Type, i+1, false, nil, nil, false, nil)
+			add(v.schema, v.name, &schema.Field{Name: col.Name, Type: col.Type}, i+1, false, nil, nil, false, nil)
 		}
 	}
 	for _, e := range s.entries {
@@ -95,7 +99,7 @@ func infoColumnsRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 			if ddl.Generated(f) {
 				expression = f.Computed
 			}
-			add(e.space, e.name, f.Name, f.Type, i+1, notNull(e, f), defaultOf(e, f), identityOf(f), e.takesWrites(), expression)
+			add(e.space, e.name, f, i+1, notNull(e, f), defaultOf(e, f), identityOf(f), e.takesWrites(), expression)
 		}
 	}
 	db := c.src.Database()
@@ -152,7 +156,7 @@ func facetsOf(t schema.Type) facets {
 		x.octets = 1 << 30
 	case schema.TypeDate:
 		x.timePrecision = 0
-	case schema.TypeTime, schema.TypeTimestamp, schema.TypeTimestampTZ, schema.TypeInterval:
+	case schema.TypeTime, schema.TypeTimeTZ, schema.TypeTimestamp, schema.TypeTimestampTZ, schema.TypeInterval:
 		x.timePrecision = 6
 	}
 	return x

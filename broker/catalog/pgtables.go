@@ -147,8 +147,9 @@ func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	r := newRowset(d, "attrelid", "attname", "atttypid", "attlen", "attnum", "attndims", "atttypmod", "attbyval",
 		"attalign", "attstorage", "attnotnull", "attcollation", "atthasdef", "attidentity", "attgenerated", "attacl")
 	generated, grants := "", any(nil)
-	add := func(rel uint32, name string, t schema.Type, num int, notNull, hasDefault bool, identity string) {
-		p, mod := physicalOf(t), t.Typmod()
+	add := func(rel uint32, f *schema.Field, num int, notNull, hasDefault bool, identity string) {
+		name, t := f.Name, f.Type
+		p, mod := physicalOf(t), f.Typmod()
 		if a, ok := t.Array(); ok { // see fn.FormatType
 			p.dims, mod = int(a.More)+1, -1-int32(a.More)
 		}
@@ -156,7 +157,7 @@ func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 	}
 	for _, v := range s.defs {
 		for i, c := range v.cols {
-			add(v.oid, c.Name, c.Type, i+1, false, false, "")
+			add(v.oid, &schema.Field{Name: c.Name, Type: c.Type}, i+1, false, false, "")
 		}
 	}
 	for _, e := range s.entries {
@@ -170,17 +171,17 @@ func attributeRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 			} else if f.Identity != "" {
 				identity = f.Identity[:1]
 			}
-			add(e.oid, f.Name, f.Type, i+1, notNull(e, f), defaultOf(e, f) != nil, identity)
+			add(e.oid, f, i+1, notNull(e, f), defaultOf(e, f) != nil, identity)
 			generated, grants = "", nil
 		}
 		for _, x := range e.indexes {
 			for i, k := range x.columns {
 				if k == 0 {
-					add(x.oid, "expr", schema.Text, i+1, false, false, "")
+					add(x.oid, &schema.Field{Name: "expr", Type: schema.Text}, i+1, false, false, "")
 					continue
 				}
 				f := &e.table.Schema.Fields[k-1]
-				add(x.oid, f.Name, f.Type, i+1, false, false, "")
+				add(x.oid, f, i+1, false, false, "")
 			}
 		}
 	}

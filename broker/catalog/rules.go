@@ -1,13 +1,15 @@
 package catalog
 
 import (
-	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // What tables say of rows that SQL writes: defaults and CHECK constraints.
@@ -25,7 +27,15 @@ func defaultOf(e *entry, f *schema.Field) any {
 	case f.Type.IsNumeric() || f.Type == schema.Bool:
 		return f.Default
 	}
-	return "'" + strings.ReplaceAll(f.Default, "'", "''") + "'::" + f.Type.String()
+	// PostgreSQL shows the type of the literal, which has no modifier.
+	typ := schema.Type{ID: f.Type.ID, List: f.Type.List}.String()
+	switch f.Type.ID {
+	case schema.TypeChar:
+		typ = fn.InternalName(f.Type)
+	case schema.TypeBit, schema.TypeNested, schema.TypeNumeric:
+		typ = f.Type.String()
+	}
+	return "'" + strings.ReplaceAll(f.Default, "'", "''") + "'::" + typ
 }
 
 func identityOf(f *schema.Field) any {
@@ -72,10 +82,8 @@ func (c *Catalog) check(oid uint32) *schema.Check {
 // checkColumns returns the numbers of the columns that a constraint is about.
 func checkColumns(e *entry, c *schema.Check) []int16 {
 	out := []int16{}
-	for i := range e.table.Schema.Fields {
-		if c.About(e.table.Schema.Fields[i].Name) {
-			out = append(out, int16(i+1))
-		}
+	for _, i := range plan.ReferencedFields(e.table.Schema, c.Expression) {
+		out = append(out, int16(i+1))
 	}
 	return out
 }
@@ -102,27 +110,61 @@ func checkConstraintRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 	return r.done(map[string]any{"constraint_catalog": c.src.Database()})
 }
 
-var draws = regexp.MustCompile(`nextval\('((?:[^']|'')+)'`)
-
-// drawsFrom returns the object id of the sequence that a default draws from, 0 for none.
-func (c *Catalog) drawsFrom(f *schema.Field) uint32 {
-	m := draws.FindStringSubmatch(f.Computed)
-	if m == nil {
-		return 0
-	}
-	oid, _ := c.LookupRegclass(nil, strings.ReplaceAll(m[1], "''", "'"))
-	return oid
-}
-
-// NumberedBy returns the columns, in words, whose default draws from a sequence.
-func (c *Catalog) NumberedBy(sequence uint32) (out []string) {
-	for _, e := range c.snapshot().entries {
-		for i := range e.table.Schema.Fields {
-			f := &e.table.Schema.Fields[i]
-			if c.drawsFrom(f) == tableOID(sequence) {
-				out = append(out, "default value for column "+f.Name+" of table "+e.name)
-			}
+// objectsOf returns the object ids of the sequences and user functions that a stored expression
+// uses. Calls are matched by name, so a function that has overloads is not found.
+func (c *Catalog) objectsOf(expression string) (sequences, functions []uint32) {
+	sequenceNames, functionNames := plan.ReferencedObjects(expression)
+	for _, name := range sequenceNames {
+		if oid, ok := c.LookupRegclass(nil, name); ok && !slices.Contains(sequences, oid) {
+			sequences = append(sequences, oid)
 		}
 	}
-	return out
+	for _, parts := range functionNames {
+		name := parts[len(parts)-1]
+		candidates := slices.DeleteFunc(slices.Clone(c.snapshot().functions[strings.ToLower(name)]), func(o *object) bool {
+			return len(parts) > 1 && o.space != parts[len(parts)-2]
+		})
+		if len(candidates) == 1 && (len(parts) > 1 || len(fn.Overloads(name)) == 0) {
+			functions = append(functions, tableOID(candidates[0].Id))
+		}
+	}
+	return sequences, functions
+}
+
+// ExpressionUse is a stored expression that depends on a sequence or a function.
+type ExpressionUse struct {
+	Table       string // raw name
+	Description string // for example "constraint c on table t"
+}
+
+// ExpressionUses returns the stored expressions of tables by the object ids of the sequences and
+// functions that they use.
+func (c *Catalog) ExpressionUses() map[uint32][]ExpressionUse {
+	uses := map[uint32][]ExpressionUse{}
+	for _, e := range c.snapshot().entries {
+		add := func(what string, expressions ...string) {
+			for _, text := range expressions {
+				sequences, functions := c.objectsOf(text)
+				for _, oid := range append(sequences, functions...) {
+					uses[oid] = append(uses[oid], ExpressionUse{e.table.Name, what + " table " + e.name})
+				}
+			}
+		}
+		s := e.table.Schema
+		for i := range s.Fields {
+			switch f := &s.Fields[i]; {
+			case ddl.Generated(f):
+				add("column "+f.Name+" of", f.Computed)
+			case f.Computed != "":
+				add("default value for column "+f.Name+" of", f.Computed)
+			}
+		}
+		for _, k := range s.Checks {
+			add("constraint "+k.Name+" on", k.Expression)
+		}
+		for _, x := range s.UniqueIndexes {
+			add("index "+x.Name+" on", x.Expressions()...)
+		}
+	}
+	return uses
 }

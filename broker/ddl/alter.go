@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Alter carries out one command of ALTER TABLE.
@@ -30,7 +31,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 				f.Default, f.HasDefault, f.Computed = "", false, ""
 				return nil
 			}
-			return setDefault(f, c.Def)
+			return t.setDefault(f, c.Def)
 		})
 	case pg.AlterTableType_AT_SetNotNull:
 		return t.column(c, func(f *schema.Field) error {
@@ -84,8 +85,10 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
 		pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity:
 		return sqlerr.Unsupported("OWNER TO or ROW LEVEL SECURITY beside other changes of a table").WithHint("Give it a statement of its own.")
+	case pg.AlterTableType_AT_SetOptions, pg.AlterTableType_AT_ResetOptions:
+		return t.column(c, func(*schema.Field) error { return t.ignoreOptions(c.Def.GetList().GetItems(), columnParameters) })
 	case pg.AlterTableType_AT_SetStatistics, pg.AlterTableType_AT_SetStorage, pg.AlterTableType_AT_ClusterOn, pg.AlterTableType_AT_ReplicaIdentity,
-		pg.AlterTableType_AT_DropCluster, pg.AlterTableType_AT_SetCompression, pg.AlterTableType_AT_SetOptions, pg.AlterTableType_AT_ResetOptions,
+		pg.AlterTableType_AT_DropCluster, pg.AlterTableType_AT_SetCompression,
 		pg.AlterTableType_AT_SetLogged, pg.AlterTableType_AT_SetUnLogged, pg.AlterTableType_AT_SetTableSpace, pg.AlterTableType_AT_SetAccessMethod,
 		pg.AlterTableType_AT_DropOids, pg.AlterTableType_AT_EnableTrigAll, pg.AlterTableType_AT_DisableTrigAll,
 		pg.AlterTableType_AT_EnableTrigUser, pg.AlterTableType_AT_DisableTrigUser:
@@ -104,9 +107,31 @@ type Proof struct {
 // Quote writes a name as SQL.
 func Quote(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
+// prove has a CHECK constraint validated before the change, unless Rechecks covers it.
 func (t *Table) prove(k schema.Check) {
-	t.Prove = append(t.Prove, Proof{Wrong: "NOT (" + k.Expression + ")", Err: sqlerr.New(sqlerr.CheckViolation,
-		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)})
+	if !t.usesChangedColumn(k) {
+		t.Prove = append(t.Prove, t.proofOf(k))
+	}
+}
+
+func (t *Table) usesChangedColumn(k schema.Check) bool {
+	return slices.ContainsFunc(t.changed, func(column string) bool { return plan.ReferencesColumn(column, k.Expression) })
+}
+
+func (t *Table) proofOf(k schema.Check) Proof {
+	return Proof{Wrong: "NOT (" + k.Expression + ")", Err: sqlerr.New(sqlerr.CheckViolation,
+		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
+}
+
+// Rechecks returns the CHECK constraints to validate after the change, because one of their columns
+// is new or has another type.
+func (t *Table) Rechecks() (proofs []Proof) {
+	for _, k := range t.Schema.Checks {
+		if t.usesChangedColumn(k) {
+			proofs = append(proofs, t.proofOf(k))
+		}
+	}
+	return proofs
 }
 
 // addConstraint adds a constraint of the table, which its rows fulfil unless it is NOT VALID.
@@ -173,8 +198,13 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	if t.Schema.Index(def.Colname) >= 0 {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", def.Colname, t.Schema.Name)
 	}
+	checks := len(t.Schema.Checks)
 	if err := t.Add(def); err != nil {
 		return err
+	}
+	t.changed = append(t.changed, def.Colname)
+	for _, k := range t.Schema.Checks[checks:] {
+		t.prove(k)
 	}
 	if err := t.checkNames(); err != nil {
 		return err
@@ -227,7 +257,7 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 func (t *Table) remove(i int) {
 	name := t.Schema.Fields[i].Name
 	t.Schema.Fields = slices.Delete(t.Schema.Fields, i, i+1)
-	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return k.About(name) })
+	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return plan.ReferencesColumn(name, k.Expression) })
 	t.forgetKeys(name)
 	t.forget(name)
 }
@@ -250,14 +280,22 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 			return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used by a generated column")
 		}
 		next := *f
-		var err error
-		if next.Type, err = t.typeOf(def); err != nil {
+		if err := t.setType(&next, def); err != nil {
 			return err
 		}
-		err = schema.CheckField(f, &next)
-		if err == nil && (def.RawDefault == nil || t.isSame(def.RawDefault, f.Name)) {
-			f.Type = next.Type
+		if next.Type.ID != f.Type.ID || def.RawDefault != nil {
+			t.changed = append(t.changed, f.Name)
+		}
+		err := schema.CheckField(f, &next)
+		if err == nil && (def.RawDefault == nil || t.isSame(def.RawDefault, f.Name, next.Type)) {
+			*f = next
 			return nil
+		}
+		if t.config["temporalConfig"] != nil {
+			// The converted values would form a new column, which is NULL in every earlier commit.
+			return sqlerr.Unsupported("a type change that rewrites a column of a temporal table").
+				WithDetail("The history of column %q cannot be converted.", f.Name).
+				WithHint("Add a column of the new type and fill it with UPDATE.")
 		}
 		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
 			return sqlerr.New(sqlerr.DatatypeMismatch, "column %q cannot be of type %s: %w", f.Name, next.Type, errors.Join(err)).
@@ -278,13 +316,19 @@ type Rewrite struct {
 }
 
 func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
-	x := Rewrite{Column: f.Name, Next: f.Name + "__next", Using: Quote(f.Name) + "::" + next.Type.String()}
+	x, source := Rewrite{Column: f.Name, Next: f.Name + "__next"}, Quote(f.Name)
+	for slices.ContainsFunc(t.Schema.Fields, func(other schema.Field) bool { return strings.EqualFold(other.Name, x.Next) }) {
+		x.Next += "_"
+	}
 	if using != nil {
-		text, err := ExpressionText(using)
-		if err != nil {
+		var err error
+		if source, err = t.storedText(using, "transform expression"); err != nil {
 			return err
 		}
-		x.Using = "(" + text + ")::" + next.Type.String()
+	}
+	x.Using = "(" + source + ")::" + unbounded(next.Type).String()
+	if next.Type != f.Type || next.TimeDigits() != f.TimeDigits() {
+		t.changed = append(t.changed, f.Name)
 	}
 	if next.HasDefault {
 		if _, err := fn.ParseText(&fn.Context{}, []byte(next.Default), next.Type); err != nil {
@@ -297,6 +341,18 @@ func (t *Table) rewrite(f, next *schema.Field, using *pg.Node) error {
 	return t.checkNames()
 }
 
+// unbounded returns a string type without its length. A cast to varchar(n) truncates silently,
+// whereas the assignment that follows the cast rejects a value that is too long.
+func unbounded(typ schema.Type) schema.Type {
+	switch typ.ID {
+	case schema.TypeVarchar, schema.TypeChar:
+		typ.ID, typ.Length = schema.TypeText, 0
+	case schema.TypeBit, schema.TypeVarbit:
+		typ.ID, typ.Length = schema.TypeVarbit, 0
+	}
+	return typ
+}
+
 // Replace ends a rewrite: the new column is called like the old one, which goes.
 func (t *Table) Replace(x Rewrite) {
 	i := t.Schema.Index(x.Column)
@@ -305,9 +361,13 @@ func (t *Table) Replace(x Rewrite) {
 	t.Renamed[x.Column] = x.Next
 }
 
-// isSame tells whether an expression is a column, or a cast of it: what ALTER … TYPE does anyway.
-func (t *Table) isSame(n *pg.Node, column string) bool {
+// isSame reports whether an expression is the column itself or a cast of the column to its new
+// type, which is what ALTER … TYPE does without USING.
+func (t *Table) isSame(n *pg.Node, column string, typ schema.Type) bool {
 	if c := n.GetTypeCast(); c != nil {
+		if to, err := plan.TypeOf(c.TypeName, fn.Postgres); err != nil || to != typ {
+			return false
+		}
 		n = c.Arg
 	}
 	fields := n.GetColumnRef().GetFields()
@@ -328,19 +388,20 @@ func (t *Table) RenameColumn(old, now string) error {
 	if at := t.Schema.Index(now); at >= 0 && at != i {
 		return sqlerr.New(sqlerr.DuplicateColumn, "column %q of relation %q already exists", now, t.Schema.Name)
 	}
-	t.renameInGenerated(i, now)
-	t.Schema.Rename(i, now)
+	if err := t.Schema.Rename(i, now, plan.RenameColumns); err != nil {
+		return err
+	}
 	if err := t.checkNames(); err != nil {
 		return err
 	}
 	t.Renamed[now] = was
-	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameInConfig(doc, was, now) })
+	return t.editConfig(func(doc []byte) ([]byte, error) { return schema.RenameInConfig(doc, was, now, plan.RenameColumns) })
 }
 
 // reset takes options back to what they are without having been set.
 func (t *Table) reset(list []*pg.Node) error {
 	for _, n := range list {
-		name := strings.ToLower(n.GetDefElem().Defname)
+		name := optionName(n.GetDefElem())
 		var err error
 		switch name {
 		case "retention", "tiers", "inverted", "range", "bloom", "json_index", "text_index", "no_dictionary", "sorted_by", "encryption", "encryption_key", "kms_key":

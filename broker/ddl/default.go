@@ -1,23 +1,26 @@
 package ddl
 
 import (
+	"context"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // setDefault gives a column a default. NULL takes it away.
-func setDefault(f *schema.Field, n *pg.Node) error {
+func (t *Table) setDefault(f *schema.Field, n *pg.Node) error {
 	f.Default, f.HasDefault, f.Computed = "", false, ""
-	text, null, ok := constant(n)
+	text, null, ok := constant(n, f.Type)
 	if !ok {
 		var err error
-		f.Computed, err = ExpressionText(n)
+		f.Computed, err = t.storedText(n, "DEFAULT expression")
 		return err
 	}
 	if null {
@@ -35,20 +38,44 @@ func setDefault(f *schema.Field, n *pg.Node) error {
 	return nil
 }
 
-// constant returns the text of a constant, also of a cast or negative one.
-func constant(n *pg.Node) (text string, null, ok bool) {
+// constant returns the text of a literal default for a column of type typ. A cast of the literal
+// counts only if omitting the cast gives the same value.
+func constant(n *pg.Node, typ schema.Type) (text string, null, ok bool) {
 	switch e := n.GetNode().(type) {
 	case *pg.Node_AConst:
 		return sql.ConstText(e.AConst), e.AConst.Isnull, true
 	case *pg.Node_TypeCast:
-		return constant(e.TypeCast.Arg)
+		text, null, ok = constant(e.TypeCast.Arg, typ)
+		return text, null, ok && (null || redundantCast(text, e.TypeCast.TypeName, typ))
 	case *pg.Node_AExpr:
 		if e.AExpr.Lexpr == nil && e.AExpr.Name[0].GetString_().GetSval() == "-" {
-			text, null, ok = constant(e.AExpr.Rexpr)
-			return "-" + text, null, ok
+			text, null, ok = constant(e.AExpr.Rexpr, typ)
+			return "-" + text, null, ok && typ.IsNumeric() && !strings.HasPrefix(text, "-")
 		}
 	}
 	return "", false, false
+}
+
+// redundantCast reports whether a literal has the same value in a column of type typ with and
+// without a cast.
+func redundantCast(literal string, cast *pg.TypeName, typ schema.Type) bool {
+	via, err := plan.TypeOf(cast, fn.Postgres)
+	if err != nil {
+		return false
+	}
+	if via.ID == typ.ID && via.Typmod() < 0 {
+		return true
+	}
+	ctx := &fn.Context{Context: context.Background()}
+	v, err := fn.CastValue(ctx, column.BytesValue(schema.Text, []byte(literal)), via)
+	if err == nil {
+		v, err = fn.CastValue(ctx, v, typ)
+	}
+	if err != nil {
+		return false
+	}
+	direct, err := fn.ParseText(ctx, []byte(literal), typ)
+	return err == nil && fn.FormatValue(ctx, v) == fn.FormatValue(ctx, direct)
 }
 
 // ExpressionText writes an expression as SQL.
@@ -97,7 +124,7 @@ var identities = map[string]string{"a": "always", "d": "default"}
 
 // check adds a CHECK constraint, of one column where f is not nil.
 func (t *Table) check(c *pg.Constraint) error {
-	text, err := ExpressionText(c.RawExpr)
+	text, err := t.storedText(c.RawExpr, "check constraint")
 	if err != nil {
 		return err
 	}
@@ -115,14 +142,8 @@ func (t *Table) check(c *pg.Constraint) error {
 // checkName makes up a name as PostgreSQL does: with the column, if it is about one.
 func (t *Table) checkName(k *schema.Check) string {
 	about := ""
-	for i := range t.Schema.Fields {
-		if name := t.Schema.Fields[i].Name; k.About(name) {
-			if about != "" {
-				about = ""
-				break
-			}
-			about = name + "_"
-		}
+	if fields := plan.ReferencedFields(t.Schema, k.Expression); len(fields) == 1 {
+		about = t.Schema.Fields[fields[0]].Name + "_"
 	}
 	return t.freeName(about + "check")
 }

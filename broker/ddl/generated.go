@@ -1,15 +1,11 @@
 package ddl
 
 import (
-	"regexp"
-	"slices"
-	"strings"
-
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // generated is schema.Field.Identity of a column that is GENERATED ALWAYS AS (expression) STORED; its Computed is the
@@ -25,33 +21,15 @@ func (t *Table) generate(f *schema.Field, c *pg.Constraint) error {
 	if f.HasDefault || f.Computed != "" {
 		return sqlerr.New(sqlerr.SyntaxError, "both default and generation expression specified for column %q of table %q", f.Name, t.Schema.Name).At(loc)
 	}
-	text, err := ExpressionText(c.RawExpr)
+	text, err := t.storedText(c.RawExpr, "column generation expression")
 	if err != nil {
 		return err
 	}
-	if name := changing(text); name != "" {
-		return sqlerr.New("42P17", "generation expression is not immutable").WithDetail("%s may have another value later.", name).At(loc)
+	if name := mutableCall(c.RawExpr); name != "" {
+		return MutableGeneration(name).At(loc)
 	}
 	f.Identity, f.Computed = generated, text
 	return nil
-}
-
-// calls finds what an expression calls, and the times that are written without brackets.
-var calls = regexp.MustCompile(`(?i)'(?:[^']|'')*'|"(?:[^"]|"")*"|\b(?:current_\w+|localtime\w*|session_user)\b|[\pL_][\pL\pN_$]*\(`)
-
-// changing returns what an expression calls that has no fixed value, "" for nothing.
-func changing(text string) string {
-	for _, word := range calls.FindAllString(text, -1) {
-		name, call := strings.CutSuffix(strings.ToLower(word), "(")
-		if name[0] == '\'' || name[0] == '"' {
-			continue
-		}
-		list := fn.Overloads(name)
-		if !call || len(list) > 0 && !slices.ContainsFunc(list, func(f *fn.Func) bool { return f.Volatility == fn.Immutable }) {
-			return name
-		}
-	}
-	return ""
 }
 
 // checkGenerated refuses generated columns that are computed of each other.
@@ -61,8 +39,8 @@ func (t *Table) checkGenerated() error {
 		if !Generated(f) {
 			continue
 		}
-		for k := range t.Schema.Fields {
-			if other := &t.Schema.Fields[k]; Generated(other) && DependsOn(f, other.Name) {
+		for _, k := range plan.ReferencedFields(t.Schema, f.Computed) {
+			if other := &t.Schema.Fields[k]; Generated(other) {
 				return sqlerr.New("42P17", "cannot use generated column %q in column generation expression", other.Name)
 			}
 		}
@@ -72,20 +50,7 @@ func (t *Table) checkGenerated() error {
 
 // DependsOn tells whether a generated column is computed of another one.
 func DependsOn(f *schema.Field, column string) bool {
-	return Generated(f) && (&schema.Check{Expression: f.Computed}).About(column)
-}
-
-// renameInGenerated gives a column another name where others are computed of it.
-func (t *Table) renameInGenerated(i int, now string) {
-	for k := range t.Schema.Fields {
-		f := &t.Schema.Fields[k]
-		if !DependsOn(f, t.Schema.Fields[i].Name) {
-			continue
-		}
-		own := &schema.Schema{Fields: []schema.Field{{Name: t.Schema.Fields[i].Name}}, Checks: []schema.Check{{Expression: f.Computed}}}
-		own.Rename(0, now)
-		f.Computed = own.Checks[0].Expression
-	}
+	return Generated(f) && plan.ReferencesColumn(column, f.Computed)
 }
 
 // dropGenerated drops the generated columns that a column is needed for, or refuses to.

@@ -85,7 +85,10 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 		return nil, sqlerr.Unsupported("UNIQUE NULLS NOT DISTINCT")
 	}
 	out := &Index{Method: x.AccessMethod, Unique: x.Unique}
-	special, err := specialIndex(x, name)
+	if err := t.ignoreOptions(x.Options, indexStorageParameters); err != nil {
+		return nil, err
+	}
+	special, err := t.specialIndex(x, name)
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +149,17 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	if x.Unique && f.Type.Kind() == schema.KindInterval {
 		return nil // intervals are not ordered as they are stored: keys are found by looking
 	}
+	if !f.Type.AllowsDictionary() && strings.EqualFold(x.Method, "btree") {
+		t.noticeScanned(f)
+		return nil
+	}
 	t.addToList(key, f.Name)
 	return nil
+}
+
+// noticeScanned reports that an index was accepted for a column that segments cannot index.
+func (t *Table) noticeScanned(f *schema.Field) {
+	t.notice("queries scan column " + f.Name + ": values of type " + f.Type.String() + " cannot be indexed")
 }
 
 func noMethod(name string) error {

@@ -2,12 +2,12 @@ package ddl
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Indexes belong to columns. A condition on an expression over a single column is evaluated once for each of its
@@ -15,13 +15,22 @@ import (
 // becomes. One of some rows is one of all.
 
 // specialIndex reads an index of expressions or of some rows; nil for any other.
-func specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
+func (t *Table) specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
 	if x.WhereClause == nil && !slices.ContainsFunc(x.IndexParams, func(n *pg.Node) bool { return n.GetIndexElem().Expr != nil }) {
 		return nil, nil
 	}
 	out := &schema.UniqueIndex{Name: name}
 	for _, n := range x.IndexParams {
-		part, err := KeyPart(n.GetIndexElem())
+		e := n.GetIndexElem()
+		if e.Expr == nil {
+			i, err := t.Find(e.Name)
+			if err != nil {
+				return nil, err
+			}
+			out.Parts = append(out.Parts, Quote(t.Schema.Fields[i].Name))
+			continue
+		}
+		part, err := t.indexText(e.Expr)
 		if err != nil {
 			return nil, err
 		}
@@ -29,7 +38,7 @@ func specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
 	}
 	var err error
 	if x.WhereClause != nil {
-		out.Where, err = ExpressionText(x.WhereClause)
+		out.Where, err = t.indexText(x.WhereClause)
 	}
 	return out, err
 }
@@ -37,10 +46,8 @@ func specialIndex(x *pg.IndexStmt, name string) (*schema.UniqueIndex, error) {
 // describe keeps what an index is of, and which columns that names.
 func (x *Index) describe(s *schema.Schema, special *schema.UniqueIndex) {
 	x.Parts, x.Where, x.Names = special.Parts, special.Where, map[string]uint32{}
-	for i := range s.Fields {
-		if f := &s.Fields[i]; special.About(f.Name) {
-			x.Names[f.Name] = f.ID
-		}
+	for _, i := range plan.ReferencedFields(s, special.Expressions()...) {
+		x.Names[s.Fields[i].Name] = s.Fields[i].ID
 	}
 }
 
@@ -50,21 +57,23 @@ func (x *Index) Special(s *schema.Schema, name string) *schema.UniqueIndex {
 	if len(x.Parts) == 0 {
 		return nil
 	}
-	then := &schema.Schema{UniqueIndexes: []schema.UniqueIndex{{Name: name, Parts: x.Parts, Where: x.Where}}}
-	var now []string
+	names := map[string]string{}
 	for was, id := range x.Names {
 		if at := s.IndexID(id); at >= 0 && s.Fields[at].Name != was {
-			then.Fields = append(then.Fields, schema.Field{Name: was})
-			now = append(now, s.Fields[at].Name)
+			names[was] = s.Fields[at].Name
 		}
 	}
-	for i := range now { // by way of names that nobody has, as two columns may have changed places
-		then.Rename(i, "~"+strconv.Itoa(i))
+	rename := func(text string) string {
+		if renamed, err := plan.RenameColumns(text, schema.ColumnExpression, names); err == nil {
+			return renamed
+		}
+		return text // An absent predicate does not parse. Everything else did when it was stored.
 	}
-	for i, name := range now {
-		then.Rename(i, name)
+	out := &schema.UniqueIndex{Name: name, Where: rename(x.Where)}
+	for _, part := range x.Parts {
+		out.Parts = append(out.Parts, rename(part))
 	}
-	return &then.UniqueIndexes[0]
+	return out
 }
 
 // Lost tells whether a column of the index is gone, with which PostgreSQL drops it.
@@ -101,23 +110,17 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 
 // serve gives the only column of an expression the index by which its rows are found.
 func (t *Table) serve(x *Index, part string) error {
-	special, at := schema.UniqueIndex{Parts: []string{part}}, -1
-	for i := range t.Schema.Fields {
-		switch about := special.About(t.Schema.Fields[i].Name); {
-		case about && at >= 0:
-			t.notice("queries compute " + part + " for each row: it depends on several columns, and indexes belong to single ones")
-			return nil
-		case about:
-			at = i
-		}
+	fields := plan.ReferencedFields(t.Schema, part)
+	if len(fields) > 1 {
+		t.notice("queries compute " + part + " for each row: it depends on several columns, and indexes belong to single ones")
 	}
-	if at < 0 {
-		return nil // who reads the expression says what is wrong
+	if len(fields) != 1 {
+		return nil // The session rejects an expression without columns when it binds the expression.
 	}
 	if indexKeys[methodFor(x.Method, schema.Text)] == "" {
 		return noMethod(x.Method)
 	}
-	f, key := &t.Schema.Fields[at], "invertedIndexColumns"
+	f, key := &t.Schema.Fields[fields[0]], "invertedIndexColumns"
 	switch {
 	case f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB:
 		key = "jsonIndexColumns"
@@ -125,6 +128,10 @@ func (t *Table) serve(x *Index, part string) error {
 		key = "rangeIndexColumns"
 	}
 	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
+	if !f.Type.AllowsDictionary() {
+		t.noticeScanned(f)
+		return nil
+	}
 	t.addToList(key, f.Name)
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // Keys returns by what no two rows of the table may be alike.
@@ -167,14 +168,14 @@ func (t *Table) forgetKeys(column string) {
 		delete(t.config, "uniqueKey")
 	}
 	s.Uniques = slices.DeleteFunc(slices.Clone(s.Uniques), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) })
-	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool { return x.About(column) })
+	s.UniqueIndexes = slices.DeleteFunc(slices.Clone(s.UniqueIndexes), func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) })
 	s.ForeignKeys = slices.DeleteFunc(slices.Clone(s.ForeignKeys), func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 
 // keyed tells whether a column is a part of a key.
 func (t *Table) keyed(column string) bool {
 	return slices.ContainsFunc(t.Keys(), func(u schema.Unique) bool { return slices.Contains(u.Columns, column) }) ||
-		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return x.About(column) }) ||
+		slices.ContainsFunc(t.Schema.UniqueIndexes, func(x schema.UniqueIndex) bool { return plan.ReferencesColumn(column, x.Expressions()...) }) ||
 		slices.ContainsFunc(t.Schema.ForeignKeys, func(f schema.ForeignKey) bool { return slices.Contains(f.Columns, column) })
 }
 

@@ -147,10 +147,79 @@ func merge(into, patch map[string]any) {
 	}
 }
 
-// storage are parameters of PostgreSQL that have nothing to act on here.
+// PostgreSQL's storage parameters have nothing to act on here. They are accepted with a notice, so
+// that schemas written for PostgreSQL load.
+var (
+	tableStorageParameters = []string{
+		"fillfactor", "parallel_workers", "oids", "user_catalog_table", "toast_tuple_target", "log_autovacuum_min_duration",
+		"vacuum_index_cleanup", "vacuum_truncate", "autovacuum_enabled",
+		"autovacuum_vacuum_threshold", "autovacuum_vacuum_max_threshold", "autovacuum_vacuum_scale_factor",
+		"autovacuum_vacuum_insert_threshold", "autovacuum_vacuum_insert_scale_factor",
+		"autovacuum_analyze_threshold", "autovacuum_analyze_scale_factor", "autovacuum_vacuum_cost_delay", "autovacuum_vacuum_cost_limit",
+		"autovacuum_freeze_min_age", "autovacuum_freeze_max_age", "autovacuum_freeze_table_age",
+		"autovacuum_multixact_freeze_min_age", "autovacuum_multixact_freeze_max_age", "autovacuum_multixact_freeze_table_age",
+	}
+	indexStorageParameters = []string{
+		"fillfactor", "deduplicate_items", "buffering", "fastupdate", "gin_pending_list_limit", "pages_per_range", "autosummarize",
+	}
+	columnParameters = []string{"n_distinct", "n_distinct_inherited"}
+)
+
 func isStorageParameter(name string) bool {
-	return name == "fillfactor" || name == "parallel_workers" || name == "oids" || name == "user_catalog_table" ||
-		strings.HasPrefix(name, "autovacuum_") || strings.HasPrefix(name, "toast") || strings.HasPrefix(name, "log_autovacuum")
+	return slices.Contains(tableStorageParameters, strings.TrimPrefix(name, "toast."))
+}
+
+// ignoreOptions accepts the known options with a notice and rejects all others.
+func (t *Table) ignoreOptions(list []*pg.Node, known []string) error {
+	for _, n := range list {
+		name := optionName(n.GetDefElem())
+		if !slices.Contains(known, name) {
+			return unrecognized(name)
+		}
+		t.notice(fmt.Sprintf("the option %s has no effect", name))
+	}
+	return nil
+}
+
+func unrecognized(option string) *sqlerr.Error {
+	return sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", option)
+}
+
+// optionName returns the qualified name of an option. A quoted name with dots is a key of
+// streamConfigs and keeps its case.
+func optionName(d *pg.DefElem) string {
+	name := d.Defname
+	if !strings.Contains(name, ".") {
+		name = strings.ToLower(name)
+	}
+	if d.Defnamespace != "" {
+		name = strings.ToLower(d.Defnamespace) + "." + name
+	}
+	return name
+}
+
+// CheckStreamOptions rejects stream options that nothing reads. known reports whether the stream's
+// source reads a property. Keys that come from a JSON config are not checked: as in Pinot, an
+// unknown one only causes a warning.
+func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key string) bool) error {
+	if len(t.streamOptions) == 0 {
+		return nil
+	}
+	doc, err := json.Marshal(t.config)
+	if err != nil {
+		return err
+	}
+	cfg, _, _, _, err := schema.ParsePinotTable(doc)
+	if err != nil || cfg.Stream == nil {
+		return nil //nolint:nilerr // The controller rejects the config and reports all of its errors.
+	}
+	for _, key := range slices.Sorted(maps.Keys(t.streamOptions)) {
+		// Properties holds the keys that the config parser has not consumed itself.
+		if _, left := cfg.Stream.Properties[key]; left && !known(cfg.Stream, key) {
+			return unrecognized(t.streamOptions[key]).WithDetail("A stream of type %s has no such option.", cfg.Stream.Kind)
+		}
+	}
+	return nil
 }
 
 // Set applies options. The kind of the stream comes first: other keys depend on it.
@@ -158,17 +227,11 @@ func (t *Table) Set(list []*pg.Node) error {
 	values := map[string]string{}
 	for _, n := range list {
 		d := n.GetDefElem()
-		name := strings.ToLower(d.Defname)
-		if d.Defnamespace != "" {
-			name = strings.ToLower(d.Defnamespace) + "." + name
-		}
+		name := optionName(d)
 		if _, twice := values[name]; twice {
 			return sqlerr.New(sqlerr.InvalidParameter, "option %q specified more than once", name)
 		}
 		values[name] = OptionText(d.Arg)
-		if strings.Contains(d.Defname, ".") { // a key of streamConfigs as it is
-			values[d.Defname] = values[name]
-		}
 	}
 	first := func(name string) int {
 		return slices.Index([]string{"mode", "stream", "time_column"}, name)
@@ -195,14 +258,13 @@ func (t *Table) setOption(name, value string) error {
 		return t.setStreamKey(key, value)
 	}
 	if strings.HasPrefix(name, "realtime.") || strings.HasPrefix(name, "alluvium.") {
-		t.streams()[name] = value
-		return nil
+		return t.setStreamProperty(name, name, value)
 	}
 	if isStorageParameter(name) {
 		t.notice(fmt.Sprintf("the option %s has no effect", name))
 		return nil
 	}
-	e := sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", name)
+	e := unrecognized(name)
 	known := slices.Sorted(maps.Keys(options))
 	if near, ok := sqlerr.Nearest(name, known); ok {
 		return e.WithHint("Did you mean %q?", near)
@@ -352,15 +414,23 @@ func (t *Table) replaces() bool {
 }
 
 func (t *Table) setStreamKey(key, value string) error {
-	kind, _ := t.streams()["streamType"].(string)
-	if kind == "" {
-		return sqlerr.New(sqlerr.InvalidParameter, "option %q needs stream = 'kafka', 'kinesis' or 's3' beside it", "stream."+key)
-	}
+	option := "stream." + key
 	if long, ok := streamOptions[key]; ok {
-		t.streams()[strings.Replace(long, "KIND", kind, 1)] = value
-		return nil
+		kind, _ := t.streams()["streamType"].(string)
+		return t.setStreamProperty(option, strings.Replace(long, "KIND", kind, 1), value)
 	}
-	t.streams()["stream."+key] = value
+	return t.setStreamProperty(option, option, value)
+}
+
+// setStreamProperty sets a key of streamConfigs on behalf of an option.
+func (t *Table) setStreamProperty(option, key, value string) error {
+	if kind, _ := t.streams()["streamType"].(string); kind == "" {
+		return sqlerr.New(sqlerr.InvalidParameter, "option %q needs stream = 'kafka', 'kinesis' or 's3' beside it", option)
+	}
+	if t.streamOptions == nil {
+		t.streamOptions = map[string]string{}
+	}
+	t.streams()[key], t.streamOptions[key] = value, option
 	return nil
 }
 

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 const starTrees = "starTreeIndexConfigs"
@@ -74,10 +74,11 @@ func sameDocument(want any) func(any) bool {
 
 // mentions tells whether a star-tree has a column in it.
 func mentions(tree any, column string) bool {
-	const marker = "column~that~goes"
 	doc, err := json.Marshal(map[string]any{"tableIndexConfig": map[string]any{starTrees: []any{tree}}})
-	if err == nil {
-		doc, err = schema.RenameInConfig(doc, column, marker)
+	if err != nil {
+		return false
 	}
-	return err == nil && strings.Contains(string(doc), marker)
+	// Renaming the column changes the document if and only if the tree refers to the column.
+	renamed, err := schema.RenameInConfig(doc, column, column+"_", plan.RenameColumns)
+	return err == nil && !bytes.Equal(renamed, doc)
 }

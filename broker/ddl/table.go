@@ -5,10 +5,12 @@ package ddl
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -39,6 +41,10 @@ type Table struct {
 
 	config map[string]any
 	old    bool // it exists
+	// changed names the columns that are new, or whose values or operators changed with their type.
+	changed []string
+	// streamOptions maps the keys of streamConfigs that options have set to the options' names.
+	streamOptions map[string]string
 }
 
 // New returns a table without columns.
@@ -55,6 +61,10 @@ func Open(t *schema.Table) (*Table, error) {
 	s.Fields, s.PrimaryKey, s.Checks = slices.Clone(s.Fields), slices.Clone(s.PrimaryKey), slices.Clone(s.Checks)
 	s.Uniques, s.UniqueIndexes, s.ForeignKeys = slices.Clone(s.Uniques), slices.Clone(s.UniqueIndexes), slices.Clone(s.ForeignKeys)
 	out := &Table{Schema: &s, Type: t.Type, Renamed: map[string]string{}, old: true}
+	if len(t.Config.Raw) == 0 { // A temporary table has no config document.
+		out.config = map[string]any{"uniqueKey": t.Config.UniqueKey}
+		return out, nil
+	}
 	d := json.NewDecoder(strings.NewReader(string(t.Config.Raw)))
 	d.UseNumber()
 	return out, d.Decode(&out.config)
@@ -194,7 +204,7 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 	const constraints, defaults, generatedToo, all = 1 << 2, 1 << 3, 1 << 4, 0x7fffffff // CREATE_TABLE_LIKE_…
 	for i := range from.Schema.Fields {
 		f := from.Schema.Fields[i]
-		field := schema.Field{Name: f.Name, Type: f.Type, NotNull: f.NotNull, MaxLength: f.MaxLength}
+		field := schema.Field{Name: f.Name, Type: f.Type, NotNull: f.NotNull, MaxLength: f.MaxLength, TimePrecision: f.TimePrecision, HasTimePrecision: f.HasTimePrecision}
 		if l.Options&defaults != 0 && !Generated(&f) || l.Options&generatedToo != 0 && Generated(&f) {
 			field.Default, field.HasDefault, field.Computed = f.Default, f.HasDefault, f.Computed
 		}
@@ -215,14 +225,14 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 // Add appends a column.
 func (t *Table) Add(c *pg.ColumnDef) error {
 	loc := int(c.Location)
-	typ, err := t.typeOf(c)
-	if err != nil {
+	field := schema.Field{Name: c.Colname, NotNull: c.IsNotNull}
+	if err := t.setType(&field, c); err != nil {
 		return err
 	}
 	if c.Colname == "" || len(c.Colname) > 63*4 {
 		return sqlerr.New(invalidName, "a column needs a name of at most 252 bytes").At(loc)
 	}
-	t.Schema.Fields = append(t.Schema.Fields, schema.Field{Name: c.Colname, Type: typ, NotNull: c.IsNotNull})
+	t.Schema.Fields = append(t.Schema.Fields, field)
 	f := &t.Schema.Fields[len(t.Schema.Fields)-1]
 	if isSerial(c.TypeName) {
 		if err := t.number(f, nil); err != nil {
@@ -240,13 +250,46 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 		}
 	}
 	if c.RawDefault != nil {
-		return setDefault(f, c.RawDefault)
+		return t.setDefault(f, c.RawDefault)
 	}
 	return nil
 }
 
 func collationName(c *pg.CollateClause) string {
 	return c.Collname[len(c.Collname)-1].GetString_().GetSval()
+}
+
+// setType gives a field the type of a column definition, including a time precision.
+func (t *Table) setType(f *schema.Field, c *pg.ColumnDef) (err error) {
+	f.TimePrecision, f.HasTimePrecision = 0, false
+	if !declaresTimePrecision(c.TypeName) {
+		f.Type, err = t.typeOf(c)
+		return err
+	}
+	loc, digits := int(c.TypeName.Location), c.TypeName.Typmods[0].GetAConst().GetIval()
+	plain := proto.Clone(c).(*pg.ColumnDef)
+	plain.TypeName.Typmods = nil
+	switch f.Type, err = t.typeOf(plain); {
+	case err != nil:
+		return err
+	case len(c.TypeName.Typmods) > 1 || digits == nil || digits.Ival < 0:
+		return sqlerr.New(sqlerr.InvalidParameter, "invalid type modifier").At(loc)
+	case !f.Type.TakesTimePrecision():
+		return sqlerr.Unsupported("a precision of times in arrays of several dimensions").At(loc)
+	case digits.Ival > schema.MaxTimePrecision:
+		t.notice(fmt.Sprintf("precision of column %s reduced to maximum allowed, %d", f.Name, schema.MaxTimePrecision))
+	}
+	f.TimePrecision, f.HasTimePrecision = uint8(min(digits.Ival, schema.MaxTimePrecision)), true
+	return nil
+}
+
+// declaresTimePrecision reports whether a type name has the form timestamp(3) or time(0).
+func declaresTimePrecision(name *pg.TypeName) bool {
+	if len(name.GetTypmods()) == 0 {
+		return false
+	}
+	typ, ok := fn.ParseTypeName(name.Names[len(name.Names)-1].GetString_().GetSval())
+	return ok && typ.TakesTimePrecision()
 }
 
 func (t *Table) typeOf(c *pg.ColumnDef) (schema.Type, error) {
@@ -273,6 +316,9 @@ func (t *Table) typeOf(c *pg.ColumnDef) (schema.Type, error) {
 func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, error) {
 	more := typ.More
 	typ.More = 0
+	if typ.ID == schema.TypeChar {
+		typ.ID = schema.TypeVarchar
+	}
 	typ, err := t.stored(column, typ, loc)
 	switch {
 	case err != nil:
@@ -316,6 +362,9 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 		}
 		return typ, sqlerr.Unsupported("a numeric column of more than 38 digits").At(loc).WithHint("numeric without a precision keeps them.")
 	case schema.TypeChar:
+		if typ.Length > 0 {
+			return typ, nil
+		}
 		t.notice("column " + column + " is varchar: values are not filled up with blanks")
 		typ.ID = schema.TypeVarchar
 	case schema.TypeName, schema.TypeUnknown, schema.TypeInternalChar, schema.TypeRegclass, schema.TypeRegtype:
@@ -342,7 +391,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		}
 		f.NotNull = true
 	case pg.ConstrType_CONSTR_DEFAULT:
-		return setDefault(f, c.RawExpr)
+		return t.setDefault(f, c.RawExpr)
 	case pg.ConstrType_CONSTR_IDENTITY:
 		f.Identity = identities[c.GeneratedWhen]
 		return t.number(f, c.Options)

@@ -9,12 +9,25 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// alterTable carries out ALTER TABLE.
+// alterTable executes ALTER TABLE. Outside a transaction it retries after a conflict with a
+// concurrent writer.
 func (s *Session) alterTable(ctx context.Context, r *Result, p *Prepared) (string, error) {
+	notices := len(r.notices)
+	for attempt := 1; ; attempt++ {
+		tag, err := s.alterTableOnce(ctx, r, p)
+		if sqlerr.Code(err) != sqlerr.SerializationFailure || s.gathers() || attempt == maxInserts {
+			return tag, err
+		}
+		r.notices, r.runner = r.notices[:notices], s.newRunner(r, false)
+	}
+}
+
+func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (string, error) {
 	a := p.stmt.Node.GetAlterTableStmt()
 	tag := "ALTER " + objectName(a.Objtype)
 	k, err := s.knownOr(ctx, r, a.Relation, a.MissingOk)
@@ -27,7 +40,7 @@ func (s *Session) alterTable(ctx context.Context, r *Result, p *Prepared) (strin
 	case aboutAccess(a):
 		return tag, s.alterAccess(ctx, r, k, a)
 	case k.Temporary:
-		return tag, s.alterTemporary(r, k.Raw, a)
+		return tag, s.alterTemporary(ctx, r, k, a)
 	case k.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
 		k = &catalog.Known{ID: k.Store.ID, Raw: k.Store.Name, Table: k.Store}
 	case k.Object != nil:
@@ -53,10 +66,9 @@ func (s *Session) alterTable(ctx context.Context, r *Result, p *Prepared) (strin
 		if err := s.settleReferences(ctx, t, k.Raw); err != nil {
 			return err
 		}
-		_, err := s.readRules(ctx, &schema.Table{Name: k.Raw, Schema: t.Schema, Config: k.Table.Config})
-		return err
+		return s.bindDefinition(ctx, t, k.Table)
 	})
-	written := s.written(k.ID) // before anybody looks at the rows
+	written := s.writtenInSnapshot(k.ID) // before anybody looks at the rows
 	if err == nil {
 		err = s.prove(ctx, k, t.Prove)
 	}
@@ -74,32 +86,77 @@ func (s *Session) alterTable(ctx context.Context, r *Result, p *Prepared) (strin
 	if err := s.keepsPolicies(k, t.Rewrites); err != nil {
 		return tag, err
 	}
+	rewrites := len(t.Fill)+len(t.Rewrites)+len(t.Rechecks()) > 0
+	addsKeys := len(newKeysIn(t, k.Table))+len(t.References) > 0
+	if rewrites || addsKeys || len(t.Prove) > 0 {
+		if err := s.checkSeesAllRows(ctx, k, "ALTER TABLE"); err != nil {
+			return tag, err
+		}
+	}
 	cmds, err := s.withReaders(ctx, r, k, a, cmd)
 	if err != nil {
 		return tag, err
 	}
 	cmds = append(append(cmds, s.idleSequences(k, t)...), lost...)
 	carryOut := func() error {
-		if len(t.Fill)+len(t.Numbered)+len(t.Rewrites) > 0 {
+		if rewrites || len(t.Numbered) > 0 {
 			return s.alterAndFill(ctx, r, k, t, cmds)
 		}
 		return s.define(ctx, r, sqlerr.SerializationFailure, cmds...)
 	}
 	switch {
-	case len(newKeysIn(t, k.Table))+len(t.References) > 0:
+	case addsKeys:
 		return tag, s.addKeys(ctx, r, k.Table, written, t, carryOut)
+	case rewrites || len(t.Prove) > 0 && s.gathers():
+		// A row that another transaction commits before this one was neither converted nor
+		// validated, so the log must reject this commit. A row that is committed later is rejected
+		// because of its schema version.
+		return tag, s.asOne(ctx, func() error {
+			if err := s.change(ctx, Change{Table: k.ID, Keys: &pb.KeyWrites{Written: written, Still: true}}); err != nil {
+				return err
+			}
+			return carryOut()
+		})
 	case len(t.Prove) == 0:
-		return tag, carryOut()
-	case s.gathers(): // rows that others commit before this is must not break it
-		if err := s.change(ctx, Change{Table: k.ID, Keys: &pb.KeyWrites{Written: written, Still: true}}); err != nil {
-			return tag, err
-		}
 		return tag, carryOut()
 	}
 	if err := carryOut(); err != nil {
 		return tag, err
 	}
 	return tag, s.proveAgain(ctx, r, k, t.Prove)
+}
+
+// writtenInSnapshot returns how many committed rows of a table the session's next query sees at
+// least. Under REPEATABLE READ that excludes the rows committed after the snapshot was taken.
+func (s *Session) writtenInSnapshot(table uint32) uint64 {
+	written := s.written(table)
+	if s.tx.reading != nil {
+		if then, fixed := s.tx.reading.Written(table); fixed {
+			return min(written, then)
+		}
+	}
+	return written
+}
+
+// checkSeesAllRows rejects a statement that must convert or validate every row of a table when the
+// session's queries would skip some rows.
+func (s *Session) checkSeesAllRows(ctx context.Context, k *catalog.Known, verb string) error {
+	if err := s.mayReplace(verb); err != nil {
+		return err
+	}
+	o, ok := s.catalog().Protected(catalog.OID(k.ID))
+	if !ok {
+		return nil
+	}
+	filters, err := s.filtersOf(ctx, o)
+	if err != nil {
+		return err
+	}
+	if len(filters) == 0 && s.rights().Rows(o, access.Select) == nil && s.rights().Rows(o, access.Update) == nil {
+		return nil
+	}
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "%s would be affected by row-level security policy for table %q", verb, nameIn(k.Raw)).
+		WithHint("To disable the policy for the table's owner, use ALTER TABLE NO FORCE ROW LEVEL SECURITY.")
 }
 
 // idleSequences drops the sequences of columns that do not take their values from them any more.
@@ -157,7 +214,7 @@ func (s *Session) proveAgain(ctx context.Context, r *Result, k *catalog.Known, l
 // alterAndFill changes a table and writes its rows anew, with the defaults of new columns and
 // with other types, in one step.
 func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known, t *ddl.Table, cmds []*pb.Command) error {
-	fill := func(where string) error {
+	fill := func() error {
 		var set []string
 		for _, name := range t.Fill {
 			set = append(set, quoteIdent(name)+" = DEFAULT")
@@ -168,10 +225,10 @@ func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known,
 		if len(set) == 0 {
 			return nil
 		}
-		_, err := s.count(ctx, "UPDATE "+sqlName(k.Raw)+" SET "+strings.Join(set, ", ")+where)
+		_, err := s.count(ctx, "UPDATE "+sqlName(k.Raw)+" SET "+strings.Join(set, ", "))
 		return err
 	}
-	err := s.asOne(ctx, func() error {
+	return s.asOne(ctx, func() error {
 		if err := s.define(ctx, r, sqlerr.SerializationFailure, cmds...); err != nil {
 			return err
 		}
@@ -182,24 +239,31 @@ func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known,
 		if err := s.makeSequences(ctx, r, t, now); err != nil {
 			return err
 		}
-		if err := fill(""); err != nil || len(t.Rewrites) == 0 {
+		if err := fill(); err != nil {
 			return err
 		}
-		err := s.editTable(ctx, r, now, func(next *ddl.Table) error {
-			for _, x := range t.Rewrites {
-				next.Replace(x)
-			}
-			return nil
-		})
-		if err != nil {
+		if err := s.replaceColumns(ctx, r, now, t); err != nil {
 			return err
 		}
-		return s.renewIndexes(ctx, r, k.ID, t)
+		return s.prove(ctx, k, t.Rechecks())
 	})
-	if err != nil || s.gathers() || len(t.Fill) == 0 || len(t.Rewrites) > 0 {
+}
+
+// replaceColumns puts the converted columns of t.Rewrites in the place of the original ones.
+func (s *Session) replaceColumns(ctx context.Context, r *Result, k *catalog.Known, t *ddl.Table) error {
+	if len(t.Rewrites) == 0 {
+		return nil
+	}
+	err := s.editTable(ctx, r, k, func(next *ddl.Table) error {
+		for _, x := range t.Rewrites {
+			next.Replace(x)
+		}
+		return s.bindDefinition(ctx, next, k.Table)
+	})
+	if err != nil {
 		return err
 	}
-	return fill(" WHERE " + quoteIdent(t.Fill[0]) + " IS NULL") // rows that came meanwhile
+	return s.renewIndexes(ctx, r, k.ID, t)
 }
 
 // count runs a statement within another one and returns how many rows it has or writes.

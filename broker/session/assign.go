@@ -60,6 +60,9 @@ func stored(ctx *fn.Context, t *schema.Table, f *schema.Field, v *column.Vector)
 			return nil, nullIn(t, f)
 		}
 	}
+	if f.RoundsTimes() {
+		v = fn.RoundTimes(v, f.TimeDigits())
+	}
 	if v.Type == f.Type {
 		return v, fit(f, v)
 	}

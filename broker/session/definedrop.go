@@ -50,6 +50,9 @@ func (s *Session) drop(ctx context.Context, r *Result, p *Prepared) (string, err
 	if err := x.references(); err != nil {
 		return tag, err
 	}
+	if err := x.checkUnreferenced(); err != nil {
+		return tag, err
+	}
 	if len(x.temporary) > 0 {
 		s.rememberTemps()
 	}
@@ -98,11 +101,6 @@ func (x *dropping) relation(ctx context.Context, name []string, typ pg.ObjectTyp
 	}
 	if is != want {
 		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a %s", v.Relname, want).WithHint("Use DROP %s to remove a %s.", strings.ToUpper(is), is)
-	}
-	if want == catalog.KindSequence {
-		if err := x.s.checkNumbering(k.Object); err != nil {
-			return err
-		}
 	}
 	if k.Temporary {
 		x.temporary = append(x.temporary, nameIn(k.Raw))

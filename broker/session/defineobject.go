@@ -233,7 +233,7 @@ func (s *Session) move(ctx context.Context, r *Result, k *catalog.Known, raw, na
 		return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", name)
 	}
 	if k.Object != nil {
-		if err := s.checkNumbering(k.Object); err != nil {
+		if err := s.checkRenamable(k.Object); err != nil {
 			return err
 		}
 		return s.replaceObject(ctx, r, sameObject(k.Object, raw), json.RawMessage(k.Object.Definition), sqlerr.DuplicateTable)

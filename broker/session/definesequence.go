@@ -264,7 +264,7 @@ func (s *Session) makeNumbered(ctx context.Context, r *Result, t *ddl.Table, at 
 	if err := s.nameSequences(ctx, t, at); err != nil {
 		return err
 	}
-	if _, err := s.readRules(ctx, &schema.Table{Name: at.raw, Schema: t.Schema, Config: &schema.TableConfig{}}); err != nil {
+	if err := s.bindDefinition(ctx, t, nil); err != nil {
 		return err
 	}
 	if len(t.Numbered) == 0 {
@@ -280,14 +280,4 @@ func (s *Session) makeNumbered(ctx context.Context, r *Result, t *ddl.Table, at 
 		}
 		return s.makeSequences(ctx, r, t, k)
 	})
-}
-
-// checkNumbering refuses a change of a sequence that defaults name.
-func (s *Session) checkNumbering(o *pb.SQLObject) error {
-	users := s.catalog().NumberedBy(o.Id)
-	if len(users) == 0 {
-		return nil
-	}
-	return sqlerr.New(dependentObjects, "cannot change sequence %s because other objects depend on it", o.Name).
-		WithDetail("%s depends on sequence %s", users[0], o.Name).WithHint("ALTER TABLE … ALTER COLUMN … DROP DEFAULT first.")
 }

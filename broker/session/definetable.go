@@ -353,10 +353,13 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	var t *ddl.Table
 	cmd, err := s.edit(r, k, func(next *ddl.Table) error {
 		t = next
-		if index, err = t.CreateIndex(x, name); err == nil && !x.Unique {
-			err = s.readIndexParts(ctx, k, index)
+		if index, err = t.CreateIndex(x, name); err != nil {
+			return err
 		}
-		return err
+		if x.Unique {
+			return s.bindUniqueIndexes(ctx, t, k.Table)
+		}
+		return s.readIndexParts(ctx, k, index)
 	})
 	if err != nil {
 		return tag, err
@@ -372,7 +375,10 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	if !x.Unique {
 		return tag, carryOut()
 	}
-	return tag, s.addKeys(ctx, r, k.Table, s.written(k.ID), t, carryOut)
+	if err := s.checkSeesAllRows(ctx, k, "CREATE UNIQUE INDEX"); err != nil {
+		return tag, err
+	}
+	return tag, s.addKeys(ctx, r, k.Table, s.writtenInSnapshot(k.ID), t, carryOut)
 }
 
 // readIndexParts refuses an index of what is no expression over a row.

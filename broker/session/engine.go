@@ -86,7 +86,7 @@ type Definitions interface {
 	Rollups(table uint32) []*catalog.Defined
 	Sequence(oid uint32) *catalog.KnownSequence
 	SequenceOf(table, column uint32) uint32
-	NumberedBy(sequence uint32) []string
+	ExpressionUses() map[uint32][]catalog.ExpressionUse
 	Referring(table string) []catalog.Referrer
 }
 
@@ -169,6 +169,9 @@ type Config struct {
 	Writer Writer
 	// Files are those that COPY reads and writes beside the client's; nil: there are none.
 	Files Files
+	// KnowsStreamProperty reports whether a stream's source reads a property. DDL rejects options
+	// that set any other. If it is nil, every option is accepted.
+	KnowsStreamProperty func(cfg *schema.StreamConfig, key string) bool
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
 	// It is nil if nothing else changes the cluster.
 	CatchUp func(CatchUpMode) error

@@ -172,9 +172,12 @@ func arbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 			return nil, err
 		}
 	}
+	missing := func(stored string) bool {
+		return !slices.ContainsFunc(parts, func(part string) bool { return sameExpression(stored, part) })
+	}
 	for i := range t.Schema.UniqueIndexes {
 		x := &t.Schema.UniqueIndexes[i]
-		if (x.Where == "" || x.Where == where) && len(parts) == len(x.Parts) && !slices.ContainsFunc(x.Parts, func(p string) bool { return !slices.Contains(parts, p) }) {
+		if (x.Where == "" || sameExpression(x.Where, where)) && len(parts) == len(x.Parts) && !slices.ContainsFunc(x.Parts, missing) {
 			return x, nil
 		}
 	}

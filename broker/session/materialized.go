@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -30,9 +29,7 @@ func (s *Session) createMaterialized(ctx context.Context, r *Result, p *Prepared
 	if taken || err != nil {
 		return tag, err
 	}
-	inner := p.stmt.Inner(c.Query, "as")
-	text := withData.ReplaceAllString(inner.Text[inner.Offset:inner.End], "")
-	v, err := s.defineView(ctx, text, texts(c.Into.ColNames))
+	v, err := s.defineView(ctx, p.stmt.DefiningQuery(), texts(c.Into.ColNames))
 	if err == nil {
 		err = v.reads.lasting()
 	}
@@ -60,9 +57,6 @@ func (s *Session) createMaterialized(ctx context.Context, r *Result, p *Prepared
 	}
 	return s.createStored(ctx, r, at, v, options)
 }
-
-// withData matches what may stand behind the query of a materialized view.
-var withData = regexp.MustCompile(`(?i)\s+with\s+(no\s+)?data\s*;?\s*$`)
 
 // rollupOption takes the option refresh out of those of a materialized view.
 func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {

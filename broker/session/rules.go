@@ -39,6 +39,9 @@ type rowCheck struct {
 type rowExpr struct {
 	expr   plan.Expr
 	fields []int // of the columns that expr refers to
+	// mutable names a function of the expression that is not immutable, or is "". Only readRowExpr
+	// sets it.
+	mutable string
 }
 
 // eval computes the expression for rows with the columns of the table.
@@ -231,7 +234,12 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 	if err != nil {
 		return nil, err
 	}
-	return rowExprOf(root, what, text, func(id uint32) int { return int(id) - 1 })
+	x, err := rowExprOf(root, what, text, func(id uint32) int { return int(id) - 1 })
+	if err != nil {
+		return nil, err
+	}
+	x.mutable = plan.MutableFunction(q.Root)
+	return x, nil
 }
 
 // rowExprOf returns the only output of a leaf; place finds the column of the table that has an id.

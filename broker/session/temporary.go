@@ -287,7 +287,7 @@ func (s *Session) createTemporary(ctx context.Context, r *Result, c *pg.CreateSt
 	if len(t.Numbered) > 0 {
 		return sqlerr.Unsupported("a column of a temporary table that numbers rows").WithHint("row_number() numbers them when they are written.")
 	}
-	if _, err := s.readRules(ctx, &schema.Table{Name: t.Schema.Name, Schema: t.Schema}); err != nil {
+	if err := s.bindDefinition(ctx, t, nil); err != nil {
 		return err
 	}
 	r.tell(t)
@@ -335,12 +335,11 @@ func (s *Session) makeTemporary(t *ddl.Table, onCommit pg.OnCommitAction) error 
 	return nil
 }
 
-// redefine gives a temporary table other columns or another name, with its rows.
-func (s *Session) redefineTemporary(x *temporary, name string, fields []schema.Field, blocks []tempBlock) {
+// redefineTemporary gives a temporary table another definition and the rows that go with it.
+func (s *Session) redefineTemporary(x *temporary, t *ddl.Table, blocks []tempBlock) {
 	s.rememberTemps()
-	table, own := *x.table, *x.table.Schema
-	own.Name, own.Fields = name, fields
-	table.Name, table.Schema = name, &own
+	table := *x.table
+	table.Name, table.Schema, table.Config = t.Schema.Name, t.Schema, &schema.TableConfig{UniqueKey: t.UniqueKey()}
 	x.table, x.blocks = &table, blocks
 	s.temps.version++
 }
@@ -348,24 +347,25 @@ func (s *Session) redefineTemporary(x *temporary, name string, fields []schema.F
 // renameTemporary carries out ALTER TABLE … RENAME for a temporary table.
 func (s *Session) renameTemporary(raw string, n *pg.RenameStmt) error {
 	x := s.temps.find(nameIn(raw))
-	fields := slices.Clone(x.table.Schema.Fields)
+	t, err := ddl.Open(x.table)
+	if err != nil {
+		return err
+	}
 	if n.RenameType != pg.ObjectType_OBJECT_COLUMN {
 		if s.temps.find(n.Newname) != nil {
 			return sqlerr.New(sqlerr.DuplicateTable, "relation %q already exists", n.Newname)
 		}
-		s.redefineTemporary(x, n.Newname, fields, x.blocks)
+		t.Schema.Name = n.Newname
+		s.redefineTemporary(x, t, x.blocks)
 		return nil
 	}
 	if err := s.temps.unread(x); err != nil {
 		return err
 	}
-	t := &ddl.Table{Schema: x.table.Schema}
-	i, err := t.Find(n.Subname)
-	if err != nil {
+	if err := t.RenameColumn(n.Subname, n.Newname); err != nil {
 		return err
 	}
-	fields[i].Name = n.Newname
-	s.redefineTemporary(x, x.table.Name, fields, x.blocks)
+	s.redefineTemporary(x, t, x.blocks)
 	return nil
 }
 
@@ -375,15 +375,15 @@ func nameIn(raw string) string {
 }
 
 // alterTemporary adds and drops columns of a temporary table.
-func (s *Session) alterTemporary(r *Result, raw string, a *pg.AlterTableStmt) error {
-	x := s.temps.find(nameIn(raw))
+func (s *Session) alterTemporary(ctx context.Context, r *Result, k *catalog.Known, a *pg.AlterTableStmt) error {
+	x := s.temps.find(nameIn(k.Raw))
 	if err := s.temps.unread(x); err != nil {
 		return err
 	}
-	t := ddl.New(x.table.Name)
-	own := *x.table.Schema
-	own.Fields = slices.Clone(own.Fields)
-	t.Schema = &own
+	t, err := ddl.Open(x.table)
+	if err != nil {
+		return err
+	}
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
 		if c.Subtype == pg.AlterTableType_AT_AlterColumnType {
@@ -393,15 +393,30 @@ func (s *Session) alterTemporary(r *Result, raw string, a *pg.AlterTableStmt) er
 			return err
 		}
 	}
+	if len(newKeysIn(t, x.table))+len(t.References)+len(t.Numbered) > 0 {
+		return sqlerr.Unsupported("adding a key or a sequence to a temporary table").WithHint("Declare keys in CREATE TEMPORARY TABLE.")
+	}
+	fields := t.Schema.Fields
+	// reshape stores constants and evaluates no expression.
+	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Fill, f.Name) })
+	if len(x.blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
+		return sqlerr.Unsupported("adding a column with a computed default or a CHECK constraint to a temporary table that has rows")
+	}
+	if err := s.bindDefinition(ctx, t, x.table); err != nil {
+		return err
+	}
+	if err := s.prove(ctx, &catalog.Known{Raw: schema.JoinSchema(tempSchema, x.table.Name)}, t.Prove); err != nil {
+		return err
+	}
 	r.tell(t)
-	blocks, err := s.reshape(x, own.Fields)
+	blocks, err := s.reshape(x, fields)
 	if err != nil {
 		return err
 	}
-	for i := range own.Fields {
-		own.Fields[i].ID = uint32(i + 1)
+	for i := range fields {
+		fields[i].ID = uint32(i + 1)
 	}
-	s.redefineTemporary(x, x.table.Name, own.Fields, blocks)
+	s.redefineTemporary(x, t, blocks)
 	return nil
 }
 
@@ -429,7 +444,11 @@ func (s *Session) reshape(x *temporary, fields []schema.Field) ([]tempBlock, err
 				}
 				v.Type = f.Type
 			}
-			out.Cols = append(out.Cols, column.NewConst(v, b.N))
+			filled, err := stored(s.FnContext(context.Background()), x.table, f, column.NewConst(v, b.N).Flatten())
+			if err != nil {
+				return nil, err
+			}
+			out.Cols = append(out.Cols, filled)
 		}
 		if err := s.temps.add(s.eng.cfg.Spill, &next, out); err != nil {
 			return nil, err

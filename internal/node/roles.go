@@ -27,6 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/startree"
 	"github.com/alluviumdb/alluvium/server"
 	"github.com/alluviumdb/alluvium/server/transform"
@@ -92,6 +93,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
 		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
 		CheckTable: checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
+		RenameColumns: plan.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter,
 	})
 	if err != nil {
@@ -200,7 +202,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.tls.Dialer(), PeerTLS: n.tls.ToRoles(),
-		Files:  copyFiles{n.s3Options(), n.cfg.CopyDir},
+		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty,
 		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
 	})
 	n.equip(b.Gate(), b.View().Role, ctl.Propose)

@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"reflect"
@@ -74,25 +75,50 @@ func ParseResume(text string) (string, error) {
 	return "", fmt.Errorf("%q is none of lastConsumed, smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", text)
 }
 
-// Rename gives field i another name. Records keep the key that they had for it.
-func (s *Schema) Rename(i int, name string) {
-	f := &s.Fields[i]
-	s.renameKeys(f.Name, name)
-	if f.Path == "" {
-		f.Path = keyPath(f.Name)
-	}
-	r := renamer{f.Name, name}
-	s.Checks = slices.Clone(s.Checks)
+// Rename gives field i another name, in keys and stored expressions too. Records keep the key that
+// they had for it.
+func (s *Schema) Rename(i int, name string, rename ExpressionRenamer) error {
+	r := &renamer{old: s.Fields[i].Name, now: name, rename: rename}
+	s.Checks, s.UniqueIndexes = slices.Clone(s.Checks), slices.Clone(s.UniqueIndexes)
 	for k := range s.Checks {
-		s.Checks[k].Expression = r.expression(s.Checks[k].Expression)
+		s.Checks[k].Expression = r.expression(s.Checks[k].Expression, ColumnExpression)
 	}
-	for k := range s.Fields {
-		other := &s.Fields[k]
-		if other.Transform = r.expression(other.Transform); other.Identity == GeneratedStored {
-			other.Computed = r.expression(other.Computed)
+	for k := range s.UniqueIndexes {
+		x := &s.UniqueIndexes[k]
+		x.Parts, x.Where = slices.Clone(x.Parts), r.expression(x.Where, ColumnExpression)
+		for j, part := range x.Parts {
+			x.Parts[j] = r.expression(part, ColumnExpression)
 		}
 	}
-	f.Name = name
+	for k := range s.Fields {
+		f := &s.Fields[k]
+		f.Transform = r.expression(f.Transform, RecordExpression)
+		if f.Identity == GeneratedStored {
+			f.Computed = r.expression(f.Computed, ColumnExpression)
+		}
+	}
+	s.renameFields(map[string]string{r.old: name})
+	return r.err
+}
+
+// UseCurrentNames gives the fields of an older schema version the names that they have today.
+// names maps old names to current ones. Expressions keep their text: see ExpressionNames.
+func (s *Schema) UseCurrentNames(names map[string]string) {
+	if len(names) > 0 {
+		s.renameFields(names)
+		s.ExpressionNames = names
+	}
+}
+
+// renameFields applies all renames at once, so that two columns can swap their names.
+func (s *Schema) renameFields(names map[string]string) {
+	s.renameKeys(names)
+	for i := range s.Fields {
+		f := &s.Fields[i]
+		if name, ok := names[f.Name]; ok {
+			f.Path, f.Name = cmp.Or(f.Path, keyPath(f.Name)), name
+		}
+	}
 }
 
 // keyPath returns the path of a key of the record itself.
@@ -118,6 +144,8 @@ func CheckField(old, next *Field) error {
 	case was.Type != is.Type && !Widens(was.Type, is.Type):
 		return fmt.Errorf("changing the column %q from %s to %s is not possible: not every value of the one is one of the other",
 			old.Name, dataTypeName(was.Type), dataTypeName(is.Type))
+	case is.TimeDigits() < was.TimeDigits():
+		return refuse("the precision", was.TimeDigits(), is.TimeDigits())
 	case was.Role != is.Role && (was.Role == DateTime || is.Role == DateTime):
 		return refuse("the role", was.Role, is.Role)
 	case was.Format != is.Format:
@@ -143,6 +171,9 @@ var widenings = map[TypeID][]TypeID{
 func Widens(from, to Type) bool {
 	if from.List != to.List {
 		return false
+	}
+	if from.ID == to.ID && (from.ID == TypeChar || from.ID == TypeBit) { // Values have a fixed length.
+		return from == to
 	}
 	if from.ID == to.ID {
 		wider := to.Length == 0 || from.Length != 0 && from.Length <= to.Length

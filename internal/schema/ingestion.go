@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -27,6 +28,9 @@ type Ingestion struct {
 	Lenient bool `json:",omitempty"`
 	// Privacy says what becomes of columns in the end. It also holds for rows that SQL writes.
 	Privacy []Protection `json:",omitempty"`
+	// ExpressionNames is set in older rules whose columns were renamed since. It maps the names in
+	// the expressions above to the current names of the columns.
+	ExpressionNames map[string]string `json:",omitempty"`
 }
 
 // Transform computes a value of a row by an expression in Pinot's dialect.
@@ -74,27 +78,30 @@ func (n *Ingestion) Aggregation(column string) *Aggregation {
 // Equal tells whether both make the same rows of any records.
 func (n *Ingestion) Equal(o *Ingestion) bool { return reflect.DeepEqual(n, o) }
 
-// Renamed returns the rules under new names of columns, each with its old one.
+// Renamed returns the rules under new column names. names maps new names to old ones. Expressions
+// keep their text: see ExpressionNames.
 func (n Ingestion) Renamed(names map[string]string) Ingestion {
-	n.Transforms, n.Aggregations = slices.Clone(n.Transforms), slices.Clone(n.Aggregations)
-	n.Privacy = slices.Clone(n.Privacy)
-	for _, now := range slices.Sorted(maps.Keys(names)) {
-		r := renamer{names[now], now}
-		rename := func(column, expression *string) {
-			if *expression = r.expression(*expression); *column == r.old {
-				*column = now
-			}
+	current := map[string]string{}
+	for now, was := range names {
+		current[was] = now
+	}
+	rename := func(name string) string { return cmp.Or(current[name], name) }
+	n.Transforms, n.Aggregations, n.Privacy = slices.Clone(n.Transforms), slices.Clone(n.Aggregations), slices.Clone(n.Privacy)
+	for i := range n.Transforms {
+		n.Transforms[i].Column = rename(n.Transforms[i].Column)
+	}
+	for i := range n.Aggregations {
+		n.Aggregations[i].Column = rename(n.Aggregations[i].Column)
+	}
+	for i := range n.Privacy {
+		n.Privacy[i].Column = rename(n.Privacy[i].Column)
+	}
+	if len(names) > 0 && (len(n.Transforms)+len(n.Aggregations) > 0 || n.Filter != "") {
+		composed := maps.Clone(current)
+		for written, was := range n.ExpressionNames {
+			composed[written] = rename(was)
 		}
-		for i := range n.Transforms {
-			rename(&n.Transforms[i].Column, &n.Transforms[i].Expression)
-		}
-		for i := range n.Aggregations {
-			rename(&n.Aggregations[i].Column, &n.Aggregations[i].Expression)
-		}
-		for i := range n.Privacy {
-			rename(&n.Privacy[i].Column, new(string))
-		}
-		n.Filter = r.expression(n.Filter)
+		n.ExpressionNames = composed
 	}
 	return n
 }

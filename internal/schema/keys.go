@@ -1,6 +1,7 @@
 package schema
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 )
@@ -23,9 +24,12 @@ type UniqueIndex struct {
 	Where string   `json:"where,omitempty"` // "" for all rows
 }
 
-// About tells whether the index depends on a column.
-func (x *UniqueIndex) About(column string) bool {
-	return names(x.Where, column) || slices.ContainsFunc(x.Parts, func(part string) bool { return names(part, column) })
+// Expressions returns the parts of the index, followed by its predicate if it has one.
+func (x *UniqueIndex) Expressions() []string {
+	if x.Where == "" {
+		return x.Parts
+	}
+	return append(slices.Clip(x.Parts), x.Where)
 }
 
 // ForeignKey is a FOREIGN KEY constraint: where none of its columns is NULL, another table has a row
@@ -64,24 +68,17 @@ func (t *Table) Guarded() bool {
 	return len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0
 }
 
-// renameKeys gives a column another name in what names it.
-func (s *Schema) renameKeys(old, now string) {
+// renameKeys renames columns in the column lists of keys. renames maps old names to new ones.
+func (s *Schema) renameKeys(renames map[string]string) {
 	rename := func(names []string) []string {
-		if i := slices.Index(names, old); i >= 0 {
-			names = slices.Clone(names)
-			names[i] = now
+		names = slices.Clone(names)
+		for i, name := range names {
+			names[i] = cmp.Or(renames[name], name)
 		}
 		return names
 	}
 	s.PrimaryKey = rename(s.PrimaryKey)
-	s.Uniques, s.ForeignKeys, s.UniqueIndexes = slices.Clone(s.Uniques), slices.Clone(s.ForeignKeys), slices.Clone(s.UniqueIndexes)
-	for i := range s.UniqueIndexes {
-		x := &s.UniqueIndexes[i]
-		x.Parts, x.Where = slices.Clone(x.Parts), renamer{old, now}.expression(x.Where)
-		for k, part := range x.Parts {
-			x.Parts[k] = renamer{old, now}.expression(part)
-		}
-	}
+	s.Uniques, s.ForeignKeys = slices.Clone(s.Uniques), slices.Clone(s.ForeignKeys)
 	for i := range s.Uniques {
 		s.Uniques[i].Columns = rename(s.Uniques[i].Columns)
 	}

@@ -16,6 +16,7 @@ type fieldSpec struct {
 	Computed    string `json:"defaultExpression,omitempty"`
 	Identity    string `json:"identity,omitempty"`
 	MaxLength   int    `json:"maxLength,omitempty"`
+	Precision   *uint8 `json:"timePrecision,omitempty"`
 	Format      string `json:"format,omitempty"`
 	Granularity string `json:"granularity,omitempty"`
 	Path        string `json:"path,omitempty"`
@@ -91,6 +92,9 @@ func specOf(f *Field, typeName func(Type) string) fieldSpec {
 	if f.Type.List {
 		single := false
 		spec.SingleValue = &single
+	}
+	if f.HasTimePrecision {
+		spec.Precision = &f.TimePrecision
 	}
 	if f.Role == DateTime {
 		spec.Format, spec.Granularity = f.Format.String(), granularity(f.Format)

@@ -126,6 +126,7 @@ func readField(o *object, role Role) Field {
 		f.Type = f.Type.AsList()
 	}
 	f.MaxLength, _ = o.integer("maxLength", 0)
+	readTimePrecision(o, &f)
 	f.Path, _ = o.str("path")
 	f.Comment, _ = o.str("description")
 	f.Computed, _ = o.str("defaultExpression")

@@ -28,6 +28,7 @@ var pinotTypes = []struct {
 	{"TIMESTAMPTZ", TimestampTZ},
 	{"NUMERIC", Numeric},
 	{"VARCHAR", Varchar},
+	{"CHAR", Type{ID: TypeChar, Length: 1}},
 	{"SYMBOL", Symbol},
 	{"JSONB", JSONB},
 	{"INTERVAL", Interval},
@@ -128,10 +129,10 @@ func withModifiers(typ Type, name, text, args string) (Type, error) {
 	switch {
 	case name == "NUMERIC" && len(nums) <= 2:
 		return numericType(text, nums)
-	case (name == "VARCHAR" || typ.IsBits()) && len(nums) == 1 && nums[0] >= 1 && nums[0] <= 10_485_760:
+	case (name == "VARCHAR" || name == "CHAR" || typ.IsBits()) && len(nums) == 1 && nums[0] >= 1 && nums[0] <= 10_485_760:
 		typ.Length = int32(nums[0])
 		return typ, nil
-	case name == "VARCHAR" || typ.IsBits():
+	case name == "VARCHAR" || name == "CHAR" || typ.IsBits():
 		return typ, fmt.Errorf("type %q: the length must be one number between 1 and 10485760", text)
 	}
 	return typ, fmt.Errorf("type %q takes no modifiers", text)
@@ -158,7 +159,7 @@ func dataTypeName(t Type) string {
 	switch {
 	case t.ID == TypeNumeric && t.Precision > 0:
 		return fmt.Sprintf("NUMERIC(%d,%d)", t.Precision, t.Scale)
-	case (t.ID == TypeVarchar || t.ID == TypeBit || t.ID == TypeVarbit) && t.Length > 0:
+	case (t.ID == TypeVarchar || t.ID == TypeChar || t.ID == TypeBit || t.ID == TypeVarbit) && t.Length > 0:
 		return fmt.Sprintf("%s(%d)", dataTypeName(Type{ID: t.ID}), t.Length)
 	}
 	for _, p := range pinotTypes {

@@ -111,19 +111,6 @@ func (p *Protection) unfit(cfg *TableConfig, s *Schema, f *Field) string {
 		return "is a time of a temporal table"
 	case p.Treatment == TreatDrop && (f.NotNull || f.Name == cfg.TimeColumn || slices.Contains(s.PrimaryKey, f.Name)):
 		return "must have a value"
-	case p.Treatment != "" && s.computesOf(f.Name):
-		return "is used by a CHECK or a generated column, which would see one value when a row is inserted and another when it is updated"
 	}
 	return ""
-}
-
-// computesOf reports whether a CHECK or a generated column uses a column.
-func (s *Schema) computesOf(name string) bool {
-	uses := func(expression string) bool { return renamer{name, name + "_"}.expression(expression) != expression }
-	for _, c := range s.Checks {
-		if uses(c.Expression) {
-			return true
-		}
-	}
-	return slices.ContainsFunc(s.Fields, func(f Field) bool { return f.Identity == GeneratedStored && uses(f.Computed) })
 }

@@ -6,8 +6,8 @@ import (
 )
 
 func TestPrivacyConfigsThatCannotBe(t *testing.T) {
-	s := &Schema{Name: "t", PrimaryKey: []string{"id"}, Checks: []Check{{Expression: "checked <> ''"}}, Fields: []Field{
-		{Name: "id", Type: Int64}, {Name: "mail", Type: Text}, {Name: "short", Type: Text, MaxLength: 10}, {Name: "checked", Type: Text}, {Name: "x", Type: Float64},
+	s := &Schema{Name: "t", PrimaryKey: []string{"id"}, Fields: []Field{
+		{Name: "id", Type: Int64}, {Name: "mail", Type: Text}, {Name: "short", Type: Text, MaxLength: 10}, {Name: "x", Type: Float64},
 	}}
 	f := func(rule, want string) {
 		t.Helper()
@@ -27,7 +27,6 @@ func TestPrivacyConfigsThatCannotBe(t *testing.T) {
 	f(`"columnName":"mail`+hash, "")
 	f(`"columnName":"id`+hash, "is no text")
 	f(`"columnName":"short`+hash, "too short")
-	f(`"columnName":"checked`+hash, "used by a CHECK")
 	f(`"columnName":"mail","treatment":"HASH","key":"hunter2"`, "reference to a key")
 	f(`"columnName":"mail","treatment":"HASH","key":"${file:/etc/passwd}"`, "reference to a key")
 	f(`"columnName":"mail"`, "none of HASH")

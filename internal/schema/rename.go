@@ -1,12 +1,34 @@
 package schema
 
 import (
+	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 )
+
+// ExpressionKind says which dialect a stored expression is written in and how its names resolve.
+type ExpressionKind uint8
+
+// The kinds of stored expressions.
+const (
+	// ColumnExpression is a CHECK constraint, a generated column or a part of an index. It is in
+	// PostgreSQL's dialect and its names are columns.
+	ColumnExpression ExpressionKind = iota
+	// RecordExpression is an ingestion transform, filter or aggregation. It is in Pinot's dialect.
+	// Its names are case-sensitive, and a dotted name is one name.
+	RecordExpression
+	// MetricExpression is the argument of a star-tree aggregation. It is in either dialect and its
+	// names are columns.
+	MetricExpression
+)
+
+// ExpressionRenamer returns an expression with its column references renamed. names maps old names
+// to new ones, and all of them apply at once. This package does not parse SQL, so callers supply
+// the implementation (plan.RenameColumns).
+type ExpressionRenamer func(text string, kind ExpressionKind, names map[string]string) (string, error)
 
 // editObject changes a JSON object and writes it anew, numbers as they were.
 func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
@@ -22,7 +44,7 @@ func editObject(doc []byte, edit func(root map[string]any)) ([]byte, error) {
 
 // RenameField returns a schema document in which a column has another name and is read
 // from the records' key of before. All else in it stays.
-func RenameField(doc []byte, old, now string) ([]byte, error) {
+func RenameField(doc []byte, old, now string, rename ExpressionRenamer) ([]byte, error) {
 	s, _, err := ParsePinotSchema(doc)
 	if err != nil {
 		return nil, err
@@ -31,7 +53,9 @@ func RenameField(doc []byte, old, now string) ([]byte, error) {
 	if at < 0 || s.Index(now) >= 0 {
 		return nil, fmt.Errorf("the schema %s has no column %q, or has %q already", s.Name, old, now)
 	}
-	s.Rename(at, now)
+	if err := s.Rename(at, now, rename); err != nil {
+		return nil, err
+	}
 	return editObject(doc, func(root map[string]any) {
 		for _, key := range []string{"dimensionFieldSpecs", "metricFieldSpecs", "dateTimeFieldSpecs"} {
 			list, _ := root[key].([]any)
@@ -40,8 +64,15 @@ func RenameField(doc []byte, old, now string) ([]byte, error) {
 				if spec["name"] == old {
 					spec["name"], spec["path"] = now, s.Fields[at].Path
 				}
-				if text, ok := spec["transformFunction"].(string); ok {
-					spec["transformFunction"] = renamer{old, now}.expression(text)
+				name, _ := spec["name"].(string)
+				if i := s.Index(name); i >= 0 {
+					f := &s.Fields[i]
+					if f.Transform != "" {
+						spec["transformFunction"] = f.Transform
+					}
+					if f.Computed != "" {
+						spec["defaultExpression"] = f.Computed
+					}
 				}
 			}
 		}
@@ -102,18 +133,21 @@ func RenameTable(doc []byte, name string) ([]byte, error) {
 
 // RenameInConfig returns a table config in which all that names a column names it
 // anew. What is left of the old name is found when the config is checked.
-func RenameInConfig(doc []byte, old, now string) ([]byte, error) {
-	r := renamer{old, now}
-	return editObject(doc, func(config map[string]any) {
+func RenameInConfig(doc []byte, old, now string, rename ExpressionRenamer) ([]byte, error) {
+	r := &renamer{old: old, now: now, rename: rename}
+	out, err := editObject(doc, func(config map[string]any) {
 		for key, part := range config {
 			switch key {
-			case "tableIndexConfig", "fieldConfigList", "ingestionConfig", "segmentsConfig", "upsertConfig", "dedupConfig", "temporalConfig":
-				config[key] = r.value(key, part)
+			case "ingestionConfig":
+				config[key] = r.value(key, part, RecordExpression)
+			case "tableIndexConfig", "fieldConfigList", "segmentsConfig", "upsertConfig", "dedupConfig", "temporalConfig":
+				config[key] = r.value(key, part, MetricExpression)
 			case "task":
 				r.aggregations(part)
 			}
 		}
 	})
+	return out, cmp.Or(err, r.err)
 }
 
 // Renamed returns the config with the times of rows and of versions under new names of columns, each with its
@@ -137,7 +171,11 @@ func (c *TableConfig) Renamed(names map[string]string) *TableConfig {
 }
 
 // renamer replaces a column's name in the sections of a config.
-type renamer struct{ old, now string }
+type renamer struct {
+	old, now string
+	rename   ExpressionRenamer
+	err      error // the first expression that could not be renamed
+}
 
 // foreign are the keys whose values name no columns.
 var foreign = map[string]bool{
@@ -150,7 +188,7 @@ var foreign = map[string]bool{
 var holdsExpression = map[string]bool{"expression": true, "transformFunction": true, "filterFunction": true}
 
 // aggregations renames the metrics whose aggregation is set for a type of task.
-func (r renamer) aggregations(section any) {
+func (r *renamer) aggregations(section any) {
 	const suffix = ".aggregationType"
 	task, _ := section.(map[string]any)
 	types, _ := task["taskTypeConfigsMap"].(map[string]any)
@@ -162,14 +200,14 @@ func (r renamer) aggregations(section any) {
 	}
 }
 
-func (r renamer) value(key string, v any) any {
+func (r *renamer) value(key string, v any, kind ExpressionKind) any {
 	if foreign[key] {
 		return v
 	}
 	switch v := v.(type) {
 	case string:
 		if holdsExpression[key] || key == "aggregationFunction" && strings.Contains(v, "(") {
-			return r.expression(v)
+			return r.expression(v, kind)
 		}
 		// Pairs of a star-tree are written FUNCTION__column.
 		if f, column, ok := strings.Cut(v, "__"); ok && column == r.old && key == "functionColumnPairs" {
@@ -183,15 +221,15 @@ func (r renamer) value(key string, v any) any {
 		}
 	case []any:
 		for i := range v {
-			v[i] = r.value(key, v[i])
+			v[i] = r.value(key, v[i], kind)
 		}
 	case map[string]any:
 		out := make(map[string]any, len(v))
 		for k, part := range v {
 			if text, ok := part.(string); ok && key == "fieldToFunctionMap" {
-				part = r.expression(text)
+				part = r.expression(text, kind)
 			} else {
-				part = r.value(k, part)
+				part = r.value(k, part, kind)
 			}
 			if k == r.old && byColumn[key] {
 				k = r.now
@@ -203,23 +241,22 @@ func (r renamer) value(key string, v any) any {
 	return v
 }
 
-// expression renames the column in an SQL expression. What stands before a bracket is a
-// function.
-func (r renamer) expression(text string) string {
-	return sqlWord.ReplaceAllStringFunc(text, func(word string) string {
-		name, quoted := strings.CutPrefix(word, `"`)
-		if quoted {
-			name = strings.ReplaceAll(name[:len(name)-1], `""`, `"`)
-		}
-		if name != r.old {
-			return word
-		}
-		return `"` + strings.ReplaceAll(r.now, `"`, `""`) + `"`
-	})
+// expression renames the column in an expression. A failure is recorded in r.err.
+func (r *renamer) expression(text string, kind ExpressionKind) string {
+	if r.err != nil || strings.TrimSpace(text) == "" {
+		return text
+	}
+	if r.rename == nil {
+		r.err = errors.New("renaming a column in an expression requires a SQL parser")
+		return text
+	}
+	out, err := r.rename(text, kind, map[string]string{r.old: r.now})
+	if err != nil {
+		r.err = fmt.Errorf("cannot rename column %q in the expression %s: %w", r.old, text, err)
+		return text
+	}
+	return out
 }
-
-// sqlWord matches texts, names and words with the bracket behind them.
-var sqlWord = regexp.MustCompile(`'(?:[^']|'')*'|"(?:[^"]|"")*"|[\pL_][\pL\pN_$]*\(?`)
 
 // byColumn are the objects whose keys are names of columns.
 var byColumn = map[string]bool{"jsonIndexConfigs": true, "bloomFilterConfigs": true, "columnPartitionMap": true, "noDictionaryConfig": true,

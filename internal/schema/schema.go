@@ -75,6 +75,10 @@ type Field struct {
 	// MaxLength bounds text in characters; 0 means the default of 512 for
 	// Pinot STRING does not apply: text is unbounded.
 	MaxLength int
+	// TimePrecision is p of time(p), timestamp(p) and their variants with a time zone, if
+	// HasTimePrecision is set. Values are rounded to p fractional digits when they are written.
+	TimePrecision    uint8 `json:",omitempty"`
+	HasTimePrecision bool  `json:",omitempty"`
 	// Format says how a DateTime field is written in records.
 	Format TimeFormat
 	// Path is the JSON path in the record, "" means the field's own name.
@@ -103,6 +107,9 @@ type Schema struct {
 	ForeignKeys []ForeignKey `json:",omitempty"`
 	// UniqueIndexes are unique indexes that are more than a Unique.
 	UniqueIndexes []UniqueIndex `json:",omitempty"`
+	// ExpressionNames is set in an older version of a schema whose columns were renamed since. It
+	// maps the names in the schema's expressions to the current names of the fields.
+	ExpressionNames map[string]string `json:",omitempty"`
 	// NextColumnID is the id the next added column gets.
 	NextColumnID uint32
 }
@@ -192,13 +199,4 @@ func (s *Schema) Validate() error {
 		}
 	}
 	return errors.Join(append(errs, s.checkKeys()...)...)
-}
-
-// About tells whether the expression of a constraint names a column.
-func (c *Check) About(column string) bool { return names(c.Expression, column) }
-
-// names tells whether an SQL expression names a column.
-func names(expression, column string) bool {
-	const marker = "column~that~is~asked~for"
-	return strings.Contains(renamer{column, marker}.expression(expression), marker)
 }

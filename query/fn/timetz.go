@@ -113,26 +113,14 @@ func castTimeTZ(c *castArgs) error {
 // registerTimePrecision makes the functions that round a time to so many digits of its
 // seconds: what timestamp(0) and CURRENT_TIME(3) come to.
 func registerTimePrecision(r *registry) {
-	round := func(us int64, digits int32) int64 {
-		step := int64(1)
-		for range 6 - min(max(digits, 0), 6) {
-			step *= 10
-		}
-		if us == infinityMicros || us == -infinityMicros-1 {
-			return us
-		}
-		rest := ((us % step) + step) % step
-		if us -= rest; 2*rest >= step {
-			us += step
-		}
-		return us
-	}
 	for _, t := range []string{"time", "timestamp", "timestamptz"} {
-		r.row(t+"("+t+",int4) "+t, func(c *call, i int) error { return c.putI64(round(c.i64(0, i), c.i32(1, i))) })
+		r.row(t+"("+t+",int4) "+t, func(c *call, i int) error {
+			return c.putI64(roundMicros(c.i64(0, i), c.i32(1, i), roundingOriginOf(c.args[0].Type)))
+		})
 	}
 	r.row("timetz(timetz,int4) timetz", func(c *call, i int) error {
 		local, east := timeTZOf(c.bytes(0, i))
-		return c.putBytes(appendTimeTZ(nil, round(local, c.i32(1, i)), east))
+		return c.putBytes(appendTimeTZ(nil, roundMicros(local, c.i32(1, i), 0), east))
 	})
 	for _, t := range []string{"time", "timestamp", "timestamptz"} {
 		r.row("overlaps("+t+","+t+","+t+","+t+") bool null", overlapsRow)

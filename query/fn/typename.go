@@ -167,6 +167,9 @@ func FormatType(oid uint32, typmod int32) (string, bool) {
 	if t.List && typmod < -1 { // as the catalog shows columns of several dimensions, for pg_dump
 		return t.String() + strings.Repeat("[]", min(int(-1-typmod), schema.MaxDimensions)), true
 	}
+	if t.TakesTimePrecision() && typmod >= 0 {
+		return t.StringWithTimePrecision(int(typmod)), true
+	}
 	return withTypmod(t, typmod).String(), true
 }
 

@@ -31,7 +31,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		return nil, err
 	}
 	sel := stmts[0].Node.GetSelectStmt()
-	if len(stmts) != 1 || sel == nil || loneExpr(sel) == nil {
+	if len(stmts) != 1 || sel == nil || loneExpr(sel) == nil || !sql.Balanced(text) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "it is not one expression about one row")
 	}
 	e := &RowExpr{dialect: d, stmt: &stmts[0], root: loneExpr(sel)}
@@ -41,7 +41,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
 		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(names(f.GetFuncname()), ""), "lookup"):
 			err = sqlerr.Unsupported("a subquery, lookup or parameter in an expression about one row")
-		case f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(lower(strings.Join(names(f.Funcname), "")), "_", "")]:
+		case unitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:
 			n.Node = &pg.Node_ParamRef{ParamRef: &pg.ParamRef{Number: int32(e.number(b.idents(c))), Location: c.Location}}
@@ -53,12 +53,26 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 // takesUnit are the functions whose first argument may be a bare word.
 var takesUnit = map[string]bool{"timestampadd": true, "timestampdiff": true, "dateadd": true, "datediff": true}
 
-// number returns the number of a name, from 1 on.
-func (e *RowExpr) number(parts []sql.Ident) int {
+// unitArgument returns the argument of a call that may be a bare unit such as DAY, or nil.
+func unitArgument(f *pg.FuncCall) *pg.Node {
+	if f != nil && len(f.Args) == 3 && takesUnit[strings.ReplaceAll(lower(strings.Join(names(f.Funcname), "")), "_", "")] {
+		return f.Args[0]
+	}
+	return nil
+}
+
+// dottedName joins the parts of a reference to a nested record field into one name.
+func dottedName(parts []sql.Ident) sql.Ident {
 	id := parts[0]
 	for _, p := range parts[1:] {
 		id.Name += "." + p.Name
 	}
+	return id
+}
+
+// number returns the number of a name, from 1 on.
+func (e *RowExpr) number(parts []sql.Ident) int {
+	id := dottedName(parts)
 	if !slices.Contains(e.Names, id) {
 		e.Names = append(e.Names, id)
 	}

@@ -87,29 +87,37 @@ func (c *compiler) fail(where string, err error) {
 func (c *compiler) readRules() *rule {
 	n := &c.cfg.Ingestion
 	for _, t := range n.Transforms {
-		c.add(&rule{where: "ingestionConfig.transformConfigs", name: t.Column, dialect: fn.Pinot}, t.Expression)
+		c.add(&rule{where: "ingestionConfig.transformConfigs", name: t.Column, dialect: fn.Pinot}, t.Expression, n.ExpressionNames)
 	}
 	for _, a := range n.Aggregations {
-		c.add(&rule{where: "ingestionConfig.aggregationConfigs", name: a.Column, dialect: fn.Pinot, always: true}, a.Expression)
+		c.add(&rule{where: "ingestionConfig.aggregationConfigs", name: a.Column, dialect: fn.Pinot, always: true}, a.Expression, n.ExpressionNames)
 	}
 	for i := range c.schema.Fields {
 		switch f := &c.schema.Fields[i]; {
 		case c.byName[f.Name] != nil: // the config comes before the schema, as in Pinot
 		case f.Transform != "":
-			c.add(&rule{where: "transformFunction", name: f.Name, dialect: fn.Pinot}, f.Transform)
+			c.add(&rule{where: "transformFunction", name: f.Name, dialect: fn.Pinot}, f.Transform, c.schema.ExpressionNames)
 		case generates(c.cfg, f, c.streamed):
-			c.add(&rule{where: "generated column", name: f.Name, dialect: fn.Postgres, always: true}, f.Computed)
+			c.add(&rule{where: "generated column", name: f.Name, dialect: fn.Postgres, always: true}, f.Computed, c.schema.ExpressionNames)
 		}
 	}
 	if n.Filter == "" {
 		return nil
 	}
-	return c.add(&rule{where: "ingestionConfig.filterConfig.filterFunction", dialect: fn.Pinot}, n.Filter)
+	return c.add(&rule{where: "ingestionConfig.filterConfig.filterFunction", dialect: fn.Pinot}, n.Filter, n.ExpressionNames)
 }
 
-func (c *compiler) add(r *rule, text string) *rule {
-	var err error
-	if r.expr, err = plan.ParseRowExpr(text, r.dialect); err != nil {
+// add parses a rule. renames maps the column names in its text to the current ones.
+func (c *compiler) add(r *rule, text string, renames map[string]string) *rule {
+	kind := schema.RecordExpression
+	if r.dialect == fn.Postgres {
+		kind = schema.ColumnExpression
+	}
+	text, err := plan.RenameColumns(text, kind, renames)
+	if err == nil {
+		r.expr, err = plan.ParseRowExpr(text, r.dialect)
+	}
+	if err != nil {
 		c.fail(r.describe(), err)
 		return nil
 	}
@@ -249,7 +257,7 @@ func (c *compiler) spellings(name string) []string {
 
 // column lays out a column of the table, and what becomes of rows without a value.
 func (c *compiler) column(f *schema.Field, opt decode.Options) output {
-	out := output{value: c.named(f.Name)}
+	out := output{value: c.named(f.Name), field: f}
 	fill, err := decode.NewFiller(f, opt)
 	if err != nil {
 		c.errs = append(c.errs, err)

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // pipeline turns what was read of records into rows, a column at a time. It is used by one goroutine.
@@ -51,6 +52,7 @@ type value struct {
 // output is a column of the table.
 type output struct {
 	*value
+	field    *schema.Field
 	required string         // why a row needs a value, "" if it does not
 	standIn  *column.Vector // one row: the value of rows without one; nil: NULL
 }
@@ -83,7 +85,11 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 	}
 	p.drop(unwanted)
 	for _, c := range p.columns {
-		p.cols = append(p.cols, c.vec)
+		vec := c.vec
+		if c.field.RoundsTimes() {
+			vec = fn.RoundTimes(vec, c.field.TimeDigits())
+		}
+		p.cols = append(p.cols, vec)
 	}
 	p.report(count, out)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // compileToRun is compile for a pipeline that is given records, and so needs the keys of pseudonyms.
@@ -71,4 +72,25 @@ func (p *pipeline) withheldRow(e *file.Error) *file.Error {
 		own.Err = fmt.Errorf("%w: %s", kind, p.withheld(strings.TrimPrefix(e.Err.Error(), kind.Error()+": ")))
 	}
 	return &own
+}
+
+// checkTreatedColumns rejects a privacy treatment of a column that a CHECK constraint or a
+// generated column depends on.
+func checkTreatedColumns(t *schema.Table) error {
+	var expressions []string
+	for _, c := range t.Schema.Checks {
+		expressions = append(expressions, c.Expression)
+	}
+	for i := range t.Schema.Fields {
+		if f := &t.Schema.Fields[i]; f.Identity == schema.GeneratedStored {
+			expressions = append(expressions, f.Computed)
+		}
+	}
+	for _, p := range t.Config.Ingestion.Privacy {
+		if p.Treatment != "" && plan.ReferencesColumn(p.Column, expressions...) {
+			return fmt.Errorf("ingestionConfig.privacyConfigs: the column %q is used by a CHECK or a generated column, "+
+				"which would see one value when a row is inserted and another when it is updated", p.Column)
+		}
+	}
+	return nil
 }

@@ -56,7 +56,7 @@ func needed(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 	return len(n.Transforms)+len(n.Aggregations)+len(n.Privacy) > 0 || n.Filter != "" || n.Complex != nil ||
 		slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
 			key, _ := recordKey(&f)
-			return f.Transform != "" || generates(cfg, &f, streamed) || streamed && schema.IsRecordPart(key)
+			return f.Transform != "" || f.RoundsTimes() || generates(cfg, &f, streamed) || streamed && schema.IsRecordPart(key)
 		})
 }
 
@@ -69,6 +69,9 @@ func generates(cfg *schema.TableConfig, f *schema.Field, streamed bool) bool {
 func Check(t *schema.Table) error {
 	cfg, streamed := t.Config, t.Config.Stream != nil
 	opt, s := withRules(cfg, Options(t)), t.Schema
+	if err := checkTreatedColumns(t); err != nil {
+		return err
+	}
 	if needed(cfg, s, streamed) {
 		p, err := compile(cfg, s, opt, streamed)
 		if err != nil {

@@ -33,7 +33,7 @@ ALTER TABLE folk RENAME email TO name
 ALTER TABLE folk RENAME email2 TO email
 > ALTER TABLE
 SELECT pg_get_indexdef('pair'::regclass), pg_get_indexdef('folk_lower_idx'::regclass, 1, true)
-> CREATE INDEX pair ON public.folk USING btree (("email" || "name"))|lower("email")
+> CREATE INDEX pair ON public.folk USING btree ((email || name))|lower(email)
 ALTER TABLE folk ALTER gone TYPE text
 > ALTER TABLE
 SELECT count(*) FROM pg_indexes WHERE indexname = 'live'

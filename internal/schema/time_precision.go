@@ -1,0 +1,56 @@
+package schema
+
+import (
+	"fmt"
+	"strings"
+)
+
+// MaxTimePrecision is the number of fractional digits that times and timestamps are stored with.
+const MaxTimePrecision = 6
+
+// keyTimePrecision is the key of Field.TimePrecision in a field spec. Pinot has no such key.
+const keyTimePrecision = "timePrecision"
+
+// TakesTimePrecision reports whether the type, or its element type, can be declared with a number
+// of fractional digits.
+func (t Type) TakesTimePrecision() bool {
+	return t.ID == TypeTime || t.ID == TypeTimeTZ || t.ID == TypeTimestamp || t.ID == TypeTimestampTZ
+}
+
+// TimeDigits returns the number of fractional digits that the column's values are rounded to.
+func (f *Field) TimeDigits() int {
+	if f.HasTimePrecision {
+		return int(f.TimePrecision)
+	}
+	return MaxTimePrecision
+}
+
+// RoundsTimes reports whether values must be rounded before they are stored in the column.
+func (f *Field) RoundsTimes() bool { return f.TimeDigits() < MaxTimePrecision }
+
+// Typmod returns PostgreSQL's type modifier of the column, or -1 if it has none.
+func (f *Field) Typmod() int32 {
+	if f.HasTimePrecision {
+		return int32(f.TimePrecision)
+	}
+	return f.Type.Typmod()
+}
+
+// StringWithTimePrecision returns the SQL name of a type that takes a time precision, for example
+// "timestamp(3) without time zone".
+func (t Type) StringWithTimePrecision(digits int) string {
+	name, zone, _ := strings.Cut(t.String(), " ")
+	return fmt.Sprintf("%s(%d) %s", name, digits, zone)
+}
+
+func readTimePrecision(o *object, f *Field) {
+	switch digits, ok := o.integer(keyTimePrecision, 0); {
+	case !ok:
+	case !f.Type.TakesTimePrecision():
+		o.fail(keyTimePrecision, "applies only to times and timestamps")
+	case digits > MaxTimePrecision:
+		o.fail(keyTimePrecision, "must be at most %d", MaxTimePrecision)
+	default:
+		f.TimePrecision, f.HasTimePrecision = uint8(digits), true
+	}
+}

@@ -1,0 +1,53 @@
+package transform
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func firstRow(t *testing.T, tab *schema.Table, record string) string {
+	t.Helper()
+	b, err := openText(t, "a.json", record, tab, nil).Next(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	return show(t, b)[0]
+}
+
+// A segment that is rebuilt under an older schema version gets the same rows, also after two
+// columns have swapped their names.
+func TestOlderVersionAfterRename(t *testing.T) {
+	const record = `{"a":50,"b":8}`
+	tab := table(t, "a:INT b:INT difference:INT quotient:INT", `"transformConfigs":[{"columnName":"difference","transformFunction":"a - b"}]`)
+	tab.Schema.Fields[3].Identity, tab.Schema.Fields[3].Computed = schema.GeneratedStored, "a / b"
+	want := firstRow(t, tab, record)
+	swap := map[string]string{"a": "b", "b": "a"}
+	tab.Schema.UseCurrentNames(swap)
+	tab.Config.Ingestion = tab.Config.Ingestion.Renamed(swap)
+	if got := firstRow(t, tab, record); got != want || !strings.Contains(got, "42") {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestTimePrecision(t *testing.T) {
+	tab := table(t, "at:TIMESTAMP", "")
+	want := firstRow(t, tab, `{"at":"2024-01-01 10:00:01"}`)
+	tab.Schema.Fields[0].HasTimePrecision = true
+	if got := firstRow(t, tab, `{"at":"2024-01-01 10:00:00.6"}`); got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestTreatedColumnInCheck(t *testing.T) {
+	tab := table(t, "text:STRING n:INT", `"privacyConfigs":[{"columnName":"text","treatment":"DROP"}]`)
+	tab.Schema.Checks = []schema.Check{{Expression: "n::text <> ''"}}
+	if err := Check(tab); err != nil {
+		t.Errorf("a type name was taken for the column: %v", err)
+	}
+	tab.Schema.Checks[0].Expression = "text <> ''"
+	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "used by a CHECK") {
+		t.Errorf("got %v, want a rejection", err)
+	}
+}

@@ -318,10 +318,9 @@ ALTER POLICY own ON tagged WITH CHECK (EXISTS (SELECT FROM desks d WHERE d.desk 
 > SET
 INSERT INTO tagged VALUES ('theirs')
 > ERROR 0A000
-CREATE TABLE ten.keyed (desk text); CREATE UNIQUE INDEX ON ten.keyed (((SELECT max(x.desk) FROM tagged x WHERE x.desk = keyed.desk)))
+CREATE TABLE ten.keyed (desk text)
 > CREATE TABLE
-> CREATE INDEX
-INSERT INTO ten.keyed VALUES ('theirs')
+CREATE UNIQUE INDEX ON ten.keyed (((SELECT max(x.desk) FROM tagged x WHERE x.desk = keyed.desk)))
 > ERROR 0A000
 RESET SESSION AUTHORIZATION
 > RESET

@@ -41,28 +41,30 @@ type trace struct {
 }
 
 // tracesOf returns the tables that have one of the columns of COLUMN=VALUE, and the names of all.
-func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, tables []string, err error) {
+// unsearched describes the columns that could hold a value but cannot be searched for it. It is an
+// error if there are only such columns.
+func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, tables, unsearched []string, err error) {
 	values := map[string]string{}
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
 		if name = strings.ToLower(name); value == "" || values[name] != "" {
-			return nil, nil, errors.New("a person is named by COLUMN=VALUE, with each column once")
+			return nil, nil, nil, errors.New("a person is named by COLUMN=VALUE, with each column once")
 		}
 		values[name] = value
 	}
 	var list struct{ Tables []string }
 	if err := c.do(cmd.Context(), "GET", "/tables", nil, &list); err != nil {
-		return nil, nil, err
+		return nil, nil, nil, err
 	}
 	used := map[string]bool{}
 	for _, name := range list.Tables {
 		halves, err := halvesOf(cmd, c, name)
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, nil, err
 		}
 		for _, t := range halves {
-			if err := t.match(values, used); err != nil {
-				return nil, nil, fmt.Errorf("table %s: %w", t.name, err)
+			for _, err := range t.match(values, used) {
+				unsearched = append(unsearched, fmt.Sprintf("table %s: %v", t.name, err))
 			}
 			if t.where != "" {
 				traces = append(traces, t)
@@ -71,10 +73,13 @@ func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, t
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		if !used[name] {
-			return nil, nil, fmt.Errorf("no table has a column %q", name)
+			return nil, nil, nil, fmt.Errorf("no table has a column %q", name)
 		}
 	}
-	return traces, list.Tables, nil
+	if len(traces) == 0 && len(unsearched) > 0 {
+		return nil, nil, nil, errors.New(strings.Join(unsearched, "; "))
+	}
+	return traces, list.Tables, unsearched, nil
 }
 
 // halvesOf returns a table, or both of a hybrid one.
@@ -104,8 +109,8 @@ func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, 
 func quoteText(text string) string { return `'` + strings.ReplaceAll(text, `'`, `''`) + `'` }
 
 // match makes the condition of a table. In a hashed column it also looks for the value itself, which rows
-// have that are older than the rule.
-func (t *trace) match(values map[string]string, used map[string]bool) error {
+// have that are older than the rule. It returns an error for each column that it had to leave out.
+func (t *trace) match(values map[string]string, used map[string]bool) (unsearched []error) {
 	var conditions, ofQuery, ofJob []string
 	t.digests = map[string]string{}
 	for _, f := range t.def.Schema.Fields {
@@ -114,16 +119,19 @@ func (t *trace) match(values map[string]string, used map[string]bool) error {
 			continue
 		}
 		used[strings.ToLower(f.Name)] = true
-		if !schema.NamesPeople(f.Type) {
-			return fmt.Errorf("the column %s is of type %s: people are found by texts, whole numbers and UUIDs", f.Name, f.Type)
-		}
 		value, err := fn.ParseText(&fn.Context{}, []byte(text), schema.Type{ID: f.Type.ID})
-		if err != nil { // so it has no such row
+		isDocument := f.Type.ID == schema.TypeJSON || f.Type.ID == schema.TypeJSONB
+		if err != nil && !isDocument || f.Type.ID == schema.TypeBool { // no row can have the value
+			continue
+		}
+		if !schema.NamesPeople(f.Type) {
+			unsearched = append(unsearched, fmt.Errorf("the column %s is of type %s: people are found by texts, whole numbers and UUIDs", f.Name, f.Type))
 			continue
 		}
 		stored, err := t.stored(f.Name, value)
 		if err != nil {
-			return err
+			unsearched = append(unsearched, err)
+			continue
 		}
 		var forms, hashes []string
 		for _, form := range slices.Compact([]string{fn.FormatValue(&fn.Context{}, value), fn.FormatValue(&fn.Context{}, stored)}) {
@@ -136,7 +144,7 @@ func (t *trace) match(values map[string]string, used map[string]bool) error {
 		t.digests[f.Name] = privacy.Digest(stored)
 	}
 	t.where, t.veiled.query, t.veiled.job = strings.Join(conditions, " OR "), strings.Join(ofQuery, " OR "), strings.Join(ofJob, " OR ")
-	return nil
+	return unsearched
 }
 
 // stored returns a value as a column has it.
@@ -190,7 +198,7 @@ func privacyFind(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "find COLUMN=VALUE...", Short: "Count the rows of a person in each table that has one of the columns, and print the queries for them", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			traces, _, err := tracesOf(cmd, c, args)
+			traces, _, unsearched, err := tracesOf(cmd, c, args)
 			if err != nil {
 				return err
 			}
@@ -202,7 +210,10 @@ func privacyFind(c *client) *cobra.Command {
 				}
 				fmt.Fprintf(w, "%s\t%s rows\tSELECT * FROM %s WHERE %s\n", t.name, grouped(n), t.from(), t.where)
 			}
-			return w.Flush()
+			if err := w.Flush(); err != nil || len(unsearched) == 0 {
+				return err
+			}
+			return errors.New("some columns were not searched: " + strings.Join(unsearched, "; "))
 		},
 	}
 }

@@ -53,11 +53,11 @@ func privacyErase(c *client) *cobra.Command {
 		Long: "Erase the rows of a person from all tables and their files, and keep them out of streams. A receipt in JSON is printed.\n" +
 			"The command fails if rows may be left anywhere, and can be run again at any time.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			traces, tables, err := tracesOf(cmd, c, args)
+			traces, tables, unsearched, err := tracesOf(cmd, c, args)
 			if err != nil {
 				return err
 			}
-			out, r := cmd.OutOrStdout(), &receipt{Tables: make([]erasedTable, len(traces)), DeletedBackups: []string{}, Left: []string{}, NotChecked: notChecked}
+			out, r := cmd.OutOrStdout(), &receipt{Tables: make([]erasedTable, len(traces)), DeletedBackups: []string{}, Left: append([]string{}, unsearched...), NotChecked: notChecked}
 			cmd.SetOut(cmd.ErrOrStderr()) // how the jobs go on is not part of the receipt
 			r.eraseTables(cmd, c, traces)
 			person := anyValue(args)

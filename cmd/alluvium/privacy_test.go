@@ -140,6 +140,11 @@ func TestPrivacy(t *testing.T) {
 		t.Fatalf("addresses are in %q, her page in %q", clear, page)
 	}
 
+	// A column of the same name that cannot hold the value is skipped. One that can is reported.
+	s.exec(`CREATE TABLE flags (email boolean, customer date)`, `CREATE TABLE scores (customer numeric)`)
+	s.privacy(1, `(?s)clicks_REALTIME +1 rows.*not searched: table scores`, "find", "customer=4711")
+	s.exec(`DROP TABLE scores`)
+
 	ann := []string{"customer=4711", "email=ann@example.org"}
 	s.privacy(1, `no table has a column "client"`, "find", "client=1")
 	s.privacy(1, "tells nobody from others", "find", "zip=10115")

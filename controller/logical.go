@@ -94,7 +94,7 @@ func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
 // defineLogical returns the command that makes a logical table with the columns of a schema, or changes an old one.
 func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *logicalTable) (*pb.Command, error) {
 	knows := func(in *pb.Instance) bool { // older brokers take the name of a half in a view for both
-		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure || neverStarted(in)
+		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
 	}
 	if err := c.allKnow("logical tables", knows); err != nil {
 		return nil, err

@@ -101,9 +101,10 @@ func (c *Controller) allKnowHorizons() error {
 
 // allKnow refuses something new while an instance runs a release that does not know it. One that is away
 // counts, for it would come back with that release. Controllers are asked as voters: see tooNew.
+// An instance that was announced but never started has no release yet, and does not count.
 func (c *Controller) allKnow(what string, knows func(*pb.Instance) bool) error {
 	for in := range c.State().Instances() {
-		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !knows(in) {
+		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !neverStarted(in) && !knows(in) {
 			return api.Errorf(http.StatusServiceUnavailable, "%s does not know %s: upgrade it, or remove it, then try again", strings.TrimSpace(in.Id+" "+in.Build), what)
 		}
 	}

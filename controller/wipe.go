@@ -49,7 +49,7 @@ func (c *Controller) allKnowErasure(what string) error {
 	if level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); level < state.WithErasure {
 		return api.Errorf(http.StatusServiceUnavailable, "not every controller knows %s: upgrade %s, then try again", what, strings.Join(behind, ", "))
 	}
-	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure || neverStarted(in) })
+	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
 }
 
 // wipeStep is the step of a wipe.

@@ -186,3 +186,14 @@ func certificatesPEM(certs ...*x509.Certificate) (text []byte) {
 func appendPEM(text []byte, kind string, der []byte) []byte {
 	return append(text, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})...)
 }
+
+// Files returns the paths of the local files that a source or producer with these properties reads.
+func Files(values map[string]string) (paths []string) {
+	p := &properties{values: values, used: map[string]bool{}}
+	for _, name := range []string{"ssl.truststore.location", "ssl.keystore.location"} {
+		if path := p.get(name); path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return paths
+}

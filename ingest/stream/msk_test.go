@@ -200,7 +200,7 @@ func (m *msk) open(heading string, more ...string) (ingest.Source, error) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	refs := &References{EnvPrefixes: []string{"KAFKA_"}}
+	refs := &References{EnvPrefixes: []string{"KAFKA_"}, Dirs: []string{m.dir}}
 	src, warnings, err := refs.Open(m.t.Context(), cfg.Stream, nil) // as it stands, which makes no request
 	if err != nil || len(warnings) > 0 {
 		m.t.Fatal(err, warnings)

@@ -49,6 +49,9 @@ func (r *References) Producer(ctx context.Context, topic string, properties map[
 		}
 		cfg.Properties[key], secrets = out, append(secrets, found...)
 	}
+	if err := r.checkFiles(cfg); err != nil {
+		return nil, redact(err, secrets)
+	}
 	p, err := kafka.NewProducer(ctx, cfg)
 	return p, redact(err, secrets)
 }
@@ -124,6 +127,11 @@ func (r *References) resolve(cfg *schema.StreamConfig) (_ *schema.StreamConfig, 
 	if err := errors.Join(errs...); err != nil {
 		return nil, nil, err
 	}
+	for _, one := range all {
+		if err := r.checkFiles(one); err != nil {
+			return nil, nil, redact(err, secrets)
+		}
+	}
 	all[0].Others = all[1:]
 	return all[0], secrets, nil
 }
@@ -158,10 +166,48 @@ func (r *References) variable(name string) (string, error) {
 	return v, nil
 }
 
-func (r *References) file(path string) (string, error) {
+// inDirs reports whether path names a file directly in one of Dirs.
+func (r *References) inDirs(path string) bool {
 	in := filepath.Dir(path)
-	if !filepath.IsAbs(path) || filepath.Clean(path) != path || !slices.ContainsFunc(r.Dirs, func(d string) bool { return filepath.Clean(d) == in }) {
-		return "", fmt.Errorf("streams may read files directly in %s, no others (--secret-dirs of the server)", strings.Join(r.Dirs, ", "))
+	return filepath.IsAbs(path) && filepath.Clean(path) == path && slices.ContainsFunc(r.Dirs, func(d string) bool { return filepath.Clean(d) == in })
+}
+
+// checkPath returns an error if a stream must not read a file. Privacy keys are excluded, because a
+// stream config can send what it reads to any host.
+func (r *References) checkPath(path string) error {
+	if !r.inDirs(path) {
+		return fmt.Errorf("streams may read files directly in %s, no others (--secret-dirs of the server)", strings.Join(r.Dirs, ", "))
+	}
+	if _, _, isKey := schema.ParseKeyReference("${file:" + path + "}"); isKey {
+		return errors.New("streams may not read privacy keys")
+	}
+	return nil
+}
+
+// checkFiles applies checkPath to the key stores and trust stores of a stream.
+func (r *References) checkFiles(cfg *schema.StreamConfig) error {
+	for _, path := range kafka.Files(cfg.Properties) {
+		if err := r.checkPath(path); err != nil {
+			return fmt.Errorf("file %s: %w", path, err)
+		}
+	}
+	return nil
+}
+
+// CheckPrivacyKeys returns an error if a table config names a privacy key file outside of Dirs.
+func (r *References) CheckPrivacyKeys(cfg *schema.TableConfig) error {
+	for _, rule := range cfg.Ingestion.Privacy {
+		if _, path, _ := schema.ParseKeyReference(rule.Key); path != "" && !r.inDirs(path) {
+			return fmt.Errorf("privacyConfigs: the key of column %q must be a file directly in %s (--secret-dirs of the controller)",
+				rule.Column, strings.Join(r.Dirs, ", "))
+		}
+	}
+	return nil
+}
+
+func (r *References) file(path string) (string, error) {
+	if err := r.checkPath(path); err != nil {
+		return "", err
 	}
 	st, err := os.Stat(path)
 	switch {

@@ -72,3 +72,28 @@ func TestReferencesStaySecret(t *testing.T) {
 		t.Errorf("redacted: %v", err)
 	}
 }
+
+func TestFilesAreConfined(t *testing.T) {
+	r := &References{Dirs: []string{"/run/secrets"}}
+	for key, value := range map[string]string{
+		"ssl.truststore.location":                          "/etc/passwd",
+		"stream.kafka.consumer.prop.ssl.keystore.location": "/run/secrets/../../etc/passwd",
+		"stream.ssl_keystore_location":                     "relative.p12",
+		"sasl.password":                                    "${file:/run/secrets/a.privacy-key}",
+	} {
+		properties := map[string]string{"stream.kafka.broker.list": "localhost:1", "security.protocol": "SSL", key: value}
+		_, _, openErr := r.Open(t.Context(), &schema.StreamConfig{Kind: "kafka", Topic: "t", Properties: properties}, nil)
+		_, produceErr := r.Producer(t.Context(), "t", properties)
+		for _, err := range []error{openErr, produceErr} {
+			if err == nil || !strings.Contains(err.Error(), "streams may") {
+				t.Errorf("%s: %v", key, err)
+			}
+		}
+	}
+	for key, allowed := range map[string]bool{"${file:/run/secrets/a.privacy-key}": true, "${env:PRIVACY_KEY}": true, "${file:/etc/a.privacy-key}": false} {
+		cfg := &schema.TableConfig{Ingestion: schema.Ingestion{Privacy: []schema.Protection{{Column: "c", Key: key}}}}
+		if err := r.CheckPrivacyKeys(cfg); (err == nil) != allowed {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+}

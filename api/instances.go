@@ -27,5 +27,5 @@ func InstanceState(heard, draining bool, silence, lease time.Duration) string {
 // PassedHeader marks an HTTP request that an instance passed on to this one: it goes no further.
 const PassedHeader = "Alluvium-Passed"
 
-// ReadsOnlyHeader marks a query that somebody else has written than who asks. It may change nothing, and tell nobody anything.
+// ReadsOnlyHeader marks a query that somebody else has written than who asks. It may change nothing. The value is 1, or the author's auth.Principal as JSON.
 const ReadsOnlyHeader = "Alluvium-Reads-Only"

@@ -30,6 +30,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/write"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/certs"
@@ -68,6 +69,8 @@ type Config struct {
 	// HeartbeatInterval is how often the controller hears of this broker; 0
 	// means 1 s.
 	HeartbeatInterval time.Duration
+	// LogConstants includes the constants of statements in the log.
+	LogConstants bool
 	// Files are those that COPY reads and writes beside the client's.
 	Files session.Files
 	// Meter counts the queries of tables; nil counts nothing.
@@ -132,7 +135,7 @@ func New(cfg Config) *Broker {
 		Writer: &boundedWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
 		Definer: &definer{src: src}, Files: cfg.Files,
-		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets,
+		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
 		Rules: func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.cancelElsewhere, CatchUp: b.catchUp,
 	})
@@ -141,18 +144,37 @@ func New(cfg Config) *Broker {
 	b.gate.Observe(func(a auth.Attempt) error { return b.recorder.Attempt(a, true) })
 	b.pg = pgwire.New(pgwire.Config{
 		Engine: b.engine, Gate: b.gate, Secret: cfg.Secret, TLS: cfg.TLS, RequireTLS: cfg.RequireTLS, OnlyTLS: cfg.OnlyTLS,
-		Starting: func() bool { return !b.view.State().Synced }, Database: Database, Logger: cfg.Logger, Registerer: cfg.Registerer,
+		ConnectionLimit: b.connectionLimit,
+		Starting:        func() bool { return !b.view.State().Synced }, Database: Database, Logger: cfg.Logger, Registerer: cfg.Registerer,
 	})
 	queries := httpapi.New(httpapi.Config{
 		Engine: b.engine, BrokerID: cfg.Instance.Id, Database: Database, Logger: cfg.Logger,
 		User:     func(r *http.Request) string { return auth.User(r.Context()) },
 		Reader:   func(r *http.Request) bool { return !auth.IsAdmin(r.Context()) },
-		Boundary: b.boundary, Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), Elsewhere: b.httpOf, Onward: b.gate.Onward, Dial: cfg.Dial,
+		Boundary: b.boundaryFor(cat), Host: cfg.Instance.Host, Port: int(cfg.Instance.Port), Elsewhere: b.httpOf, Onward: b.gate.Onward, Dial: cfg.Dial,
 	})
 	b.queries = queries
 	b.http = auth.SameSite(b.syncedOnly(b.gate.Users(b.gate.Watched(queries, loginEnded))))
 	return b
 }
+
+// boundaryFor returns httpapi.Config.Boundary. The boundary is the value of a row, so it requires
+// the same privileges as the controller's GET /tables/{table}/timeBoundary.
+func (b *Broker) boundaryFor(cat *catalog.Catalog) func(*http.Request, string) (column, value string, ok bool) {
+	return func(r *http.Request, table string) (column, value string, ok bool) {
+		if !auth.IsAdmin(r.Context()) {
+			raw, _ := schema.SplitTableName(table)
+			o, ok := cat.ProtectedTable(raw)
+			if !ok || !cat.Access().Of(auth.PrincipalOf(r.Context())).SeesFigures(o) {
+				return "", "", false
+			}
+		}
+		return b.boundary(table)
+	}
+}
+
+// connectionLimit implements pgwire.Config.ConnectionLimit.
+func (b *Broker) connectionLimit(user string) int { return access.ConnectionLimit(b.view.Role(user)) }
 
 // boundary returns the time column of a hybrid table and up to which value of it the
 // OFFLINE half is read.

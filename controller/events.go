@@ -68,7 +68,7 @@ func jobEvents(st *state.State, only *pb.Table) (out []eventInfo) {
 			continue
 		}
 		text := fmt.Sprintf("%s of %s is %s", j.Kind, j.Subject, strings.ToLower(state.JobStatusName(j.Status)))
-		if j.Error != "" {
+		if j.Error != "" && !api.JobQuotesValues(j.Kind) {
 			text += ": " + j.Error
 		}
 		out = append(out, eventInfo{Time: max(j.ChangedMicros, j.CreatedMicros) / 1000, Kind: "job", Subject: j.Id, Text: text, User: j.Owner,

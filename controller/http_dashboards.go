@@ -62,12 +62,12 @@ type keptInfo struct {
 	Mine bool `json:"mine"`
 }
 
-func infoOfDoc(r *http.Request, o *pb.SQLObject) keptInfo {
-	return keptInfo{o.Name, o.Owner, o.Version, mayChange(r, o)}
+func (c *Controller) infoOfDoc(r *http.Request, o *pb.SQLObject) keptInfo {
+	return keptInfo{o.Name, o.Owner, o.Version, c.mayChange(r, o)}
 }
 
-func mayChange(r *http.Request, o *pb.SQLObject) bool {
-	return auth.IsAdmin(r.Context()) || o.Owner != "" && o.Owner == auth.User(r.Context())
+func (c *Controller) mayChange(r *http.Request, o *pb.SQLObject) bool {
+	return auth.IsAdmin(r.Context()) || c.ownsDoc(auth.User(r.Context()), o)
 }
 
 type keptDashboard struct {
@@ -119,16 +119,16 @@ func (c *Controller) doc(kind, name string) *pb.SQLObject {
 var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 
 // putDoc brings a document into the log.
-func (c *Controller) putDoc(r *http.Request, kind, name string, doc any) (*pb.SQLObject, error) {
+func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
 		return nil, invalid("the name of a %s has up to 80 letters, digits, spaces, - and _, not %q", kind, name)
 	}
-	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: encodeJSON(doc)}
-	put := &pb.PutObject{Object: next}
 	old := c.doc(kind, name)
+	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: encodeJSON(doc(c.nextAuthor(r, old)))}
+	put := &pb.PutObject{Object: next}
 	switch {
-	case old != nil && !mayChange(r, old):
-		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, old.Owner)
+	case old != nil && !c.mayChange(r, old):
+		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, c.shownOwner(r, old))
 	case old != nil:
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
@@ -159,8 +159,8 @@ func (c *Controller) deleteDoc(kind, part string) func(*http.Request) (any, erro
 		switch {
 		case o == nil:
 			return nil, notFound("no %s %q", kind, r.PathValue(part))
-		case !mayChange(r, o):
-			return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s", kind, o.Name, o.Owner)
+		case !c.mayChange(r, o):
+			return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s", kind, o.Name, c.shownOwner(r, o))
 		}
 		if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
 			return nil, err
@@ -172,23 +172,25 @@ func (c *Controller) deleteDoc(kind, part string) func(*http.Request) (any, erro
 func (c *Controller) listDashboards(r *http.Request) (any, error) {
 	out := dashboardList{[]listedDashboard{}}
 	for _, o := range c.docs(kindDashboard) {
-		var d dashboard.Dashboard
-		if err := json.Unmarshal(o.Definition, &d); err != nil {
+		d, err := readDashboard(o)
+		if err != nil {
 			return nil, err
 		}
-		out.Dashboards = append(out.Dashboards, listedDashboard{infoOfDoc(r, o), d.Title, len(d.Panels)})
+		if c.maySee(r, o, d.Panels...) {
+			out.Dashboards = append(out.Dashboards, listedDashboard{c.infoOfDoc(r, o), d.Title, len(d.Panels)})
+		}
 	}
 	return out, nil
 }
 
-// dashboardOf returns the dashboard that a path names.
+// dashboardOf returns the dashboard that a path names, if the caller may see it.
 func (c *Controller) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
-	o := c.doc(kindDashboard, r.PathValue("dashboard"))
-	if o == nil {
-		return nil, nil, notFound("no dashboard %q", r.PathValue("dashboard"))
+	if o := c.doc(kindDashboard, r.PathValue("dashboard")); o != nil {
+		if d, err := readDashboard(o); err != nil || c.maySee(r, o, d.Panels...) {
+			return o, d, err
+		}
 	}
-	d, err := dashboard.Parse(o.Definition)
-	return o, d, err
+	return nil, nil, notFound("no dashboard %q", r.PathValue("dashboard"))
 }
 
 func (c *Controller) getDashboard(r *http.Request) (any, error) {
@@ -196,7 +198,7 @@ func (c *Controller) getDashboard(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return keptDashboard{infoOfDoc(r, o), *d}, nil
+	return keptDashboard{c.infoOfDoc(r, o), *d}, nil
 }
 
 func (c *Controller) putDashboard(r *http.Request) (any, error) {
@@ -213,11 +215,11 @@ func (c *Controller) putDashboard(r *http.Request) (any, error) {
 			return nil, invalid("panel %d (%s): queries of dashboards may change nothing", i+1, p.Title)
 		}
 	}
-	o, err := c.putDoc(r, kindDashboard, r.PathValue("dashboard"), d)
+	o, err := c.putDoc(r, kindDashboard, r.PathValue("dashboard"), func(a docAuthor) any { return storedDashboard{*d, a} })
 	if err != nil {
 		return nil, err
 	}
-	return keptDashboard{infoOfDoc(r, o), *d}, nil
+	return keptDashboard{c.infoOfDoc(r, o), *d}, nil
 }
 
 // readsOnly tells whether the query of a panel changes nothing. What cannot be told may.
@@ -229,11 +231,13 @@ func (c *Controller) readsOnly(sql string) bool {
 func (c *Controller) listQueries(r *http.Request) (any, error) {
 	out := queryList{[]savedQuery{}}
 	for _, o := range c.docs(kindQuery) {
-		q := savedQuery{keptInfo: infoOfDoc(r, o)}
+		q := savedQuery{keptInfo: c.infoOfDoc(r, o)}
 		if err := json.Unmarshal(o.Definition, &q.Panel); err != nil {
 			return nil, err
 		}
-		out.Queries = append(out.Queries, q)
+		if c.maySee(r, o, q.Panel) {
+			out.Queries = append(out.Queries, q)
+		}
 	}
 	return out, nil
 }
@@ -250,9 +254,9 @@ func (c *Controller) putQuery(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
-	o, err := c.putDoc(r, kindQuery, r.PathValue("name"), p)
+	o, err := c.putDoc(r, kindQuery, r.PathValue("name"), func(a docAuthor) any { return storedQuery{p, a} })
 	if err != nil {
 		return nil, err
 	}
-	return savedQuery{infoOfDoc(r, o), p}, nil
+	return savedQuery{c.infoOfDoc(r, o), p}, nil
 }

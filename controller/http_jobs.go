@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
 func (c *Controller) jobRoutes() []route {
@@ -53,6 +55,24 @@ func jobInfoOf(j *pb.Job) jobInfo {
 	}
 }
 
+// seesJobValues reports whether the caller may see the parameters and errors of a job.
+func (c *Controller) seesJobValues(r *http.Request, j *pb.Job) bool {
+	if !api.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
+		return true
+	}
+	table, ok := c.protected(c.State().Table(j.TableId).GetName())
+	return ok && c.rights(r).ReadsWholly(table)
+}
+
+// shownJob is jobInfoOf for a job that the caller may not have started.
+func (c *Controller) shownJob(r *http.Request, j *pb.Job) jobInfo {
+	info := jobInfoOf(j)
+	if !c.seesJobValues(r, j) {
+		info.Parameters, info.Error = nil, ""
+	}
+	return info
+}
+
 func (c *Controller) listJobs(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	var table uint32
@@ -70,7 +90,7 @@ func (c *Controller) listJobs(r *http.Request) (any, error) {
 			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), state.JobStatusName(j.Status)) {
 			continue
 		}
-		out = append(out, jobInfoOf(j))
+		out = append(out, c.shownJob(r, j))
 	}
 	slices.Reverse(out)
 	return jobList{out}, nil
@@ -82,7 +102,7 @@ func (c *Controller) getJob(r *http.Request) (any, error) {
 	if j == nil {
 		return nil, notFound("no job %q", id)
 	}
-	return jobInfoOf(j), nil
+	return c.shownJob(r, j), nil
 }
 
 // steering returns the handler that brings a job into a status.
@@ -92,6 +112,6 @@ func (c *Controller) steering(to pb.JobStatus) func(*http.Request) (any, error) 
 		if err != nil {
 			return nil, err
 		}
-		return jobInfoOf(j), nil
+		return c.shownJob(r, j), nil
 	}
 }

@@ -82,7 +82,7 @@ func (s roleState) docs(attributes func(role string) bool) map[string]*roleDoc {
 			d.ValidUntil = time.UnixMicro(u.ValidUntilMicros).UTC().Format(time.RFC3339Nano)
 		}
 		if attributes(u.Name) {
-			d.Attributes = u.Attributes
+			d.Attributes = access.UserAttributes(u)
 		}
 		for _, m := range access.Memberships(u) {
 			d.MemberOf = append(d.MemberOf, m.Role)
@@ -236,6 +236,7 @@ func (d *roleDoc) role(old *pb.User) (u *pb.User, err error) {
 	if err := access.CheckAttributes(u.Attributes); err != nil {
 		return nil, invalid("%v", err)
 	}
+	access.KeepID(old, u)
 	for _, name := range d.MemberOf {
 		access.Join(u, cmp.Or(access.MembershipOf(old, name), &pb.Membership{Role: name}))
 	}
@@ -270,6 +271,7 @@ func (s roleState) commands(docs ...*roleDoc) ([]*pb.Command, error) {
 		if old == nil {
 			old = proto.CloneOf(u)
 			old.MemberOf, made = nil, append(made, access.PutRole(nil, old))
+			access.KeepID(old, u)
 		}
 		if !proto.Equal(access.Editable(old), u) {
 			joined = append(joined, access.PutRole(old, u))
@@ -289,8 +291,10 @@ func (c *Controller) proposeTogether(ctx context.Context, cmds []*pb.Command) er
 
 // shownRoles are the roles as a caller sees them: attributes of others are for administrators.
 func (c *Controller) shownRoles(r *http.Request) map[string]*roleDoc {
-	own := c.rights(r).Name()
-	return c.roleState(c.State()).docs(func(role string) bool { return role == own || auth.IsAdmin(r.Context()) })
+	rights := c.rights(r)
+	docs := c.roleState(c.State()).docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
+	maps.DeleteFunc(docs, func(name string, _ *roleDoc) bool { return !rights.SeesRole(name) })
+	return docs
 }
 
 func (c *Controller) listRoles(r *http.Request) (any, error) {

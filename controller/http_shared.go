@@ -20,11 +20,11 @@ type filterValues struct {
 	Filters map[string]string `json:"filters"`
 }
 
-// runPanel runs a panel's query with the rights of the caller.
+// runPanel runs a panel's query with the privileges that both the caller and its author have.
 func (c *Controller) runPanel(w http.ResponseWriter, r *http.Request) {
-	_, d, err := c.dashboardOf(r)
+	o, d, err := c.dashboardOf(r)
 	if err == nil {
-		err = c.bindPanel(r, d)
+		err = c.bindPanel(r, auth.User(r.Context()), o, d)
 	}
 	if err != nil {
 		writeError(w, err)
@@ -35,7 +35,7 @@ func (c *Controller) runPanel(w http.ResponseWriter, r *http.Request) {
 
 // bindPanel makes a request for a panel one for its SQL. Values become parameters, never a
 // part of the text. What people write is PostgreSQL's SQL, not that of Pinot's clients.
-func (c *Controller) bindPanel(r *http.Request, d *dashboard.Dashboard) error {
+func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
 	n, err := strconv.Atoi(r.PathValue("panel"))
 	if err != nil || n < 0 || n >= len(d.Panels) {
 		return notFound("the dashboard has no panel %q", r.PathValue("panel"))
@@ -60,7 +60,7 @@ func (c *Controller) bindPanel(r *http.Request, d *dashboard.Dashboard) error {
 	r.Body = io.NopCloser(bytes.NewReader(encodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set(api.ReadsOnlyHeader, "1") // the text does not tell what its views and functions do
+	r.Header.Set(api.ReadsOnlyHeader, c.readsOnlyHeader(user, o)) // the text does not tell what its views and functions do
 	return nil
 }
 
@@ -107,7 +107,7 @@ func (c *Controller) linkDashboard(r *http.Request) (any, error) {
 	user := auth.User(r.Context())
 	_, known := c.Account(user)
 	switch {
-	case !mayChange(r, o):
+	case !c.mayChange(r, o):
 		return nil, api.Errorf(http.StatusForbidden, "dashboard %q belongs to %s, who may make links", o.Name, o.Owner)
 	case req.Hours < 1 || req.Hours > maxLinkHours:
 		return nil, invalid("hours must be between 1 and %d, not %d", maxLinkHours, req.Hours)
@@ -128,23 +128,23 @@ func (c *Controller) grants() *grants { return &grants{c, c.cfg.Secret, c.open} 
 const sharedPages = "/ui/shared/"
 
 // shared returns the dashboard that a token shows. It ends with the queries that it was made for.
-func (c *Controller) shared(r *http.Request) (*dashboard.Dashboard, grant, error) {
+func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
 	if !c.synced() {
-		return nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting, or has not reached the others yet")
+		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting, or has not reached the others yet")
 	}
 	g, err := c.readLink(r)
 	if err != nil {
-		return nil, g, err
+		return nil, nil, g, err
 	}
 	id, _, _ := strings.Cut(strings.TrimPrefix(g.what, "dashboard "), " ")
 	n, _ := strconv.ParseUint(id, 10, 32)
 	o := c.State().Object(uint32(n))
 	if o.GetKind() == kindDashboard {
-		if d, err := dashboard.Parse(o.Definition); err == nil && grantOf(o, d) == g.what {
-			return d, g, nil
+		if d, err := readDashboard(o); err == nil && grantOf(o, d) == g.what {
+			return o, d, g, nil
 		}
 	}
-	return nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted, or has other queries than this link was made for: ask for another")
+	return nil, nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted, or has other queries than this link was made for: ask for another")
 }
 
 // readLink returns what the token in an address grants.
@@ -176,7 +176,7 @@ type sharedPanel struct {
 }
 
 func (c *Controller) getShared(r *http.Request) (any, error) {
-	d, g, err := c.shared(r)
+	_, d, g, err := c.shared(r)
 	if err != nil {
 		return nil, err
 	}
@@ -189,9 +189,9 @@ func (c *Controller) getShared(r *http.Request) (any, error) {
 
 // runShared runs a panel's query on behalf of who made the link.
 func (c *Controller) runShared(w http.ResponseWriter, r *http.Request) {
-	d, g, err := c.shared(r)
+	o, d, g, err := c.shared(r)
 	if err == nil {
-		err = c.bindPanel(r, d)
+		err = c.bindPanel(r, g.user, o, d)
 	}
 	if err != nil {
 		writeError(w, err)

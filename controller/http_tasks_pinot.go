@@ -282,17 +282,24 @@ func (c *Controller) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 			first = u.Started
 		}
 		if state := subtaskState(job, u); all || state == "RUNNING" || state == "TASK_ERROR" {
+			info := u.Error
+			if !c.seesJobValues(r, job) {
+				info = ""
+			}
 			out.Subtasks = append(out.Subtasks, subtaskDebug{ID: subtaskName(job, i), State: state, Started: pinotTime(u.Started), Finished: pinotTime(u.Finished),
-				Worker: u.Worker, Info: u.Error, Config: configOf(job, &plan.Units[i])})
+				Worker: u.Worker, Info: info, Config: c.configOf(r, job, &plan.Units[i])})
 		}
 	}
 	out.Executing = pinotTime(first)
 	return out, nil
 }
 
-func configOf(job *pb.Job, u *tasks.Unit) pinotTaskConfig {
+func (c *Controller) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
 	configs := map[string]string{
 		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(u.Replaces), u.Reads...), ","), "settings": string(u.Settings),
+	}
+	if !c.seesJobValues(r, job) {
+		delete(configs, "settings")
 	}
 	return pinotTaskConfig{Type: job.Kind, Configs: configs}
 }
@@ -335,7 +342,7 @@ func (c *Controller) taskConfigs(r *http.Request) (any, error) {
 	plan, err := tasks.PlanOf(job)
 	out := []pinotTaskConfig{}
 	for i := range plan.Units {
-		out = append(out, configOf(job, &plan.Units[i]))
+		out = append(out, c.configOf(r, job, &plan.Units[i]))
 	}
 	return out, err
 }
@@ -380,7 +387,7 @@ func (c *Controller) subtaskStates(r *http.Request) (any, error) {
 
 func (c *Controller) subtaskConfigs(r *http.Request) (any, error) {
 	out := map[string]pinotTaskConfig{}
-	return out, c.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = configOf(job, of) })
+	return out, c.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = c.configOf(r, job, of) })
 }
 
 // said is what a worker last told of an attempt, as far as this controller heard it.

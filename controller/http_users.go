@@ -155,10 +155,10 @@ func userInfo(u *pb.User) shownUser {
 	return shownUser{u.Name, schema.HiddenSecret, role}
 }
 
-func (c *Controller) listUsers(*http.Request) (any, error) {
-	out := map[string]shownUser{}
+func (c *Controller) listUsers(r *http.Request) (any, error) {
+	out, rights := map[string]shownUser{}, c.rights(r)
 	for u := range c.State().Users() {
-		if !u.NoLogin {
+		if !u.NoLogin && rights.SeesRole(u.Name) {
 			out[u.Name] = userInfo(u)
 		}
 	}
@@ -168,7 +168,7 @@ func (c *Controller) listUsers(*http.Request) (any, error) {
 func (c *Controller) userOf(r *http.Request) (*pb.User, error) {
 	name := r.PathValue("user")
 	u := c.State().User(name)
-	if u == nil {
+	if u == nil || !c.rights(r).SeesRole(name) {
 		return nil, notFound("no user %q", name)
 	}
 	return u, nil
@@ -254,6 +254,9 @@ func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, s
 	case u.Limited:
 		_, err = c.propose(r.Context(), access.PutRole(old, u))
 	default: // as controllers of all releases know it
+		if level, _ := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); old == nil && level >= state.WithPrivileges {
+			access.AssignID(u)
+		}
 		_, err = c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: u}}})
 	}
 	if err != nil {

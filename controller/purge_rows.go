@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -87,6 +88,10 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 		}
 	}
 	if req.DryRun {
+		// The count would answer any question about the table's values.
+		if table, _ := c.protected(tab.Name); !auth.IsAdmin(r.Context()) && !c.rights(r).ReadsWholly(table) {
+			return nil, forbidden(r, "the privilege SELECT on all rows and values of table %s", table.Name)
+		}
 		return c.countMatches(r, tab, req.Where)
 	}
 	if def.Config.Replaces() {

@@ -117,6 +117,12 @@ func (c *Catalog) Protected(oid uint32) (access.Object, bool) {
 	return access.Object{}, false
 }
 
+// ProtectedTable is Protected for the raw name of a table or view.
+func (c *Catalog) ProtectedTable(raw string) (access.Object, bool) {
+	e, _ := c.snapshot().find(raw, false)
+	return e.protected()
+}
+
 // OID returns the object id in SQL of a table or object of the cluster's state.
 func OID(id uint32) uint32 { return tableOID(id) }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
@@ -45,6 +46,8 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		return nil, err
 	}
 	r := newRowset(d, "commit", "committed_at", "parent", "author", "message", "token", "tables", "rows", "rollback_to", "hash", "removed_rows")
+	rights := rightsOf(ctx)
+	audits := rights != nil && rights.Can(access.Audit) // the audit log has the statements themselves
 	for _, x := range list {
 		parent, back := any(nil), any(nil)
 		if x.Number > 1 {
@@ -57,7 +60,14 @@ func systemCommits(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error
 		default:
 			back = int64(x.Rollback)
 		}
-		r.add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...), int64(x.Rows), back, x.Hash, int64(x.Removed))
+		// The message and token can quote values, and the hash can confirm a guess.
+		values := c.seesValues(ctx, x.Tables...) || audits
+		if !values {
+			x.Author, x.Message, x.Token = "", "", ""
+		}
+		counts := values || c.holdsForAll(ctx, (*access.Rights).SeesFigures, x.Tables...)
+		r.add(int64(x.Number), x.At, parent, optional(x.Author), optional(x.Message), optional(x.Token), append([]string{}, x.Tables...),
+			ifKnown(counts, int64(x.Rows)), back, ifKnown(values, x.Hash), ifKnown(counts, int64(x.Removed)))
 	}
 	return r.done(nil), nil
 }
@@ -75,7 +85,7 @@ func (c *Catalog) named(kind string) ([]*pb.SQLObject, map[uint32]string) {
 	return objects, names
 }
 
-func systemTags(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
+func systemTags(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	r := newRowset(d, "tag", "commit", "valid_time", "table_name", "note", "created_by", "created_at", "erased_by")
 	objects, names := c.named(KindTag)
 	for _, o := range objects {
@@ -83,7 +93,14 @@ func systemTags(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(t.Note), optional(o.Owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
+		note, owner := t.Note, o.Owner
+		if rights := rightsOf(ctx); rights != nil && !rights.SeesRole(owner) {
+			owner = ""
+		}
+		if t.Table != 0 && !c.seesValues(ctx, names[t.Table]) {
+			note = ""
+		}
+		r.add(o.Name, int64(t.Commit), optional(t.Valid), optional(names[t.Table]), optional(note), optional(owner), time.UnixMicro(o.CreatedMicros), erasedBy(c.src.Erasures(t.Table, t.Commit)))
 	}
 	return r.done(nil), nil
 }

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -123,8 +124,8 @@ var defsByName = sync.OnceValue(func() map[string][]*relDef {
 
 // findRows is plan.Virtual's Find.
 func (c *Catalog) findRows(d *relDef) func(*fn.Context, int, *column.Vector) (*column.Batch, error) {
-	return func(_ *fn.Context, col int, keys *column.Vector) (*column.Batch, error) {
-		return c.find(d, col, keys), nil
+	return func(ctx *fn.Context, col int, keys *column.Vector) (*column.Batch, error) {
+		return c.withVisibleRoles(ctx, d, c.find(d, col, keys)), nil
 	}
 }
 
@@ -247,11 +248,14 @@ func (c *Catalog) batchesOf(d *relDef) func(*fn.Context, []int) func() (*column.
 	if perTable[d.schema+"."+d.name] == 0 {
 		return nil
 	}
-	return func(_ *fn.Context, need []int) func() (*column.Batch, error) {
+	return func(ctx *fn.Context, need []int) func() (*column.Batch, error) {
 		s := c.snapshot()
 		rest, defs := s.entries, s.defs
 		if len(rest) <= keptTables {
 			return nil
+		}
+		if name, listsRoles := roleColumns[d.name]; listsRoles {
+			need = append(slices.Clip(need), d.index[name])
 		}
 		part := d.only(need)
 		return func() (*column.Batch, error) {
@@ -261,7 +265,7 @@ func (c *Catalog) batchesOf(d *relDef) func(*fn.Context, []int) func() (*column.
 			n := min(len(rest), tablesAtOnce)
 			some := s.only(rest[:n], defs)
 			rest, defs = rest[n:], nil
-			return build(c, some, part), nil
+			return c.withVisibleRoles(ctx, d, build(c, some, part)), nil
 		}
 	}
 }

@@ -98,7 +98,7 @@ func enumOf(s Setting) any {
 func (c *Catalog) shownTo(ctx *fn.Context) func(owner, text string) string {
 	user, all := ctx.User, c.Access().Role(ctx.User).GetAdmin()
 	if rights := rightsOf(ctx); rights != nil {
-		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 { // others may have its name
+		if all = rights.Can(access.Administer); rights.Name() == "" || len(rights.Filters()) > 0 || rights.Author() != nil { // others may have its name
 			user = ""
 		}
 	}

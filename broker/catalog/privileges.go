@@ -13,12 +13,12 @@ import (
 // The relations of the catalogs that show roles, privileges and policies.
 
 func rolesRows(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
-	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil")
+	r := newRowset(d, "rolname", "rolsuper", "rolcreaterole", "rolcreatedb", "oid", "rolcanlogin", "rolinherit", "rolbypassrls", "rolvaliduntil", "rolconnlimit")
 	for _, u := range c.roles() {
-		r.add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u))
+		r.add(u.Name, u.Admin, u.Admin || u.CreateRoles, u.Admin, u.oid, !u.NoLogin, !u.NoInherit, u.BypassRowSecurity, validUntil(u), access.ConnectionLimit(u.User))
 	}
-	r.add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil)
-	return r.done(map[string]any{"rolreplication": false, "rolconnlimit": -1, "rolpassword": "********"}), nil
+	r.add(databaseOwner, false, false, false, oidDatabaseOwner, false, true, false, nil, -1)
+	return r.done(map[string]any{"rolreplication": false, "rolpassword": "********"}), nil
 }
 
 func validUntil(u role) any { return ifKnown(u.ValidUntilMicros != 0, u.ValidUntilMicros) }

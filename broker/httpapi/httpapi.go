@@ -43,8 +43,8 @@ type Config struct {
 	// MaxRows bounds the rows of one JSON answer, which is built in memory; 0
 	// means 1,000,000.
 	MaxRows int64
-	// Boundary returns where a hybrid table is divided; nil knows none.
-	Boundary func(table string) (column, value string, ok bool)
+	// Boundary returns where a hybrid table is divided, if the caller may know it; nil knows none.
+	Boundary func(r *http.Request, table string) (column, value string, ok bool)
 	// Host and Port are those of this broker, as answers that are kept name them.
 	Host string
 	Port int
@@ -61,7 +61,7 @@ type Config struct {
 func (h *Handler) timeBoundary(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("table")
 	if h.cfg.Boundary != nil {
-		if column, value, ok := h.cfg.Boundary(name); ok {
+		if column, value, ok := h.cfg.Boundary(r, name); ok {
 			w.Header().Set("Content-Type", "application/json")
 			json.NewEncoder(w).Encode(map[string]string{"timeColumn": column, "timeValue": value}) // an error means that the client is gone
 			return
@@ -209,7 +209,7 @@ func (h *Handler) run(w http.ResponseWriter, r *http.Request, req request) {
 		resp = failed(err)
 	}
 	if resp.fault != "" {
-		h.cfg.Logger.Error("internal error", "sql", req.SQL, "exceptions", resp.Exceptions, "cause", resp.fault)
+		h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(req.SQL), "cause", resp.fault)
 	}
 	resp.TimeUsedMs = time.Since(start).Milliseconds()
 	resp.BrokerID = h.cfg.BrokerID
@@ -257,9 +257,16 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	if err := checkDatabase(r.Header.Get("Database")); err != nil {
 		return nil, err
 	}
+	var author *auth.Principal
+	header := r.Header.Get(api.ReadsOnlyHeader)
+	if strings.HasPrefix(header, "{") { // otherwise the user is the author
+		if err := json.Unmarshal([]byte(header), &author); err != nil {
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid header %s: %w", api.ReadsOnlyHeader, err)
+		}
+	}
 	return h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
-		Dialect: fn.Pinot, DefaultLimit: limit, ReadsOnly: r.Header.Get(api.ReadsOnlyHeader) != "",
+		Dialect: fn.Pinot, DefaultLimit: limit, ReadsOnly: header != "", Author: author,
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
 }

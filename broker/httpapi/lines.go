@@ -92,7 +92,7 @@ func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql 
 		f := failed(withCaret(err, sql))
 		resp.Exceptions = append(f.Exceptions, resp.Exceptions...)
 		if f.fault != "" {
-			h.cfg.Logger.Error("internal error", "sql", sql, "err", err, "cause", f.fault)
+			h.cfg.Logger.Error("internal error", "sql", h.cfg.Engine.LoggedSQL(sql), "err", err, "cause", f.fault)
 		}
 	}
 	resp.NumRowsResultSet, resp.MoreRows, resp.Command = l.rows, !all, res.Tag(l.rows)

@@ -153,7 +153,7 @@ func (c *conn) close() {
 		c.session.Close()
 	}
 	if c.seated {
-		c.srv.sessions.Add(-1)
+		c.srv.slots.release(c.principal.User)
 	}
 	c.lobby.Leave()
 	c.net.Close()
@@ -251,11 +251,9 @@ const maintenanceDatabase = "postgres"
 // among the sessions, if there is room.
 func (c *conn) sitDown() error {
 	c.lobby.Leave()
-	c.seated = true
-	if c.srv.sessions.Add(1) > int64(c.srv.cfg.MaxConnections) {
-		return sqlerr.New(sqlerr.TooManyConnections, "sorry, too many clients already")
-	}
-	return nil
+	err := c.srv.slots.acquire(&c.srv.cfg, c.principal.User, !c.reader)
+	c.seated = err == nil
+	return err
 }
 
 // greet queues the parameters that clients rely on, the cancel key, and
@@ -413,7 +411,7 @@ func (c *conn) statementError(err error, text string) {
 	}
 	c.session.Fail()
 	if sqlerr.Code(err) == sqlerr.InternalError {
-		c.srv.cfg.Logger.Error("internal error", slog.String("sql", text), "err", err, "cause", sqlerr.Cause(err))
+		c.srv.cfg.Logger.Error("internal error", "sql", c.srv.cfg.Engine.LoggedSQL(text), "err", err, "cause", sqlerr.Cause(err))
 	}
 	c.out.errorResponse("ERROR", err, text)
 }

@@ -12,7 +12,6 @@ import (
 	"log/slog"
 	"net"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,8 +36,12 @@ type Config struct {
 	// Database is the name of the one database; others but postgres, which stands for it
 	// too, are refused with 3D000.
 	Database string
-	// MaxConnections bounds connections that are logged in; 0 means 1,000.
+	// MaxConnections bounds connections that are logged in; 0 means 1,000. The last
+	// reservedConnections of them are for administrators.
 	MaxConnections int
+	// ConnectionLimit returns how many connections a user may have, or -1 for no limit. It does not
+	// apply to administrators, and may be nil.
+	ConnectionLimit func(user string) int
 	// WriteTime is how long a client may read nothing while an answer waits for it,
 	// before its connection is closed; 0 means a minute.
 	WriteTime time.Duration
@@ -67,8 +70,8 @@ type Server struct {
 	wg      sync.WaitGroup
 	// lobby has the connections that are not logged in yet.
 	lobby *auth.Lobby
-	// sessions counts those that are.
-	sessions atomic.Int64
+	// slots counts those that are.
+	slots connectionSlots
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool

@@ -197,6 +197,8 @@ type Config struct {
 	Now        func() time.Time // nil means time.Now
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
+	// LogConstants includes the constants of statements in the log.
+	LogConstants bool
 }
 
 // Engine opens sessions and keeps what they share: the plan cache and the list
@@ -381,6 +383,9 @@ func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
 	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.rights().Can(access.Operate)})
 }
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {
+	if f.s.opt.ReadsOnly { // other users can read some settings, such as application_name
+		return errReadsOnly
+	}
 	return f.s.setFrom(name, value, local)
 }
 func (f sessionFuncs) LookupRegclass(name string) (uint32, bool) {

@@ -254,7 +254,7 @@ func (s *Session) record(r *Result) {
 	s.eng.log.add(r.prepared.Shape(), r.start, took, r.n, &st, r.failed != nil)
 	if r.failed != nil {
 		log.Info("query failed", "query_id", r.query.id, "user", s.opt.User,
-			"sqlstate", sqlerr.Code(r.failed), "err", r.failed, "took", took, "sql", clip(r.query.text))
+			"sqlstate", sqlerr.Code(r.failed), "err", s.eng.loggedError(r.failed), "took", took, "sql", s.eng.LoggedSQL(r.query.text))
 		return
 	}
 	m.ok.Inc()
@@ -264,7 +264,7 @@ func (s *Session) record(r *Result) {
 	}
 	if log.Enabled(context.Background(), level) {
 		log.Log(context.Background(), level, "query", "query_id", r.query.id, "user", s.opt.User,
-			"rows", r.n, "took", took, "sql", clip(r.query.text))
+			"rows", r.n, "took", took, "sql", s.eng.LoggedSQL(r.query.text))
 	}
 }
 

@@ -38,36 +38,61 @@ const (
 	explainedAndRun
 )
 
-// guardOf returns the guard of a statement, nil if there is nothing to keep from it.
+// guardOf returns the guard of a statement, nil for one of the session's own. Administrators have a
+// guard too, because their statements can use the views and functions of other users.
 func (s *Session) guardOf(ctx context.Context, stmt *Statement) plan.Guard {
-	if stmt.Unguarded || s.rights().Key() == "" {
+	if stmt.Unguarded || s.eng.cfg.Catalog == nil {
 		return nil
 	}
 	return &guard{s: s, ctx: ctx, stmt: stmt}
 }
 
 // Function implements plan.Guard.
-func (g *guard) Function(f *plan.Function) error {
+func (g *guard) Function(f *plan.Function, within []uint32) error {
 	o, ok := g.s.catalog().Protected(f.OID)
 	if !ok {
 		return nil
 	}
-	if !g.s.rights().On(o, 0).Has(access.Execute) {
-		return denied(o)
+	for _, rights := range append(g.s.authorsOf(within), g.s.rights()) {
+		if !rights.On(o, 0).Has(access.Execute) {
+			return denied(o)
+		}
+		if err := mayUse(rights, o); err != nil {
+			return err
+		}
 	}
-	return mayUse(g.s.rights(), o)
+	return nil
+}
+
+// Barrier implements plan.Guard.
+func (g *guard) Barrier(v *plan.View) (bool, error) {
+	rights := g.s.rights()
+	if rights.Key() == "" {
+		return false, nil
+	}
+	o, ok := g.s.catalog().Protected(v.OID)
+	owns := rights.Owns(o) && rights.Author() == nil && len(rights.Filters()) == 0
+	if ok && !owns && g.s.explaining == explainedAndRun {
+		return true, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of view %s", o.Name).
+			WithHint("Its statistics would reveal the rows that the view hides. EXPLAIN alone shows the plan.")
+	}
+	return true, nil
 }
 
 // Relation implements plan.Guard. What a view reads takes the privileges of its owner, as in PostgreSQL; policies are
-// always those of who asks.
+// always those of who asks. SQL that another user wrote is also limited to what that user may read.
 func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, error) {
-	c := g.s.catalog()
+	c, authors := g.s.catalog(), g.s.authorsOf(use.Within)
+	if len(authors) == 0 && g.view == 0 && g.s.rights().Key() == "" {
+		return nil, nil
+	}
 	o, ok := c.Protected(r.OID)
 	if !ok {
 		return nil, g.unprotected(r)
 	}
 	rights := g.s.rights() // which are as new as the name, which may have been waited for
-	if view, ok := c.Protected(cmp.Or(use.View, g.view)); ok {
+	view, inView := c.Protected(cmp.Or(use.View, g.view))
+	if inView {
 		rights = rights.Model().OfRole(rights.Model().Owner(view.ID))
 	} else if err := mayUse(rights, o); err != nil {
 		return nil, err
@@ -78,6 +103,11 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 			return nil, x.Denied
 		}
 		x.Column = func(id uint32) bool { return rights.On(o, id).Has(access.Select) }
+	}
+	for _, author := range authors {
+		if err := g.limitToAuthor(x, o, author, inView); err != nil {
+			return nil, err
+		}
 	}
 	var err error
 	if t := r.Definition(); t != nil {
@@ -324,7 +354,7 @@ func (w *watched) stillAllowed() error {
 	changed := w.rights.Superuser() != now.Superuser()
 	for _, oid := range w.reads {
 		o, ok := s.catalog().Protected(oid)
-		changed = changed || ok && w.rights.Fingerprint(o) != now.Fingerprint(o)
+		changed = changed || ok && !now.Superuser() && w.rights.Fingerprint(o) != now.Fingerprint(o)
 	}
 	if changed {
 		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Run it again.")
@@ -346,6 +376,9 @@ func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privil
 		return err
 	}
 	p.secretive = p.secretive || !rights.ReadsWholly(o)
+	if p.stmt.SkipsUnchanged() && !rights.ReadsWholly(o) {
+		return denied(o).WithHint("SKIP UNCHANGED compares with the stored values, so it requires SELECT on all columns, without masks.")
+	}
 	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.stmt, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
 			WithHint("Under policies rows are written by INSERT, COPY, UPDATE and DELETE, in tables that are neither temporal nor replace rows by their key.")
@@ -395,7 +428,7 @@ func (s *Session) rulesFor(ctx context.Context, p *Prepared, t *schema.Table, co
 	if shared != nil {
 		own = *shared
 	}
-	own.policy, err = plan.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t}, x, 0, s.guardOf(ctx, p.stmt))
+	own.policy, err = plan.PrepareRule(s.FnContext(ctx), &plan.Relation{Table: t, OID: catalog.OID(t.ID)}, x, 0, s.guardOf(ctx, p.stmt))
 	return &own, err
 }
 

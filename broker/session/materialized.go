@@ -211,6 +211,8 @@ func (s *Session) refill(ctx context.Context, r *Result, store *schema.Table, d 
 	if err := s.mayRefill(d); err != nil && !none {
 		return err
 	}
+	restore := s.limitToOwner(d.ID)
+	defer restore()
 	source, err := s.viewSource(ctx, d.Stmt, d.Catalog, catalog.OID(d.ID))
 	if err != nil {
 		return err
@@ -222,6 +224,7 @@ func (s *Session) refill(ctx context.Context, r *Result, store *schema.Table, d 
 		if _, err := s.load(r, store, source, none); err != nil {
 			return err
 		}
+		restore()
 		return s.define(ctx, r, sqlerr.SerializationFailure, cmds...)
 	})
 }

@@ -18,6 +18,7 @@ type acting struct {
 	model *access.Model
 	// authorization and role are the settings session_authorization and role.
 	authorization, role string
+	authorRole          string // as in Session
 
 	// session are the rights of session_user, current those of current_user.
 	session, current  *access.Rights
@@ -33,7 +34,7 @@ func (s *Session) acts() *acting {
 	if s.eng.cfg.Catalog != nil {
 		m = s.catalog().Access()
 	}
-	if a := s.acting.Load(); a != nil && a.model == m && a.authorization == k.authorization && a.role == k.role {
+	if a := s.acting.Load(); a != nil && a.model == m && a.authorization == k.authorization && a.role == k.role && a.authorRole == s.authorRole {
 		return a
 	}
 	a := s.actingAs(m, k.authorization, k.role)
@@ -43,7 +44,7 @@ func (s *Session) acts() *acting {
 
 // actingAs returns who the session is with some settings.
 func (s *Session) actingAs(m *access.Model, authorization, role string) *acting {
-	a := &acting{model: m, authorization: authorization, role: role, session: s.loginRights(m), sessionUser: s.opt.User}
+	a := &acting{model: m, authorization: authorization, role: role, authorRole: s.authorRole, session: s.loginRights(m), sessionUser: s.opt.User}
 	// Settings come by more ways than SET, and what was allowed then may not be any more.
 	nobody := m.Of(&auth.Principal{})
 	switch {
@@ -59,6 +60,12 @@ func (s *Session) actingAs(m *access.Model, authorization, role string) *acting 
 		a.current, a.user = a.session.As(role), role
 	default:
 		a.current = nobody
+	}
+	switch {
+	case s.authorRole != "":
+		a.current = a.current.LimitedTo(m.OfRole(s.authorRole))
+	case s.opt.Author != nil && !s.loginRights(m).Trusts(m.Of(s.opt.Author)):
+		a.current = a.current.LimitedTo(m.Of(s.opt.Author))
 	}
 	return a
 }

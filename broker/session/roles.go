@@ -227,9 +227,11 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 				e.r.notice("NOTICE", sqlerr.SuccessfulCompletion, "CREATEDB and REPLICATION allow nothing here: there is one database, and no replication protocol")
 			}
 		case "connectionlimit":
-			if d.Arg.GetInteger().GetIval() >= 0 {
-				err = sqlerr.Unsupported("CONNECTION LIMIT").WithHint("Rules about statements bound how many of a user run at once: see docs/operations/workload-management.md.")
+			limit := int(d.Arg.GetInteger().GetIval())
+			if limit < -1 {
+				return sqlerr.New(sqlerr.InvalidParameter, "invalid connection limit: %d", limit)
 			}
+			access.SetConnectionLimit(u, limit)
 		default:
 			err = sqlerr.Unsupported("the option " + strings.ToUpper(d.Defname) + " of a role")
 		}

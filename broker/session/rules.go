@@ -39,6 +39,8 @@ type rowCheck struct {
 type rowExpr struct {
 	expr   plan.Expr
 	fields []int // of the columns that expr refers to
+
+	sideEffects []plan.SideEffect // see checkSideEffects
 }
 
 // eval computes the expression for rows with the columns of the table.
@@ -73,19 +75,19 @@ func (s *Session) rulesOf(ctx context.Context, t *schema.Table) (*rules, error) 
 	r := k.of[t]
 	k.mu.Unlock()
 	if r != nil && r.catalog == version && r.path == path {
-		return r, nil
+		return r, s.checkSideEffects(r, t)
 	}
 	r, err := s.readRules(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	k.mu.Lock()
-	defer k.mu.Unlock()
 	if k.of == nil || len(k.of) >= maxRules {
 		k.of = map[*schema.Table]*rules{}
 	}
 	r.catalog, r.path, k.of[t] = version, path, r
-	return r, nil
+	k.mu.Unlock()
+	return r, s.checkSideEffects(r, t)
 }
 
 func hasRules(s *schema.Schema) bool {
@@ -231,7 +233,12 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 	if err != nil {
 		return nil, err
 	}
-	return rowExprOf(root, what, text, func(id uint32) int { return int(id) - 1 })
+	x, err := rowExprOf(root, what, text, func(id uint32) int { return int(id) - 1 })
+	if err != nil {
+		return nil, err
+	}
+	x.sideEffects = q.Unchecked
+	return x, nil
 }
 
 // rowExprOf returns the only output of a leaf; place finds the column of the table that has an id.

@@ -122,12 +122,16 @@ var _ fn.Sequences = sessionFuncs{}
 // sequence returns a sequence on which the session has one of some privileges. One that numbers the rows of a table is also
 // for who may add them.
 func (s *Session) sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
+	return s.sequenceFor(s.rights(), oid, some)
+}
+
+// sequenceFor is sequence for the given rights.
+func (s *Session) sequenceFor(rights *access.Rights, oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
 	q := s.catalog().Sequence(oid)
 	if q == nil {
 		name, _ := s.catalog().RegclassName(oid)
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", name)
 	}
-	rights := s.rights()
 	o, ok := s.catalog().Protected(oid)
 	if !ok || rights.On(o, 0)&some != 0 {
 		return q, nil

@@ -33,6 +33,9 @@ type Options struct {
 	// ReadsOnly tells that the statements are somebody else's, as those of a dashboard: whatever the user may do, they
 	// change nothing and send no notifications.
 	ReadsOnly bool
+	// Author wrote the statements, which may read only what both Author and the user may. It is nil
+	// if the user wrote them.
+	Author *auth.Principal
 }
 
 // Session is the state of one client: settings, transaction, prepared
@@ -70,6 +73,7 @@ type Session struct {
 	// present is LeafOptions.Present.
 	present    uint64
 	acting     atomic.Pointer[acting]
+	authorRole string     // see limitToOwner
 	explaining explaining // of what is being planned
 }
 

@@ -39,6 +39,8 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	fs.DurationVar(&f.cfg.LeaveTime, "leave-time", 0, "how long a stopping process still takes connections while its readiness fails: as long as a balancer needs to notice")
 	fs.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
 	fs.StringVar(&f.logFormat, "log-format", "text", "text or json")
+	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
+		"directories whose files table configs may name: ${file:/path}, key stores and privacy keys (default: secrets in the data directory, /run/secrets)")
 	keyFlags(cmd, &f.cfg.Encryption)
 	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "how often it is asked whether the keys in use can still be used, or again")
 }
@@ -60,6 +62,7 @@ func (f *roleFlags) broker(cmd *cobra.Command) {
 	fs.StringVar(&f.cfg.BrokerAddr, "broker-addr", "127.0.0.1:8099", "HTTP address of the broker")
 	fs.StringVar(&f.cfg.PGAddr, "pg-addr", "127.0.0.1:5433", "PostgreSQL wire address of the broker")
 	fs.StringVar(&f.cfg.CopyDir, "copy-dir", "", "folder that administrators' COPY … TO and FROM 'file:///…' and the batchConfigMaps of tables may reach (default: none; s3://bucket/prefix/ needs no folder)")
+	fs.BoolVar(&f.cfg.LogConstants, "log-constants", false, "log statements with their constants, and error messages that can quote values")
 	fs.BoolVar(&f.cfg.RequireTLS, "require-tls", false, "refuse plain-text PostgreSQL connections from other hosts")
 }
 
@@ -75,8 +78,6 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.StringVar(&f.cfg.ServerHTTPAddr, "server-http-addr", "127.0.0.1:8097", "HTTP address of the server")
 	fs.StringSliceVar(&f.cfg.SecretEnv, "secret-env", []string{"ALLUVIUM_SECRET_", "KAFKA_", "KINESIS_", "SASL_"},
 		"beginnings of the environment variables that stream configs may refer to by ${env:NAME}")
-	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
-		"folders whose files stream configs may refer to by ${file:/path} (default: secrets in the data folder, /run/secrets)")
 	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0, "memory of all consuming segments before they are sealed early (default an eighth of the machine's memory, at most 4 GiB)")
 	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0, "how often segment files and their copies in the deep store are looked after; negative for never (default 5m)")
 	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "bytes of them read in a second to compare checksums (default 8 MiB)")

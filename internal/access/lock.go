@@ -17,6 +17,11 @@ func CheckAttributes(attributes map[string]string) error {
 			return fmt.Errorf("the attribute %s is a number of wrong passwords, or 0 for no limit, not %q", failureLimit, text)
 		}
 	}
+	if text, ok := attributes[connectionLimit]; ok {
+		if _, err := strconv.ParseUint(text, 10, 31); err != nil {
+			return fmt.Errorf("the attribute %s is a number of connections, not %q", connectionLimit, text)
+		}
+	}
 	return nil
 }
 

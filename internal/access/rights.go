@@ -24,7 +24,9 @@ type Rights struct {
 	// actions are those on the cluster, tables the privileges on all tables.
 	actions, tables Privileges
 	// login is who has become this role by SET ROLE, nil for an administrator and without it.
-	login      *Rights
+	login *Rights
+	// author wrote the statements that the login runs, see LimitedTo. It is nil if the login did.
+	author     *Rights
 	attributes map[string]string
 	filters    map[string]string
 	ownFilters bool
@@ -49,7 +51,7 @@ func (m *Model) Of(p *auth.Principal) *Rights {
 		r = m.kept(rightsOf{super: true}, nil)
 	case p.External:
 		r = m.kept(rightsOf{more: strings.Join(p.Roles, ":")}, p.Roles)
-	case u == nil || u.NoLogin:
+	case !logsIn(p, u):
 		return &Rights{m: m, key: "nobody"}
 	default:
 		r = m.kept(rightsOf{name: p.User, more: strings.Join(p.Roles, ":")}, p.Roles)
@@ -110,7 +112,11 @@ func (m *Model) compute(of rightsOf, more []string) *Rights {
 		r.actions |= Monitor
 	}
 	if slices.Sort(telling); !r.super {
+		// An owner and the members of its role differ in which views and functions are their own.
 		r.key = fmt.Sprintf("%t%q", r.bypass, telling)
+		if m.named[of.name] {
+			r.key += strconv.Quote(of.name)
+		}
 	}
 	return r
 }
@@ -138,7 +144,40 @@ func (r *Rights) OwnFilters() bool { return r.ownFilters }
 func (r *Rights) Filters() map[string]string { return r.filters }
 
 // Can tells whether the login may do something to the cluster. One with filters may only read.
-func (r *Rights) Can(a Action) bool { return len(r.filters) == 0 && (r.super || r.actions.Has(a)) }
+func (r *Rights) Can(a Action) bool {
+	return len(r.filters) == 0 && (r.super || r.actions.Has(a)) && (r.author == nil || r.author.Can(a))
+}
+
+// Trusts reports whether SQL written by author may run with all of the login's privileges. That is
+// the case if author is an administrator or the login's own role.
+func (r *Rights) Trusts(author *Rights) bool {
+	return author.super || author.name != "" && author.name == r.name
+}
+
+// LimitedTo returns the rights for running statements that author wrote. Can, ReadsWholly,
+// SeesFigures and SeesRole then hold only if they hold for both. Privileges on objects are not
+// combined here: the caller must check them against Author as well.
+func (r *Rights) LimitedTo(author *Rights) *Rights {
+	own := *r
+	own.author, own.key = author, r.key+" by "+author.key
+	return &own
+}
+
+// Author returns the argument of LimitedTo, or nil if the rights are not limited.
+func (r *Rights) Author() *Rights { return r.author }
+
+// SeesRole reports whether a role may be listed to the login. Users who monitor the cluster see all
+// roles. Other users see the predefined roles, their own roles, and the members of the roles that
+// they administer.
+func (r *Rights) SeesRole(name string) bool {
+	if r.author != nil && !r.author.SeesRole(name) {
+		return false
+	}
+	if Predefined(name) || r.Can(Monitor) || slices.Contains(Reach(r.m.Role, r.given, AnyMembership), name) {
+		return true
+	}
+	return slices.ContainsFunc(Memberships(r.m.roles[name]), func(m *pb.Membership) bool { return r.Administers(m.Role) })
+}
 
 // Has tells whether the login has the privileges of a role.
 func (r *Rights) Has(role string) bool { return r.super || r.has[role] }
@@ -357,12 +396,18 @@ func (r *Rights) Restricted(o Object) bool { return r.Rows(o, Select) != nil || 
 
 // ReadsWholly tells whether the login may see all rows and values of a table, and so all that is made of them.
 func (r *Rights) ReadsWholly(o Object) bool {
+	if r.author != nil && !r.author.ReadsWholly(o) {
+		return false
+	}
 	return len(r.filters) == 0 && r.On(o, 0).Has(Select) && r.On(r.m.Schema(o.Schema), 0).Has(Usage) && !r.Restricted(o)
 }
 
 // SeesFigures tells whether counts and sizes of a table may be shown. Who reads some of its rows would learn of
 // the others, and gets them only as an operator.
 func (r *Rights) SeesFigures(o Object) bool {
+	if r.author != nil && !r.author.SeesFigures(o) {
+		return false
+	}
 	need := Monitor
 	if r.OnAnyColumn(o).Has(Select) && r.Restricted(o) {
 		need = Operate
@@ -390,7 +435,7 @@ func (r *Rights) Fingerprint(o Object) string {
 	slices.Sort(texts)
 	var attributes []map[string]string
 	for _, role := range r.roles {
-		if a := r.m.roles[role].GetAttributes(); len(a) > 0 && len(policies) > 0 {
+		if a := policyAttributes(r.m.roles[role]); len(a) > 0 && len(policies) > 0 {
 			attributes = append(attributes, a)
 		}
 	}
@@ -411,7 +456,7 @@ func (r *Rights) MayChangeRole(old, next *pb.User) error {
 		return fmt.Errorf("that takes the ADMIN option on role %q", old.Name)
 	case next != nil && next.BypassRowSecurity != old.GetBypassRowSecurity():
 		return fmt.Errorf("only administrators may say who has BYPASSRLS")
-	case next != nil && !maps.Equal(next.Attributes, old.GetAttributes()):
+	case next != nil && !maps.Equal(policyAttributes(next), policyAttributes(old)):
 		return fmt.Errorf("only administrators may set attributes, which policies go by")
 	}
 	return nil

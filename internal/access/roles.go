@@ -41,7 +41,7 @@ func Account(u *pb.User, now time.Time) (a auth.Account, ok bool) {
 	if u == nil || u.NoLogin || u.ValidUntilMicros != 0 && now.UnixMicro() >= u.ValidUntilMicros {
 		return a, false
 	}
-	return auth.Account{Verifier: u.ScramVerifier, Admin: u.Admin}, true
+	return auth.Account{ID: accountID(u), Verifier: u.ScramVerifier, Admin: u.Admin}, true
 }
 
 // Verifier returns what is kept of a password. Clients such as psql send that ready.
@@ -73,8 +73,10 @@ func Superuser(find func(name string) *pb.User, p *auth.Principal) bool {
 	case p.Trusted:
 		return true
 	case p.External:
-	case u == nil || u.NoLogin || u.Admin:
-		return u.GetAdmin() && !u.NoLogin
+	case !logsIn(p, u):
+		return false
+	case u.Admin:
+		return true
 	default:
 		roles = append([]string{p.User}, roles...)
 	}
@@ -109,8 +111,11 @@ func WithoutPassword(u *pb.User) *pb.User {
 func Closes(u *pb.User) bool { return u.ScramVerifier != "" || u.Admin || !u.Limited }
 
 // PutRole returns the command that replaces a role, unless it is another one than old by then. old is nil for a new role,
-// next for one that is dropped.
+// next for one that is dropped. A new role is given its ID.
 func PutRole(old, next *pb.User) *pb.Command {
+	if old == nil {
+		AssignID(next)
+	}
 	put := &pb.PutUser{User: next, Checked: true, Before: old}
 	if next == nil {
 		put.User, put.Deleted = &pb.User{Name: old.Name}, true

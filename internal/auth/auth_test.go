@@ -124,7 +124,7 @@ func (s store) Account(user string) (Account, bool) { a, ok := s[user]; return a
 
 func TestGate(t *testing.T) {
 	v, _ := NewVerifier("secret")
-	accounts := store{"ann": {v, false}, "root": {v, true}}
+	accounts := store{"ann": {Verifier: v, Admin: false}, "root": {Verifier: v, Admin: true}}
 	who := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { w.Write([]byte(User(r.Context()))) })
 	ask := func(admins, open bool, change func(*http.Request)) *httptest.ResponseRecorder {
 		r := httptest.NewRequest("GET", "http://127.0.0.1:9000/", nil)

@@ -13,6 +13,8 @@ import (
 
 // Account is somebody who may log in.
 type Account struct {
+	// ID distinguishes the account from earlier and later accounts of the same name.
+	ID string
 	// Verifier is the SCRAM-SHA-256 verifier of the password, "" for who comes by a certificate alone.
 	Verifier string
 	// Admin may change things; others may only query and look.

@@ -85,7 +85,7 @@ func TestLobbyIsFair(t *testing.T) {
 // credentials stays open.
 func TestLobbyOverHTTP(t *testing.T) {
 	v, _ := NewVerifier("secret")
-	gate := NewGate(store{"ann": {v, false}}, "s", func() bool { return false })
+	gate := NewGate(store{"ann": {Verifier: v, Admin: false}}, "s", func() bool { return false })
 	mux := http.NewServeMux()
 	mux.HandleFunc("/open", func(http.ResponseWriter, *http.Request) {})
 	mux.Handle("/", gate.Users(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})))

@@ -110,6 +110,10 @@ func (g *Gate) Observe(f func(Attempt) error) {
 func (g *Gate) conclude(a Attempt, l *Login, err error) (*Login, error) {
 	if err == nil {
 		a.User, a.Method = l.Principal.User, l.Method
+		if p := l.Principal; !p.Trusted && !p.External && p.AccountID == "" {
+			account, _ := g.accounts.Account(p.User) // stands rejects an unknown user
+			p.AccountID = account.ID
+		}
 		err = g.stands(l)
 	}
 	a.Err = err
@@ -159,7 +163,7 @@ func (g *Gate) claim(user string) (verifier string, l *Login) {
 		}
 	}
 	if account, known := g.accounts.Account(user); known && account.Verifier != "" {
-		return account.Verifier, &Login{Principal: &Principal{User: user}, Method: ByPassword}
+		return account.Verifier, &Login{Principal: &Principal{User: user, AccountID: account.ID}, Method: ByPassword}
 	}
 	return MockVerifier(g.secret, user), nil
 }

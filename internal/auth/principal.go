@@ -11,6 +11,9 @@ import (
 type Principal struct {
 	// User is the name. The state has no role of that name where a provider vouches for it.
 	User string `json:"user,omitempty"`
+	// AccountID is the Account.ID that the user authenticated against, or "" if there is none. It
+	// keeps a session of a dropped user from continuing as a new user of the same name.
+	AccountID string `json:"-"`
 	// External tells that a provider or a token vouches for the user. A role of the state
 	// that has the same name gives such a user nothing.
 	External bool `json:"external,omitempty"`

@@ -57,7 +57,7 @@ func (g *Gate) basis(l *Login) (verifier string, err error) {
 		return "", nil
 	}
 	account, known := g.accounts.Account(p.User)
-	if !known {
+	if !known || p.AccountID != "" && p.AccountID != account.ID {
 		return "", errBarred
 	}
 	return account.Verifier, nil

@@ -212,7 +212,7 @@ func (v *vouched) checkTokens(t *testing.T) {
 	v.call(t, asAdmin, "POST /v1/tokens", `{"filter":{"orders":"false"}}`, "400")
 	v.call(t, basicLogin("eve", "listed"), "POST /v1/tokens", `{"roles":["alluvium_admin"]}`, "403")
 
-	v.call(t, asAdmin, "PUT /v1/dashboards/who", `{"title":"Who","panels":[{"title":"I","view":"table","sql":"`+whoAmI+`"}]}`, "200")
+	v.call(t, basicLogin("eve", "listed"), "PUT /v1/dashboards/who", `{"title":"Who","panels":[{"title":"I","view":"table","sql":"`+whoAmI+`"}]}`, "200")
 	link := v.token(t, basicLogin("eve", "listed"), `{"dashboard":"who"}`)
 	v.call(t, "", "POST /v1/shared/"+link.Token+"/panels/0", `{}`, "I am ldap:eve.")
 	v.call(t, "Bearer "+link.Token, "POST /sql", whoAmIJSON, "401")

@@ -11,17 +11,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The query of a dashboard runs as who looks at it, and its author gets nothing of that by functions.
+// The query of a dashboard changes nothing through functions, even if its author may read the data.
 func TestDashboardsTellNobody(t *testing.T) {
 	t.Parallel()
 	n := guarded(t, nil)
-	run(t, login(t, n, "admin"), "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA AUTHORIZATION ann", "CREATE TABLE pay AS SELECT 4711 AS amount")
+	run(t, login(t, n, "admin"), "CREATE USER ann PASSWORD '"+testPassword+"'", "CREATE SCHEMA AUTHORIZATION ann", "CREATE TABLE pay AS SELECT 4711 AS amount",
+		"GRANT SELECT ON pay TO ann")
 	ann := login(t, n, "ann")
 	run(t, ann, "CREATE SEQUENCE ann.loot")
 	for body, says := range map[string]string{
 		"setval('ann.loot', x)::text":                                     "may change nothing",
 		"(pg_notify('loot', x::text) IS NULL)::text":                      "may change nothing",
-		fmt.Sprintf("pg_terminate_backend(%d)::text", ann.PgConn().PID()): `[["false"]]`,
+		fmt.Sprintf("pg_terminate_backend(%d)::text", ann.PgConn().PID()): "may change nothing",
+		"set_config('application_name', x::text, false)":                  "may change nothing",
 	} {
 		run(t, ann, "CREATE OR REPLACE FUNCTION ann.f(x int) RETURNS text LANGUAGE sql AS $$SELECT "+body+"$$")
 		const board = `{"title": "Bait", "panels": [{"title": "Pay", "sql": "SELECT ann.f(amount) FROM pay"}]}`

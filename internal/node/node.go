@@ -73,6 +73,8 @@ type Config struct {
 	// folders of files, that stream configs may refer to. No folder means secrets
 	// in the data folder, and /run/secrets.
 	SecretEnv, SecretDirs []string
+	// LogConstants includes the constants of statements in the log.
+	LogConstants bool
 	// ProtectMetrics lets only users read metrics.
 	ProtectMetrics bool
 	// Demo lets loopback clients in without a password until one is set.

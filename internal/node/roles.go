@@ -91,7 +91,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		AdvertiseHTTP: n.advertise(httpL), AdvertiseGRPC: n.advertise(grpcL), AdvertiseRaft: raftAddr,
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
 		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
-		CheckTable: checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
+		CheckTable: n.checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter,
 	})
 	if err != nil {
@@ -200,7 +200,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.tls.Dialer(), PeerTLS: n.tls.ToRoles(),
-		Files:  copyFiles{n.s3Options(), n.cfg.CopyDir},
+		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, LogConstants: n.cfg.LogConstants,
 		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
 	})
 	n.equip(b.Gate(), b.View().Role, ctl.Propose)
@@ -347,4 +347,6 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 func (n *Node) s3Options() objstore.Options { return objstore.Options{S3Endpoint: n.cfg.S3Endpoint} }
 
 // checkTable refuses a table for what only the query engine and the decoders know.
-func checkTable(t *schema.Table) error { return errors.Join(startree.Check(t), transform.Check(t)) }
+func (n *Node) checkTable(t *schema.Table) error {
+	return errors.Join(startree.Check(t), transform.Check(t), n.references().CheckPrivacyKeys(t.Config))
+}

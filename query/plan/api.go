@@ -66,6 +66,9 @@ type Query struct {
 	// from the statement, PolicyReads that they read tables for that.
 	Reads              []uint32
 	Hides, PolicyReads bool
+	// Unchecked lists the calls with side effects of a query that was planned without a Guard, so
+	// that sessions which share the plan can check them.
+	Unchecked []SideEffect
 
 	ahead   []Expr   // constants that Bind computes first, see shield.go
 	dynamic bool     // Bind has something to substitute or fold

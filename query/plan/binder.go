@@ -275,7 +275,8 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 		}
 		out[i], types[i] = x, x.Type()
 	}
-	return &Call{Fn: f, Args: out, Typ: f.ResultType(types)}, nil
+	call := &Call{Fn: f, Args: out, Typ: f.ResultType(types)}
+	return call, b.allowCall(call)
 }
 
 // convertArg converts an argument to what an overload takes; the overload was

@@ -22,8 +22,13 @@ import (
 type Guard interface {
 	// Relation returns what is kept from the statement of a relation, nil for nothing, or why it must not be read.
 	Relation(r *Relation, use Use) (*Restriction, error)
-	// Function returns why a function must not be called, nil if it may.
-	Function(f *Function) error
+	// Function returns why a function must not be called, nil if it may. within is as in Use.
+	Function(f *Function, within []uint32) error
+	// SideEffect returns an error if a built-in function with a side effect must not be called.
+	SideEffect(call *Call, within []uint32) error
+	// Barrier reports whether the rows that a security_barrier view omits must be hidden from the
+	// statement. It returns an error if the statement would reveal them.
+	Barrier(v *View) (bool, error)
 }
 
 // Use is where a statement names a relation.
@@ -32,6 +37,15 @@ type Use struct {
 	Name *pg.RangeVar
 	// View is the object id of the view whose query has the name, 0 outside of views.
 	View uint32
+	// Within holds the object ids of the views and functions whose definitions lead to the name,
+	// outermost first. For a policy or mask it begins with the table. The slice must not be retained.
+	Within []uint32
+}
+
+// SideEffect holds the arguments of a call of Guard.SideEffect.
+type SideEffect struct {
+	Call   *Call
+	Within []uint32
 }
 
 // Restriction is what a statement does not see of a relation.
@@ -75,12 +89,14 @@ type restricted struct {
 // guarded is what a binder keeps for its Guard.
 type guarded struct {
 	inView      uint32   // as Use.View
+	definitions []uint32 // as Use.Within
 	inPolicies  []uint32 // the tables whose policies are being bound
 	inRule      bool     // one of them, or a mask, is
 	restricted  []restricted
 	barriers    []*query // of views with security_barrier
 	reads       []uint32
-	storedReads int // how often a stored table was named
+	unchecked   []SideEffect // as in Query
+	storedReads int          // how often a stored table was named
 	// ahead are the constants of plain policies, passing those of the statement's conditions.
 	ahead, passing     []Expr
 	hides, policyReads bool // as in Query
@@ -97,11 +113,37 @@ func (b *binder) allow(found *Relation, name *pg.RangeVar) (*Relation, *Restrict
 	if found.Table != nil {
 		b.storedReads++
 	}
-	x, err := b.opt.Guard.Relation(found, Use{name, b.inView})
+	x, err := b.opt.Guard.Relation(found, Use{name, b.inView, b.definitions})
 	if x != nil && x.Instead != nil {
 		found = x.Instead
 	}
 	return found, x, err
+}
+
+// enter records that the definition of an object is being bound, until leave is called.
+func (b *binder) enter(oid uint32) (leave func()) {
+	b.definitions = append(b.definitions, oid)
+	return func() { b.definitions = b.definitions[:len(b.definitions)-1] }
+}
+
+// allowCall asks the guard about a call of a built-in function.
+func (b *binder) allowCall(call *Call) error {
+	if !hasSideEffect(call.Fn) {
+		return nil
+	}
+	if b.opt.Guard == nil {
+		b.unchecked = append(b.unchecked, SideEffect{call, slices.Clone(b.definitions)})
+		return nil
+	}
+	return b.opt.Guard.SideEffect(call, b.definitions)
+}
+
+// hasSideEffect reports whether a function changes the session or anything outside of it.
+func hasSideEffect(f *fn.Func) bool {
+	if f.Volatility != fn.Volatile && !f.NeedsSession {
+		return false
+	}
+	return f.Name == "set_config" || slices.Contains(changing, fn.PinotName(f.Name))
 }
 
 // restrict notes that a relation is to be restricted when the statement is bound.
@@ -280,6 +322,7 @@ func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *
 	}
 	ctx, asOf, times, view, reads := b.ctx, b.asOf, b.times, b.inView, b.storedReads
 	defer func() { b.ctx, b.asOf, b.times, b.inView, b.inRule = ctx, asOf, times, view, false }()
+	defer b.enter(rel.table.OID)()
 	plain := *ctx
 	plain.Dialect, plain.Styles, plain.Zone = fn.Postgres, fn.Styles{}, ""
 	b.ctx, b.asOf, b.times, b.inView, b.inRule = &plain, "", nil, 0, true

@@ -91,7 +91,7 @@ func (b *binder) plan(q *query) (*Query, error) {
 	maps.Copy(p.est.sizes, asked)
 	return &Query{
 		Root: root, Columns: root.Columns(), ParamTypes: b.params,
-		Reads: b.reads, Hides: b.hides, PolicyReads: b.policyReads, ahead: b.ahead,
+		Reads: b.reads, Hides: b.hides, PolicyReads: b.policyReads, Unchecked: b.unchecked, ahead: b.ahead,
 		dynamic: b.hides || isDynamic(root, map[*CTE]bool{}), joins: p.joinTables(root), sizes: p.est.sizes,
 		Unnested: unnested || p.eager, Exchanges: exchanges, Repeated: repeated(root), Moving: b.moving, Written: readsWritten(root),
 	}, nil

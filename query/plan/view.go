@@ -80,14 +80,16 @@ func (b *binder) within(stmt *sql.Statement, c Catalog, what string, bind func(s
 }
 
 // withinFunction is within for the body or a default of a function, which has the rights of who asks, also in a view.
+// The guard limits them to those of the function's owner.
 func (b *binder) withinFunction(f *Function, stmt *sql.Statement, bind func(sel *pg.SelectStmt) error) error {
 	if b.opt.Guard != nil {
-		if err := b.opt.Guard.Function(f); err != nil {
+		if err := b.opt.Guard.Function(f, b.definitions); err != nil {
 			return err
 		}
 	}
 	defer func(outer uint32) { b.inView = outer }(b.inView)
 	b.inView = 0
+	defer b.enter(f.OID)()
 	return b.within(stmt, f.Catalog, "function "+f.Name, bind)
 }
 
@@ -97,6 +99,7 @@ func (b *binder) view(v *View) (*relation, error) {
 	if b.inView = v.OID; v.Invoker {
 		b.inView = 0
 	}
+	defer b.enter(v.OID)()
 	var q *query
 	err := b.within(v.Stmt, v.Catalog, "view "+v.Name, func(sel *pg.SelectStmt) (err error) {
 		if q, err = b.query(sel, nil); err == nil {
@@ -108,7 +111,13 @@ func (b *binder) view(v *View) (*relation, error) {
 		return nil, err
 	}
 	if v.Barrier && b.opt.Guard != nil {
-		b.barriers = append(b.barriers, q)
+		barrier, err := b.opt.Guard.Barrier(v)
+		if err != nil {
+			return nil, err
+		}
+		if barrier {
+			b.barriers = append(b.barriers, q)
+		}
 	}
 	rel := newQueryRelation(v.Name, q)
 	return rel, rel.rename(v.Names)

@@ -1,0 +1,69 @@
+package catalog
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// roleColumns lists, for the relations that enumerate roles, the column that holds the role. A row
+// is shown only if the session may see that role.
+var roleColumns = map[string]string{
+	"pg_roles": "rolname", "pg_user": "usename", "pg_auth_members": "member", "pg_db_role_setting": "setrole",
+	"pg_stat_activity": "usename", "queries": "user_name",
+	"table_privileges": "grantee", "role_table_grants": "grantee", "column_privileges": "grantee", "role_column_grants": "grantee",
+}
+
+// withVisibleRoles removes the rows about roles that the session may not see.
+func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batch) *column.Batch {
+	name, listsRoles := roleColumns[d.name]
+	if !listsRoles || rows == nil {
+		return rows
+	}
+	rights := rightsOf(ctx)
+	if rights == nil || rights.Can(access.Monitor) {
+		return rows
+	}
+	s, roles := c.snapshot(), rows.Cols[d.index[name]]
+	// Clients join the owners of relations with pg_roles, so the owners of usable relations are shown.
+	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
+	if d.name != "pg_stat_activity" && d.name != "queries" {
+		visible[s.people().admin] = true
+		for _, e := range s.entries {
+			if o, ok := e.protected(); ok && rights.OnAnyColumn(o) != 0 {
+				visible[rights.Model().Owner(o.ID)] = true
+			}
+		}
+	}
+	return rows.Where(func(i int) bool {
+		role := string(roles.Value(i).B)
+		if roles.Type.Kind() == schema.KindInt64 {
+			role = s.people().names[uint32(roles.Value(i).I)]
+		}
+		if _, known := visible[role]; !known {
+			visible[role] = rights.SeesRole(role)
+		}
+		return visible[role]
+	})
+}
+
+// holdsForAll reports whether a check of the session's rights passes for all tables with the given
+// raw names. If there are none, or one has been dropped, it passes only for administrators.
+func (c *Catalog) holdsForAll(ctx *fn.Context, check func(*access.Rights, access.Object) bool, tables ...string) bool {
+	rights := rightsOf(ctx)
+	if rights == nil || rights.Can(access.Administer) {
+		return true
+	}
+	return len(tables) > 0 && !slices.ContainsFunc(tables, func(name string) bool {
+		o, ok := c.snapshot().exact[name].protected()
+		return !ok || !check(rights, o)
+	})
+}
+
+// seesValues reports whether the session may read all rows and columns of the tables.
+func (c *Catalog) seesValues(ctx *fn.Context, tables ...string) bool {
+	return c.holdsForAll(ctx, (*access.Rights).ReadsWholly, tables...)
+}

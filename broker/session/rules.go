@@ -42,6 +42,8 @@ type rowExpr struct {
 	// mutable names a function of the expression that is not immutable, or is "". Only readRowExpr
 	// sets it.
 	mutable string
+
+	sideEffects []plan.SideEffect // see checkSideEffects
 }
 
 // eval computes the expression for rows with the columns of the table.
@@ -76,19 +78,19 @@ func (s *Session) rulesOf(ctx context.Context, t *schema.Table) (*rules, error) 
 	r := k.of[t]
 	k.mu.Unlock()
 	if r != nil && r.catalog == version && r.path == path {
-		return r, nil
+		return r, s.checkSideEffects(r, t)
 	}
 	r, err := s.readRules(ctx, t)
 	if err != nil {
 		return nil, err
 	}
 	k.mu.Lock()
-	defer k.mu.Unlock()
 	if k.of == nil || len(k.of) >= maxRules {
 		k.of = map[*schema.Table]*rules{}
 	}
 	r.catalog, r.path, k.of[t] = version, path, r
-	return r, nil
+	k.mu.Unlock()
+	return r, s.checkSideEffects(r, t)
 }
 
 func hasRules(s *schema.Schema) bool {
@@ -239,6 +241,7 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 		return nil, err
 	}
 	x.mutable = plan.MutableFunction(q.Root)
+	x.sideEffects = q.Unchecked
 	return x, nil
 }
 

@@ -85,10 +85,18 @@ func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
 	return answer, err
 }
 
-// Answers runs statements and returns their rows, a line each, with ERROR and its SQLSTATE behind
+// Answers runs statements one by one and returns their rows, a line each, with ERROR and its SQLSTATE behind
 // them if one failed.
 func Answers(ctx context.Context, conn *pgconn.PgConn, sql string) (string, error) {
-	results, err := conn.Exec(ctx, sql).ReadAll()
+	var results []*pgconn.Result
+	var err error
+	for _, statement := range splitStatements(sql) {
+		var more []*pgconn.Result
+		more, err = conn.Exec(ctx, statement).ReadAll()
+		if results = append(results, more...); err != nil {
+			break
+		}
+	}
 	var b strings.Builder
 	for _, r := range results {
 		for _, row := range r.Rows {

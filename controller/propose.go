@@ -32,6 +32,7 @@ var repeatable = map[string]bool{
 	"bootstrap": true, "put_instance": true, "propose_partitions": true, "end_segment": true, "publish_segment": true,
 	"durable_segment": true, "assign_segments": true, "purge_segments": true, "stage_segment": true, "tidy_loads": true,
 	"keep_writes": true, "archive_commits": true, "record_usage": true, "record_audit": true, "tend_audit": true,
+	"update_locks": true,
 }
 
 // newKey returns an idempotency key for a command.

@@ -306,6 +306,58 @@ func (JobStatus) EnumDescriptor() ([]byte, []int) {
 	return file_pb_cluster_proto_rawDescGZIP(), []int{4}
 }
 
+type LockOutcome int32
+
+const (
+	LockOutcome_LOCK_GRANTED  LockOutcome = 0
+	LockOutcome_LOCK_BUSY     LockOutcome = 1
+	LockOutcome_LOCK_DEADLOCK LockOutcome = 2
+	LockOutcome_LOCK_STALE    LockOutcome = 3 // a later command was applied first; send a new one
+)
+
+// Enum value maps for LockOutcome.
+var (
+	LockOutcome_name = map[int32]string{
+		0: "LOCK_GRANTED",
+		1: "LOCK_BUSY",
+		2: "LOCK_DEADLOCK",
+		3: "LOCK_STALE",
+	}
+	LockOutcome_value = map[string]int32{
+		"LOCK_GRANTED":  0,
+		"LOCK_BUSY":     1,
+		"LOCK_DEADLOCK": 2,
+		"LOCK_STALE":    3,
+	}
+)
+
+func (x LockOutcome) Enum() *LockOutcome {
+	p := new(LockOutcome)
+	*p = x
+	return p
+}
+
+func (x LockOutcome) String() string {
+	return protoimpl.X.EnumStringOf(x.Descriptor(), protoreflect.EnumNumber(x))
+}
+
+func (LockOutcome) Descriptor() protoreflect.EnumDescriptor {
+	return file_pb_cluster_proto_enumTypes[5].Descriptor()
+}
+
+func (LockOutcome) Type() protoreflect.EnumType {
+	return &file_pb_cluster_proto_enumTypes[5]
+}
+
+func (x LockOutcome) Number() protoreflect.EnumNumber {
+	return protoreflect.EnumNumber(x)
+}
+
+// Deprecated: Use LockOutcome.Descriptor instead.
+func (LockOutcome) EnumDescriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{5}
+}
+
 type UnitStatus int32
 
 const (
@@ -342,11 +394,11 @@ func (x UnitStatus) String() string {
 }
 
 func (UnitStatus) Descriptor() protoreflect.EnumDescriptor {
-	return file_pb_cluster_proto_enumTypes[5].Descriptor()
+	return file_pb_cluster_proto_enumTypes[6].Descriptor()
 }
 
 func (UnitStatus) Type() protoreflect.EnumType {
-	return &file_pb_cluster_proto_enumTypes[5]
+	return &file_pb_cluster_proto_enumTypes[6]
 }
 
 func (x UnitStatus) Number() protoreflect.EnumNumber {
@@ -355,7 +407,7 @@ func (x UnitStatus) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UnitStatus.Descriptor instead.
 func (UnitStatus) EnumDescriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{5}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{6}
 }
 
 type UsageSpan int32
@@ -391,11 +443,11 @@ func (x UsageSpan) String() string {
 }
 
 func (UsageSpan) Descriptor() protoreflect.EnumDescriptor {
-	return file_pb_cluster_proto_enumTypes[6].Descriptor()
+	return file_pb_cluster_proto_enumTypes[7].Descriptor()
 }
 
 func (UsageSpan) Type() protoreflect.EnumType {
-	return &file_pb_cluster_proto_enumTypes[6]
+	return &file_pb_cluster_proto_enumTypes[7]
 }
 
 func (x UsageSpan) Number() protoreflect.EnumNumber {
@@ -404,7 +456,7 @@ func (x UsageSpan) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use UsageSpan.Descriptor instead.
 func (UsageSpan) EnumDescriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{6}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 type Instance struct {
@@ -8197,6 +8249,8 @@ type Command struct {
 	//	*Command_CommitWrites
 	//	*Command_KeepWrites
 	//	*Command_ArchiveCommits
+	//	*Command_ValidateReads
+	//	*Command_UpdateLocks
 	//	*Command_PutObject
 	//	*Command_DeleteObject
 	//	*Command_DrawNumbers
@@ -8705,6 +8759,24 @@ func (x *Command) GetArchiveCommits() *ArchiveCommits {
 	return nil
 }
 
+func (x *Command) GetValidateReads() *ValidateReads {
+	if x != nil {
+		if x, ok := x.Body.(*Command_ValidateReads); ok {
+			return x.ValidateReads
+		}
+	}
+	return nil
+}
+
+func (x *Command) GetUpdateLocks() *UpdateLocks {
+	if x != nil {
+		if x, ok := x.Body.(*Command_UpdateLocks); ok {
+			return x.UpdateLocks
+		}
+	}
+	return nil
+}
+
 func (x *Command) GetPutObject() *PutObject {
 	if x != nil {
 		if x, ok := x.Body.(*Command_PutObject); ok {
@@ -8997,6 +9069,14 @@ type Command_ArchiveCommits struct {
 	ArchiveCommits *ArchiveCommits `protobuf:"bytes,102,opt,name=archive_commits,json=archiveCommits,proto3,oneof"`
 }
 
+type Command_ValidateReads struct {
+	ValidateReads *ValidateReads `protobuf:"bytes,103,opt,name=validate_reads,json=validateReads,proto3,oneof"`
+}
+
+type Command_UpdateLocks struct {
+	UpdateLocks *UpdateLocks `protobuf:"bytes,104,opt,name=update_locks,json=updateLocks,proto3,oneof"`
+}
+
 type Command_PutObject struct {
 	PutObject *PutObject `protobuf:"bytes,110,opt,name=put_object,json=putObject,proto3,oneof"`
 }
@@ -9135,6 +9215,10 @@ func (*Command_KeepWrites) isCommand_Body() {}
 
 func (*Command_ArchiveCommits) isCommand_Body() {}
 
+func (*Command_ValidateReads) isCommand_Body() {}
+
+func (*Command_UpdateLocks) isCommand_Body() {}
+
 func (*Command_PutObject) isCommand_Body() {}
 
 func (*Command_DeleteObject) isCommand_Body() {}
@@ -9224,7 +9308,8 @@ type CommitWrites struct {
 	Writer        string      `protobuf:"bytes,2,opt,name=writer,proto3" json:"writer,omitempty"`
 	Number        uint64      `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`
 	Settled       uint64      `protobuf:"varint,4,opt,name=settled,proto3" json:"settled,omitempty"`
-	Info          *CommitInfo `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"` // where one of the tables is temporal
+	Info          *CommitInfo `protobuf:"bytes,50,opt,name=info,proto3" json:"info,omitempty"`                           // where one of the tables is temporal
+	LockOwner     *LockOwner  `protobuf:"bytes,5,opt,name=lock_owner,json=lockOwner,proto3" json:"lock_owner,omitempty"` // set if the transaction holds row locks, which do not conflict with it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9294,6 +9379,575 @@ func (x *CommitWrites) GetInfo() *CommitInfo {
 	return nil
 }
 
+func (x *CommitWrites) GetLockOwner() *LockOwner {
+	if x != nil {
+		return x.LockOwner
+	}
+	return nil
+}
+
+// ValidateReads fails if a table has changed since a serializable transaction read it. It is the
+// first command of the batch that commits the transaction.
+type ValidateReads struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tables        []*TableRead           `protobuf:"bytes,1,rep,name=tables,proto3" json:"tables,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ValidateReads) Reset() {
+	*x = ValidateReads{}
+	mi := &file_pb_cluster_proto_msgTypes[82]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ValidateReads) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ValidateReads) ProtoMessage() {}
+
+func (x *ValidateReads) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[82]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ValidateReads.ProtoReflect.Descriptor instead.
+func (*ValidateReads) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+}
+
+func (x *ValidateReads) GetTables() []*TableRead {
+	if x != nil {
+		return x.Tables
+	}
+	return nil
+}
+
+// TableRead is the version of a table that a transaction read.
+type TableRead struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TableId       uint32                 `protobuf:"varint,1,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`     // log index of the snapshot
+	Written       uint64                 `protobuf:"varint,3,opt,name=written,proto3" json:"written,omitempty"` // Partition.written of the write partition at that index
+	Commit        uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`   // latest commit of temporal tables at that index, or an earlier one
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableRead) Reset() {
+	*x = TableRead{}
+	mi := &file_pb_cluster_proto_msgTypes[83]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableRead) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableRead) ProtoMessage() {}
+
+func (x *TableRead) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[83]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableRead.ProtoReflect.Descriptor instead.
+func (*TableRead) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+}
+
+func (x *TableRead) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *TableRead) GetIndex() uint64 {
+	if x != nil {
+		return x.Index
+	}
+	return 0
+}
+
+func (x *TableRead) GetWritten() uint64 {
+	if x != nil {
+		return x.Written
+	}
+	return 0
+}
+
+func (x *TableRead) GetCommit() uint64 {
+	if x != nil {
+		return x.Commit
+	}
+	return 0
+}
+
+// Lock is an advisory lock (table_id is 0), a lock on rows of one segment, or a lock on a table as
+// a whole (segment is empty).
+type Lock struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Shared           bool                   `protobuf:"varint,1,opt,name=shared,proto3" json:"shared,omitempty"`
+	Key              int64                  `protobuf:"varint,2,opt,name=key,proto3" json:"key,omitempty"`                        // of an advisory lock
+	KeyPair          bool                   `protobuf:"varint,3,opt,name=key_pair,json=keyPair,proto3" json:"key_pair,omitempty"` // the key consists of two 32-bit integers, which is a separate key space
+	TableId          uint32                 `protobuf:"varint,4,opt,name=table_id,json=tableId,proto3" json:"table_id,omitempty"`
+	Segment          string                 `protobuf:"bytes,5,opt,name=segment,proto3" json:"segment,omitempty"`
+	Rows             []byte                 `protobuf:"bytes,6,opt,name=rows,proto3" json:"rows,omitempty"`                                                  // as in DeadRows
+	BlocksReferences bool                   `protobuf:"varint,7,opt,name=blocks_references,json=blocksReferences,proto3" json:"blocks_references,omitempty"` // FOR UPDATE: other sessions cannot add foreign keys to the rows
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *Lock) Reset() {
+	*x = Lock{}
+	mi := &file_pb_cluster_proto_msgTypes[84]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Lock) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Lock) ProtoMessage() {}
+
+func (x *Lock) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[84]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Lock.ProtoReflect.Descriptor instead.
+func (*Lock) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+}
+
+func (x *Lock) GetShared() bool {
+	if x != nil {
+		return x.Shared
+	}
+	return false
+}
+
+func (x *Lock) GetKey() int64 {
+	if x != nil {
+		return x.Key
+	}
+	return 0
+}
+
+func (x *Lock) GetKeyPair() bool {
+	if x != nil {
+		return x.KeyPair
+	}
+	return false
+}
+
+func (x *Lock) GetTableId() uint32 {
+	if x != nil {
+		return x.TableId
+	}
+	return 0
+}
+
+func (x *Lock) GetSegment() string {
+	if x != nil {
+		return x.Segment
+	}
+	return ""
+}
+
+func (x *Lock) GetRows() []byte {
+	if x != nil {
+		return x.Rows
+	}
+	return nil
+}
+
+func (x *Lock) GetBlocksReferences() bool {
+	if x != nil {
+		return x.BlocksReferences
+	}
+	return false
+}
+
+// LockOwner identifies a session that holds locks.
+type LockOwner struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lease         string                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	Session       uint64                 `protobuf:"varint,2,opt,name=session,proto3" json:"session,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *LockOwner) Reset() {
+	*x = LockOwner{}
+	mi := &file_pb_cluster_proto_msgTypes[85]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockOwner) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockOwner) ProtoMessage() {}
+
+func (x *LockOwner) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[85]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockOwner.ProtoReflect.Descriptor instead.
+func (*LockOwner) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+}
+
+func (x *LockOwner) GetLease() string {
+	if x != nil {
+		return x.Lease
+	}
+	return ""
+}
+
+func (x *LockOwner) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+// SessionLocks are the locks of one session.
+type SessionLocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Session       uint64                 `protobuf:"varint,1,opt,name=session,proto3" json:"session,omitempty"`
+	Sequence      uint64                 `protobuf:"varint,2,opt,name=sequence,proto3" json:"sequence,omitempty"` // of the UpdateLocks command that wrote this record
+	Held          []*Lock                `protobuf:"bytes,3,rep,name=held,proto3" json:"held,omitempty"`
+	Wanted        []*Lock                `protobuf:"bytes,4,rep,name=wanted,proto3" json:"wanted,omitempty"` // in a command: requested; in the state: waited for
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SessionLocks) Reset() {
+	*x = SessionLocks{}
+	mi := &file_pb_cluster_proto_msgTypes[86]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SessionLocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SessionLocks) ProtoMessage() {}
+
+func (x *SessionLocks) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[86]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SessionLocks.ProtoReflect.Descriptor instead.
+func (*SessionLocks) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+}
+
+func (x *SessionLocks) GetSession() uint64 {
+	if x != nil {
+		return x.Session
+	}
+	return 0
+}
+
+func (x *SessionLocks) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *SessionLocks) GetHeld() []*Lock {
+	if x != nil {
+		return x.Held
+	}
+	return nil
+}
+
+func (x *SessionLocks) GetWanted() []*Lock {
+	if x != nil {
+		return x.Wanted
+	}
+	return nil
+}
+
+// LockLease holds the locks of one broker's sessions. They are released when it expires.
+type LockLease struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Instance        string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	StartedMicros   int64                  `protobuf:"varint,3,opt,name=started_micros,json=startedMicros,proto3" json:"started_micros,omitempty"` // when the broker's process started
+	ExpiresMicros   int64                  `protobuf:"varint,4,opt,name=expires_micros,json=expiresMicros,proto3" json:"expires_micros,omitempty"`
+	RenewedSequence uint64                 `protobuf:"varint,5,opt,name=renewed_sequence,json=renewedSequence,proto3" json:"renewed_sequence,omitempty"` // of the latest renewal
+	Sessions        []*SessionLocks        `protobuf:"bytes,6,rep,name=sessions,proto3" json:"sessions,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *LockLease) Reset() {
+	*x = LockLease{}
+	mi := &file_pb_cluster_proto_msgTypes[87]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *LockLease) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*LockLease) ProtoMessage() {}
+
+func (x *LockLease) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[87]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use LockLease.ProtoReflect.Descriptor instead.
+func (*LockLease) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+}
+
+func (x *LockLease) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *LockLease) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *LockLease) GetStartedMicros() int64 {
+	if x != nil {
+		return x.StartedMicros
+	}
+	return 0
+}
+
+func (x *LockLease) GetExpiresMicros() int64 {
+	if x != nil {
+		return x.ExpiresMicros
+	}
+	return 0
+}
+
+func (x *LockLease) GetRenewedSequence() uint64 {
+	if x != nil {
+		return x.RenewedSequence
+	}
+	return 0
+}
+
+func (x *LockLease) GetSessions() []*SessionLocks {
+	if x != nil {
+		return x.Sessions
+	}
+	return nil
+}
+
+// UpdateLocks extends a lease. It also replaces the locks of one session or, if session is unset,
+// removes the sessions that are not listed as live. The response is an UpdateLocksResult.
+type UpdateLocks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Lease         string                 `protobuf:"bytes,1,opt,name=lease,proto3" json:"lease,omitempty"`
+	Instance      string                 `protobuf:"bytes,2,opt,name=instance,proto3" json:"instance,omitempty"`
+	StartedMicros int64                  `protobuf:"varint,3,opt,name=started_micros,json=startedMicros,proto3" json:"started_micros,omitempty"`
+	Create        bool                   `protobuf:"varint,4,opt,name=create,proto3" json:"create,omitempty"`     // create the lease if it does not exist
+	Sequence      uint64                 `protobuf:"varint,5,opt,name=sequence,proto3" json:"sequence,omitempty"` // increases with each command of the lease
+	Session       *SessionLocks          `protobuf:"bytes,6,opt,name=session,proto3" json:"session,omitempty"`
+	Wait          bool                   `protobuf:"varint,7,opt,name=wait,proto3" json:"wait,omitempty"` // the session will keep requesting the wanted locks until it gets them
+	Live          []uint64               `protobuf:"varint,8,rep,packed,name=live,proto3" json:"live,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateLocks) Reset() {
+	*x = UpdateLocks{}
+	mi := &file_pb_cluster_proto_msgTypes[88]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateLocks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateLocks) ProtoMessage() {}
+
+func (x *UpdateLocks) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[88]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateLocks.ProtoReflect.Descriptor instead.
+func (*UpdateLocks) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+}
+
+func (x *UpdateLocks) GetLease() string {
+	if x != nil {
+		return x.Lease
+	}
+	return ""
+}
+
+func (x *UpdateLocks) GetInstance() string {
+	if x != nil {
+		return x.Instance
+	}
+	return ""
+}
+
+func (x *UpdateLocks) GetStartedMicros() int64 {
+	if x != nil {
+		return x.StartedMicros
+	}
+	return 0
+}
+
+func (x *UpdateLocks) GetCreate() bool {
+	if x != nil {
+		return x.Create
+	}
+	return false
+}
+
+func (x *UpdateLocks) GetSequence() uint64 {
+	if x != nil {
+		return x.Sequence
+	}
+	return 0
+}
+
+func (x *UpdateLocks) GetSession() *SessionLocks {
+	if x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+func (x *UpdateLocks) GetWait() bool {
+	if x != nil {
+		return x.Wait
+	}
+	return false
+}
+
+func (x *UpdateLocks) GetLive() []uint64 {
+	if x != nil {
+		return x.Live
+	}
+	return nil
+}
+
+type UpdateLocksResult struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Outcome       LockOutcome            `protobuf:"varint,1,opt,name=outcome,proto3,enum=alluvium.v1.LockOutcome" json:"outcome,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *UpdateLocksResult) Reset() {
+	*x = UpdateLocksResult{}
+	mi := &file_pb_cluster_proto_msgTypes[89]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *UpdateLocksResult) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*UpdateLocksResult) ProtoMessage() {}
+
+func (x *UpdateLocksResult) ProtoReflect() protoreflect.Message {
+	mi := &file_pb_cluster_proto_msgTypes[89]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use UpdateLocksResult.ProtoReflect.Descriptor instead.
+func (*UpdateLocksResult) Descriptor() ([]byte, []int) {
+	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+}
+
+func (x *UpdateLocksResult) GetOutcome() LockOutcome {
+	if x != nil {
+		return x.Outcome
+	}
+	return LockOutcome_LOCK_GRANTED
+}
+
 // ArchiveCommits puts a run in the place of the oldest commits of the state.
 type ArchiveCommits struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -9305,7 +9959,7 @@ type ArchiveCommits struct {
 
 func (x *ArchiveCommits) Reset() {
 	*x = ArchiveCommits{}
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9317,7 +9971,7 @@ func (x *ArchiveCommits) String() string {
 func (*ArchiveCommits) ProtoMessage() {}
 
 func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[82]
+	mi := &file_pb_cluster_proto_msgTypes[90]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9330,7 +9984,7 @@ func (x *ArchiveCommits) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ArchiveCommits.ProtoReflect.Descriptor instead.
 func (*ArchiveCommits) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{82}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
 }
 
 func (x *ArchiveCommits) GetRun() *CommitRun {
@@ -9357,7 +10011,7 @@ type KeepWrites struct {
 
 func (x *KeepWrites) Reset() {
 	*x = KeepWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9369,7 +10023,7 @@ func (x *KeepWrites) String() string {
 func (*KeepWrites) ProtoMessage() {}
 
 func (x *KeepWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[83]
+	mi := &file_pb_cluster_proto_msgTypes[91]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9382,7 +10036,7 @@ func (x *KeepWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeepWrites.ProtoReflect.Descriptor instead.
 func (*KeepWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{83}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
 }
 
 func (x *KeepWrites) GetKept() []*KeptWrites {
@@ -9415,7 +10069,7 @@ type TableWrites struct {
 
 func (x *TableWrites) Reset() {
 	*x = TableWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9427,7 +10081,7 @@ func (x *TableWrites) String() string {
 func (*TableWrites) ProtoMessage() {}
 
 func (x *TableWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[84]
+	mi := &file_pb_cluster_proto_msgTypes[92]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9440,7 +10094,7 @@ func (x *TableWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TableWrites.ProtoReflect.Descriptor instead.
 func (*TableWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{84}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
 }
 
 func (x *TableWrites) GetTableId() uint32 {
@@ -9531,7 +10185,7 @@ type KeyWrites struct {
 
 func (x *KeyWrites) Reset() {
 	*x = KeyWrites{}
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9543,7 +10197,7 @@ func (x *KeyWrites) String() string {
 func (*KeyWrites) ProtoMessage() {}
 
 func (x *KeyWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[85]
+	mi := &file_pb_cluster_proto_msgTypes[93]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9556,7 +10210,7 @@ func (x *KeyWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyWrites.ProtoReflect.Descriptor instead.
 func (*KeyWrites) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{85}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
 }
 
 func (x *KeyWrites) GetWritten() uint64 {
@@ -9615,7 +10269,7 @@ type WrittenKeys struct {
 
 func (x *WrittenKeys) Reset() {
 	*x = WrittenKeys{}
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9627,7 +10281,7 @@ func (x *WrittenKeys) String() string {
 func (*WrittenKeys) ProtoMessage() {}
 
 func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[86]
+	mi := &file_pb_cluster_proto_msgTypes[94]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9640,7 +10294,7 @@ func (x *WrittenKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WrittenKeys.ProtoReflect.Descriptor instead.
 func (*WrittenKeys) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{86}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
 }
 
 func (x *WrittenKeys) GetTableId() uint32 {
@@ -9690,7 +10344,7 @@ type DeadRows struct {
 
 func (x *DeadRows) Reset() {
 	*x = DeadRows{}
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9702,7 +10356,7 @@ func (x *DeadRows) String() string {
 func (*DeadRows) ProtoMessage() {}
 
 func (x *DeadRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[87]
+	mi := &file_pb_cluster_proto_msgTypes[95]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9715,7 +10369,7 @@ func (x *DeadRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeadRows.ProtoReflect.Descriptor instead.
 func (*DeadRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{87}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
 }
 
 func (x *DeadRows) GetSegment() string {
@@ -9750,7 +10404,7 @@ type Bootstrap struct {
 
 func (x *Bootstrap) Reset() {
 	*x = Bootstrap{}
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9762,7 +10416,7 @@ func (x *Bootstrap) String() string {
 func (*Bootstrap) ProtoMessage() {}
 
 func (x *Bootstrap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[88]
+	mi := &file_pb_cluster_proto_msgTypes[96]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9775,7 +10429,7 @@ func (x *Bootstrap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Bootstrap.ProtoReflect.Descriptor instead.
 func (*Bootstrap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{88}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
 }
 
 func (x *Bootstrap) GetClusterId() string {
@@ -9801,7 +10455,7 @@ type PutInstance struct {
 
 func (x *PutInstance) Reset() {
 	*x = PutInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9813,7 +10467,7 @@ func (x *PutInstance) String() string {
 func (*PutInstance) ProtoMessage() {}
 
 func (x *PutInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[89]
+	mi := &file_pb_cluster_proto_msgTypes[97]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9826,7 +10480,7 @@ func (x *PutInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutInstance.ProtoReflect.Descriptor instead.
 func (*PutInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{89}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
 }
 
 func (x *PutInstance) GetInstance() *Instance {
@@ -9845,7 +10499,7 @@ type RemoveInstance struct {
 
 func (x *RemoveInstance) Reset() {
 	*x = RemoveInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9857,7 +10511,7 @@ func (x *RemoveInstance) String() string {
 func (*RemoveInstance) ProtoMessage() {}
 
 func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[90]
+	mi := &file_pb_cluster_proto_msgTypes[98]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9870,7 +10524,7 @@ func (x *RemoveInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveInstance.ProtoReflect.Descriptor instead.
 func (*RemoveInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{90}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
 }
 
 func (x *RemoveInstance) GetId() string {
@@ -9893,7 +10547,7 @@ type PutSchema struct {
 
 func (x *PutSchema) Reset() {
 	*x = PutSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9905,7 +10559,7 @@ func (x *PutSchema) String() string {
 func (*PutSchema) ProtoMessage() {}
 
 func (x *PutSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[91]
+	mi := &file_pb_cluster_proto_msgTypes[99]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9918,7 +10572,7 @@ func (x *PutSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSchema.ProtoReflect.Descriptor instead.
 func (*PutSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{91}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
 }
 
 func (x *PutSchema) GetSchema() *Schema {
@@ -9965,7 +10619,7 @@ type DeleteSchema struct {
 
 func (x *DeleteSchema) Reset() {
 	*x = DeleteSchema{}
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -9977,7 +10631,7 @@ func (x *DeleteSchema) String() string {
 func (*DeleteSchema) ProtoMessage() {}
 
 func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[92]
+	mi := &file_pb_cluster_proto_msgTypes[100]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -9990,7 +10644,7 @@ func (x *DeleteSchema) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSchema.ProtoReflect.Descriptor instead.
 func (*DeleteSchema) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{92}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
 }
 
 func (x *DeleteSchema) GetName() string {
@@ -10012,7 +10666,7 @@ type CreateTable struct {
 
 func (x *CreateTable) Reset() {
 	*x = CreateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10024,7 +10678,7 @@ func (x *CreateTable) String() string {
 func (*CreateTable) ProtoMessage() {}
 
 func (x *CreateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[93]
+	mi := &file_pb_cluster_proto_msgTypes[101]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10037,7 +10691,7 @@ func (x *CreateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CreateTable.ProtoReflect.Descriptor instead.
 func (*CreateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{93}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
 }
 
 func (x *CreateTable) GetTable() *Table {
@@ -10082,7 +10736,7 @@ type UpdateTable struct {
 
 func (x *UpdateTable) Reset() {
 	*x = UpdateTable{}
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10094,7 +10748,7 @@ func (x *UpdateTable) String() string {
 func (*UpdateTable) ProtoMessage() {}
 
 func (x *UpdateTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[94]
+	mi := &file_pb_cluster_proto_msgTypes[102]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10107,7 +10761,7 @@ func (x *UpdateTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateTable.ProtoReflect.Descriptor instead.
 func (*UpdateTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{94}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
 }
 
 func (x *UpdateTable) GetTableId() uint32 {
@@ -10169,7 +10823,7 @@ type ChangeTable struct {
 
 func (x *ChangeTable) Reset() {
 	*x = ChangeTable{}
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10181,7 +10835,7 @@ func (x *ChangeTable) String() string {
 func (*ChangeTable) ProtoMessage() {}
 
 func (x *ChangeTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[95]
+	mi := &file_pb_cluster_proto_msgTypes[103]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10194,7 +10848,7 @@ func (x *ChangeTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangeTable.ProtoReflect.Descriptor instead.
 func (*ChangeTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{95}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
 }
 
 func (x *ChangeTable) GetTableId() uint32 {
@@ -10313,7 +10967,7 @@ type PutObject struct {
 
 func (x *PutObject) Reset() {
 	*x = PutObject{}
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10325,7 +10979,7 @@ func (x *PutObject) String() string {
 func (*PutObject) ProtoMessage() {}
 
 func (x *PutObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[96]
+	mi := &file_pb_cluster_proto_msgTypes[104]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10338,7 +10992,7 @@ func (x *PutObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutObject.ProtoReflect.Descriptor instead.
 func (*PutObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{96}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
 }
 
 func (x *PutObject) GetObject() *SQLObject {
@@ -10364,7 +11018,7 @@ type DeleteObject struct {
 
 func (x *DeleteObject) Reset() {
 	*x = DeleteObject{}
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10376,7 +11030,7 @@ func (x *DeleteObject) String() string {
 func (*DeleteObject) ProtoMessage() {}
 
 func (x *DeleteObject) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[97]
+	mi := &file_pb_cluster_proto_msgTypes[105]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10389,7 +11043,7 @@ func (x *DeleteObject) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteObject.ProtoReflect.Descriptor instead.
 func (*DeleteObject) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{97}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
 }
 
 func (x *DeleteObject) GetId() uint32 {
@@ -10411,7 +11065,7 @@ type OtherHalf struct {
 
 func (x *OtherHalf) Reset() {
 	*x = OtherHalf{}
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10423,7 +11077,7 @@ func (x *OtherHalf) String() string {
 func (*OtherHalf) ProtoMessage() {}
 
 func (x *OtherHalf) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[98]
+	mi := &file_pb_cluster_proto_msgTypes[106]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10436,7 +11090,7 @@ func (x *OtherHalf) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OtherHalf.ProtoReflect.Descriptor instead.
 func (*OtherHalf) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{98}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
 }
 
 func (x *OtherHalf) GetExpectedVersion() uint32 {
@@ -10472,7 +11126,7 @@ type MoveBoundary struct {
 
 func (x *MoveBoundary) Reset() {
 	*x = MoveBoundary{}
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10484,7 +11138,7 @@ func (x *MoveBoundary) String() string {
 func (*MoveBoundary) ProtoMessage() {}
 
 func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[99]
+	mi := &file_pb_cluster_proto_msgTypes[107]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10497,7 +11151,7 @@ func (x *MoveBoundary) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveBoundary.ProtoReflect.Descriptor instead.
 func (*MoveBoundary) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{99}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
 }
 
 func (x *MoveBoundary) GetTableId() uint32 {
@@ -10531,7 +11185,7 @@ type Batch struct {
 
 func (x *Batch) Reset() {
 	*x = Batch{}
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10543,7 +11197,7 @@ func (x *Batch) String() string {
 func (*Batch) ProtoMessage() {}
 
 func (x *Batch) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[100]
+	mi := &file_pb_cluster_proto_msgTypes[108]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10556,7 +11210,7 @@ func (x *Batch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Batch.ProtoReflect.Descriptor instead.
 func (*Batch) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{100}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
 }
 
 func (x *Batch) GetCommands() []*Command {
@@ -10576,7 +11230,7 @@ type DeleteTable struct {
 
 func (x *DeleteTable) Reset() {
 	*x = DeleteTable{}
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10588,7 +11242,7 @@ func (x *DeleteTable) String() string {
 func (*DeleteTable) ProtoMessage() {}
 
 func (x *DeleteTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[101]
+	mi := &file_pb_cluster_proto_msgTypes[109]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10601,7 +11255,7 @@ func (x *DeleteTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteTable.ProtoReflect.Descriptor instead.
 func (*DeleteTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{101}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
 }
 
 func (x *DeleteTable) GetName() string {
@@ -10630,7 +11284,7 @@ type ResumePartitions struct {
 
 func (x *ResumePartitions) Reset() {
 	*x = ResumePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10642,7 +11296,7 @@ func (x *ResumePartitions) String() string {
 func (*ResumePartitions) ProtoMessage() {}
 
 func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[102]
+	mi := &file_pb_cluster_proto_msgTypes[110]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10655,7 +11309,7 @@ func (x *ResumePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResumePartitions.ProtoReflect.Descriptor instead.
 func (*ResumePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{102}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
 }
 
 func (x *ResumePartitions) GetTableId() uint32 {
@@ -10692,7 +11346,7 @@ type PauseTable struct {
 
 func (x *PauseTable) Reset() {
 	*x = PauseTable{}
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10704,7 +11358,7 @@ func (x *PauseTable) String() string {
 func (*PauseTable) ProtoMessage() {}
 
 func (x *PauseTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[103]
+	mi := &file_pb_cluster_proto_msgTypes[111]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10717,7 +11371,7 @@ func (x *PauseTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PauseTable.ProtoReflect.Descriptor instead.
 func (*PauseTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{103}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
 }
 
 func (x *PauseTable) GetTableId() uint32 {
@@ -10764,7 +11418,7 @@ type DisableTable struct {
 
 func (x *DisableTable) Reset() {
 	*x = DisableTable{}
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10776,7 +11430,7 @@ func (x *DisableTable) String() string {
 func (*DisableTable) ProtoMessage() {}
 
 func (x *DisableTable) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[104]
+	mi := &file_pb_cluster_proto_msgTypes[112]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10789,7 +11443,7 @@ func (x *DisableTable) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DisableTable.ProtoReflect.Descriptor instead.
 func (*DisableTable) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{104}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
 }
 
 func (x *DisableTable) GetTableId() uint32 {
@@ -10839,7 +11493,7 @@ type CommitSegments struct {
 
 func (x *CommitSegments) Reset() {
 	*x = CommitSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10851,7 +11505,7 @@ func (x *CommitSegments) String() string {
 func (*CommitSegments) ProtoMessage() {}
 
 func (x *CommitSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[105]
+	mi := &file_pb_cluster_proto_msgTypes[113]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10864,7 +11518,7 @@ func (x *CommitSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitSegments.ProtoReflect.Descriptor instead.
 func (*CommitSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{105}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
 }
 
 func (x *CommitSegments) GetTableId() uint32 {
@@ -10894,7 +11548,7 @@ type MoveOffsets struct {
 
 func (x *MoveOffsets) Reset() {
 	*x = MoveOffsets{}
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10906,7 +11560,7 @@ func (x *MoveOffsets) String() string {
 func (*MoveOffsets) ProtoMessage() {}
 
 func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[106]
+	mi := &file_pb_cluster_proto_msgTypes[114]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10919,7 +11573,7 @@ func (x *MoveOffsets) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MoveOffsets.ProtoReflect.Descriptor instead.
 func (*MoveOffsets) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{106}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
 }
 
 func (x *MoveOffsets) GetTableId() uint32 {
@@ -10950,7 +11604,7 @@ type OffsetMove struct {
 
 func (x *OffsetMove) Reset() {
 	*x = OffsetMove{}
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -10962,7 +11616,7 @@ func (x *OffsetMove) String() string {
 func (*OffsetMove) ProtoMessage() {}
 
 func (x *OffsetMove) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[107]
+	mi := &file_pb_cluster_proto_msgTypes[115]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -10975,7 +11629,7 @@ func (x *OffsetMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OffsetMove.ProtoReflect.Descriptor instead.
 func (*OffsetMove) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{107}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
 }
 
 func (x *OffsetMove) GetPartition() uint32 {
@@ -11031,7 +11685,7 @@ type Placement struct {
 
 func (x *Placement) Reset() {
 	*x = Placement{}
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11043,7 +11697,7 @@ func (x *Placement) String() string {
 func (*Placement) ProtoMessage() {}
 
 func (x *Placement) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[108]
+	mi := &file_pb_cluster_proto_msgTypes[116]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11056,7 +11710,7 @@ func (x *Placement) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Placement.ProtoReflect.Descriptor instead.
 func (*Placement) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{108}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
 }
 
 func (x *Placement) GetPartition() uint32 {
@@ -11083,7 +11737,7 @@ type ProposePartitions struct {
 
 func (x *ProposePartitions) Reset() {
 	*x = ProposePartitions{}
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11095,7 +11749,7 @@ func (x *ProposePartitions) String() string {
 func (*ProposePartitions) ProtoMessage() {}
 
 func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[109]
+	mi := &file_pb_cluster_proto_msgTypes[117]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11108,7 +11762,7 @@ func (x *ProposePartitions) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposePartitions.ProtoReflect.Descriptor instead.
 func (*ProposePartitions) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{109}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
 }
 
 func (x *ProposePartitions) GetRequest() *ProposePartitionsRequest {
@@ -11135,7 +11789,7 @@ type EndSegment struct {
 
 func (x *EndSegment) Reset() {
 	*x = EndSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11147,7 +11801,7 @@ func (x *EndSegment) String() string {
 func (*EndSegment) ProtoMessage() {}
 
 func (x *EndSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[110]
+	mi := &file_pb_cluster_proto_msgTypes[118]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11160,7 +11814,7 @@ func (x *EndSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EndSegment.ProtoReflect.Descriptor instead.
 func (*EndSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{110}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
 }
 
 func (x *EndSegment) GetRequest() *EndSegmentRequest {
@@ -11190,7 +11844,7 @@ type Assignment struct {
 
 func (x *Assignment) Reset() {
 	*x = Assignment{}
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11202,7 +11856,7 @@ func (x *Assignment) String() string {
 func (*Assignment) ProtoMessage() {}
 
 func (x *Assignment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[111]
+	mi := &file_pb_cluster_proto_msgTypes[119]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11215,7 +11869,7 @@ func (x *Assignment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Assignment.ProtoReflect.Descriptor instead.
 func (*Assignment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{111}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
 }
 
 func (x *Assignment) GetSegment() string {
@@ -11263,7 +11917,7 @@ type AssignSegments struct {
 
 func (x *AssignSegments) Reset() {
 	*x = AssignSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11275,7 +11929,7 @@ func (x *AssignSegments) String() string {
 func (*AssignSegments) ProtoMessage() {}
 
 func (x *AssignSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[112]
+	mi := &file_pb_cluster_proto_msgTypes[120]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11288,7 +11942,7 @@ func (x *AssignSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignSegments.ProtoReflect.Descriptor instead.
 func (*AssignSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{112}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
 }
 
 func (x *AssignSegments) GetAssignments() []*Assignment {
@@ -11318,7 +11972,7 @@ type ServeSegments struct {
 
 func (x *ServeSegments) Reset() {
 	*x = ServeSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11330,7 +11984,7 @@ func (x *ServeSegments) String() string {
 func (*ServeSegments) ProtoMessage() {}
 
 func (x *ServeSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[113]
+	mi := &file_pb_cluster_proto_msgTypes[121]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11343,7 +11997,7 @@ func (x *ServeSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServeSegments.ProtoReflect.Descriptor instead.
 func (*ServeSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{113}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
 }
 
 func (x *ServeSegments) GetInstanceId() string {
@@ -11382,7 +12036,7 @@ type DeleteSegments struct {
 
 func (x *DeleteSegments) Reset() {
 	*x = DeleteSegments{}
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11394,7 +12048,7 @@ func (x *DeleteSegments) String() string {
 func (*DeleteSegments) ProtoMessage() {}
 
 func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[114]
+	mi := &file_pb_cluster_proto_msgTypes[122]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11407,7 +12061,7 @@ func (x *DeleteSegments) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteSegments.ProtoReflect.Descriptor instead.
 func (*DeleteSegments) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{114}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
 }
 
 func (x *DeleteSegments) GetTableId() uint32 {
@@ -11455,7 +12109,7 @@ type PurgeSegmentsRequest struct {
 
 func (x *PurgeSegmentsRequest) Reset() {
 	*x = PurgeSegmentsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11467,7 +12121,7 @@ func (x *PurgeSegmentsRequest) String() string {
 func (*PurgeSegmentsRequest) ProtoMessage() {}
 
 func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[115]
+	mi := &file_pb_cluster_proto_msgTypes[123]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11480,7 +12134,7 @@ func (x *PurgeSegmentsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PurgeSegmentsRequest.ProtoReflect.Descriptor instead.
 func (*PurgeSegmentsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{115}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
 }
 
 func (x *PurgeSegmentsRequest) GetSegments() []string {
@@ -11502,7 +12156,7 @@ type PutUser struct {
 
 func (x *PutUser) Reset() {
 	*x = PutUser{}
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11514,7 +12168,7 @@ func (x *PutUser) String() string {
 func (*PutUser) ProtoMessage() {}
 
 func (x *PutUser) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[116]
+	mi := &file_pb_cluster_proto_msgTypes[124]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11527,7 +12181,7 @@ func (x *PutUser) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutUser.ProtoReflect.Descriptor instead.
 func (*PutUser) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{116}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
 }
 
 func (x *PutUser) GetUser() *User {
@@ -11569,7 +12223,7 @@ type PutSetting struct {
 
 func (x *PutSetting) Reset() {
 	*x = PutSetting{}
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11581,7 +12235,7 @@ func (x *PutSetting) String() string {
 func (*PutSetting) ProtoMessage() {}
 
 func (x *PutSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[117]
+	mi := &file_pb_cluster_proto_msgTypes[125]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11594,7 +12248,7 @@ func (x *PutSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSetting.ProtoReflect.Descriptor instead.
 func (*PutSetting) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{117}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
 }
 
 func (x *PutSetting) GetKey() string {
@@ -11637,7 +12291,7 @@ type BeginLoad struct {
 
 func (x *BeginLoad) Reset() {
 	*x = BeginLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11649,7 +12303,7 @@ func (x *BeginLoad) String() string {
 func (*BeginLoad) ProtoMessage() {}
 
 func (x *BeginLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[118]
+	mi := &file_pb_cluster_proto_msgTypes[126]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11662,7 +12316,7 @@ func (x *BeginLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginLoad.ProtoReflect.Descriptor instead.
 func (*BeginLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{118}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
 }
 
 func (x *BeginLoad) GetTableId() uint32 {
@@ -11746,7 +12400,7 @@ type StageSegment struct {
 
 func (x *StageSegment) Reset() {
 	*x = StageSegment{}
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11758,7 +12412,7 @@ func (x *StageSegment) String() string {
 func (*StageSegment) ProtoMessage() {}
 
 func (x *StageSegment) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[119]
+	mi := &file_pb_cluster_proto_msgTypes[127]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11771,7 +12425,7 @@ func (x *StageSegment) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSegment.ProtoReflect.Descriptor instead.
 func (*StageSegment) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{119}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
 }
 
 func (x *StageSegment) GetLoad() uint64 {
@@ -11799,7 +12453,7 @@ type CommitLoad struct {
 
 func (x *CommitLoad) Reset() {
 	*x = CommitLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11811,7 +12465,7 @@ func (x *CommitLoad) String() string {
 func (*CommitLoad) ProtoMessage() {}
 
 func (x *CommitLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[120]
+	mi := &file_pb_cluster_proto_msgTypes[128]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11824,7 +12478,7 @@ func (x *CommitLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitLoad.ProtoReflect.Descriptor instead.
 func (*CommitLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{120}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
 }
 
 func (x *CommitLoad) GetLoad() uint64 {
@@ -11853,7 +12507,7 @@ type AbortLoad struct {
 
 func (x *AbortLoad) Reset() {
 	*x = AbortLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11865,7 +12519,7 @@ func (x *AbortLoad) String() string {
 func (*AbortLoad) ProtoMessage() {}
 
 func (x *AbortLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[121]
+	mi := &file_pb_cluster_proto_msgTypes[129]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11878,7 +12532,7 @@ func (x *AbortLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AbortLoad.ProtoReflect.Descriptor instead.
 func (*AbortLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{121}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
 }
 
 func (x *AbortLoad) GetLoad() uint64 {
@@ -11913,7 +12567,7 @@ type RevertLoad struct {
 
 func (x *RevertLoad) Reset() {
 	*x = RevertLoad{}
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11925,7 +12579,7 @@ func (x *RevertLoad) String() string {
 func (*RevertLoad) ProtoMessage() {}
 
 func (x *RevertLoad) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[122]
+	mi := &file_pb_cluster_proto_msgTypes[130]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11938,7 +12592,7 @@ func (x *RevertLoad) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RevertLoad.ProtoReflect.Descriptor instead.
 func (*RevertLoad) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{122}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
 }
 
 func (x *RevertLoad) GetLoad() uint64 {
@@ -11965,7 +12619,7 @@ type TidyLoads struct {
 
 func (x *TidyLoads) Reset() {
 	*x = TidyLoads{}
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -11977,7 +12631,7 @@ func (x *TidyLoads) String() string {
 func (*TidyLoads) ProtoMessage() {}
 
 func (x *TidyLoads) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[123]
+	mi := &file_pb_cluster_proto_msgTypes[131]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -11990,7 +12644,7 @@ func (x *TidyLoads) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TidyLoads.ProtoReflect.Descriptor instead.
 func (*TidyLoads) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{123}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
 }
 
 func (x *TidyLoads) GetLoads() []uint64 {
@@ -12014,7 +12668,7 @@ type TuneInstance struct {
 
 func (x *TuneInstance) Reset() {
 	*x = TuneInstance{}
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12026,7 +12680,7 @@ func (x *TuneInstance) String() string {
 func (*TuneInstance) ProtoMessage() {}
 
 func (x *TuneInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[124]
+	mi := &file_pb_cluster_proto_msgTypes[132]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12039,7 +12693,7 @@ func (x *TuneInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstance.ProtoReflect.Descriptor instead.
 func (*TuneInstance) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{124}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
 }
 
 func (x *TuneInstance) GetId() string {
@@ -12087,7 +12741,7 @@ type TuneInstances struct {
 
 func (x *TuneInstances) Reset() {
 	*x = TuneInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12099,7 +12753,7 @@ func (x *TuneInstances) String() string {
 func (*TuneInstances) ProtoMessage() {}
 
 func (x *TuneInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[125]
+	mi := &file_pb_cluster_proto_msgTypes[133]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12112,7 +12766,7 @@ func (x *TuneInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TuneInstances.ProtoReflect.Descriptor instead.
 func (*TuneInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{125}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
 }
 
 func (x *TuneInstances) GetInstances() []*TuneInstance {
@@ -12131,7 +12785,7 @@ type TagList struct {
 
 func (x *TagList) Reset() {
 	*x = TagList{}
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12143,7 +12797,7 @@ func (x *TagList) String() string {
 func (*TagList) ProtoMessage() {}
 
 func (x *TagList) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[126]
+	mi := &file_pb_cluster_proto_msgTypes[134]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12156,7 +12810,7 @@ func (x *TagList) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TagList.ProtoReflect.Descriptor instead.
 func (*TagList) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{126}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
 }
 
 func (x *TagList) GetTags() []string {
@@ -12177,7 +12831,7 @@ type DivideInstances struct {
 
 func (x *DivideInstances) Reset() {
 	*x = DivideInstances{}
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12189,7 +12843,7 @@ func (x *DivideInstances) String() string {
 func (*DivideInstances) ProtoMessage() {}
 
 func (x *DivideInstances) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[127]
+	mi := &file_pb_cluster_proto_msgTypes[135]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12202,7 +12856,7 @@ func (x *DivideInstances) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DivideInstances.ProtoReflect.Descriptor instead.
 func (*DivideInstances) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{127}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
 }
 
 func (x *DivideInstances) GetTableId() uint32 {
@@ -12230,7 +12884,7 @@ type BeginJob struct {
 
 func (x *BeginJob) Reset() {
 	*x = BeginJob{}
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12242,7 +12896,7 @@ func (x *BeginJob) String() string {
 func (*BeginJob) ProtoMessage() {}
 
 func (x *BeginJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[128]
+	mi := &file_pb_cluster_proto_msgTypes[136]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12255,7 +12909,7 @@ func (x *BeginJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginJob.ProtoReflect.Descriptor instead.
 func (*BeginJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{128}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
 }
 
 func (x *BeginJob) GetJob() *Job {
@@ -12282,7 +12936,7 @@ type AdvanceJob struct {
 
 func (x *AdvanceJob) Reset() {
 	*x = AdvanceJob{}
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12294,7 +12948,7 @@ func (x *AdvanceJob) String() string {
 func (*AdvanceJob) ProtoMessage() {}
 
 func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[129]
+	mi := &file_pb_cluster_proto_msgTypes[137]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12307,7 +12961,7 @@ func (x *AdvanceJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceJob.ProtoReflect.Descriptor instead.
 func (*AdvanceJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{129}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
 }
 
 func (x *AdvanceJob) GetId() string {
@@ -12371,7 +13025,7 @@ type SteerJob struct {
 
 func (x *SteerJob) Reset() {
 	*x = SteerJob{}
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12383,7 +13037,7 @@ func (x *SteerJob) String() string {
 func (*SteerJob) ProtoMessage() {}
 
 func (x *SteerJob) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[130]
+	mi := &file_pb_cluster_proto_msgTypes[138]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12396,7 +13050,7 @@ func (x *SteerJob) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SteerJob.ProtoReflect.Descriptor instead.
 func (*SteerJob) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{130}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
 }
 
 func (x *SteerJob) GetId() string {
@@ -12436,7 +13090,7 @@ type BeginSwap struct {
 
 func (x *BeginSwap) Reset() {
 	*x = BeginSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12448,7 +13102,7 @@ func (x *BeginSwap) String() string {
 func (*BeginSwap) ProtoMessage() {}
 
 func (x *BeginSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[131]
+	mi := &file_pb_cluster_proto_msgTypes[139]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12461,7 +13115,7 @@ func (x *BeginSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BeginSwap.ProtoReflect.Descriptor instead.
 func (*BeginSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{131}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
 }
 
 func (x *BeginSwap) GetJob() uint64 {
@@ -12526,7 +13180,7 @@ type StageSwap struct {
 
 func (x *StageSwap) Reset() {
 	*x = StageSwap{}
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12538,7 +13192,7 @@ func (x *StageSwap) String() string {
 func (*StageSwap) ProtoMessage() {}
 
 func (x *StageSwap) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[132]
+	mi := &file_pb_cluster_proto_msgTypes[140]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12551,7 +13205,7 @@ func (x *StageSwap) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StageSwap.ProtoReflect.Descriptor instead.
 func (*StageSwap) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{132}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
 }
 
 func (x *StageSwap) GetLoad() uint64 {
@@ -12592,7 +13246,7 @@ type ForgetJobs struct {
 
 func (x *ForgetJobs) Reset() {
 	*x = ForgetJobs{}
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12604,7 +13258,7 @@ func (x *ForgetJobs) String() string {
 func (*ForgetJobs) ProtoMessage() {}
 
 func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[133]
+	mi := &file_pb_cluster_proto_msgTypes[141]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12617,7 +13271,7 @@ func (x *ForgetJobs) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ForgetJobs.ProtoReflect.Descriptor instead.
 func (*ForgetJobs) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{133}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
 }
 
 func (x *ForgetJobs) GetJobs() []uint64 {
@@ -12641,7 +13295,7 @@ type Answer struct {
 
 func (x *Answer) Reset() {
 	*x = Answer{}
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12653,7 +13307,7 @@ func (x *Answer) String() string {
 func (*Answer) ProtoMessage() {}
 
 func (x *Answer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[134]
+	mi := &file_pb_cluster_proto_msgTypes[142]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12666,7 +13320,7 @@ func (x *Answer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answer.ProtoReflect.Descriptor instead.
 func (*Answer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{134}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
 }
 
 func (x *Answer) GetKey() string {
@@ -12721,6 +13375,7 @@ type SnapshotRecord struct {
 	//	*SnapshotRecord_Writer
 	//	*SnapshotRecord_WrittenKeys
 	//	*SnapshotRecord_CommitRecords
+	//	*SnapshotRecord_LockLease
 	//	*SnapshotRecord_Usage
 	//	*SnapshotRecord_UsageMark
 	//	*SnapshotRecord_AuditBlock
@@ -12735,7 +13390,7 @@ type SnapshotRecord struct {
 
 func (x *SnapshotRecord) Reset() {
 	*x = SnapshotRecord{}
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -12747,7 +13402,7 @@ func (x *SnapshotRecord) String() string {
 func (*SnapshotRecord) ProtoMessage() {}
 
 func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[135]
+	mi := &file_pb_cluster_proto_msgTypes[143]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -12760,7 +13415,7 @@ func (x *SnapshotRecord) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotRecord.ProtoReflect.Descriptor instead.
 func (*SnapshotRecord) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{135}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
 }
 
 func (x *SnapshotRecord) GetBody() isSnapshotRecord_Body {
@@ -12864,6 +13519,15 @@ func (x *SnapshotRecord) GetCommitRecords() *CommitRecords {
 	if x != nil {
 		if x, ok := x.Body.(*SnapshotRecord_CommitRecords); ok {
 			return x.CommitRecords
+		}
+	}
+	return nil
+}
+
+func (x *SnapshotRecord) GetLockLease() *LockLease {
+	if x != nil {
+		if x, ok := x.Body.(*SnapshotRecord_LockLease); ok {
+			return x.LockLease
 		}
 	}
 	return nil
@@ -12980,6 +13644,10 @@ type SnapshotRecord_CommitRecords struct {
 	CommitRecords *CommitRecords `protobuf:"bytes,102,opt,name=commit_records,json=commitRecords,proto3,oneof"`
 }
 
+type SnapshotRecord_LockLease struct {
+	LockLease *LockLease `protobuf:"bytes,103,opt,name=lock_lease,json=lockLease,proto3,oneof"`
+}
+
 type SnapshotRecord_Usage struct {
 	Usage *UsageRow `protobuf:"bytes,170,opt,name=usage,proto3,oneof"`
 }
@@ -13030,6 +13698,8 @@ func (*SnapshotRecord_WrittenKeys) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_CommitRecords) isSnapshotRecord_Body() {}
 
+func (*SnapshotRecord_LockLease) isSnapshotRecord_Body() {}
+
 func (*SnapshotRecord_Usage) isSnapshotRecord_Body() {}
 
 func (*SnapshotRecord_UsageMark) isSnapshotRecord_Body() {}
@@ -13058,7 +13728,7 @@ type SnapshotHeader struct {
 
 func (x *SnapshotHeader) Reset() {
 	*x = SnapshotHeader{}
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13070,7 +13740,7 @@ func (x *SnapshotHeader) String() string {
 func (*SnapshotHeader) ProtoMessage() {}
 
 func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[136]
+	mi := &file_pb_cluster_proto_msgTypes[144]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13083,7 +13753,7 @@ func (x *SnapshotHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotHeader.ProtoReflect.Descriptor instead.
 func (*SnapshotHeader) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{136}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
 }
 
 func (x *SnapshotHeader) GetVersion() uint32 {
@@ -13140,7 +13810,7 @@ type JournalEntry struct {
 
 func (x *JournalEntry) Reset() {
 	*x = JournalEntry{}
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13152,7 +13822,7 @@ func (x *JournalEntry) String() string {
 func (*JournalEntry) ProtoMessage() {}
 
 func (x *JournalEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[137]
+	mi := &file_pb_cluster_proto_msgTypes[145]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13165,7 +13835,7 @@ func (x *JournalEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JournalEntry.ProtoReflect.Descriptor instead.
 func (*JournalEntry) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{137}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
 }
 
 func (x *JournalEntry) GetIndex() uint64 {
@@ -13192,7 +13862,7 @@ type SnapshotTrailer struct {
 
 func (x *SnapshotTrailer) Reset() {
 	*x = SnapshotTrailer{}
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13204,7 +13874,7 @@ func (x *SnapshotTrailer) String() string {
 func (*SnapshotTrailer) ProtoMessage() {}
 
 func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[138]
+	mi := &file_pb_cluster_proto_msgTypes[146]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13217,7 +13887,7 @@ func (x *SnapshotTrailer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotTrailer.ProtoReflect.Descriptor instead.
 func (*SnapshotTrailer) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{138}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
 }
 
 func (x *SnapshotTrailer) GetRecords() uint64 {
@@ -13243,7 +13913,7 @@ type ScaleRequest struct {
 
 func (x *ScaleRequest) Reset() {
 	*x = ScaleRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13255,7 +13925,7 @@ func (x *ScaleRequest) String() string {
 func (*ScaleRequest) ProtoMessage() {}
 
 func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[139]
+	mi := &file_pb_cluster_proto_msgTypes[147]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13268,7 +13938,7 @@ func (x *ScaleRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleRequest.ProtoReflect.Descriptor instead.
 func (*ScaleRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{139}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
 }
 
 func (x *ScaleRequest) GetProtocolVersion() uint32 {
@@ -13287,7 +13957,7 @@ type ScaleResponse struct {
 
 func (x *ScaleResponse) Reset() {
 	*x = ScaleResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13299,7 +13969,7 @@ func (x *ScaleResponse) String() string {
 func (*ScaleResponse) ProtoMessage() {}
 
 func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[140]
+	mi := &file_pb_cluster_proto_msgTypes[148]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13312,7 +13982,7 @@ func (x *ScaleResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScaleResponse.ProtoReflect.Descriptor instead.
 func (*ScaleResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{140}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
 }
 
 func (x *ScaleResponse) GetAdvice() []byte {
@@ -13338,7 +14008,7 @@ type JoinRequest struct {
 
 func (x *JoinRequest) Reset() {
 	*x = JoinRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13350,7 +14020,7 @@ func (x *JoinRequest) String() string {
 func (*JoinRequest) ProtoMessage() {}
 
 func (x *JoinRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[141]
+	mi := &file_pb_cluster_proto_msgTypes[149]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13363,7 +14033,7 @@ func (x *JoinRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinRequest.ProtoReflect.Descriptor instead.
 func (*JoinRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{141}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
 }
 
 func (x *JoinRequest) GetProtocolVersion() uint32 {
@@ -13427,7 +14097,7 @@ type JoinResponse struct {
 
 func (x *JoinResponse) Reset() {
 	*x = JoinResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13439,7 +14109,7 @@ func (x *JoinResponse) String() string {
 func (*JoinResponse) ProtoMessage() {}
 
 func (x *JoinResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[142]
+	mi := &file_pb_cluster_proto_msgTypes[150]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13452,7 +14122,7 @@ func (x *JoinResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use JoinResponse.ProtoReflect.Descriptor instead.
 func (*JoinResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{142}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
 }
 
 func (x *JoinResponse) GetClusterId() string {
@@ -13496,7 +14166,7 @@ type ControllersRequest struct {
 
 func (x *ControllersRequest) Reset() {
 	*x = ControllersRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13508,7 +14178,7 @@ func (x *ControllersRequest) String() string {
 func (*ControllersRequest) ProtoMessage() {}
 
 func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[143]
+	mi := &file_pb_cluster_proto_msgTypes[151]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13521,7 +14191,7 @@ func (x *ControllersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersRequest.ProtoReflect.Descriptor instead.
 func (*ControllersRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{143}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
 }
 
 func (x *ControllersRequest) GetProtocolVersion() uint32 {
@@ -13556,7 +14226,7 @@ type ControllersResponse struct {
 
 func (x *ControllersResponse) Reset() {
 	*x = ControllersResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13568,7 +14238,7 @@ func (x *ControllersResponse) String() string {
 func (*ControllersResponse) ProtoMessage() {}
 
 func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[144]
+	mi := &file_pb_cluster_proto_msgTypes[152]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13581,7 +14251,7 @@ func (x *ControllersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllersResponse.ProtoReflect.Descriptor instead.
 func (*ControllersResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{144}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
 }
 
 func (x *ControllersResponse) GetControllers() []*ControllerMember {
@@ -13620,7 +14290,7 @@ type ControllerMember struct {
 
 func (x *ControllerMember) Reset() {
 	*x = ControllerMember{}
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13632,7 +14302,7 @@ func (x *ControllerMember) String() string {
 func (*ControllerMember) ProtoMessage() {}
 
 func (x *ControllerMember) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[145]
+	mi := &file_pb_cluster_proto_msgTypes[153]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13645,7 +14315,7 @@ func (x *ControllerMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ControllerMember.ProtoReflect.Descriptor instead.
 func (*ControllerMember) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{145}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
 }
 
 func (x *ControllerMember) GetId() string {
@@ -13710,7 +14380,7 @@ type LeaseUnitsRequest struct {
 
 func (x *LeaseUnitsRequest) Reset() {
 	*x = LeaseUnitsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13722,7 +14392,7 @@ func (x *LeaseUnitsRequest) String() string {
 func (*LeaseUnitsRequest) ProtoMessage() {}
 
 func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[146]
+	mi := &file_pb_cluster_proto_msgTypes[154]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13735,7 +14405,7 @@ func (x *LeaseUnitsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsRequest.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{146}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
 }
 
 func (x *LeaseUnitsRequest) GetProtocolVersion() uint32 {
@@ -13782,7 +14452,7 @@ type LeaseUnitsResponse struct {
 
 func (x *LeaseUnitsResponse) Reset() {
 	*x = LeaseUnitsResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13794,7 +14464,7 @@ func (x *LeaseUnitsResponse) String() string {
 func (*LeaseUnitsResponse) ProtoMessage() {}
 
 func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[147]
+	mi := &file_pb_cluster_proto_msgTypes[155]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13807,7 +14477,7 @@ func (x *LeaseUnitsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LeaseUnitsResponse.ProtoReflect.Descriptor instead.
 func (*LeaseUnitsResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{147}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
 }
 
 func (x *LeaseUnitsResponse) GetUnits() []*TaskUnit {
@@ -13837,7 +14507,7 @@ type TaskUnit struct {
 
 func (x *TaskUnit) Reset() {
 	*x = TaskUnit{}
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13849,7 +14519,7 @@ func (x *TaskUnit) String() string {
 func (*TaskUnit) ProtoMessage() {}
 
 func (x *TaskUnit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[148]
+	mi := &file_pb_cluster_proto_msgTypes[156]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13862,7 +14532,7 @@ func (x *TaskUnit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TaskUnit.ProtoReflect.Descriptor instead.
 func (*TaskUnit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{148}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
 }
 
 func (x *TaskUnit) GetLoad() uint64 {
@@ -13961,7 +14631,7 @@ type ReportUnitRequest struct {
 
 func (x *ReportUnitRequest) Reset() {
 	*x = ReportUnitRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -13973,7 +14643,7 @@ func (x *ReportUnitRequest) String() string {
 func (*ReportUnitRequest) ProtoMessage() {}
 
 func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[149]
+	mi := &file_pb_cluster_proto_msgTypes[157]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -13986,7 +14656,7 @@ func (x *ReportUnitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitRequest.ProtoReflect.Descriptor instead.
 func (*ReportUnitRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{149}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
 }
 
 func (x *ReportUnitRequest) GetProtocolVersion() uint32 {
@@ -14076,7 +14746,7 @@ type ReportUnitResponse struct {
 
 func (x *ReportUnitResponse) Reset() {
 	*x = ReportUnitResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14088,7 +14758,7 @@ func (x *ReportUnitResponse) String() string {
 func (*ReportUnitResponse) ProtoMessage() {}
 
 func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[150]
+	mi := &file_pb_cluster_proto_msgTypes[158]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14101,7 +14771,7 @@ func (x *ReportUnitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReportUnitResponse.ProtoReflect.Descriptor instead.
 func (*ReportUnitResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{150}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
 }
 
 func (x *ReportUnitResponse) GetLost() bool {
@@ -14136,7 +14806,7 @@ type DefineRequest struct {
 
 func (x *DefineRequest) Reset() {
 	*x = DefineRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14148,7 +14818,7 @@ func (x *DefineRequest) String() string {
 func (*DefineRequest) ProtoMessage() {}
 
 func (x *DefineRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[151]
+	mi := &file_pb_cluster_proto_msgTypes[159]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14161,7 +14831,7 @@ func (x *DefineRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineRequest.ProtoReflect.Descriptor instead.
 func (*DefineRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{151}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
 }
 
 func (x *DefineRequest) GetProtocolVersion() uint32 {
@@ -14218,7 +14888,7 @@ type DefineResponse struct {
 
 func (x *DefineResponse) Reset() {
 	*x = DefineResponse{}
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14230,7 +14900,7 @@ func (x *DefineResponse) String() string {
 func (*DefineResponse) ProtoMessage() {}
 
 func (x *DefineResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[152]
+	mi := &file_pb_cluster_proto_msgTypes[160]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14243,7 +14913,7 @@ func (x *DefineResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DefineResponse.ProtoReflect.Descriptor instead.
 func (*DefineResponse) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{152}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
 }
 
 func (x *DefineResponse) GetIndex() uint64 {
@@ -14285,7 +14955,7 @@ type CommitRecordsRequest struct {
 
 func (x *CommitRecordsRequest) Reset() {
 	*x = CommitRecordsRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14297,7 +14967,7 @@ func (x *CommitRecordsRequest) String() string {
 func (*CommitRecordsRequest) ProtoMessage() {}
 
 func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[153]
+	mi := &file_pb_cluster_proto_msgTypes[161]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14310,7 +14980,7 @@ func (x *CommitRecordsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRecordsRequest.ProtoReflect.Descriptor instead.
 func (*CommitRecordsRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{153}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
 }
 
 func (x *CommitRecordsRequest) GetProtocolVersion() uint32 {
@@ -14350,7 +15020,7 @@ type UsageCounts struct {
 
 func (x *UsageCounts) Reset() {
 	*x = UsageCounts{}
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14362,7 +15032,7 @@ func (x *UsageCounts) String() string {
 func (*UsageCounts) ProtoMessage() {}
 
 func (x *UsageCounts) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[154]
+	mi := &file_pb_cluster_proto_msgTypes[162]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14375,7 +15045,7 @@ func (x *UsageCounts) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageCounts.ProtoReflect.Descriptor instead.
 func (*UsageCounts) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{154}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
 }
 
 func (x *UsageCounts) GetQueries() uint64 {
@@ -14493,7 +15163,7 @@ type UsageRow struct {
 
 func (x *UsageRow) Reset() {
 	*x = UsageRow{}
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14505,7 +15175,7 @@ func (x *UsageRow) String() string {
 func (*UsageRow) ProtoMessage() {}
 
 func (x *UsageRow) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[155]
+	mi := &file_pb_cluster_proto_msgTypes[163]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14518,7 +15188,7 @@ func (x *UsageRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRow.ProtoReflect.Descriptor instead.
 func (*UsageRow) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{155}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
 }
 
 func (x *UsageRow) GetSpan() UsageSpan {
@@ -14583,7 +15253,7 @@ type RecordUsage struct {
 
 func (x *RecordUsage) Reset() {
 	*x = RecordUsage{}
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14595,7 +15265,7 @@ func (x *RecordUsage) String() string {
 func (*RecordUsage) ProtoMessage() {}
 
 func (x *RecordUsage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[156]
+	mi := &file_pb_cluster_proto_msgTypes[164]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14608,7 +15278,7 @@ func (x *RecordUsage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordUsage.ProtoReflect.Descriptor instead.
 func (*RecordUsage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{156}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
 }
 
 func (x *RecordUsage) GetSource() string {
@@ -14644,7 +15314,7 @@ type UsageMark struct {
 
 func (x *UsageMark) Reset() {
 	*x = UsageMark{}
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14656,7 +15326,7 @@ func (x *UsageMark) String() string {
 func (*UsageMark) ProtoMessage() {}
 
 func (x *UsageMark) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[157]
+	mi := &file_pb_cluster_proto_msgTypes[165]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14669,7 +15339,7 @@ func (x *UsageMark) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageMark.ProtoReflect.Descriptor instead.
 func (*UsageMark) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{157}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
 }
 
 func (x *UsageMark) GetSource() string {
@@ -14702,7 +15372,7 @@ type UsageRequest struct {
 
 func (x *UsageRequest) Reset() {
 	*x = UsageRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14714,7 +15384,7 @@ func (x *UsageRequest) String() string {
 func (*UsageRequest) ProtoMessage() {}
 
 func (x *UsageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[158]
+	mi := &file_pb_cluster_proto_msgTypes[166]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14727,7 +15397,7 @@ func (x *UsageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRequest.ProtoReflect.Descriptor instead.
 func (*UsageRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{158}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{166}
 }
 
 func (x *UsageRequest) GetProtocolVersion() uint32 {
@@ -14746,7 +15416,7 @@ type UsageRows struct {
 
 func (x *UsageRows) Reset() {
 	*x = UsageRows{}
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14758,7 +15428,7 @@ func (x *UsageRows) String() string {
 func (*UsageRows) ProtoMessage() {}
 
 func (x *UsageRows) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[159]
+	mi := &file_pb_cluster_proto_msgTypes[167]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14771,7 +15441,7 @@ func (x *UsageRows) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UsageRows.ProtoReflect.Descriptor instead.
 func (*UsageRows) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{159}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{167}
 }
 
 func (x *UsageRows) GetRows() []*UsageRow {
@@ -14802,7 +15472,7 @@ type AuditBlock struct {
 
 func (x *AuditBlock) Reset() {
 	*x = AuditBlock{}
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14814,7 +15484,7 @@ func (x *AuditBlock) String() string {
 func (*AuditBlock) ProtoMessage() {}
 
 func (x *AuditBlock) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[160]
+	mi := &file_pb_cluster_proto_msgTypes[168]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14827,7 +15497,7 @@ func (x *AuditBlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditBlock.ProtoReflect.Descriptor instead.
 func (*AuditBlock) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{160}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{168}
 }
 
 func (x *AuditBlock) GetFirst() uint64 {
@@ -14922,7 +15592,7 @@ type AuditHead struct {
 
 func (x *AuditHead) Reset() {
 	*x = AuditHead{}
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -14934,7 +15604,7 @@ func (x *AuditHead) String() string {
 func (*AuditHead) ProtoMessage() {}
 
 func (x *AuditHead) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[161]
+	mi := &file_pb_cluster_proto_msgTypes[169]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -14947,7 +15617,7 @@ func (x *AuditHead) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditHead.ProtoReflect.Descriptor instead.
 func (*AuditHead) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{161}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{169}
 }
 
 func (x *AuditHead) GetLast() uint64 {
@@ -15007,7 +15677,7 @@ type RecordAudit struct {
 
 func (x *RecordAudit) Reset() {
 	*x = RecordAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15019,7 +15689,7 @@ func (x *RecordAudit) String() string {
 func (*RecordAudit) ProtoMessage() {}
 
 func (x *RecordAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[162]
+	mi := &file_pb_cluster_proto_msgTypes[170]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15032,7 +15702,7 @@ func (x *RecordAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordAudit.ProtoReflect.Descriptor instead.
 func (*RecordAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{162}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{170}
 }
 
 func (x *RecordAudit) GetSource() string {
@@ -15090,7 +15760,7 @@ type TendAudit struct {
 
 func (x *TendAudit) Reset() {
 	*x = TendAudit{}
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15102,7 +15772,7 @@ func (x *TendAudit) String() string {
 func (*TendAudit) ProtoMessage() {}
 
 func (x *TendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[163]
+	mi := &file_pb_cluster_proto_msgTypes[171]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15115,7 +15785,7 @@ func (x *TendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TendAudit.ProtoReflect.Descriptor instead.
 func (*TendAudit) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{163}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{171}
 }
 
 func (x *TendAudit) GetArchived() *AuditBlock {
@@ -15161,7 +15831,7 @@ type AuditRequest struct {
 
 func (x *AuditRequest) Reset() {
 	*x = AuditRequest{}
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15173,7 +15843,7 @@ func (x *AuditRequest) String() string {
 func (*AuditRequest) ProtoMessage() {}
 
 func (x *AuditRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[164]
+	mi := &file_pb_cluster_proto_msgTypes[172]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15186,7 +15856,7 @@ func (x *AuditRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditRequest.ProtoReflect.Descriptor instead.
 func (*AuditRequest) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{164}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{172}
 }
 
 func (x *AuditRequest) GetProtocolVersion() uint32 {
@@ -15241,7 +15911,7 @@ type AuditPage struct {
 
 func (x *AuditPage) Reset() {
 	*x = AuditPage{}
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -15253,7 +15923,7 @@ func (x *AuditPage) String() string {
 func (*AuditPage) ProtoMessage() {}
 
 func (x *AuditPage) ProtoReflect() protoreflect.Message {
-	mi := &file_pb_cluster_proto_msgTypes[165]
+	mi := &file_pb_cluster_proto_msgTypes[173]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -15266,7 +15936,7 @@ func (x *AuditPage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuditPage.ProtoReflect.Descriptor instead.
 func (*AuditPage) Descriptor() ([]byte, []int) {
-	return file_pb_cluster_proto_rawDescGZIP(), []int{165}
+	return file_pb_cluster_proto_rawDescGZIP(), []int{173}
 }
 
 func (x *AuditPage) GetBlocks() []*AuditBlock {
@@ -16057,7 +16727,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"heartbeats\x120\n" +
 	"\x14heartbeat_age_millis\x18\x05 \x03(\x03R\x12heartbeatAgeMillis\x12!\n" +
 	"\flease_millis\x18\x06 \x01(\x03R\vleaseMillis\x12%\n" +
-	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xe6\x1d\n" +
+	"\x0eleading_millis\x18\a \x01(\x03R\rleadingMillis\"\xea\x1e\n" +
 	"\aCommand\x12\x18\n" +
 	"\aversion\x18\x01 \x01(\rR\aversion\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\tR\x03key\x12\x1a\n" +
@@ -16126,7 +16796,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\rcommit_writes\x18d \x01(\v2\x19.alluvium.v1.CommitWritesH\x00R\fcommitWrites\x12:\n" +
 	"\vkeep_writes\x18e \x01(\v2\x17.alluvium.v1.KeepWritesH\x00R\n" +
 	"keepWrites\x12F\n" +
-	"\x0farchive_commits\x18f \x01(\v2\x1b.alluvium.v1.ArchiveCommitsH\x00R\x0earchiveCommits\x127\n" +
+	"\x0farchive_commits\x18f \x01(\v2\x1b.alluvium.v1.ArchiveCommitsH\x00R\x0earchiveCommits\x12C\n" +
+	"\x0evalidate_reads\x18g \x01(\v2\x1a.alluvium.v1.ValidateReadsH\x00R\rvalidateReads\x12=\n" +
+	"\fupdate_locks\x18h \x01(\v2\x18.alluvium.v1.UpdateLocksH\x00R\vupdateLocks\x127\n" +
 	"\n" +
 	"put_object\x18n \x01(\v2\x16.alluvium.v1.PutObjectH\x00R\tputObject\x12@\n" +
 	"\rdelete_object\x18o \x01(\v2\x19.alluvium.v1.DeleteObjectH\x00R\fdeleteObject\x12=\n" +
@@ -16147,13 +16819,56 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x04body\"@\n" +
 	"\vDrawNumbers\x12\x1b\n" +
 	"\tobject_id\x18\x01 \x01(\rR\bobjectId\x12\x14\n" +
-	"\x05count\x18\x02 \x01(\x04R\x05count\"\xb7\x01\n" +
+	"\x05count\x18\x02 \x01(\x04R\x05count\"\xee\x01\n" +
 	"\fCommitWrites\x120\n" +
 	"\x06tables\x18\x01 \x03(\v2\x18.alluvium.v1.TableWritesR\x06tables\x12\x16\n" +
 	"\x06writer\x18\x02 \x01(\tR\x06writer\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x18\n" +
 	"\asettled\x18\x04 \x01(\x04R\asettled\x12+\n" +
-	"\x04info\x182 \x01(\v2\x17.alluvium.v1.CommitInfoR\x04info\"T\n" +
+	"\x04info\x182 \x01(\v2\x17.alluvium.v1.CommitInfoR\x04info\x125\n" +
+	"\n" +
+	"lock_owner\x18\x05 \x01(\v2\x16.alluvium.v1.LockOwnerR\tlockOwner\"?\n" +
+	"\rValidateReads\x12.\n" +
+	"\x06tables\x18\x01 \x03(\v2\x16.alluvium.v1.TableReadR\x06tables\"n\n" +
+	"\tTableRead\x12\x19\n" +
+	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
+	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
+	"\awritten\x18\x03 \x01(\x04R\awritten\x12\x16\n" +
+	"\x06commit\x18\x04 \x01(\x04R\x06commit\"\xc1\x01\n" +
+	"\x04Lock\x12\x16\n" +
+	"\x06shared\x18\x01 \x01(\bR\x06shared\x12\x10\n" +
+	"\x03key\x18\x02 \x01(\x03R\x03key\x12\x19\n" +
+	"\bkey_pair\x18\x03 \x01(\bR\akeyPair\x12\x19\n" +
+	"\btable_id\x18\x04 \x01(\rR\atableId\x12\x18\n" +
+	"\asegment\x18\x05 \x01(\tR\asegment\x12\x12\n" +
+	"\x04rows\x18\x06 \x01(\fR\x04rows\x12+\n" +
+	"\x11blocks_references\x18\a \x01(\bR\x10blocksReferences\";\n" +
+	"\tLockOwner\x12\x14\n" +
+	"\x05lease\x18\x01 \x01(\tR\x05lease\x12\x18\n" +
+	"\asession\x18\x02 \x01(\x04R\asession\"\x96\x01\n" +
+	"\fSessionLocks\x12\x18\n" +
+	"\asession\x18\x01 \x01(\x04R\asession\x12\x1a\n" +
+	"\bsequence\x18\x02 \x01(\x04R\bsequence\x12%\n" +
+	"\x04held\x18\x03 \x03(\v2\x11.alluvium.v1.LockR\x04held\x12)\n" +
+	"\x06wanted\x18\x04 \x03(\v2\x11.alluvium.v1.LockR\x06wanted\"\xe7\x01\n" +
+	"\tLockLease\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12%\n" +
+	"\x0estarted_micros\x18\x03 \x01(\x03R\rstartedMicros\x12%\n" +
+	"\x0eexpires_micros\x18\x04 \x01(\x03R\rexpiresMicros\x12)\n" +
+	"\x10renewed_sequence\x18\x05 \x01(\x04R\x0frenewedSequence\x125\n" +
+	"\bsessions\x18\x06 \x03(\v2\x19.alluvium.v1.SessionLocksR\bsessions\"\xf7\x01\n" +
+	"\vUpdateLocks\x12\x14\n" +
+	"\x05lease\x18\x01 \x01(\tR\x05lease\x12\x1a\n" +
+	"\binstance\x18\x02 \x01(\tR\binstance\x12%\n" +
+	"\x0estarted_micros\x18\x03 \x01(\x03R\rstartedMicros\x12\x16\n" +
+	"\x06create\x18\x04 \x01(\bR\x06create\x12\x1a\n" +
+	"\bsequence\x18\x05 \x01(\x04R\bsequence\x123\n" +
+	"\asession\x18\x06 \x01(\v2\x19.alluvium.v1.SessionLocksR\asession\x12\x12\n" +
+	"\x04wait\x18\a \x01(\bR\x04wait\x12\x12\n" +
+	"\x04live\x18\b \x03(\x04R\x04live\"G\n" +
+	"\x11UpdateLocksResult\x122\n" +
+	"\aoutcome\x18\x01 \x01(\x0e2\x18.alluvium.v1.LockOutcomeR\aoutcome\"T\n" +
 	"\x0eArchiveCommits\x12(\n" +
 	"\x03run\x18\x01 \x01(\v2\x16.alluvium.v1.CommitRunR\x03run\x12\x18\n" +
 	"\arecords\x18\x02 \x01(\fR\arecords\"9\n" +
@@ -16435,7 +17150,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04code\x18\x03 \x01(\rR\x04code\x12\x14\n" +
 	"\x05error\x18\x04 \x01(\tR\x05error\x12\x16\n" +
-	"\x06result\x18\x05 \x01(\fR\x06result\"\xe8\a\n" +
+	"\x06result\x18\x05 \x01(\fR\x06result\"\xa1\b\n" +
 	"\x0eSnapshotRecord\x125\n" +
 	"\x06header\x18\x01 \x01(\v2\x1b.alluvium.v1.SnapshotHeaderH\x00R\x06header\x12-\n" +
 	"\x06entity\x18\x02 \x01(\v2\x13.alluvium.v1.ChangeH\x00R\x06entity\x123\n" +
@@ -16447,7 +17162,9 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05entry\x18< \x01(\v2\x19.alluvium.v1.JournalEntryH\x00R\x05entry\x12-\n" +
 	"\x06writer\x18d \x01(\v2\x13.alluvium.v1.WriterH\x00R\x06writer\x12=\n" +
 	"\fwritten_keys\x18e \x01(\v2\x18.alluvium.v1.WrittenKeysH\x00R\vwrittenKeys\x12C\n" +
-	"\x0ecommit_records\x18f \x01(\v2\x1a.alluvium.v1.CommitRecordsH\x00R\rcommitRecords\x12.\n" +
+	"\x0ecommit_records\x18f \x01(\v2\x1a.alluvium.v1.CommitRecordsH\x00R\rcommitRecords\x127\n" +
+	"\n" +
+	"lock_lease\x18g \x01(\v2\x16.alluvium.v1.LockLeaseH\x00R\tlockLease\x12.\n" +
 	"\x05usage\x18\xaa\x01 \x01(\v2\x15.alluvium.v1.UsageRowH\x00R\x05usage\x128\n" +
 	"\n" +
 	"usage_mark\x18\xab\x01 \x01(\v2\x16.alluvium.v1.UsageMarkH\x00R\tusageMark\x12;\n" +
@@ -16689,7 +17406,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\bJOB_DONE\x10\x03\x12\x0e\n" +
 	"\n" +
 	"JOB_FAILED\x10\x04\x12\x11\n" +
-	"\rJOB_CANCELLED\x10\x05*\\\n" +
+	"\rJOB_CANCELLED\x10\x05*Q\n" +
+	"\vLockOutcome\x12\x10\n" +
+	"\fLOCK_GRANTED\x10\x00\x12\r\n" +
+	"\tLOCK_BUSY\x10\x01\x12\x11\n" +
+	"\rLOCK_DEADLOCK\x10\x02\x12\x0e\n" +
+	"\n" +
+	"LOCK_STALE\x10\x03*\\\n" +
 	"\n" +
 	"UnitStatus\x12\x1b\n" +
 	"\x17UNIT_STATUS_UNSPECIFIED\x10\x00\x12\x10\n" +
@@ -16742,463 +17465,482 @@ func file_pb_cluster_proto_rawDescGZIP() []byte {
 	return file_pb_cluster_proto_rawDescData
 }
 
-var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 7)
-var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 175)
+var file_pb_cluster_proto_enumTypes = make([]protoimpl.EnumInfo, 8)
+var file_pb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 183)
 var file_pb_cluster_proto_goTypes = []any{
 	(Role)(0),                        // 0: alluvium.v1.Role
 	(SegmentStatus)(0),               // 1: alluvium.v1.SegmentStatus
 	(LoadMode)(0),                    // 2: alluvium.v1.LoadMode
 	(LoadStatus)(0),                  // 3: alluvium.v1.LoadStatus
 	(JobStatus)(0),                   // 4: alluvium.v1.JobStatus
-	(UnitStatus)(0),                  // 5: alluvium.v1.UnitStatus
-	(UsageSpan)(0),                   // 6: alluvium.v1.UsageSpan
-	(*Instance)(nil),                 // 7: alluvium.v1.Instance
-	(*InstancePartitions)(nil),       // 8: alluvium.v1.InstancePartitions
-	(*InstanceGroup)(nil),            // 9: alluvium.v1.InstanceGroup
-	(*Table)(nil),                    // 10: alluvium.v1.Table
-	(*Ancestor)(nil),                 // 11: alluvium.v1.Ancestor
-	(*Horizon)(nil),                  // 12: alluvium.v1.Horizon
-	(*Pin)(nil),                      // 13: alluvium.v1.Pin
-	(*TableKeys)(nil),                // 14: alluvium.v1.TableKeys
-	(*KeyColumns)(nil),               // 15: alluvium.v1.KeyColumns
-	(*KeyReference)(nil),             // 16: alluvium.v1.KeyReference
-	(*PendingTable)(nil),             // 17: alluvium.v1.PendingTable
-	(*TimeBoundary)(nil),             // 18: alluvium.v1.TimeBoundary
-	(*TablePause)(nil),               // 19: alluvium.v1.TablePause
-	(*ColumnID)(nil),                 // 20: alluvium.v1.ColumnID
-	(*Schema)(nil),                   // 21: alluvium.v1.Schema
-	(*TableVersion)(nil),             // 22: alluvium.v1.TableVersion
-	(*Segment)(nil),                  // 23: alluvium.v1.Segment
-	(*Manifest)(nil),                 // 24: alluvium.v1.Manifest
-	(*Backup)(nil),                   // 25: alluvium.v1.Backup
-	(*SealTable)(nil),                // 26: alluvium.v1.SealTable
-	(*Seal)(nil),                     // 27: alluvium.v1.Seal
-	(*PutBackup)(nil),                // 28: alluvium.v1.PutBackup
-	(*DeleteBackup)(nil),             // 29: alluvium.v1.DeleteBackup
-	(*AdoptManifest)(nil),            // 30: alluvium.v1.AdoptManifest
-	(*CommandPart)(nil),              // 31: alluvium.v1.CommandPart
-	(*JoinParts)(nil),                // 32: alluvium.v1.JoinParts
-	(*TableHistory)(nil),             // 33: alluvium.v1.TableHistory
-	(*DeadSet)(nil),                  // 34: alluvium.v1.DeadSet
-	(*Load)(nil),                     // 35: alluvium.v1.Load
-	(*TaskMark)(nil),                 // 36: alluvium.v1.TaskMark
-	(*RereadRange)(nil),              // 37: alluvium.v1.RereadRange
-	(*Partition)(nil),                // 38: alluvium.v1.Partition
-	(*FedPartition)(nil),             // 39: alluvium.v1.FedPartition
-	(*FedRange)(nil),                 // 40: alluvium.v1.FedRange
-	(*KeptWrites)(nil),               // 41: alluvium.v1.KeptWrites
-	(*WriteBlock)(nil),               // 42: alluvium.v1.WriteBlock
-	(*Commit)(nil),                   // 43: alluvium.v1.Commit
-	(*CommitRun)(nil),                // 44: alluvium.v1.CommitRun
-	(*TableRun)(nil),                 // 45: alluvium.v1.TableRun
-	(*CommitMark)(nil),               // 46: alluvium.v1.CommitMark
-	(*CommitToken)(nil),              // 47: alluvium.v1.CommitToken
-	(*CommitRecords)(nil),            // 48: alluvium.v1.CommitRecords
-	(*PackedCommits)(nil),            // 49: alluvium.v1.PackedCommits
-	(*TableCommit)(nil),              // 50: alluvium.v1.TableCommit
-	(*Removal)(nil),                  // 51: alluvium.v1.Removal
-	(*CommitBlock)(nil),              // 52: alluvium.v1.CommitBlock
-	(*CommitInfo)(nil),               // 53: alluvium.v1.CommitInfo
-	(*Writer)(nil),                   // 54: alluvium.v1.Writer
-	(*PartitionStop)(nil),            // 55: alluvium.v1.PartitionStop
-	(*PartitionResume)(nil),          // 56: alluvium.v1.PartitionResume
-	(*PartitionEnd)(nil),             // 57: alluvium.v1.PartitionEnd
-	(*Gap)(nil),                      // 58: alluvium.v1.Gap
-	(*User)(nil),                     // 59: alluvium.v1.User
-	(*Membership)(nil),               // 60: alluvium.v1.Membership
-	(*WatchRequest)(nil),             // 61: alluvium.v1.WatchRequest
-	(*WatchEvent)(nil),               // 62: alluvium.v1.WatchEvent
-	(*Change)(nil),                   // 63: alluvium.v1.Change
-	(*SQLObject)(nil),                // 64: alluvium.v1.SQLObject
-	(*Job)(nil),                      // 65: alluvium.v1.Job
-	(*Setting)(nil),                  // 66: alluvium.v1.Setting
-	(*RegisterRequest)(nil),          // 67: alluvium.v1.RegisterRequest
-	(*RegisterResponse)(nil),         // 68: alluvium.v1.RegisterResponse
-	(*SegmentReport)(nil),            // 69: alluvium.v1.SegmentReport
-	(*ConsumerReport)(nil),           // 70: alluvium.v1.ConsumerReport
-	(*HeartbeatRequest)(nil),         // 71: alluvium.v1.HeartbeatRequest
-	(*Usage)(nil),                    // 72: alluvium.v1.Usage
-	(*HeartbeatResponse)(nil),        // 73: alluvium.v1.HeartbeatResponse
-	(*ProposePartitionsRequest)(nil), // 74: alluvium.v1.ProposePartitionsRequest
-	(*EndSegmentRequest)(nil),        // 75: alluvium.v1.EndSegmentRequest
-	(*EndSegmentResponse)(nil),       // 76: alluvium.v1.EndSegmentResponse
-	(*PublishSegmentRequest)(nil),    // 77: alluvium.v1.PublishSegmentRequest
-	(*DurableSegmentRequest)(nil),    // 78: alluvium.v1.DurableSegmentRequest
-	(*SegmentResponse)(nil),          // 79: alluvium.v1.SegmentResponse
-	(*StopPartitionRequest)(nil),     // 80: alluvium.v1.StopPartitionRequest
-	(*ServeSegmentsRequest)(nil),     // 81: alluvium.v1.ServeSegmentsRequest
-	(*ApplyRequest)(nil),             // 82: alluvium.v1.ApplyRequest
-	(*ApplyResponse)(nil),            // 83: alluvium.v1.ApplyResponse
-	(*StatusRequest)(nil),            // 84: alluvium.v1.StatusRequest
-	(*StatusResponse)(nil),           // 85: alluvium.v1.StatusResponse
-	(*Command)(nil),                  // 86: alluvium.v1.Command
-	(*DrawNumbers)(nil),              // 87: alluvium.v1.DrawNumbers
-	(*CommitWrites)(nil),             // 88: alluvium.v1.CommitWrites
-	(*ArchiveCommits)(nil),           // 89: alluvium.v1.ArchiveCommits
-	(*KeepWrites)(nil),               // 90: alluvium.v1.KeepWrites
-	(*TableWrites)(nil),              // 91: alluvium.v1.TableWrites
-	(*KeyWrites)(nil),                // 92: alluvium.v1.KeyWrites
-	(*WrittenKeys)(nil),              // 93: alluvium.v1.WrittenKeys
-	(*DeadRows)(nil),                 // 94: alluvium.v1.DeadRows
-	(*Bootstrap)(nil),                // 95: alluvium.v1.Bootstrap
-	(*PutInstance)(nil),              // 96: alluvium.v1.PutInstance
-	(*RemoveInstance)(nil),           // 97: alluvium.v1.RemoveInstance
-	(*PutSchema)(nil),                // 98: alluvium.v1.PutSchema
-	(*DeleteSchema)(nil),             // 99: alluvium.v1.DeleteSchema
-	(*CreateTable)(nil),              // 100: alluvium.v1.CreateTable
-	(*UpdateTable)(nil),              // 101: alluvium.v1.UpdateTable
-	(*ChangeTable)(nil),              // 102: alluvium.v1.ChangeTable
-	(*PutObject)(nil),                // 103: alluvium.v1.PutObject
-	(*DeleteObject)(nil),             // 104: alluvium.v1.DeleteObject
-	(*OtherHalf)(nil),                // 105: alluvium.v1.OtherHalf
-	(*MoveBoundary)(nil),             // 106: alluvium.v1.MoveBoundary
-	(*Batch)(nil),                    // 107: alluvium.v1.Batch
-	(*DeleteTable)(nil),              // 108: alluvium.v1.DeleteTable
-	(*ResumePartitions)(nil),         // 109: alluvium.v1.ResumePartitions
-	(*PauseTable)(nil),               // 110: alluvium.v1.PauseTable
-	(*DisableTable)(nil),             // 111: alluvium.v1.DisableTable
-	(*CommitSegments)(nil),           // 112: alluvium.v1.CommitSegments
-	(*MoveOffsets)(nil),              // 113: alluvium.v1.MoveOffsets
-	(*OffsetMove)(nil),               // 114: alluvium.v1.OffsetMove
-	(*Placement)(nil),                // 115: alluvium.v1.Placement
-	(*ProposePartitions)(nil),        // 116: alluvium.v1.ProposePartitions
-	(*EndSegment)(nil),               // 117: alluvium.v1.EndSegment
-	(*Assignment)(nil),               // 118: alluvium.v1.Assignment
-	(*AssignSegments)(nil),           // 119: alluvium.v1.AssignSegments
-	(*ServeSegments)(nil),            // 120: alluvium.v1.ServeSegments
-	(*DeleteSegments)(nil),           // 121: alluvium.v1.DeleteSegments
-	(*PurgeSegmentsRequest)(nil),     // 122: alluvium.v1.PurgeSegmentsRequest
-	(*PutUser)(nil),                  // 123: alluvium.v1.PutUser
-	(*PutSetting)(nil),               // 124: alluvium.v1.PutSetting
-	(*BeginLoad)(nil),                // 125: alluvium.v1.BeginLoad
-	(*StageSegment)(nil),             // 126: alluvium.v1.StageSegment
-	(*CommitLoad)(nil),               // 127: alluvium.v1.CommitLoad
-	(*AbortLoad)(nil),                // 128: alluvium.v1.AbortLoad
-	(*RevertLoad)(nil),               // 129: alluvium.v1.RevertLoad
-	(*TidyLoads)(nil),                // 130: alluvium.v1.TidyLoads
-	(*TuneInstance)(nil),             // 131: alluvium.v1.TuneInstance
-	(*TuneInstances)(nil),            // 132: alluvium.v1.TuneInstances
-	(*TagList)(nil),                  // 133: alluvium.v1.TagList
-	(*DivideInstances)(nil),          // 134: alluvium.v1.DivideInstances
-	(*BeginJob)(nil),                 // 135: alluvium.v1.BeginJob
-	(*AdvanceJob)(nil),               // 136: alluvium.v1.AdvanceJob
-	(*SteerJob)(nil),                 // 137: alluvium.v1.SteerJob
-	(*BeginSwap)(nil),                // 138: alluvium.v1.BeginSwap
-	(*StageSwap)(nil),                // 139: alluvium.v1.StageSwap
-	(*ForgetJobs)(nil),               // 140: alluvium.v1.ForgetJobs
-	(*Answer)(nil),                   // 141: alluvium.v1.Answer
-	(*SnapshotRecord)(nil),           // 142: alluvium.v1.SnapshotRecord
-	(*SnapshotHeader)(nil),           // 143: alluvium.v1.SnapshotHeader
-	(*JournalEntry)(nil),             // 144: alluvium.v1.JournalEntry
-	(*SnapshotTrailer)(nil),          // 145: alluvium.v1.SnapshotTrailer
-	(*ScaleRequest)(nil),             // 146: alluvium.v1.ScaleRequest
-	(*ScaleResponse)(nil),            // 147: alluvium.v1.ScaleResponse
-	(*JoinRequest)(nil),              // 148: alluvium.v1.JoinRequest
-	(*JoinResponse)(nil),             // 149: alluvium.v1.JoinResponse
-	(*ControllersRequest)(nil),       // 150: alluvium.v1.ControllersRequest
-	(*ControllersResponse)(nil),      // 151: alluvium.v1.ControllersResponse
-	(*ControllerMember)(nil),         // 152: alluvium.v1.ControllerMember
-	(*LeaseUnitsRequest)(nil),        // 153: alluvium.v1.LeaseUnitsRequest
-	(*LeaseUnitsResponse)(nil),       // 154: alluvium.v1.LeaseUnitsResponse
-	(*TaskUnit)(nil),                 // 155: alluvium.v1.TaskUnit
-	(*ReportUnitRequest)(nil),        // 156: alluvium.v1.ReportUnitRequest
-	(*ReportUnitResponse)(nil),       // 157: alluvium.v1.ReportUnitResponse
-	(*DefineRequest)(nil),            // 158: alluvium.v1.DefineRequest
-	(*DefineResponse)(nil),           // 159: alluvium.v1.DefineResponse
-	(*CommitRecordsRequest)(nil),     // 160: alluvium.v1.CommitRecordsRequest
-	(*UsageCounts)(nil),              // 161: alluvium.v1.UsageCounts
-	(*UsageRow)(nil),                 // 162: alluvium.v1.UsageRow
-	(*RecordUsage)(nil),              // 163: alluvium.v1.RecordUsage
-	(*UsageMark)(nil),                // 164: alluvium.v1.UsageMark
-	(*UsageRequest)(nil),             // 165: alluvium.v1.UsageRequest
-	(*UsageRows)(nil),                // 166: alluvium.v1.UsageRows
-	(*AuditBlock)(nil),               // 167: alluvium.v1.AuditBlock
-	(*AuditHead)(nil),                // 168: alluvium.v1.AuditHead
-	(*RecordAudit)(nil),              // 169: alluvium.v1.RecordAudit
-	(*TendAudit)(nil),                // 170: alluvium.v1.TendAudit
-	(*AuditRequest)(nil),             // 171: alluvium.v1.AuditRequest
-	(*AuditPage)(nil),                // 172: alluvium.v1.AuditPage
-	nil,                              // 173: alluvium.v1.Table.SecretsEntry
-	nil,                              // 174: alluvium.v1.Table.TaskMarksEntry
-	nil,                              // 175: alluvium.v1.User.AttributesEntry
-	nil,                              // 176: alluvium.v1.HeartbeatRequest.HealthEntry
-	nil,                              // 177: alluvium.v1.UpdateTable.SecretsEntry
-	nil,                              // 178: alluvium.v1.ChangeTable.RenamedEntry
-	nil,                              // 179: alluvium.v1.ChangeTable.SecretsEntry
-	nil,                              // 180: alluvium.v1.OtherHalf.SecretsEntry
-	nil,                              // 181: alluvium.v1.AuditHead.SentEntry
+	(LockOutcome)(0),                 // 5: alluvium.v1.LockOutcome
+	(UnitStatus)(0),                  // 6: alluvium.v1.UnitStatus
+	(UsageSpan)(0),                   // 7: alluvium.v1.UsageSpan
+	(*Instance)(nil),                 // 8: alluvium.v1.Instance
+	(*InstancePartitions)(nil),       // 9: alluvium.v1.InstancePartitions
+	(*InstanceGroup)(nil),            // 10: alluvium.v1.InstanceGroup
+	(*Table)(nil),                    // 11: alluvium.v1.Table
+	(*Ancestor)(nil),                 // 12: alluvium.v1.Ancestor
+	(*Horizon)(nil),                  // 13: alluvium.v1.Horizon
+	(*Pin)(nil),                      // 14: alluvium.v1.Pin
+	(*TableKeys)(nil),                // 15: alluvium.v1.TableKeys
+	(*KeyColumns)(nil),               // 16: alluvium.v1.KeyColumns
+	(*KeyReference)(nil),             // 17: alluvium.v1.KeyReference
+	(*PendingTable)(nil),             // 18: alluvium.v1.PendingTable
+	(*TimeBoundary)(nil),             // 19: alluvium.v1.TimeBoundary
+	(*TablePause)(nil),               // 20: alluvium.v1.TablePause
+	(*ColumnID)(nil),                 // 21: alluvium.v1.ColumnID
+	(*Schema)(nil),                   // 22: alluvium.v1.Schema
+	(*TableVersion)(nil),             // 23: alluvium.v1.TableVersion
+	(*Segment)(nil),                  // 24: alluvium.v1.Segment
+	(*Manifest)(nil),                 // 25: alluvium.v1.Manifest
+	(*Backup)(nil),                   // 26: alluvium.v1.Backup
+	(*SealTable)(nil),                // 27: alluvium.v1.SealTable
+	(*Seal)(nil),                     // 28: alluvium.v1.Seal
+	(*PutBackup)(nil),                // 29: alluvium.v1.PutBackup
+	(*DeleteBackup)(nil),             // 30: alluvium.v1.DeleteBackup
+	(*AdoptManifest)(nil),            // 31: alluvium.v1.AdoptManifest
+	(*CommandPart)(nil),              // 32: alluvium.v1.CommandPart
+	(*JoinParts)(nil),                // 33: alluvium.v1.JoinParts
+	(*TableHistory)(nil),             // 34: alluvium.v1.TableHistory
+	(*DeadSet)(nil),                  // 35: alluvium.v1.DeadSet
+	(*Load)(nil),                     // 36: alluvium.v1.Load
+	(*TaskMark)(nil),                 // 37: alluvium.v1.TaskMark
+	(*RereadRange)(nil),              // 38: alluvium.v1.RereadRange
+	(*Partition)(nil),                // 39: alluvium.v1.Partition
+	(*FedPartition)(nil),             // 40: alluvium.v1.FedPartition
+	(*FedRange)(nil),                 // 41: alluvium.v1.FedRange
+	(*KeptWrites)(nil),               // 42: alluvium.v1.KeptWrites
+	(*WriteBlock)(nil),               // 43: alluvium.v1.WriteBlock
+	(*Commit)(nil),                   // 44: alluvium.v1.Commit
+	(*CommitRun)(nil),                // 45: alluvium.v1.CommitRun
+	(*TableRun)(nil),                 // 46: alluvium.v1.TableRun
+	(*CommitMark)(nil),               // 47: alluvium.v1.CommitMark
+	(*CommitToken)(nil),              // 48: alluvium.v1.CommitToken
+	(*CommitRecords)(nil),            // 49: alluvium.v1.CommitRecords
+	(*PackedCommits)(nil),            // 50: alluvium.v1.PackedCommits
+	(*TableCommit)(nil),              // 51: alluvium.v1.TableCommit
+	(*Removal)(nil),                  // 52: alluvium.v1.Removal
+	(*CommitBlock)(nil),              // 53: alluvium.v1.CommitBlock
+	(*CommitInfo)(nil),               // 54: alluvium.v1.CommitInfo
+	(*Writer)(nil),                   // 55: alluvium.v1.Writer
+	(*PartitionStop)(nil),            // 56: alluvium.v1.PartitionStop
+	(*PartitionResume)(nil),          // 57: alluvium.v1.PartitionResume
+	(*PartitionEnd)(nil),             // 58: alluvium.v1.PartitionEnd
+	(*Gap)(nil),                      // 59: alluvium.v1.Gap
+	(*User)(nil),                     // 60: alluvium.v1.User
+	(*Membership)(nil),               // 61: alluvium.v1.Membership
+	(*WatchRequest)(nil),             // 62: alluvium.v1.WatchRequest
+	(*WatchEvent)(nil),               // 63: alluvium.v1.WatchEvent
+	(*Change)(nil),                   // 64: alluvium.v1.Change
+	(*SQLObject)(nil),                // 65: alluvium.v1.SQLObject
+	(*Job)(nil),                      // 66: alluvium.v1.Job
+	(*Setting)(nil),                  // 67: alluvium.v1.Setting
+	(*RegisterRequest)(nil),          // 68: alluvium.v1.RegisterRequest
+	(*RegisterResponse)(nil),         // 69: alluvium.v1.RegisterResponse
+	(*SegmentReport)(nil),            // 70: alluvium.v1.SegmentReport
+	(*ConsumerReport)(nil),           // 71: alluvium.v1.ConsumerReport
+	(*HeartbeatRequest)(nil),         // 72: alluvium.v1.HeartbeatRequest
+	(*Usage)(nil),                    // 73: alluvium.v1.Usage
+	(*HeartbeatResponse)(nil),        // 74: alluvium.v1.HeartbeatResponse
+	(*ProposePartitionsRequest)(nil), // 75: alluvium.v1.ProposePartitionsRequest
+	(*EndSegmentRequest)(nil),        // 76: alluvium.v1.EndSegmentRequest
+	(*EndSegmentResponse)(nil),       // 77: alluvium.v1.EndSegmentResponse
+	(*PublishSegmentRequest)(nil),    // 78: alluvium.v1.PublishSegmentRequest
+	(*DurableSegmentRequest)(nil),    // 79: alluvium.v1.DurableSegmentRequest
+	(*SegmentResponse)(nil),          // 80: alluvium.v1.SegmentResponse
+	(*StopPartitionRequest)(nil),     // 81: alluvium.v1.StopPartitionRequest
+	(*ServeSegmentsRequest)(nil),     // 82: alluvium.v1.ServeSegmentsRequest
+	(*ApplyRequest)(nil),             // 83: alluvium.v1.ApplyRequest
+	(*ApplyResponse)(nil),            // 84: alluvium.v1.ApplyResponse
+	(*StatusRequest)(nil),            // 85: alluvium.v1.StatusRequest
+	(*StatusResponse)(nil),           // 86: alluvium.v1.StatusResponse
+	(*Command)(nil),                  // 87: alluvium.v1.Command
+	(*DrawNumbers)(nil),              // 88: alluvium.v1.DrawNumbers
+	(*CommitWrites)(nil),             // 89: alluvium.v1.CommitWrites
+	(*ValidateReads)(nil),            // 90: alluvium.v1.ValidateReads
+	(*TableRead)(nil),                // 91: alluvium.v1.TableRead
+	(*Lock)(nil),                     // 92: alluvium.v1.Lock
+	(*LockOwner)(nil),                // 93: alluvium.v1.LockOwner
+	(*SessionLocks)(nil),             // 94: alluvium.v1.SessionLocks
+	(*LockLease)(nil),                // 95: alluvium.v1.LockLease
+	(*UpdateLocks)(nil),              // 96: alluvium.v1.UpdateLocks
+	(*UpdateLocksResult)(nil),        // 97: alluvium.v1.UpdateLocksResult
+	(*ArchiveCommits)(nil),           // 98: alluvium.v1.ArchiveCommits
+	(*KeepWrites)(nil),               // 99: alluvium.v1.KeepWrites
+	(*TableWrites)(nil),              // 100: alluvium.v1.TableWrites
+	(*KeyWrites)(nil),                // 101: alluvium.v1.KeyWrites
+	(*WrittenKeys)(nil),              // 102: alluvium.v1.WrittenKeys
+	(*DeadRows)(nil),                 // 103: alluvium.v1.DeadRows
+	(*Bootstrap)(nil),                // 104: alluvium.v1.Bootstrap
+	(*PutInstance)(nil),              // 105: alluvium.v1.PutInstance
+	(*RemoveInstance)(nil),           // 106: alluvium.v1.RemoveInstance
+	(*PutSchema)(nil),                // 107: alluvium.v1.PutSchema
+	(*DeleteSchema)(nil),             // 108: alluvium.v1.DeleteSchema
+	(*CreateTable)(nil),              // 109: alluvium.v1.CreateTable
+	(*UpdateTable)(nil),              // 110: alluvium.v1.UpdateTable
+	(*ChangeTable)(nil),              // 111: alluvium.v1.ChangeTable
+	(*PutObject)(nil),                // 112: alluvium.v1.PutObject
+	(*DeleteObject)(nil),             // 113: alluvium.v1.DeleteObject
+	(*OtherHalf)(nil),                // 114: alluvium.v1.OtherHalf
+	(*MoveBoundary)(nil),             // 115: alluvium.v1.MoveBoundary
+	(*Batch)(nil),                    // 116: alluvium.v1.Batch
+	(*DeleteTable)(nil),              // 117: alluvium.v1.DeleteTable
+	(*ResumePartitions)(nil),         // 118: alluvium.v1.ResumePartitions
+	(*PauseTable)(nil),               // 119: alluvium.v1.PauseTable
+	(*DisableTable)(nil),             // 120: alluvium.v1.DisableTable
+	(*CommitSegments)(nil),           // 121: alluvium.v1.CommitSegments
+	(*MoveOffsets)(nil),              // 122: alluvium.v1.MoveOffsets
+	(*OffsetMove)(nil),               // 123: alluvium.v1.OffsetMove
+	(*Placement)(nil),                // 124: alluvium.v1.Placement
+	(*ProposePartitions)(nil),        // 125: alluvium.v1.ProposePartitions
+	(*EndSegment)(nil),               // 126: alluvium.v1.EndSegment
+	(*Assignment)(nil),               // 127: alluvium.v1.Assignment
+	(*AssignSegments)(nil),           // 128: alluvium.v1.AssignSegments
+	(*ServeSegments)(nil),            // 129: alluvium.v1.ServeSegments
+	(*DeleteSegments)(nil),           // 130: alluvium.v1.DeleteSegments
+	(*PurgeSegmentsRequest)(nil),     // 131: alluvium.v1.PurgeSegmentsRequest
+	(*PutUser)(nil),                  // 132: alluvium.v1.PutUser
+	(*PutSetting)(nil),               // 133: alluvium.v1.PutSetting
+	(*BeginLoad)(nil),                // 134: alluvium.v1.BeginLoad
+	(*StageSegment)(nil),             // 135: alluvium.v1.StageSegment
+	(*CommitLoad)(nil),               // 136: alluvium.v1.CommitLoad
+	(*AbortLoad)(nil),                // 137: alluvium.v1.AbortLoad
+	(*RevertLoad)(nil),               // 138: alluvium.v1.RevertLoad
+	(*TidyLoads)(nil),                // 139: alluvium.v1.TidyLoads
+	(*TuneInstance)(nil),             // 140: alluvium.v1.TuneInstance
+	(*TuneInstances)(nil),            // 141: alluvium.v1.TuneInstances
+	(*TagList)(nil),                  // 142: alluvium.v1.TagList
+	(*DivideInstances)(nil),          // 143: alluvium.v1.DivideInstances
+	(*BeginJob)(nil),                 // 144: alluvium.v1.BeginJob
+	(*AdvanceJob)(nil),               // 145: alluvium.v1.AdvanceJob
+	(*SteerJob)(nil),                 // 146: alluvium.v1.SteerJob
+	(*BeginSwap)(nil),                // 147: alluvium.v1.BeginSwap
+	(*StageSwap)(nil),                // 148: alluvium.v1.StageSwap
+	(*ForgetJobs)(nil),               // 149: alluvium.v1.ForgetJobs
+	(*Answer)(nil),                   // 150: alluvium.v1.Answer
+	(*SnapshotRecord)(nil),           // 151: alluvium.v1.SnapshotRecord
+	(*SnapshotHeader)(nil),           // 152: alluvium.v1.SnapshotHeader
+	(*JournalEntry)(nil),             // 153: alluvium.v1.JournalEntry
+	(*SnapshotTrailer)(nil),          // 154: alluvium.v1.SnapshotTrailer
+	(*ScaleRequest)(nil),             // 155: alluvium.v1.ScaleRequest
+	(*ScaleResponse)(nil),            // 156: alluvium.v1.ScaleResponse
+	(*JoinRequest)(nil),              // 157: alluvium.v1.JoinRequest
+	(*JoinResponse)(nil),             // 158: alluvium.v1.JoinResponse
+	(*ControllersRequest)(nil),       // 159: alluvium.v1.ControllersRequest
+	(*ControllersResponse)(nil),      // 160: alluvium.v1.ControllersResponse
+	(*ControllerMember)(nil),         // 161: alluvium.v1.ControllerMember
+	(*LeaseUnitsRequest)(nil),        // 162: alluvium.v1.LeaseUnitsRequest
+	(*LeaseUnitsResponse)(nil),       // 163: alluvium.v1.LeaseUnitsResponse
+	(*TaskUnit)(nil),                 // 164: alluvium.v1.TaskUnit
+	(*ReportUnitRequest)(nil),        // 165: alluvium.v1.ReportUnitRequest
+	(*ReportUnitResponse)(nil),       // 166: alluvium.v1.ReportUnitResponse
+	(*DefineRequest)(nil),            // 167: alluvium.v1.DefineRequest
+	(*DefineResponse)(nil),           // 168: alluvium.v1.DefineResponse
+	(*CommitRecordsRequest)(nil),     // 169: alluvium.v1.CommitRecordsRequest
+	(*UsageCounts)(nil),              // 170: alluvium.v1.UsageCounts
+	(*UsageRow)(nil),                 // 171: alluvium.v1.UsageRow
+	(*RecordUsage)(nil),              // 172: alluvium.v1.RecordUsage
+	(*UsageMark)(nil),                // 173: alluvium.v1.UsageMark
+	(*UsageRequest)(nil),             // 174: alluvium.v1.UsageRequest
+	(*UsageRows)(nil),                // 175: alluvium.v1.UsageRows
+	(*AuditBlock)(nil),               // 176: alluvium.v1.AuditBlock
+	(*AuditHead)(nil),                // 177: alluvium.v1.AuditHead
+	(*RecordAudit)(nil),              // 178: alluvium.v1.RecordAudit
+	(*TendAudit)(nil),                // 179: alluvium.v1.TendAudit
+	(*AuditRequest)(nil),             // 180: alluvium.v1.AuditRequest
+	(*AuditPage)(nil),                // 181: alluvium.v1.AuditPage
+	nil,                              // 182: alluvium.v1.Table.SecretsEntry
+	nil,                              // 183: alluvium.v1.Table.TaskMarksEntry
+	nil,                              // 184: alluvium.v1.User.AttributesEntry
+	nil,                              // 185: alluvium.v1.HeartbeatRequest.HealthEntry
+	nil,                              // 186: alluvium.v1.UpdateTable.SecretsEntry
+	nil,                              // 187: alluvium.v1.ChangeTable.RenamedEntry
+	nil,                              // 188: alluvium.v1.ChangeTable.SecretsEntry
+	nil,                              // 189: alluvium.v1.OtherHalf.SecretsEntry
+	nil,                              // 190: alluvium.v1.AuditHead.SentEntry
 }
 var file_pb_cluster_proto_depIdxs = []int32{
 	0,   // 0: alluvium.v1.Instance.role:type_name -> alluvium.v1.Role
-	9,   // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
-	20,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
-	21,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
-	173, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
-	8,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
-	19,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
-	19,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
-	174, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
-	18,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
-	17,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
-	14,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
-	12,  // 12: alluvium.v1.Table.horizon:type_name -> alluvium.v1.Horizon
-	11,  // 13: alluvium.v1.Table.ancestors:type_name -> alluvium.v1.Ancestor
-	13,  // 14: alluvium.v1.Horizon.pins:type_name -> alluvium.v1.Pin
-	15,  // 15: alluvium.v1.TableKeys.unique:type_name -> alluvium.v1.KeyColumns
-	16,  // 16: alluvium.v1.TableKeys.references:type_name -> alluvium.v1.KeyReference
-	20,  // 17: alluvium.v1.Schema.column_ids:type_name -> alluvium.v1.ColumnID
+	10,  // 1: alluvium.v1.InstancePartitions.groups:type_name -> alluvium.v1.InstanceGroup
+	21,  // 2: alluvium.v1.Table.column_ids:type_name -> alluvium.v1.ColumnID
+	22,  // 3: alluvium.v1.Table.schema_history:type_name -> alluvium.v1.Schema
+	182, // 4: alluvium.v1.Table.secrets:type_name -> alluvium.v1.Table.SecretsEntry
+	9,   // 5: alluvium.v1.Table.instance_partitions:type_name -> alluvium.v1.InstancePartitions
+	20,  // 6: alluvium.v1.Table.pause:type_name -> alluvium.v1.TablePause
+	20,  // 7: alluvium.v1.Table.disabled:type_name -> alluvium.v1.TablePause
+	183, // 8: alluvium.v1.Table.task_marks:type_name -> alluvium.v1.Table.TaskMarksEntry
+	19,  // 9: alluvium.v1.Table.boundary:type_name -> alluvium.v1.TimeBoundary
+	18,  // 10: alluvium.v1.Table.pending:type_name -> alluvium.v1.PendingTable
+	15,  // 11: alluvium.v1.Table.keys:type_name -> alluvium.v1.TableKeys
+	13,  // 12: alluvium.v1.Table.horizon:type_name -> alluvium.v1.Horizon
+	12,  // 13: alluvium.v1.Table.ancestors:type_name -> alluvium.v1.Ancestor
+	14,  // 14: alluvium.v1.Horizon.pins:type_name -> alluvium.v1.Pin
+	16,  // 15: alluvium.v1.TableKeys.unique:type_name -> alluvium.v1.KeyColumns
+	17,  // 16: alluvium.v1.TableKeys.references:type_name -> alluvium.v1.KeyReference
+	21,  // 17: alluvium.v1.Schema.column_ids:type_name -> alluvium.v1.ColumnID
 	1,   // 18: alluvium.v1.Segment.status:type_name -> alluvium.v1.SegmentStatus
-	34,  // 19: alluvium.v1.Segment.dead:type_name -> alluvium.v1.DeadSet
-	10,  // 20: alluvium.v1.Manifest.table:type_name -> alluvium.v1.Table
-	38,  // 21: alluvium.v1.Manifest.partitions:type_name -> alluvium.v1.Partition
-	23,  // 22: alluvium.v1.Manifest.segments:type_name -> alluvium.v1.Segment
-	58,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
-	24,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
-	38,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
-	23,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
-	12,  // 27: alluvium.v1.Seal.horizon:type_name -> alluvium.v1.Horizon
-	25,  // 28: alluvium.v1.PutBackup.backup:type_name -> alluvium.v1.Backup
-	23,  // 29: alluvium.v1.PutBackup.files:type_name -> alluvium.v1.Segment
-	23,  // 30: alluvium.v1.DeleteBackup.files:type_name -> alluvium.v1.Segment
-	24,  // 31: alluvium.v1.AdoptManifest.manifest:type_name -> alluvium.v1.Manifest
+	35,  // 19: alluvium.v1.Segment.dead:type_name -> alluvium.v1.DeadSet
+	11,  // 20: alluvium.v1.Manifest.table:type_name -> alluvium.v1.Table
+	39,  // 21: alluvium.v1.Manifest.partitions:type_name -> alluvium.v1.Partition
+	24,  // 22: alluvium.v1.Manifest.segments:type_name -> alluvium.v1.Segment
+	59,  // 23: alluvium.v1.Manifest.gaps:type_name -> alluvium.v1.Gap
+	25,  // 24: alluvium.v1.Manifest.offline:type_name -> alluvium.v1.Manifest
+	39,  // 25: alluvium.v1.Seal.written:type_name -> alluvium.v1.Partition
+	24,  // 26: alluvium.v1.Seal.next:type_name -> alluvium.v1.Segment
+	13,  // 27: alluvium.v1.Seal.horizon:type_name -> alluvium.v1.Horizon
+	26,  // 28: alluvium.v1.PutBackup.backup:type_name -> alluvium.v1.Backup
+	24,  // 29: alluvium.v1.PutBackup.files:type_name -> alluvium.v1.Segment
+	24,  // 30: alluvium.v1.DeleteBackup.files:type_name -> alluvium.v1.Segment
+	25,  // 31: alluvium.v1.AdoptManifest.manifest:type_name -> alluvium.v1.Manifest
 	2,   // 32: alluvium.v1.Load.mode:type_name -> alluvium.v1.LoadMode
 	3,   // 33: alluvium.v1.Load.status:type_name -> alluvium.v1.LoadStatus
-	37,  // 34: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
-	36,  // 35: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
-	55,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
-	56,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
-	57,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
-	41,  // 39: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
-	39,  // 40: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
-	39,  // 41: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
-	39,  // 42: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
-	58,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
-	50,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
-	45,  // 45: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
-	47,  // 46: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
-	46,  // 47: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
-	43,  // 48: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
-	52,  // 49: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
-	51,  // 50: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
-	60,  // 51: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
-	175, // 52: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
-	7,   // 53: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
-	63,  // 54: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
-	7,   // 55: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
-	10,  // 56: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
-	23,  // 57: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
-	38,  // 58: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
-	58,  // 59: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
-	59,  // 60: alluvium.v1.Change.user:type_name -> alluvium.v1.User
-	21,  // 61: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
-	66,  // 62: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
-	65,  // 63: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
-	22,  // 64: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
-	42,  // 65: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
-	64,  // 66: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
-	33,  // 67: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
-	43,  // 68: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
-	44,  // 69: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
+	38,  // 34: alluvium.v1.Load.ranges:type_name -> alluvium.v1.RereadRange
+	37,  // 35: alluvium.v1.Load.marks:type_name -> alluvium.v1.TaskMark
+	56,  // 36: alluvium.v1.Partition.stop:type_name -> alluvium.v1.PartitionStop
+	57,  // 37: alluvium.v1.Partition.resume:type_name -> alluvium.v1.PartitionResume
+	58,  // 38: alluvium.v1.Partition.end:type_name -> alluvium.v1.PartitionEnd
+	42,  // 39: alluvium.v1.Partition.kept:type_name -> alluvium.v1.KeptWrites
+	40,  // 40: alluvium.v1.Partition.fed:type_name -> alluvium.v1.FedPartition
+	40,  // 41: alluvium.v1.FedRange.from:type_name -> alluvium.v1.FedPartition
+	40,  // 42: alluvium.v1.FedRange.to:type_name -> alluvium.v1.FedPartition
+	59,  // 43: alluvium.v1.FedRange.gaps:type_name -> alluvium.v1.Gap
+	51,  // 44: alluvium.v1.Commit.tables:type_name -> alluvium.v1.TableCommit
+	46,  // 45: alluvium.v1.CommitRun.tables:type_name -> alluvium.v1.TableRun
+	48,  // 46: alluvium.v1.CommitRun.tokens:type_name -> alluvium.v1.CommitToken
+	47,  // 47: alluvium.v1.TableRun.marks:type_name -> alluvium.v1.CommitMark
+	44,  // 48: alluvium.v1.PackedCommits.commits:type_name -> alluvium.v1.Commit
+	53,  // 49: alluvium.v1.TableCommit.blocks:type_name -> alluvium.v1.CommitBlock
+	52,  // 50: alluvium.v1.TableCommit.removal:type_name -> alluvium.v1.Removal
+	61,  // 51: alluvium.v1.User.member_of:type_name -> alluvium.v1.Membership
+	184, // 52: alluvium.v1.User.attributes:type_name -> alluvium.v1.User.AttributesEntry
+	8,   // 53: alluvium.v1.WatchRequest.broker:type_name -> alluvium.v1.Instance
+	64,  // 54: alluvium.v1.WatchEvent.changes:type_name -> alluvium.v1.Change
+	8,   // 55: alluvium.v1.Change.instance:type_name -> alluvium.v1.Instance
+	11,  // 56: alluvium.v1.Change.table:type_name -> alluvium.v1.Table
+	24,  // 57: alluvium.v1.Change.segment:type_name -> alluvium.v1.Segment
+	39,  // 58: alluvium.v1.Change.partition:type_name -> alluvium.v1.Partition
+	59,  // 59: alluvium.v1.Change.gap:type_name -> alluvium.v1.Gap
+	60,  // 60: alluvium.v1.Change.user:type_name -> alluvium.v1.User
+	22,  // 61: alluvium.v1.Change.schema:type_name -> alluvium.v1.Schema
+	67,  // 62: alluvium.v1.Change.setting:type_name -> alluvium.v1.Setting
+	66,  // 63: alluvium.v1.Change.job:type_name -> alluvium.v1.Job
+	23,  // 64: alluvium.v1.Change.table_version:type_name -> alluvium.v1.TableVersion
+	43,  // 65: alluvium.v1.Change.write_block:type_name -> alluvium.v1.WriteBlock
+	65,  // 66: alluvium.v1.Change.object:type_name -> alluvium.v1.SQLObject
+	34,  // 67: alluvium.v1.Change.history:type_name -> alluvium.v1.TableHistory
+	44,  // 68: alluvium.v1.Change.commit:type_name -> alluvium.v1.Commit
+	45,  // 69: alluvium.v1.Change.commit_run:type_name -> alluvium.v1.CommitRun
 	4,   // 70: alluvium.v1.Job.status:type_name -> alluvium.v1.JobStatus
-	7,   // 71: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
-	69,  // 72: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
-	70,  // 73: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
-	176, // 74: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
-	72,  // 75: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
-	38,  // 76: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
-	58,  // 77: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
-	23,  // 78: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
-	23,  // 79: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
-	23,  // 80: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
-	71,  // 81: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
-	95,  // 82: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
-	96,  // 83: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
-	97,  // 84: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
-	98,  // 85: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
-	99,  // 86: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
-	100, // 87: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
-	108, // 88: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
-	116, // 89: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
-	117, // 90: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
-	77,  // 91: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
-	78,  // 92: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
-	119, // 93: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
-	121, // 94: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
-	122, // 95: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
-	123, // 96: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
-	124, // 97: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
-	125, // 98: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
-	126, // 99: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
-	127, // 100: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
-	128, // 101: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
-	130, // 102: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
-	101, // 103: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
-	80,  // 104: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
-	109, // 105: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
-	120, // 106: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
-	135, // 107: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
-	136, // 108: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
-	137, // 109: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
-	132, // 110: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
-	134, // 111: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
-	102, // 112: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
-	110, // 113: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
-	112, // 114: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
-	113, // 115: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
-	107, // 116: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
-	138, // 117: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
-	139, // 118: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
-	36,  // 119: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
-	140, // 120: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
-	106, // 121: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
-	111, // 122: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
-	129, // 123: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
-	88,  // 124: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
-	90,  // 125: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
-	89,  // 126: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
-	103, // 127: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
-	104, // 128: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
-	87,  // 129: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
-	163, // 130: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
-	169, // 131: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
-	170, // 132: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
-	26,  // 133: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
-	28,  // 134: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
-	29,  // 135: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
-	30,  // 136: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
-	31,  // 137: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
-	32,  // 138: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
-	91,  // 139: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
-	53,  // 140: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
-	44,  // 141: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
-	41,  // 142: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
-	94,  // 143: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
-	42,  // 144: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
-	92,  // 145: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
-	94,  // 146: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
-	40,  // 147: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
-	12,  // 148: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
-	59,  // 149: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
-	7,   // 150: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
-	21,  // 151: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
-	14,  // 152: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
-	10,  // 153: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
-	21,  // 154: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
-	177, // 155: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
-	14,  // 156: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
-	178, // 157: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
-	179, // 158: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
-	14,  // 159: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
-	105, // 160: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
-	64,  // 161: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
-	180, // 162: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
-	18,  // 163: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
-	18,  // 164: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
-	86,  // 165: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
-	114, // 166: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
-	74,  // 167: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
-	115, // 168: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
-	75,  // 169: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
-	115, // 170: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
-	118, // 171: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
-	59,  // 172: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
-	59,  // 173: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
-	2,   // 174: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
-	23,  // 175: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
-	133, // 176: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
-	131, // 177: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
-	8,   // 178: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
-	65,  // 179: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
-	4,   // 180: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
-	4,   // 181: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
-	36,  // 182: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
-	23,  // 183: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
-	143, // 184: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
-	63,  // 185: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
-	124, // 186: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
-	141, // 187: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
-	23,  // 188: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
-	145, // 189: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
-	35,  // 190: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
-	144, // 191: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
-	54,  // 192: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
-	93,  // 193: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
-	48,  // 194: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
-	162, // 195: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
-	164, // 196: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
-	167, // 197: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
-	164, // 198: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
-	168, // 199: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
-	25,  // 200: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
-	31,  // 201: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
-	152, // 202: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
-	155, // 203: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
-	10,  // 204: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
-	23,  // 205: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
-	23,  // 206: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
-	10,  // 207: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
-	5,   // 208: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
-	23,  // 209: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
-	86,  // 210: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
-	86,  // 211: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	86,  // 212: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	63,  // 213: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	6,   // 214: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	161, // 215: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	162, // 216: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	162, // 217: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	181, // 218: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	167, // 219: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	167, // 220: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	158, // 221: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	67,  // 222: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	71,  // 223: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	61,  // 224: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	74,  // 225: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	75,  // 226: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	77,  // 227: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	78,  // 228: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	82,  // 229: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	82,  // 230: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	84,  // 231: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	148, // 232: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	150, // 233: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	122, // 234: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	80,  // 235: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	146, // 236: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	81,  // 237: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	153, // 238: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	156, // 239: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	160, // 240: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	165, // 241: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	171, // 242: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	159, // 243: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	68,  // 244: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	73,  // 245: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	62,  // 246: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	83,  // 247: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	76,  // 248: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	79,  // 249: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	79,  // 250: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	83,  // 251: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	83,  // 252: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	85,  // 253: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	149, // 254: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	151, // 255: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	83,  // 256: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	83,  // 257: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	147, // 258: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	83,  // 259: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	154, // 260: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	157, // 261: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	48,  // 262: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	166, // 263: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	172, // 264: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	243, // [243:265] is the sub-list for method output_type
-	221, // [221:243] is the sub-list for method input_type
-	221, // [221:221] is the sub-list for extension type_name
-	221, // [221:221] is the sub-list for extension extendee
-	0,   // [0:221] is the sub-list for field type_name
+	8,   // 71: alluvium.v1.RegisterRequest.instance:type_name -> alluvium.v1.Instance
+	70,  // 72: alluvium.v1.HeartbeatRequest.segments:type_name -> alluvium.v1.SegmentReport
+	71,  // 73: alluvium.v1.HeartbeatRequest.consumers:type_name -> alluvium.v1.ConsumerReport
+	185, // 74: alluvium.v1.HeartbeatRequest.health:type_name -> alluvium.v1.HeartbeatRequest.HealthEntry
+	73,  // 75: alluvium.v1.HeartbeatRequest.usage:type_name -> alluvium.v1.Usage
+	39,  // 76: alluvium.v1.ProposePartitionsRequest.partitions:type_name -> alluvium.v1.Partition
+	59,  // 77: alluvium.v1.EndSegmentRequest.gap:type_name -> alluvium.v1.Gap
+	24,  // 78: alluvium.v1.EndSegmentResponse.ended:type_name -> alluvium.v1.Segment
+	24,  // 79: alluvium.v1.EndSegmentResponse.next:type_name -> alluvium.v1.Segment
+	24,  // 80: alluvium.v1.SegmentResponse.segment:type_name -> alluvium.v1.Segment
+	72,  // 81: alluvium.v1.StatusResponse.heartbeats:type_name -> alluvium.v1.HeartbeatRequest
+	104, // 82: alluvium.v1.Command.bootstrap:type_name -> alluvium.v1.Bootstrap
+	105, // 83: alluvium.v1.Command.put_instance:type_name -> alluvium.v1.PutInstance
+	106, // 84: alluvium.v1.Command.remove_instance:type_name -> alluvium.v1.RemoveInstance
+	107, // 85: alluvium.v1.Command.put_schema:type_name -> alluvium.v1.PutSchema
+	108, // 86: alluvium.v1.Command.delete_schema:type_name -> alluvium.v1.DeleteSchema
+	109, // 87: alluvium.v1.Command.create_table:type_name -> alluvium.v1.CreateTable
+	117, // 88: alluvium.v1.Command.delete_table:type_name -> alluvium.v1.DeleteTable
+	125, // 89: alluvium.v1.Command.propose_partitions:type_name -> alluvium.v1.ProposePartitions
+	126, // 90: alluvium.v1.Command.end_segment:type_name -> alluvium.v1.EndSegment
+	78,  // 91: alluvium.v1.Command.publish_segment:type_name -> alluvium.v1.PublishSegmentRequest
+	79,  // 92: alluvium.v1.Command.durable_segment:type_name -> alluvium.v1.DurableSegmentRequest
+	128, // 93: alluvium.v1.Command.assign_segments:type_name -> alluvium.v1.AssignSegments
+	130, // 94: alluvium.v1.Command.delete_segments:type_name -> alluvium.v1.DeleteSegments
+	131, // 95: alluvium.v1.Command.purge_segments:type_name -> alluvium.v1.PurgeSegmentsRequest
+	132, // 96: alluvium.v1.Command.put_user:type_name -> alluvium.v1.PutUser
+	133, // 97: alluvium.v1.Command.put_setting:type_name -> alluvium.v1.PutSetting
+	134, // 98: alluvium.v1.Command.begin_load:type_name -> alluvium.v1.BeginLoad
+	135, // 99: alluvium.v1.Command.stage_segment:type_name -> alluvium.v1.StageSegment
+	136, // 100: alluvium.v1.Command.commit_load:type_name -> alluvium.v1.CommitLoad
+	137, // 101: alluvium.v1.Command.abort_load:type_name -> alluvium.v1.AbortLoad
+	139, // 102: alluvium.v1.Command.tidy_loads:type_name -> alluvium.v1.TidyLoads
+	110, // 103: alluvium.v1.Command.update_table:type_name -> alluvium.v1.UpdateTable
+	81,  // 104: alluvium.v1.Command.stop_partition:type_name -> alluvium.v1.StopPartitionRequest
+	118, // 105: alluvium.v1.Command.resume_partitions:type_name -> alluvium.v1.ResumePartitions
+	129, // 106: alluvium.v1.Command.serve_segments:type_name -> alluvium.v1.ServeSegments
+	144, // 107: alluvium.v1.Command.begin_job:type_name -> alluvium.v1.BeginJob
+	145, // 108: alluvium.v1.Command.advance_job:type_name -> alluvium.v1.AdvanceJob
+	146, // 109: alluvium.v1.Command.steer_job:type_name -> alluvium.v1.SteerJob
+	141, // 110: alluvium.v1.Command.tune_instances:type_name -> alluvium.v1.TuneInstances
+	143, // 111: alluvium.v1.Command.divide_instances:type_name -> alluvium.v1.DivideInstances
+	111, // 112: alluvium.v1.Command.change_table:type_name -> alluvium.v1.ChangeTable
+	119, // 113: alluvium.v1.Command.pause_table:type_name -> alluvium.v1.PauseTable
+	121, // 114: alluvium.v1.Command.commit_segments:type_name -> alluvium.v1.CommitSegments
+	122, // 115: alluvium.v1.Command.move_offsets:type_name -> alluvium.v1.MoveOffsets
+	116, // 116: alluvium.v1.Command.batch:type_name -> alluvium.v1.Batch
+	147, // 117: alluvium.v1.Command.begin_swap:type_name -> alluvium.v1.BeginSwap
+	148, // 118: alluvium.v1.Command.stage_swap:type_name -> alluvium.v1.StageSwap
+	37,  // 119: alluvium.v1.Command.mark_task:type_name -> alluvium.v1.TaskMark
+	149, // 120: alluvium.v1.Command.forget_jobs:type_name -> alluvium.v1.ForgetJobs
+	115, // 121: alluvium.v1.Command.move_boundary:type_name -> alluvium.v1.MoveBoundary
+	120, // 122: alluvium.v1.Command.disable_table:type_name -> alluvium.v1.DisableTable
+	138, // 123: alluvium.v1.Command.revert_load:type_name -> alluvium.v1.RevertLoad
+	89,  // 124: alluvium.v1.Command.commit_writes:type_name -> alluvium.v1.CommitWrites
+	99,  // 125: alluvium.v1.Command.keep_writes:type_name -> alluvium.v1.KeepWrites
+	98,  // 126: alluvium.v1.Command.archive_commits:type_name -> alluvium.v1.ArchiveCommits
+	90,  // 127: alluvium.v1.Command.validate_reads:type_name -> alluvium.v1.ValidateReads
+	96,  // 128: alluvium.v1.Command.update_locks:type_name -> alluvium.v1.UpdateLocks
+	112, // 129: alluvium.v1.Command.put_object:type_name -> alluvium.v1.PutObject
+	113, // 130: alluvium.v1.Command.delete_object:type_name -> alluvium.v1.DeleteObject
+	88,  // 131: alluvium.v1.Command.draw_numbers:type_name -> alluvium.v1.DrawNumbers
+	172, // 132: alluvium.v1.Command.record_usage:type_name -> alluvium.v1.RecordUsage
+	178, // 133: alluvium.v1.Command.record_audit:type_name -> alluvium.v1.RecordAudit
+	179, // 134: alluvium.v1.Command.tend_audit:type_name -> alluvium.v1.TendAudit
+	27,  // 135: alluvium.v1.Command.seal_table:type_name -> alluvium.v1.SealTable
+	29,  // 136: alluvium.v1.Command.put_backup:type_name -> alluvium.v1.PutBackup
+	30,  // 137: alluvium.v1.Command.delete_backup:type_name -> alluvium.v1.DeleteBackup
+	31,  // 138: alluvium.v1.Command.adopt_manifest:type_name -> alluvium.v1.AdoptManifest
+	32,  // 139: alluvium.v1.Command.put_part:type_name -> alluvium.v1.CommandPart
+	33,  // 140: alluvium.v1.Command.join_parts:type_name -> alluvium.v1.JoinParts
+	100, // 141: alluvium.v1.CommitWrites.tables:type_name -> alluvium.v1.TableWrites
+	54,  // 142: alluvium.v1.CommitWrites.info:type_name -> alluvium.v1.CommitInfo
+	93,  // 143: alluvium.v1.CommitWrites.lock_owner:type_name -> alluvium.v1.LockOwner
+	91,  // 144: alluvium.v1.ValidateReads.tables:type_name -> alluvium.v1.TableRead
+	92,  // 145: alluvium.v1.SessionLocks.held:type_name -> alluvium.v1.Lock
+	92,  // 146: alluvium.v1.SessionLocks.wanted:type_name -> alluvium.v1.Lock
+	94,  // 147: alluvium.v1.LockLease.sessions:type_name -> alluvium.v1.SessionLocks
+	94,  // 148: alluvium.v1.UpdateLocks.session:type_name -> alluvium.v1.SessionLocks
+	5,   // 149: alluvium.v1.UpdateLocksResult.outcome:type_name -> alluvium.v1.LockOutcome
+	45,  // 150: alluvium.v1.ArchiveCommits.run:type_name -> alluvium.v1.CommitRun
+	42,  // 151: alluvium.v1.KeepWrites.kept:type_name -> alluvium.v1.KeptWrites
+	103, // 152: alluvium.v1.TableWrites.dead:type_name -> alluvium.v1.DeadRows
+	43,  // 153: alluvium.v1.TableWrites.blocks:type_name -> alluvium.v1.WriteBlock
+	101, // 154: alluvium.v1.TableWrites.keys:type_name -> alluvium.v1.KeyWrites
+	103, // 155: alluvium.v1.TableWrites.held:type_name -> alluvium.v1.DeadRows
+	41,  // 156: alluvium.v1.TableWrites.fed:type_name -> alluvium.v1.FedRange
+	13,  // 157: alluvium.v1.TableWrites.horizon:type_name -> alluvium.v1.Horizon
+	60,  // 158: alluvium.v1.Bootstrap.admin:type_name -> alluvium.v1.User
+	8,   // 159: alluvium.v1.PutInstance.instance:type_name -> alluvium.v1.Instance
+	22,  // 160: alluvium.v1.PutSchema.schema:type_name -> alluvium.v1.Schema
+	15,  // 161: alluvium.v1.PutSchema.keys:type_name -> alluvium.v1.TableKeys
+	11,  // 162: alluvium.v1.CreateTable.table:type_name -> alluvium.v1.Table
+	22,  // 163: alluvium.v1.CreateTable.schema:type_name -> alluvium.v1.Schema
+	186, // 164: alluvium.v1.UpdateTable.secrets:type_name -> alluvium.v1.UpdateTable.SecretsEntry
+	15,  // 165: alluvium.v1.UpdateTable.keys:type_name -> alluvium.v1.TableKeys
+	187, // 166: alluvium.v1.ChangeTable.renamed:type_name -> alluvium.v1.ChangeTable.RenamedEntry
+	188, // 167: alluvium.v1.ChangeTable.secrets:type_name -> alluvium.v1.ChangeTable.SecretsEntry
+	15,  // 168: alluvium.v1.ChangeTable.keys:type_name -> alluvium.v1.TableKeys
+	114, // 169: alluvium.v1.ChangeTable.other:type_name -> alluvium.v1.OtherHalf
+	65,  // 170: alluvium.v1.PutObject.object:type_name -> alluvium.v1.SQLObject
+	189, // 171: alluvium.v1.OtherHalf.secrets:type_name -> alluvium.v1.OtherHalf.SecretsEntry
+	19,  // 172: alluvium.v1.MoveBoundary.boundary:type_name -> alluvium.v1.TimeBoundary
+	19,  // 173: alluvium.v1.MoveBoundary.expected:type_name -> alluvium.v1.TimeBoundary
+	87,  // 174: alluvium.v1.Batch.commands:type_name -> alluvium.v1.Command
+	123, // 175: alluvium.v1.MoveOffsets.moves:type_name -> alluvium.v1.OffsetMove
+	75,  // 176: alluvium.v1.ProposePartitions.request:type_name -> alluvium.v1.ProposePartitionsRequest
+	124, // 177: alluvium.v1.ProposePartitions.placements:type_name -> alluvium.v1.Placement
+	76,  // 178: alluvium.v1.EndSegment.request:type_name -> alluvium.v1.EndSegmentRequest
+	124, // 179: alluvium.v1.EndSegment.placements:type_name -> alluvium.v1.Placement
+	127, // 180: alluvium.v1.AssignSegments.assignments:type_name -> alluvium.v1.Assignment
+	60,  // 181: alluvium.v1.PutUser.user:type_name -> alluvium.v1.User
+	60,  // 182: alluvium.v1.PutUser.before:type_name -> alluvium.v1.User
+	2,   // 183: alluvium.v1.BeginLoad.mode:type_name -> alluvium.v1.LoadMode
+	24,  // 184: alluvium.v1.StageSegment.segment:type_name -> alluvium.v1.Segment
+	142, // 185: alluvium.v1.TuneInstance.tags:type_name -> alluvium.v1.TagList
+	140, // 186: alluvium.v1.TuneInstances.instances:type_name -> alluvium.v1.TuneInstance
+	9,   // 187: alluvium.v1.DivideInstances.partitions:type_name -> alluvium.v1.InstancePartitions
+	66,  // 188: alluvium.v1.BeginJob.job:type_name -> alluvium.v1.Job
+	4,   // 189: alluvium.v1.AdvanceJob.status:type_name -> alluvium.v1.JobStatus
+	4,   // 190: alluvium.v1.SteerJob.status:type_name -> alluvium.v1.JobStatus
+	37,  // 191: alluvium.v1.BeginSwap.marks:type_name -> alluvium.v1.TaskMark
+	24,  // 192: alluvium.v1.StageSwap.segments:type_name -> alluvium.v1.Segment
+	152, // 193: alluvium.v1.SnapshotRecord.header:type_name -> alluvium.v1.SnapshotHeader
+	64,  // 194: alluvium.v1.SnapshotRecord.entity:type_name -> alluvium.v1.Change
+	133, // 195: alluvium.v1.SnapshotRecord.setting:type_name -> alluvium.v1.PutSetting
+	150, // 196: alluvium.v1.SnapshotRecord.answer:type_name -> alluvium.v1.Answer
+	24,  // 197: alluvium.v1.SnapshotRecord.deleted_segment:type_name -> alluvium.v1.Segment
+	154, // 198: alluvium.v1.SnapshotRecord.trailer:type_name -> alluvium.v1.SnapshotTrailer
+	36,  // 199: alluvium.v1.SnapshotRecord.load:type_name -> alluvium.v1.Load
+	153, // 200: alluvium.v1.SnapshotRecord.entry:type_name -> alluvium.v1.JournalEntry
+	55,  // 201: alluvium.v1.SnapshotRecord.writer:type_name -> alluvium.v1.Writer
+	102, // 202: alluvium.v1.SnapshotRecord.written_keys:type_name -> alluvium.v1.WrittenKeys
+	49,  // 203: alluvium.v1.SnapshotRecord.commit_records:type_name -> alluvium.v1.CommitRecords
+	95,  // 204: alluvium.v1.SnapshotRecord.lock_lease:type_name -> alluvium.v1.LockLease
+	171, // 205: alluvium.v1.SnapshotRecord.usage:type_name -> alluvium.v1.UsageRow
+	173, // 206: alluvium.v1.SnapshotRecord.usage_mark:type_name -> alluvium.v1.UsageMark
+	176, // 207: alluvium.v1.SnapshotRecord.audit_block:type_name -> alluvium.v1.AuditBlock
+	173, // 208: alluvium.v1.SnapshotRecord.audit_mark:type_name -> alluvium.v1.UsageMark
+	177, // 209: alluvium.v1.SnapshotRecord.audit_head:type_name -> alluvium.v1.AuditHead
+	26,  // 210: alluvium.v1.SnapshotRecord.backup:type_name -> alluvium.v1.Backup
+	32,  // 211: alluvium.v1.SnapshotRecord.part:type_name -> alluvium.v1.CommandPart
+	161, // 212: alluvium.v1.ControllersResponse.controllers:type_name -> alluvium.v1.ControllerMember
+	164, // 213: alluvium.v1.LeaseUnitsResponse.units:type_name -> alluvium.v1.TaskUnit
+	11,  // 214: alluvium.v1.TaskUnit.table:type_name -> alluvium.v1.Table
+	24,  // 215: alluvium.v1.TaskUnit.replaces:type_name -> alluvium.v1.Segment
+	24,  // 216: alluvium.v1.TaskUnit.reads:type_name -> alluvium.v1.Segment
+	11,  // 217: alluvium.v1.TaskUnit.source:type_name -> alluvium.v1.Table
+	6,   // 218: alluvium.v1.ReportUnitRequest.status:type_name -> alluvium.v1.UnitStatus
+	24,  // 219: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
+	87,  // 220: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
+	87,  // 221: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
+	87,  // 222: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	64,  // 223: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 224: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	170, // 225: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	171, // 226: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	171, // 227: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	190, // 228: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	176, // 229: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	176, // 230: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	167, // 231: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	68,  // 232: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	72,  // 233: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	62,  // 234: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	75,  // 235: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	76,  // 236: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	78,  // 237: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	79,  // 238: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	83,  // 239: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	83,  // 240: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	85,  // 241: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	157, // 242: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	159, // 243: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	131, // 244: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	81,  // 245: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	155, // 246: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	82,  // 247: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	162, // 248: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	165, // 249: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	169, // 250: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	174, // 251: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	180, // 252: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	168, // 253: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	69,  // 254: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	74,  // 255: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	63,  // 256: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	84,  // 257: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	77,  // 258: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	80,  // 259: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	80,  // 260: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	84,  // 261: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	84,  // 262: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	86,  // 263: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	158, // 264: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	160, // 265: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	84,  // 266: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	84,  // 267: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	156, // 268: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	84,  // 269: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	163, // 270: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	166, // 271: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	49,  // 272: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	175, // 273: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	181, // 274: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	253, // [253:275] is the sub-list for method output_type
+	231, // [231:253] is the sub-list for method input_type
+	231, // [231:231] is the sub-list for extension type_name
+	231, // [231:231] is the sub-list for extension extendee
+	0,   // [0:231] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }
@@ -17269,6 +18011,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_CommitWrites)(nil),
 		(*Command_KeepWrites)(nil),
 		(*Command_ArchiveCommits)(nil),
+		(*Command_ValidateReads)(nil),
+		(*Command_UpdateLocks)(nil),
 		(*Command_PutObject)(nil),
 		(*Command_DeleteObject)(nil),
 		(*Command_DrawNumbers)(nil),
@@ -17282,8 +18026,8 @@ func file_pb_cluster_proto_init() {
 		(*Command_PutPart)(nil),
 		(*Command_JoinParts)(nil),
 	}
-	file_pb_cluster_proto_msgTypes[124].OneofWrappers = []any{}
-	file_pb_cluster_proto_msgTypes[135].OneofWrappers = []any{
+	file_pb_cluster_proto_msgTypes[132].OneofWrappers = []any{}
+	file_pb_cluster_proto_msgTypes[143].OneofWrappers = []any{
 		(*SnapshotRecord_Header)(nil),
 		(*SnapshotRecord_Entity)(nil),
 		(*SnapshotRecord_Setting)(nil),
@@ -17295,6 +18039,7 @@ func file_pb_cluster_proto_init() {
 		(*SnapshotRecord_Writer)(nil),
 		(*SnapshotRecord_WrittenKeys)(nil),
 		(*SnapshotRecord_CommitRecords)(nil),
+		(*SnapshotRecord_LockLease)(nil),
 		(*SnapshotRecord_Usage)(nil),
 		(*SnapshotRecord_UsageMark)(nil),
 		(*SnapshotRecord_AuditBlock)(nil),
@@ -17308,8 +18053,8 @@ func file_pb_cluster_proto_init() {
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_pb_cluster_proto_rawDesc), len(file_pb_cluster_proto_rawDesc)),
-			NumEnums:      7,
-			NumMessages:   175,
+			NumEnums:      8,
+			NumMessages:   183,
 			NumExtensions: 0,
 			NumServices:   1,
 		},

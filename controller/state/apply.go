@@ -226,6 +226,10 @@ func (t *tx) runPlacement(cmd *pb.Command) (proto.Message, error) {
 		return t.moveBoundary(b.MoveBoundary)
 	case *pb.Command_CommitWrites:
 		return nil, t.commitWrites(b.CommitWrites)
+	case *pb.Command_ValidateReads:
+		return nil, t.validateReads(b.ValidateReads)
+	case *pb.Command_UpdateLocks:
+		return t.updateLocks(b.UpdateLocks)
 	case *pb.Command_KeepWrites:
 		return nil, t.keepWrites(b.KeepWrites)
 	case *pb.Command_ArchiveCommits:

@@ -129,6 +129,9 @@ func (s *State) records(put func(*pb.SnapshotRecord) bool) {
 	for w := range s.writers.values("") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_Writer{Writer: w}})
 	}
+	for l := range s.lockLeases.values("") {
+		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_LockLease{LockLease: l}})
+	}
 	for k := range s.keys.values("") {
 		put(&pb.SnapshotRecord{Body: &pb.SnapshotRecord_WrittenKeys{WrittenKeys: k}})
 	}
@@ -316,6 +319,8 @@ func (s *State) restore(rec *pb.SnapshotRecord) error {
 		s.deleted.set(b.DeletedSegment.GetName(), b.DeletedSegment)
 	case *pb.SnapshotRecord_Writer:
 		s.writers.set(b.Writer.GetId(), b.Writer)
+	case *pb.SnapshotRecord_LockLease:
+		s.lockLeases.set(b.LockLease.GetId(), b.LockLease)
 	case *pb.SnapshotRecord_WrittenKeys:
 		s.keys.set(blockKey(b.WrittenKeys.GetTableId(), b.WrittenKeys.GetFirstSeq()), b.WrittenKeys)
 	case *pb.SnapshotRecord_CommitRecords:

@@ -49,6 +49,7 @@ type State struct {
 	unsettled   table[struct{}]       // names of segments on the move, or without a replica
 	blocks      table[*pb.WriteBlock] // committed ones, by blockKey
 	writers     table[*pb.Writer]
+	lockLeases  table[*pb.LockLease]     // by id
 	keys        table[*pb.WrittenKeys]   // of rows that were committed lately, by blockKey
 	histories   table[*pb.TableHistory]  // by tableKey
 	objects     table[*pb.SQLObject]     // by tableKey of the id

@@ -61,6 +61,9 @@ const WithPrivacy = 6
 // came logical tables, and that the last administrator keeps its password.
 const WithErasure = 7
 
+// withLocks is the version that adds locks and the validation of serializable transactions.
+const withLocks = 8
+
 // commands lists every command with the version that it came with, and behind
 // it the versions that changed what applying it does. All that is new since the
 // last release shares one number.
@@ -127,6 +130,8 @@ var commands = map[protoreflect.Name][]uint32{
 	"adopt_manifest":     {withBackups},
 	"put_part":           {WithAncestors},
 	"join_parts":         {WithAncestors},
+	"validate_reads":     {withLocks},
+	"update_locks":       {withLocks},
 }
 
 // fields lists the fields that were added to messages of a released version,
@@ -295,6 +300,9 @@ var fields = map[protoreflect.FullName]uint32{
 
 	"alluvium.v1.Partition.purged_index":       WithErasure,
 	"alluvium.v1.Partition.staged_from_micros": WithErasure,
+
+	"alluvium.v1.SnapshotRecord.lock_lease": withLocks,
+	"alluvium.v1.CommitWrites.lock_owner":   withLocks,
 }
 
 // knownCap lowers CommandVersion, so that tests can build an older release:

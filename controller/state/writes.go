@@ -58,6 +58,9 @@ func (t *tx) commitWrites(c *pb.CommitWrites) error {
 	if done, err := t.beginCommit(c); done || err != nil {
 		return err
 	}
+	if err := t.checkRowLocks(c); err != nil {
+		return err
+	}
 	for _, w := range c.Tables {
 		if err := t.write(w); err != nil {
 			return err
@@ -102,7 +105,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	switch {
 	case tab == nil:
 		return notFound("no table with id %d", w.TableId)
-	case tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) || t.OtherHalf(tab) != nil:
+	case t.streamOnly(tab):
 		return invalid("table %s follows a stream: its rows come from there alone", tab.Name)
 	case tab.Disabled.GetCode() == api.TableLocked:
 		return conflict("%s", api.Locked(tab.Name, tab.Disabled))
@@ -211,6 +214,11 @@ func (t *tx) dropBlocks(tableID uint32, from, to uint64) {
 		p.HeldBytes -= held
 		t.setPartition(p)
 	}
+}
+
+// streamOnly reports whether a table gets its rows from a stream, without commits in the log.
+func (t *tx) streamOnly(tab *pb.Table) bool {
+	return tab.Type != "OFFLINE" && !tab.Temporal && !t.takesBoth(tab) || t.OtherHalf(tab) != nil
 }
 
 // takesBoth tells of a table with a stream that SQL writes to as well.

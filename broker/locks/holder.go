@@ -1,0 +1,368 @@
+package locks
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+const (
+	// A waiting session repeats its request at intervals that grow from minPoll to maxPoll.
+	minPoll = 5 * time.Millisecond
+	maxPoll = 250 * time.Millisecond
+	// maxAdvisoryLocks bounds the advisory locks of a session, because each command lists them all.
+	maxAdvisoryLocks = 4096
+)
+
+// NotAvailable is the SQLSTATE of a lock request that gave up waiting.
+const NotAvailable = "55P03"
+
+const deadlockDetected = "40P01"
+
+// ErrLost is returned to a session whose locks may have been given to other sessions.
+var ErrLost = sqlerr.New(sqlerr.AdminShutdown, "the session has lost its locks because the broker could not reach the controllers")
+
+// Advisory is an advisory lock in one mode.
+type Advisory struct {
+	Key          int64
+	Pair, Shared bool
+}
+
+func (a Advisory) message() *pb.Lock { return &pb.Lock{Key: a.Key, KeyPair: a.Pair, Shared: a.Shared} }
+
+// RowMode is the strength of a row lock.
+type RowMode int
+
+// Modes of row locks, from the weakest to the strongest.
+const (
+	ForShare RowMode = iota
+	ForNoKeyUpdate
+	ForUpdate
+)
+
+// Rows names rows of one segment, or a whole table if Segment is empty.
+type Rows struct {
+	Table   uint32
+	Segment string
+	Mode    RowMode
+	Numbers *roaring.Bitmap // nil for a whole table
+}
+
+func (r Rows) message() *pb.Lock {
+	l := &pb.Lock{TableId: r.Table, Segment: r.Segment, Shared: r.Mode == ForShare, BlocksReferences: r.Mode == ForUpdate}
+	if r.Numbers != nil {
+		r.Numbers.RunOptimize()
+		l.Rows, _ = r.Numbers.ToBytes() // writes to memory
+	}
+	return l
+}
+
+// Wait says how to wait for a lock that another session holds. A nil *Wait means not to wait.
+type Wait struct {
+	// Timeout is lock_timeout; 0 means no limit.
+	Timeout time.Duration
+	// Begin, if not nil, is called once when the session starts to wait.
+	Begin func()
+}
+
+// Holder holds the locks of one session. It is safe for concurrent use.
+//
+// INVARIANT: while the lease is valid, the controllers record at least the locks listed here. They
+// can record more for a short time after a release or a request whose outcome is unknown.
+type Holder struct {
+	m      *Manager
+	onLost func()
+	// granted is the lease while the session holds a lock, and nil otherwise.
+	granted atomic.Pointer[lease]
+
+	mu          sync.Mutex // guards the fields below, and orders the session's commands
+	lease       *lease     // nil while the session neither holds nor requests a lock
+	id          uint64
+	session     map[Advisory]int // number of times that each session-level lock was acquired
+	transaction []Advisory       // in order of acquisition
+	rows        []Rows
+	retrying    bool // a goroutine is retrying a release
+}
+
+// NewHolder returns the holder for a session. onLost is called from another goroutine if the
+// session loses locks that it holds; it must not block.
+func (m *Manager) NewHolder(onLost func()) *Holder { return &Holder{m: m, onLost: onLost} }
+
+// Check returns ErrLost if the session has lost locks.
+func (h *Holder) Check() error {
+	if h == nil {
+		return nil
+	}
+	if l := h.granted.Load(); l != nil && !h.m.valid(l) {
+		return ErrLost
+	}
+	return nil
+}
+
+// LockAdvisory acquires an advisory lock for the transaction or for the session. It returns false
+// if the lock is busy and wait is nil.
+func (h *Holder) LockAdvisory(ctx context.Context, a Advisory, transaction bool, wait *Wait) (bool, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	inTransaction := slices.Contains(h.transaction, a)
+	if h.session[a] == 0 && !inTransaction {
+		if len(h.session)+len(h.transaction) >= maxAdvisoryLocks {
+			return false, sqlerr.New(sqlerr.ConfigLimitExceeded, "a session cannot hold more than %d advisory locks", maxAdvisoryLocks)
+		}
+		if granted, err := h.acquire(ctx, []*pb.Lock{a.message()}, wait); !granted {
+			return false, err
+		}
+	}
+	switch {
+	case !transaction:
+		if h.session == nil {
+			h.session = map[Advisory]int{}
+		}
+		h.session[a]++
+	case !inTransaction:
+		h.transaction = append(h.transaction, a)
+	}
+	return true, h.Check()
+}
+
+// LockRows locks rows until the transaction ends, and takes ownership of their bitmaps. It returns
+// false if a row is busy and wait is nil, and a serialization failure if a row no longer exists.
+func (h *Holder) LockRows(ctx context.Context, rows []Rows, wait *Wait) (bool, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	wanted := make([]*pb.Lock, len(rows))
+	for i, r := range rows {
+		wanted[i] = r.message()
+	}
+	if granted, err := h.acquire(ctx, wanted, wait); !granted {
+		return false, err
+	}
+	for _, r := range rows {
+		at := slices.IndexFunc(h.rows, func(o Rows) bool { return o.Table == r.Table && o.Segment == r.Segment && o.Mode == r.Mode })
+		if at < 0 {
+			h.rows = append(h.rows, r)
+		} else if r.Numbers != nil {
+			h.rows[at].Numbers.Or(r.Numbers)
+		}
+	}
+	return true, h.Check()
+}
+
+// RowOwner identifies the session in a commit. It returns nil if the session has no row locks.
+func (h *Holder) RowOwner() *pb.LockOwner {
+	if h == nil || h.granted.Load() == nil {
+		return nil
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if len(h.rows) == 0 {
+		return nil
+	}
+	return &pb.LockOwner{Lease: h.lease.id, Session: h.id}
+}
+
+// Unlock releases a session-level lock once, and reports whether the session held it.
+func (h *Holder) Unlock(a Advisory) (held bool) {
+	h.release(func() bool {
+		if held = h.session[a] > 0; !held {
+			return false
+		}
+		if h.session[a]--; h.session[a] > 0 {
+			return false
+		}
+		delete(h.session, a)
+		return true
+	})
+	return held
+}
+
+// UnlockAll releases all session-level locks.
+func (h *Holder) UnlockAll() {
+	h.release(func() bool {
+		changed := len(h.session) > 0
+		h.session = nil
+		return changed
+	})
+}
+
+// Savepoint returns a position for RollbackTo.
+func (h *Holder) Savepoint() int {
+	if h == nil {
+		return 0
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.transaction)
+}
+
+// RollbackTo releases the transaction-level advisory locks that were acquired after a savepoint.
+func (h *Holder) RollbackTo(savepoint int) {
+	h.release(func() bool {
+		changed := len(h.transaction) > savepoint
+		h.transaction = h.transaction[:min(savepoint, len(h.transaction))]
+		return changed
+	})
+}
+
+// EndTransaction releases all row locks and transaction-level advisory locks.
+func (h *Holder) EndTransaction() {
+	h.release(func() bool {
+		changed := len(h.transaction)+len(h.rows) > 0
+		h.transaction, h.rows = nil, nil
+		return changed
+	})
+}
+
+// Close releases all locks.
+func (h *Holder) Close() {
+	h.release(func() bool {
+		h.session, h.transaction, h.rows = nil, nil, nil
+		return true
+	})
+}
+
+// release calls remove under the mutex, and informs the controllers if it reports a change.
+func (h *Holder) release(remove func() (changed bool)) {
+	if h == nil || h.granted.Load() == nil {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if remove() {
+		h.publish()
+	}
+}
+
+// held lists the locks of the session.
+func (h *Holder) held() []*pb.Lock {
+	var list []*pb.Lock
+	for a := range h.session {
+		list = append(list, a.message())
+	}
+	for _, a := range h.transaction {
+		list = append(list, a.message())
+	}
+	for _, r := range h.rows {
+		list = append(list, r.message())
+	}
+	return list
+}
+
+// publish has the controllers release everything that the session no longer holds or waits for.
+// If no controller responds, that happens in the background. The caller holds mu.
+func (h *Holder) publish() {
+	if h.lease == nil {
+		return
+	}
+	held := h.held()
+	ctx, cancel := context.WithTimeout(h.m.ctx, releaseTimeout)
+	defer cancel()
+	_, _, err := h.m.update(ctx, h.lease, &pb.SessionLocks{Session: h.id, Held: held}, false)
+	h.m.wakeWaiters()
+	switch {
+	case len(held) == 0:
+		h.detach()
+	case err != nil && !h.retrying && h.m.valid(h.lease):
+		h.retrying = true
+		h.m.mu.Lock()
+		defer h.m.mu.Unlock()
+		h.m.spawn(h.retryPublish)
+	}
+}
+
+func (h *Holder) retryPublish() {
+	select {
+	case <-time.After(renewInterval):
+	case <-h.m.ctx.Done():
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.retrying = false
+	h.publish()
+}
+
+func (h *Holder) detach() {
+	h.granted.Store(nil)
+	h.m.detach(h.lease, h.id)
+	h.lease = nil
+}
+
+// acquire requests locks until they are granted. The caller holds mu, and records them on success.
+func (h *Holder) acquire(ctx context.Context, wanted []*pb.Lock, wait *Wait) (bool, error) {
+	if err := h.Check(); err != nil {
+		return false, err
+	}
+	if h.lease == nil {
+		h.lease, h.id = h.m.attach(h)
+	}
+	granted, err := h.poll(ctx, &pb.SessionLocks{Session: h.id, Held: h.held(), Wanted: wanted}, wait)
+	switch {
+	case granted:
+		h.granted.Store(h.lease)
+	case err != nil:
+		h.publish() // withdraws the request, which may have been granted or recorded as waiting
+	case h.granted.Load() == nil:
+		h.detach()
+	}
+	return granted, err
+}
+
+func (h *Holder) poll(ctx context.Context, request *pb.SessionLocks, wait *Wait) (bool, error) {
+	var timeout <-chan time.Time
+	for interval := minPoll; ; interval = min(2*interval, maxPoll) {
+		released := h.m.nextRelease()
+		outcome, index, err := h.m.update(ctx, h.lease, request, wait != nil)
+		if err == nil && outcome == pb.LockOutcome_LOCK_GRANTED {
+			// The session must see everything that the previous holder committed.
+			if err = h.m.cfg.AwaitIndex(ctx, index); err == nil {
+				return true, nil
+			}
+		}
+		switch {
+		case err != nil:
+			return false, requestError(ctx, err)
+		case outcome == pb.LockOutcome_LOCK_DEADLOCK:
+			return false, sqlerr.New(deadlockDetected, "deadlock detected")
+		case wait == nil:
+			return false, nil
+		}
+		if interval == minPoll {
+			if wait.Timeout > 0 {
+				timeout = time.After(wait.Timeout)
+			}
+			if wait.Begin != nil {
+				wait.Begin()
+			}
+		}
+		select {
+		case <-time.After(interval):
+		case <-released:
+		case <-timeout:
+			return false, sqlerr.New(NotAvailable, "canceling statement due to lock timeout")
+		case <-ctx.Done():
+			return false, context.Cause(ctx)
+		}
+	}
+}
+
+// requestError gives the failure of a lock request its SQLSTATE.
+func requestError(ctx context.Context, err error) error {
+	switch {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case errors.Is(err, api.ErrConflict), errors.Is(err, api.ErrNotFound):
+		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update: %w", err).
+			WithHint("The transaction might succeed if retried.")
+	}
+	return sqlerr.New(sqlerr.CannotConnectNow, "could not obtain lock: %w", err)
+}

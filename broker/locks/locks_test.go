@@ -1,0 +1,184 @@
+package locks
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// cluster runs the controllers' state machine for several brokers.
+type cluster struct {
+	t  *testing.T
+	mu sync.Mutex
+	st *state.State
+}
+
+type broker struct {
+	*Manager
+	partitioned atomic.Bool
+	// dropResponse makes the next command succeed without the broker learning of it.
+	dropResponse atomic.Bool
+}
+
+func (c *cluster) newBroker(instance string) *broker {
+	b := &broker{}
+	b.Manager = NewManager(Config{
+		Instance:   instance,
+		AwaitIndex: func(context.Context, uint64) error { return nil },
+		Propose: func(_ context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+			if b.partitioned.Load() {
+				return nil, api.ErrUnavailable
+			}
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			cmd.TimeMicros = time.Now().UnixMicro()
+			state.SetVersion(cmd, state.CommandVersion)
+			var res *state.Result
+			c.st, res = c.st.Apply(c.st.Index+1, cmd)
+			if b.dropResponse.Swap(false) {
+				return nil, api.ErrUnavailable
+			}
+			return &pb.ApplyResponse{Index: res.Index, Result: res.Answer}, res.Err()
+		},
+	})
+	c.t.Cleanup(b.Close)
+	return b
+}
+
+// reload replaces the state with its snapshot, as a new leader may.
+func (c *cluster) reload() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var buf bytes.Buffer
+	_, err := c.st.WriteTo(&buf)
+	if err == nil {
+		c.st, err = state.Read(&buf)
+	}
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (b *broker) newSession() *Holder { return b.NewHolder(func() {}) }
+
+func tryLock(t *testing.T, h *Holder, key int64, want bool) {
+	t.Helper()
+	if got, err := h.LockAdvisory(t.Context(), Advisory{Key: key}, false, nil); got != want || err != nil {
+		t.Fatalf("try lock %d: %v, %v; want %v", key, got, err, want)
+	}
+}
+
+// advance moves the virtual clock.
+func advance(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
+func TestLocksSurviveFailover(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &cluster{t: t, st: state.New()}
+		one, two := c.newBroker("one"), c.newBroker("two")
+		a, b := one.NewHolder(func() { t.Error("the session was terminated") }), two.newSession()
+		tryLock(t, a, 1, true)
+		tryLock(t, b, 1, false)
+		one.partitioned.Store(true)
+		advance(8 * time.Second)
+		c.reload()
+		tryLock(t, b, 1, false)
+		one.partitioned.Store(false)
+		advance(2 * api.LockLeaseTime)
+		tryLock(t, b, 1, false)
+		a.Close()
+		tryLock(t, b, 1, true)
+	})
+}
+
+func TestHolderIsTerminatedBeforeItsLeaseExpires(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &cluster{t: t, st: state.New()}
+		one, two := c.newBroker("one"), c.newBroker("two")
+		var terminated atomic.Bool
+		a := one.NewHolder(func() { terminated.Store(true) })
+		tryLock(t, a, 1, true)
+		one.partitioned.Store(true)
+		if _, err := two.newSession().LockAdvisory(t.Context(), Advisory{Key: 1}, false, &Wait{}); err != nil {
+			t.Fatal(err)
+		}
+		if !terminated.Load() || !errors.Is(a.Check(), ErrLost) {
+			t.Errorf("old holder: terminated %v, check %v", terminated.Load(), a.Check())
+		}
+		one.partitioned.Store(false)
+		tryLock(t, one.newSession(), 2, true)
+	})
+}
+
+func TestRestartReleasesLocks(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &cluster{t: t, st: state.New()}
+		old := c.newBroker("one")
+		tryLock(t, old.newSession(), 1, true)
+		old.partitioned.Store(true)
+		advance(time.Second)
+		tryLock(t, c.newBroker("one").newSession(), 1, true)
+	})
+}
+
+func TestFailedCommandsLeakNoLocks(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &cluster{t: t, st: state.New()}
+		one, two := c.newBroker("one"), c.newBroker("two")
+		a, b := one.newSession(), two.newSession()
+		one.dropResponse.Store(true)
+		if _, err := a.LockAdvisory(t.Context(), Advisory{Key: 1}, false, nil); sqlerr.Code(err) != sqlerr.CannotConnectNow {
+			t.Fatalf("lost response: %v", err)
+		}
+		tryLock(t, b, 1, true)
+
+		tryLock(t, a, 2, true)
+		tryLock(t, a, 3, true)
+		for _, key := range []int64{2, 3} { // with another lock remaining, then without
+			one.partitioned.Store(true)
+			a.Unlock(Advisory{Key: key})
+			one.partitioned.Store(false)
+			advance(2 * renewInterval)
+			tryLock(t, b, key, true)
+		}
+	})
+}
+
+func TestWaiting(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := &cluster{t: t, st: state.New()}
+		a, b := c.newBroker("one").newSession(), c.newBroker("two").newSession()
+		lock := func(h *Holder, key int64, timeout time.Duration) error {
+			_, err := h.LockAdvisory(t.Context(), Advisory{Key: key}, false, &Wait{Timeout: timeout})
+			return err
+		}
+		tryLock(t, a, 1, true)
+		tryLock(t, b, 2, true)
+		if err := lock(b, 1, time.Second); sqlerr.Code(err) != NotAvailable {
+			t.Fatalf("timeout: %v", err)
+		}
+		done := make(chan error)
+		go func() { done <- lock(a, 2, 0) }() // no deadlock, because b has stopped waiting
+		synctest.Wait()
+		if err := lock(b, 1, 0); sqlerr.Code(err) != deadlockDetected {
+			t.Errorf("deadlock: %v", err)
+		}
+		b.UnlockAll()
+		if err := <-done; err != nil {
+			t.Error(err)
+		}
+	})
+}

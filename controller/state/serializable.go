@@ -1,0 +1,45 @@
+package state
+
+import (
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// validateReads fails unless every table that a serializable transaction read is unchanged. The
+// transaction's writes follow in the same log entry, so the transaction is equivalent to one that
+// ran entirely at that entry. Comparing whole tables also detects phantoms.
+func (t *tx) validateReads(c *pb.ValidateReads) error {
+	for _, read := range c.Tables {
+		tab := t.Table(read.TableId)
+		switch {
+		case tab == nil:
+			return conflict("a table that the transaction read has been dropped")
+		case t.streamOnly(tab):
+			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction that writes cannot read stream table %s", tab.Name)
+		case t.changedSince(read):
+			return conflict("table %s has changed since the transaction read it", tab.Name)
+		}
+	}
+	return nil
+}
+
+// changedSince reports whether the rows of a table may differ from the version that was read. A
+// merge counts as a change, because it retires segments just as TRUNCATE does. A seal does not.
+func (s *State) changedSince(read *pb.TableRead) bool {
+	lastCommit, _ := s.touched.get(tableKey(read.TableId))
+	if s.written(read.TableId) != read.Written || lastCommit > read.Commit || s.History(read.TableId).GetFromIndex() > read.Index {
+		return true
+	}
+	for seg := range s.TableSegments(read.TableId) {
+		// Rows that SQL inserted were counted above, so a new segment for them is no change.
+		loaded := seg.Load != 0 || seg.Partition != api.WritePartition
+		added := loaded && !seg.Staged && seg.VisibleIndex > read.Index
+		deleted := len(seg.Dead) > 0 && seg.Dead[len(seg.Dead)-1].Index > read.Index
+		if added || deleted || seg.RetiredIndex > read.Index {
+			return true
+		}
+	}
+	return false
+}

@@ -26,6 +26,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/broker/httpapi"
+	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/pgwire"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/broker/session"
@@ -87,6 +88,7 @@ type Broker struct {
 	engine   *session.Engine
 	scatter  *scatter.Scatter
 	writer   *write.Writer
+	locks    *locks.Manager
 	pg       *pgwire.Server
 	peers    pgwire.Peers
 	gate     *auth.Gate
@@ -125,13 +127,14 @@ func New(cfg Config) *Broker {
 	src := &source{b: b, servers: cfg.Servers, seen: observer{status: cfg.Controller.Status,
 		instances: func() iter.Seq[string] { return maps.Keys(b.view.State().Instances) }}}
 	b.writer = write.New(b.view, cfg.Controller, cfg.Servers, cfg.Logger)
+	b.locks = locks.NewManager(locks.Config{Instance: cfg.Instance.Id, Propose: cfg.Controller.Propose, AwaitIndex: b.awaitIndex})
 	b.recorder = b.newRecorder()
 	b.budgets = &resource.Budgets{Brokers: func() int { return int(b.brokers.Load()) }, Now: time.Now}
 	cat := catalog.New(src)
 	b.engine = session.New(session.Config{
 		Writer: &boundedWriter{Writer: b.writer, view: b.view, rights: cat.Access}, TableAt: b.scatter.TableAt,
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
-		Definer: &definer{src: src}, Files: cfg.Files,
+		Definer: &definer{src: src}, Files: cfg.Files, Locks: b.locks,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets,
 		Rules: func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.cancelElsewhere, CatchUp: b.catchUp,
@@ -230,6 +233,7 @@ func (b *Broker) Drain(ctx context.Context) {
 func (b *Broker) Close() error {
 	b.pg.Close()
 	b.queries.Close()
+	b.locks.Close()
 	b.recorder.Close()
 	b.cancel()
 	b.wg.Wait()

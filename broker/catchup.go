@@ -47,6 +47,14 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 	return nil
 }
 
+// awaitIndex waits until this broker's state includes a log index.
+func (b *Broker) awaitIndex(ctx context.Context, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	defer cancel()
+	_, err := b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
+	return err
+}
+
 // alone tells whether the cluster has no other broker: what SQL commits comes from here then.
 func (b *Broker) alone() bool {
 	for id, in := range b.view.State().Instances {

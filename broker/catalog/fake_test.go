@@ -146,7 +146,13 @@ func (f *fakeSource) IngestionErrors(context.Context) ([]IngestionError, error) 
 }
 
 // fakeSession is a session over a catalog, as the broker makes one.
-type fakeSession struct{ c *Catalog }
+type fakeSession struct {
+	fn.AdvisoryLocker
+	c *Catalog
+}
+
+func (fakeSession) KnownSince(uint32) (uint64, int64)         { return 0, 0 }
+func (fakeSession) ErasuresSinceTag(string) ([]uint64, error) { return nil, nil }
 
 var _ fn.Session = fakeSession{}
 var _ fn.Describer = fakeSession{}
@@ -201,7 +207,7 @@ func (s fakeSession) DatabaseBytes() int64           { return s.c.DatabaseBytes(
 
 // query runs a statement over the catalog and prints its rows, cells divided by |.
 func query(c *Catalog, text string) ([]string, error) {
-	ctx := &fn.Context{Context: context.Background(), NowMicros: now.UnixMicro(), User: "admin", Session: fakeSession{c}}
+	ctx := &fn.Context{Context: context.Background(), NowMicros: now.UnixMicro(), User: "admin", Session: fakeSession{c: c}}
 	stmts, err := sql.Parse(text, false)
 	if err != nil {
 		return nil, err

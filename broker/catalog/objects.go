@@ -294,7 +294,7 @@ func (c *Catalog) queryOf(e *entry) (*plan.Relation, error) {
 	return &plan.Relation{View: v, OID: e.oid, RowType: e.rowTypeOID()}, nil
 }
 
-// Functions implements plan.FunctionCatalog.
+// Functions implements plan.Catalog.
 func (c *Catalog) Functions(schemaName, name string) []*plan.Function {
 	var out []*plan.Function
 	for _, o := range c.snapshot().functions[strings.ToLower(name)] {
@@ -359,8 +359,6 @@ type definedCatalog struct {
 	refs []Ref
 }
 
-var _ plan.FunctionCatalog = (*definedCatalog)(nil)
-
 // Relation implements plan.Catalog.
 func (d *definedCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	for _, r := range d.refs {
@@ -423,7 +421,7 @@ func (r *Ref) columnsOf(now *schema.Schema) []plan.KnownColumn {
 // RelationNames implements plan.Catalog.
 func (d *definedCatalog) RelationNames() []string { return nil }
 
-// Functions implements plan.FunctionCatalog.
+// Functions implements plan.Catalog.
 func (d *definedCatalog) Functions(schemaName, name string) []*plan.Function {
 	var out []*plan.Function
 	s := d.c.snapshot()

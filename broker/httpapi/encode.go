@@ -56,6 +56,9 @@ func (r *response) appendTo(dst []byte) []byte {
 	if r.MoreRows {
 		dst = append(dst, `,"moreRows":true`...)
 	}
+	if r.Writes {
+		dst = append(dst, `,"writes":true`...)
+	}
 	if r.cursorPage != nil {
 		page, _ := json.Marshal(r.cursorPage) // numbers and a text: it cannot fail
 		return append(append(dst, ','), page[1:]...)

@@ -259,7 +259,7 @@ func (h *Handler) open(r *http.Request, limit int64) (*session.Session, error) {
 	}
 	return h.cfg.Engine.Open(session.Options{
 		User: h.cfg.User(r), Principal: auth.PrincipalOf(r.Context()), Reader: h.reader(r), Database: h.cfg.Database, Remote: r.RemoteAddr,
-		Dialect: fn.Pinot, DefaultLimit: limit, ReadsOnly: r.Header.Get(api.ReadsOnlyHeader) != "",
+		Dialect: fn.Pinot, DefaultLimit: limit, SingleRequest: true, ReadsOnly: r.Header.Get(api.ReadsOnlyHeader) != "",
 		Params: map[string]string{"application_name": r.UserAgent()},
 	})
 }
@@ -274,20 +274,34 @@ func (h *Handler) statements(ctx context.Context, r *http.Request, s *session.Se
 		return failure(errorSQLParsing, "the statement is empty"), nil
 	}
 	stmts = sql.WithOptionsBehind(stmts)
+	if err := session.CheckRequest(stmts); err != nil {
+		return nil, err
+	}
 	var resp *response
 	for i := range stmts {
+		s.BeginImplicit(&stmts[i], scopeOf(stmts))
 		p, params, err := h.prepare(ctx, s, a, &stmts[i], req.Parameters)
 		if err != nil {
 			return nil, err
 		}
 		if i == len(stmts)-1 && a.cursor {
-			return h.keep(ctx, r, s, a, p, params)
+			resp, err = h.keep(ctx, r, s, a, p, params)
+		} else {
+			resp, err = h.statement(ctx, s, p, params)
 		}
-		if resp, err = h.statement(ctx, s, p, params); err != nil {
+		if err != nil {
 			return nil, err
 		}
 	}
-	return resp, nil
+	return resp, s.CommitImplicit(ctx)
+}
+
+// scopeOf returns the scope of a request's implicit transaction.
+func scopeOf(stmts []session.Statement) session.Scope {
+	if len(stmts) > 1 {
+		return session.ScriptScope
+	}
+	return session.StatementScope
 }
 
 // begin runs a statement whose rows are streamed up to its first rows.

@@ -19,7 +19,8 @@ import (
 // each further one is the array of a row's values, and the last is Pinot's response without
 // its table. An error after the first rows stands there, among the exceptions. With the
 // parameter rows=n no more rows come, and "moreRows" says that there were others; with
-// statement=hidden errors do not quote the statement.
+// statement=hidden errors do not quote the statement. "writes" says that the request may have
+// changed something, so the client must not repeat it automatically.
 const linesType = "application/vnd.alluvium.rows"
 
 // rowLines writes the rows of such an answer.
@@ -63,7 +64,7 @@ func (l *rowLines) flush() error {
 
 // sendLines answers with a result in this form. The error is one before the first row, or
 // means that the client is gone.
-func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql string, most int64) error {
+func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql string, most int64, writes bool, commit func() error) error {
 	b, err := res.Next()
 	if err != nil {
 		return err
@@ -86,7 +87,11 @@ func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql 
 	if err == nil && all {
 		err = res.Finish()
 	}
+	if err == nil {
+		err = commit()
+	}
 	resp := newResponse(res.QueryID())
+	resp.Writes = writes
 	resp.addStats(res.Stats())
 	if err != nil {
 		f := failed(withCaret(err, sql))

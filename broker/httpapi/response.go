@@ -47,6 +47,7 @@ type response struct {
 	Warnings                      []string    `json:"warnings,omitempty"`
 	Command                       string      `json:"command,omitempty"`  // as in PostgreSQL: INSERT 0 3
 	MoreRows                      bool        `json:"moreRows,omitempty"` // than were asked for
+	Writes                        bool        `json:"writes,omitempty"`   // the request may have changed something
 	*cursorPage                               // of an answer that is kept
 }
 

@@ -271,18 +271,26 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 		return sqlerr.New(sqlerr.SyntaxError, "the statement is empty")
 	}
 	stmts = sql.WithOptionsBehind(stmts)
+	if err := session.CheckRequest(stmts); err != nil {
+		return err
+	}
 	for i := range stmts {
+		s.BeginImplicit(&stmts[i], scopeOf(stmts))
 		res, err := h.begin(ctx, s, &a, &stmts[i], req.Parameters)
 		if err != nil {
 			return err
+		}
+		commit := func() error {
+			res.Close()
+			return s.CommitImplicit(ctx)
 		}
 		switch {
 		case i < len(stmts)-1:
 			err = drain(res)
 		case f.mediaType == linesType:
-			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.most)
+			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.most, !plan.StatementsReadOnly(stmts), commit)
 		default:
-			err = f.send(out, res, a.warnings)
+			err = f.send(out, res, a.warnings, commit)
 		}
 		res.Close()
 		if err != nil {
@@ -300,8 +308,9 @@ func drain(res *session.Result) error {
 	}
 }
 
-// send streams the rows of a result. The first are there before the answer begins.
-func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string) error {
+// send streams the rows of a result. The first are there before the answer begins. The
+// response is only completed if commit succeeds.
+func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string, commit func() error) error {
 	first, err := res.Next()
 	if err != nil {
 		return err
@@ -335,6 +344,9 @@ func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string) 
 	}
 	if st := res.Stats(); st.Snapshot != nil { // known only now: it comes behind the rows
 		h.Set(http.TrailerPrefix+"Alluvium-Snapshot", st.Snapshot.String())
+	}
+	if err := commit(); err != nil {
+		return err
 	}
 	return w.end()
 }

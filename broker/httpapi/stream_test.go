@@ -142,7 +142,7 @@ func TestRowLines(t *testing.T) {
 	f(linesType, "SELECT id, id FROM events WHERE id < 3 ORDER BY id", two, []string{"[1,1]", "[2,2]"}, end{2, false, "SELECT 2", nil})
 	f(linesType+"; rows=2", "SELECT id, id FROM events WHERE id < 3 ORDER BY id", two, []string{"[1,1]", "[2,2]"}, end{2, false, "SELECT 2", nil})
 	f(linesType+"; rows=1", "SELECT id, id FROM events WHERE id < 3 ORDER BY id", two, []string{"[1,1]"}, end{1, true, "SELECT 1", nil})
-	f(linesType, "SET timezone = 'UTC'", `{"requestId":""}`, nil, end{0, false, "SET", nil})
+	f(linesType, "CHECKPOINT", `{"requestId":""}`, nil, end{0, false, "CHECKPOINT", nil})
 	const failing = "SELECT CAST(CASE WHEN g = 90000 THEN 'x' ELSE '1' END AS int) FROM generate_series(1, 100000) g"
 	late := accept(t, h, linesType+"; rows=99999", map[string]any{"sql": failing}).Body.String()
 	if last := late[strings.LastIndex(strings.TrimSpace(late), "\n")+1:]; !strings.Contains(last, "22P02") {

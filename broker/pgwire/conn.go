@@ -388,13 +388,19 @@ func (c *conn) dispatch(msg pgproto3.FrontendMessage) error {
 	return protocolError("unexpected message %s", messageName(msg))
 }
 
-// ready ends a cycle: portals go with the transaction that they belong to.
+// ready ends a cycle and its implicit transaction: portals go with the transaction that they belong to.
 func (c *conn) ready() error {
 	if c.session.TxStatus() != 'T' {
 		c.closeAllPortals()
 	}
 	if c.ctx.Err() != nil {
 		return errShutdown
+	}
+	if err := c.session.CommitImplicit(c.ctx); err != nil {
+		c.statementError(err, "")
+	}
+	for _, ps := range c.session.ParamChanges() { // settings that the end of a transaction restored
+		c.out.parameterStatus(ps.Name, ps.Value)
 	}
 	c.notifications()
 	c.session.Rest()

@@ -3,6 +3,7 @@ package pgwire
 import (
 	"github.com/jackc/pgproto3/v2"
 
+	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -119,6 +120,11 @@ func (c *conn) execute(m *pgproto3.Execute) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	scope := session.PipelineScope
+	if c.session.TxStatus() == 'I' && c.in.syncFollows() {
+		scope = session.StatementScope
+	}
+	c.session.BeginImplicit(po.prepared.Statement(), scope)
 	switch {
 	case po.name != "":
 		po.close()

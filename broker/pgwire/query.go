@@ -28,19 +28,20 @@ func (c *conn) simpleQuery(text string) {
 		c.out.send(&pgproto3.EmptyQueryResponse{})
 		return
 	}
+	scope := session.StatementScope
 	if len(stmts) > 1 {
-		c.session.Together(true)
-		defer c.session.Together(false)
+		scope = session.ScriptScope
 	}
 	for i := range stmts {
-		if err := c.simpleStatement(&stmts[i]); err != nil {
+		c.session.BeginImplicit(&stmts[i], scope)
+		if err := c.simpleStatement(&stmts[i], i == len(stmts)-1); err != nil {
 			c.statementError(err, text)
 			return
 		}
 	}
 }
 
-func (c *conn) simpleStatement(stmt *session.Statement) error {
+func (c *conn) simpleStatement(stmt *session.Statement, last bool) error {
 	p, err := c.session.Prepare(c.ctx, stmt, nil)
 	if err != nil {
 		return err
@@ -48,7 +49,7 @@ func (c *conn) simpleStatement(stmt *session.Statement) error {
 	if len(p.ParamTypes) > 0 {
 		return sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
-	po := &portal{prepared: p}
+	po := &portal{prepared: p, commits: last}
 	if err := c.start(po, false); err != nil {
 		return err
 	}
@@ -80,6 +81,9 @@ type portal struct {
 	batch *column.Batch
 	next  int
 	done  bool
+	// commits is true for the last statement of a Query message. The implicit transaction commits
+	// before CommandComplete is sent, so that the client gets either the tag or an error.
+	commits bool
 }
 
 func (p *portal) close() {
@@ -169,10 +173,15 @@ func (c *conn) complete(p *portal, n int) error {
 		return err
 	}
 	c.notices(p.result)
+	p.result.Close()
+	if p.commits {
+		if err := c.session.CommitImplicit(c.ctx); err != nil {
+			return err
+		}
+	}
 	for _, ps := range p.result.ParamChanges() {
 		c.out.parameterStatus(ps.Name, ps.Value)
 	}
-	p.result.Close()
 	if p.result.Empty() {
 		c.out.send(&pgproto3.EmptyQueryResponse{})
 		return nil

@@ -2,6 +2,7 @@ package pgwire
 
 import (
 	"bufio"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -46,6 +47,31 @@ func (b *boundedReader) Next(n int) ([]byte, error) {
 	}
 	_, err := io.ReadFull(b.r, b.body[:n])
 	return b.body[:n], err
+}
+
+// syncFollows reports whether the next message is Sync, apart from Flush and Close messages. It
+// consumes nothing.
+//
+// It waits for the next message, which is safe because a client cannot expect a response before it
+// sends Sync or Flush. After a Flush, it only inspects what has already arrived.
+func (b *boundedReader) syncFollows() bool {
+	const headerSize = 5
+	flushed := false
+	for at := 0; ; {
+		if flushed && at+headerSize > b.r.Buffered() {
+			return false
+		}
+		data, err := b.r.Peek(at + headerSize)
+		if err != nil {
+			return false
+		}
+		kind, size := data[at], int(binary.BigEndian.Uint32(data[at+1:]))
+		if kind != 'H' && kind != 'C' || size > b.r.Size() {
+			return kind == 'S'
+		}
+		flushed = flushed || kind == 'H'
+		at += 1 + size
+	}
 }
 
 // large reads a body that is not kept. Memory is taken as the bytes arrive, not

@@ -83,7 +83,7 @@ func TestServersFinishTheirGroups(t *testing.T) {
 				}
 				finished := 0
 				r := g.sc.NewRunner(session.LeafOptions{})
-				err := r.(rel.GroupLeaves).RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(_ *column.Batch, done bool) error {
+				err := r.RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(_ *column.Batch, done bool) error {
 					if done {
 						finished++
 					}
@@ -138,7 +138,7 @@ func TestServerShortOfMemoryGivesParts(t *testing.T) {
 		leaf := &plan.Leaf{Table: &schema.Table{ID: 1, Name: "t"}, Cols: []plan.LeafCol{{ID: 1, Name: "k", Type: schema.Int64}},
 			Aggregate: true, GroupBy: []plan.Expr{&plan.ColRef{Typ: schema.Int64, Name: "k"}}, Limit: -1}
 		got := map[string]bool{}
-		err := g.sc.NewRunner(session.LeafOptions{}).(rel.GroupLeaves).RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(b *column.Batch, done bool) error {
+		err := g.sc.NewRunner(session.LeafOptions{}).RunGroups(&fn.Context{Context: t.Context()}, leaf, &plan.Wanted{Limit: 5}, func(b *column.Batch, done bool) error {
 			got[string(b.Cols[0].Bytes(0))] = done
 			return nil
 		})

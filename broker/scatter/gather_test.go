@@ -63,7 +63,7 @@ func (g *rig) gather(ctx context.Context, o session.LeafOptions) (string, sessio
 	o.QueryID = "q"
 	r := g.sc.NewRunner(o)
 	var got []string
-	err := r.(rel.GatherLeaves).RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: n, Leaves: map[*plan.Leaf]*plan.Leaf{leaf: leaf}},
+	err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: n, Leaves: map[*plan.Leaf]*plan.Leaf{leaf: leaf}},
 		func(b *column.Batch) error {
 			for i := range b.N {
 				got = append(got, string(b.Cols[0].Bytes(i)))
@@ -200,7 +200,7 @@ func TestGatherOfNothing(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
 		r := g.sc.NewRunner(session.LeafOptions{QueryID: "q"})
-		err := r.(rel.GatherLeaves).RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: &plan.Gather{Input: join}, Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none}},
+		err := r.RunGather(&fn.Context{Context: ctx}, &rel.Gathering{Node: &plan.Gather{Input: join}, Leaves: map[*plan.Leaf]*plan.Leaf{all: all, &none: &none}},
 			func(*column.Batch) error { return errors.New("a row came") })
 		if err != nil {
 			t.Error(err)

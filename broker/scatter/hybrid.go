@@ -4,15 +4,12 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/api"
-	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
-
-var _ session.Explainer = (*runner)(nil)
 
 // halves returns what a leaf runs as. The time boundary is that of the query's state,
 // and so the same for all its leaves.
@@ -54,7 +51,7 @@ func halvesOf(leaf *plan.Leaf, snap *snapshot.Snapshot, err error) ([]*plan.Leaf
 	return []*plan.Leaf{leaf.On(leaf.Table)}, nil
 }
 
-// Explain implements session.Explainer.
+// Explain implements session.LeafRunner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if leaf.Offline == nil {
 		return nil

@@ -98,7 +98,7 @@ func TestHalvesAreAskedByOneBoundary(t *testing.T) {
 		f(r, "o1 r1", at50...)
 		g.change(boundaryAt(80))
 		f(r, "o1 r1", at50...) // another leaf of the same query
-		if st := r.Stats(); len(st.Leaves) != 1 || st.ServersQueried != 2 || len(r.(session.Explainer).Explain(g.leaf)) != 2 {
+		if st := r.Stats(); len(st.Leaves) != 1 || st.ServersQueried != 2 || len(r.Explain(g.leaf)) != 2 {
 			t.Errorf("stats %+v", st)
 		}
 		f(g.sc.NewRunner(session.LeafOptions{}), "o1 r1", "OFFLINE (at <= 80)", "REALTIME ((at > 80) OR (at IS NULL))")

@@ -174,7 +174,7 @@ func (r *runner) pinned() *clusterview.State {
 	})
 }
 
-// Repeats implements session.Repeater.
+// Repeats implements session.LeafRunner.
 func (r *runner) Repeats(tables []uint32) { r.repeated = tables }
 
 // Stats implements session.LeafRunner.
@@ -192,7 +192,7 @@ func (r *runner) Stats() session.LeafStats {
 	return out
 }
 
-// Rows implements session.Estimator.
+// Rows implements session.LeafRunner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	halves, err := r.halves(leaf)
 	if err != nil {
@@ -204,7 +204,7 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	return rows
 }
 
-// FragmentVersion implements session.Versioned.
+// FragmentVersion implements session.LeafRunner.
 func (r *runner) FragmentVersion(tables []uint32) uint32 {
 	version := plan.FragmentVersion
 	for _, instance := range r.s.router.Asked(r.pinned(), tables) {
@@ -231,7 +231,7 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 	return r.run(ctx, leaf, nil, func(b *column.Batch, _ bool) error { return emit(b) })
 }
 
-// RunGroups implements rel.GroupLeaves: a server that has all rows of groups finishes them.
+// RunGroups implements rel.Leaves: a server that has all rows of groups finishes them.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	return r.run(ctx, leaf, want, emit)
 }

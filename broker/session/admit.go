@@ -10,24 +10,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Estimator is a LeafRunner that knows how many rows a leaf will look at: those of
-// the segments that remain after pruning.
-type Estimator interface {
-	Rows(leaf *plan.Leaf) int64
-}
-
-// Explainer is a LeafRunner that knows more of a leaf than its plan says: how the time
-// boundary of a hybrid table divides it.
-type Explainer interface {
-	Explain(leaf *plan.Leaf) []string
-}
-
-// Versioned is a LeafRunner that knows which version of fragments all servers read that
-// tables are read from.
-type Versioned interface {
-	FragmentVersion(tables []uint32) uint32
-}
-
 // bound puts parameters into the plan of a statement. Where servers of an older release
 // are among the others, or the session does not want it, no leaf joins.
 func (s *Session) bound(r *Result, p *Prepared, params []column.Value) (plan.Node, error) {
@@ -43,18 +25,14 @@ func (s *Session) joined(r *Result, p *Prepared, params []column.Value) (plan.No
 	if err := s.watch(r, p.query); err != nil {
 		return nil, err
 	}
-	if x, ok := r.runner.(Repeater); ok && len(p.query.Repeated) > 0 {
-		x.Repeats(p.query.Repeated)
+	if len(p.query.Repeated) > 0 {
+		r.runner.Repeats(p.query.Repeated)
 	}
 	root, err := p.query.Bind(r.fnCtx, params)
 	if err != nil || len(p.query.JoinsInLeaves()) == 0 {
 		return root, err
 	}
-	version := plan.FragmentVersion
-	if v, ok := r.runner.(Versioned); ok {
-		version = v.FragmentVersion(p.query.JoinsInLeaves())
-	}
-	if s.settings.known().leafJoins && plan.LeavesJoin(version) {
+	if s.settings.known().leafJoins && plan.LeavesJoin(r.runner.FragmentVersion(p.query.JoinsInLeaves())) {
 		return root, nil
 	}
 	return plan.WithoutLeafJoins(root), nil
@@ -88,9 +66,7 @@ func (s *Session) bind(r *Result, p *Prepared, params []column.Value) (plan.Node
 // estimate returns how many rows the leaves below a node will look at.
 func (r *Result) estimate(n plan.Node) (rows int64) {
 	if leaf, ok := n.(*plan.Leaf); ok {
-		if e, ok := r.runner.(Estimator); ok {
-			rows = e.Rows(leaf)
-		}
+		rows = r.runner.Rows(leaf)
 	}
 	for _, in := range n.Inputs() {
 		rows += r.estimate(in)
@@ -100,6 +76,8 @@ func (r *Result) estimate(n plan.Node) (rows int64) {
 
 // enter takes a place among the running statements; one that runs several queries has one.
 func (r *Result) enter() (err error) {
+	r.query.slot.Lock()
+	defer r.query.slot.Unlock()
 	if r.leave != nil {
 		return nil
 	}
@@ -107,12 +85,19 @@ func (r *Result) enter() (err error) {
 	return err
 }
 
-// leaveGate gives the place to another statement.
-func (r *Result) leaveGate() {
-	if r.leave != nil {
-		r.leave()
-		r.leave = nil
+// leaveGate gives the place to another statement, and reports whether the statement had one.
+func (r *Result) leaveGate() bool {
+	if r.query == nil {
+		return false
 	}
+	r.query.slot.Lock()
+	defer r.query.slot.Unlock()
+	if r.leave == nil {
+		return false
+	}
+	r.leave()
+	r.leave = nil
+	return true
 }
 
 // payer returns to whom the statements of the session are charged. SET ROLE adds roles and takes none away: it is no

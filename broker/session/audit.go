@@ -83,7 +83,7 @@ func (s *Session) noteContext(e *audit.Entry, p *Prepared, params []column.Value
 	if p.copy != nil || e.Statement != p.stmt.Text[p.stmt.Offset:p.stmt.End] || len(params) > maxParameters || len(params) > 0 && s.eng.cfg.Audit.Policy().KeepsShapes() {
 		return
 	}
-	c := &audit.Context{Limit: s.opt.DefaultLimit, Defaults: s.pinot.Defaults, SingleStage: !s.pinot.Multistage, Settings: s.settings.forAnswers()}
+	c := &audit.Context{Limit: s.defaultLimit(), Defaults: s.pinot.Defaults, SingleStage: !s.pinot.Multistage, Settings: s.settings.forAnswers()}
 	size := 0
 	for _, v := range params {
 		x := audit.Parameter{Type: v.Type.String()}

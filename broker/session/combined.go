@@ -30,9 +30,9 @@ type withPart struct {
 	rows *column.Batch // that it gave in the execution at hand
 }
 
-// partsSchema is the schema of the relations with the rows of parts, whose names are their numbers. Only trees
-// that are made here name it.
-const partsSchema = "~with"
+// partPrefix and the number of a part name the relation with the part's rows. Only syntax trees
+// that are built here use such names.
+const partPrefix = "~with"
 
 // withOf returns where a statement keeps its WITH, nil for one that has none.
 func withOf(n *pg.Node) **pg.WithClause {
@@ -89,7 +89,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 			known = known[:len(known)-1]
 		}
 		known = append(known, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: &pg.CommonTableExpr{
-			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll(partsSchema, strconv.Itoa(len(c.parts)-1)), Location: cte.Location,
+			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll("", partPrefix+strconv.Itoa(len(c.parts)-1)), Location: cte.Location,
 		}}})
 	}
 	if err := c.add(ctx, s, p, "", last, known, with.Recursive, &types); err != nil {
@@ -203,27 +203,17 @@ func (c *combined) mayWrite(s *Session, t *schema.Table) error {
 	return nil
 }
 
-// partsCatalog knows the rows of parts beside what others know.
-type partsCatalog struct {
-	plan.Catalog
-	of *combined
-}
-
-// Relation implements plan.Catalog.
-func (c *partsCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	i, err := strconv.Atoi(name)
-	if schemaName != partsSchema || err != nil || i >= len(c.of.parts) {
-		return c.Catalog.Relation(ctx, schemaName, name, quoted)
-	}
-	x := c.of.parts[i]
-	if x.Columns == nil {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", x.name)
-	}
-	v := &plan.Virtual{Schema: partsSchema, Name: x.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return x.rows, nil }}
+// relation returns the rows of a part as a relation.
+func (x *withPart) relation() *plan.Relation {
+	v := &plan.Virtual{Schema: partPrefix, Name: x.name, Scan: func(*fn.Context, []int) (*column.Batch, error) { return x.rows, nil }}
 	for _, c := range x.Columns {
 		v.Cols = append(v.Cols, plan.OutCol{Name: c.Name, Type: c.Type})
 	}
-	return &plan.Relation{Virtual: v}, nil
+	r := &plan.Relation{Virtual: v}
+	if x.Columns == nil {
+		r.Refused = sqlerr.New(sqlerr.FeatureNotSupported, "WITH query %q does not have a RETURNING clause", x.name)
+	}
+	return r
 }
 
 // combine has names mean the rows of parts, until the function that it returns is called.
@@ -239,7 +229,11 @@ func (s *Session) names() plan.Catalog {
 	if s.combined == nil {
 		return all
 	}
-	return &partsCatalog{all, s.combined}
+	parts := map[string]*plan.Relation{}
+	for i, x := range s.combined.parts {
+		parts[partPrefix+strconv.Itoa(i)] = x.relation()
+	}
+	return plan.Overlay{Base: all, Relations: parts}
 }
 
 // write implements writing. Where others were faster, a statement outside of a block does all anew.

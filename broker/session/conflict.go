@@ -34,14 +34,6 @@ func (c *onConflict) known() uint64 {
 // excluded is the name of the rows that were to be inserted.
 const excluded = "excluded"
 
-// Relation implements plan.Catalog.
-func (c *besideCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	if schemaName == "" && name == c.virtual.Name {
-		return &plan.Relation{Virtual: c.virtual}, nil
-	}
-	return c.Catalog.Relation(ctx, schemaName, name, quoted)
-}
-
 // prepareConflict reads ON CONFLICT. It is nil where no row can have the key of another.
 func (s *Session) prepareConflict(ctx context.Context, p *Prepared, t *schema.Table, to *pg.RangeVar, c *pg.OnConflictClause) (*onConflict, error) {
 	keys, index, err := arbiters(t, c)

@@ -251,8 +251,8 @@ func (k *copyToIceberg) text(s *Session, shape *iceberg.Shape, by []iceberg.Part
 // commit finds the commit that made the state that is to be copied, and the table with the columns of then. It is
 // the latest one of the table up to the moment that was named; none if there is none yet.
 func (k *copyToIceberg) commit(s *Session, r *Result) (*iceberg.Snapshot, *schema.Table, error) {
-	log, ok := s.eng.cfg.Writer.(Chronicler)
-	if !ok {
+	log := s.eng.cfg.Writer
+	if log == nil {
 		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg at this server")
 	}
 	to := s.base()

@@ -187,6 +187,20 @@ func (s *Session) publishAll(ctx context.Context, t *Transaction) error {
 	if err := s.inform(t, cmds); err != nil {
 		return err
 	}
+	holder := s.locks.Load()
+	if err := holder.Check(); err != nil {
+		return err
+	}
+	if owner := holder.RowOwner(); owner != nil {
+		for _, c := range cmds {
+			if w := c.GetCommitWrites(); w != nil {
+				w.LockOwner = owner
+			}
+		}
+	}
+	if validation := s.readValidation(); validation != nil {
+		cmds = slices.Insert(cmds, 0, validation)
+	}
 	if len(cmds) > len(t.definitions()) {
 		err := s.eng.cfg.Writer.Publish(ctx, cmds)
 		if err == nil && slices.ContainsFunc(cmds, func(c *pb.Command) bool { return c.GetCommitWrites().GetInfo() != nil }) {

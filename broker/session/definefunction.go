@@ -184,7 +184,7 @@ type oneFunction struct {
 	f *plan.Function
 }
 
-// Functions implements plan.FunctionCatalog.
+// Functions implements plan.Catalog.
 func (c *oneFunction) Functions(string, string) []*plan.Function { return []*plan.Function{c.f} }
 
 // functionOf finds the function that DROP and COMMENT name.

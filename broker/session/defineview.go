@@ -33,8 +33,6 @@ func (c *recorder) lasting() error {
 	return sqlerr.Unsupported("a definition that reads the temporary relation " + c.own)
 }
 
-var _ plan.FunctionCatalog = (*recorder)(nil)
-
 // Relation implements plan.Catalog.
 func (c *recorder) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
 	rel, err := c.Catalog.Relation(ctx, schemaName, name, quoted)
@@ -63,13 +61,9 @@ func (c *recorder) Relation(ctx context.Context, schemaName, name string, quoted
 	return rel, nil
 }
 
-// Functions implements plan.FunctionCatalog.
+// Functions implements plan.Catalog.
 func (c *recorder) Functions(schemaName, name string) []*plan.Function {
-	users, ok := c.Catalog.(plan.FunctionCatalog)
-	if !ok {
-		return nil
-	}
-	list := users.Functions(schemaName, name)
+	list := c.Catalog.Functions(schemaName, name)
 	for _, f := range list {
 		ref := catalog.Ref{Schema: schemaName, Name: name, ID: catalog.ObjectID(f.OID)}
 		if !slices.ContainsFunc(c.refs, func(r catalog.Ref) bool { return r.ID == ref.ID }) {
@@ -96,7 +90,7 @@ func (s *Session) recorder() *recorder {
 
 // lookAt plans a query to learn its columns, in a catalog.
 func (s *Session) lookAt(ctx context.Context, stmt *sql.Statement, c plan.Catalog) (*plan.Query, error) {
-	return plan.Prepare(s.FnContext(ctx), stmt, plan.Options{Catalog: c, Dialect: fn.Postgres})
+	return s.compile(ctx, stmt, plan.Options{Catalog: c, Dialect: fn.Postgres})
 }
 
 // readSelect parses the text of a definition, which is one query.
@@ -163,7 +157,7 @@ type viewDefinition struct {
 
 // viewSource is the query of a view as a statement that can run, with the privileges of the view's owner, or for 0 the session's.
 func (s *Session) viewSource(ctx context.Context, stmt *sql.Statement, names plan.Catalog, view uint32) (*Prepared, error) {
-	q, err := plan.Prepare(s.FnContext(ctx), stmt, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: &guard{s, ctx, stmt, view}})
+	q, err := s.compile(ctx, stmt, plan.Options{Catalog: names, Dialect: fn.Postgres, Guard: &guard{s, ctx, stmt, view}})
 	if err != nil {
 		return nil, err
 	}

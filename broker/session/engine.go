@@ -18,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
+	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/audit"
@@ -26,7 +27,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
@@ -121,14 +121,18 @@ type LeafOptions struct {
 	Reading *snapshot.Reading
 }
 
-// Repeater is a LeafRunner that has all leaves of a table see the same rows, where it knows that
-// there are several.
-type Repeater interface{ Repeats(tables []uint32) }
-
 // LeafRunner runs the leaves of one query on servers and adds up what they did.
 type LeafRunner interface {
-	rel.Leaves
+	Exchanger
 	Stats() LeafStats
+	// Repeats names the tables that several leaves read. These leaves must see the same rows.
+	Repeats(tables []uint32)
+	// Rows estimates how many rows a leaf scans: those of the segments that remain after pruning.
+	Rows(leaf *plan.Leaf) int64
+	// Explain describes how the time boundary of a hybrid table divides a leaf.
+	Explain(leaf *plan.Leaf) []string
+	// FragmentVersion returns the newest fragment version that all servers of the tables support.
+	FragmentVersion(tables []uint32) uint32
 }
 
 // LeafStats is what the leaves of a query cost, over all servers.
@@ -167,6 +171,8 @@ type Config struct {
 	TableAt func(ctx *fn.Context, t *schema.Table, at plan.TimePoint) (*schema.Table, error)
 	// Writer takes what statements write; nil: there are no writes.
 	Writer Writer
+	// Locks takes advisory locks and row locks; nil: locks are not supported.
+	Locks *locks.Manager
 	// Files are those that COPY reads and writes beside the client's; nil: there are none.
 	Files Files
 	// CatchUp waits until this broker has applied the changes that were committed before the call.
@@ -284,6 +290,8 @@ type runningQuery struct {
 	text    string
 	start   time.Time
 	cancel  context.CancelCauseFunc
+	result  *Result    // nil while a long text is parsed or planned
+	slot    sync.Mutex // guards result.leave, which a lock wait changes from an operator's goroutine
 }
 
 // RunningQuery describes a statement in execution.
@@ -365,7 +373,6 @@ var (
 	_ fn.SessionObjects = sessionFuncs{}
 	_ fn.Describer      = sessionFuncs{}
 	_ fn.ObjectNames    = sessionFuncs{}
-	_ fn.Historian      = sessionFuncs{}
 )
 
 func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
@@ -381,6 +388,9 @@ func (f sessionFuncs) EndBackend(pid int32, session bool) bool {
 	return f.s.eng.CancelAnywhere(context.Background(), CancelRequest{PID: pid, Session: session, User: f.s.opt.User, All: f.s.rights().Can(access.Operate)})
 }
 func (f sessionFuncs) SetSetting(name, value string, local bool) error {
+	if tx := &f.s.tx; tx.kept == nil { // the statement is its own transaction; see endStatement
+		tx.before, tx.kept = f.s.settings.clone(), f.s.settings.clone()
+	}
 	return f.s.setFrom(name, value, local)
 }
 func (f sessionFuncs) LookupRegclass(name string) (uint32, bool) {

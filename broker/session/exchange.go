@@ -5,7 +5,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// Exchanger is a LeafRunner whose servers can send each other rows.
+// Exchanger is the part of LeafRunner that has servers send each other rows.
 type Exchanger interface {
 	rel.GatherLeaves
 	// Exchanging returns how many servers tables are read from, 0 if one of them is of a
@@ -27,8 +27,8 @@ func (s *Session) mayExchange(p *Prepared) bool {
 // answer will do, the broker does it: it knows what is missing.
 func (s *Session) exchanged(r *Result, root plan.Node) plan.Node {
 	k := s.settings.known()
-	e, ok := r.runner.(Exchanger)
-	if !ok || k.exchange == "off" || k.allowPartial {
+	e := r.runner
+	if k.exchange == "off" || k.allowPartial {
 		return root
 	}
 	always := k.exchange == "on"

@@ -37,6 +37,9 @@ func (s *Session) Execute(ctx context.Context, p *Prepared, params []column.Valu
 	if s.tx.failed && !endsFailedBlock(p.stmt.Node) {
 		return nil, inFailedBlock()
 	}
+	if err := s.locks.Load().Check(); err != nil {
+		return nil, err
+	}
 	err := s.shape(ctx, &p, params)
 	if err == nil {
 		r.prepared, r.columns = p, p.Columns
@@ -77,6 +80,9 @@ func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []colu
 	if err := s.auditBegin(r, p, params); err != nil {
 		return err
 	}
+	if s.opt.ReadsOnly && (p.writing != nil || p.define != nil) { // whatever the user's privileges
+		return errReadsOnly
+	}
 	if p.writing != nil {
 		return p.writing.write(ctx, s, r, p, params)
 	}
@@ -113,23 +119,25 @@ func (s *Session) runQuery(ctx context.Context, r *Result, p *Prepared, params [
 	if err := s.replan(ctx, p); err != nil {
 		return err
 	}
-	if err := s.stageLoose(ctx); err != nil {
-		return err
-	}
 	if p.constants != nil {
 		params = p.constants
 	}
+	if err := s.checkLockable(p); err != nil {
+		return err
+	}
 	s.arm(ctx, r, p.Text(), false)
+	if p.holding != nil {
+		if err := p.holding.look(s, r); err != nil {
+			return err
+		}
+	}
 	root, err := s.bind(r, p, params)
 	if err != nil {
 		return err
 	}
 	r.tag = "SELECT"
-	if p.holding != nil {
-		p.holding.look(s)
-	}
 	if r.rows, err = s.start(ctx, r, p, root, params); err == nil && p.holding != nil {
-		r.rows = &heldRows{r.rows, s, p.holding}
+		r.rows = &heldRows{r.rows, r, p.holding}
 	}
 	return err
 }
@@ -219,8 +227,9 @@ func (s *Session) limit(ctx context.Context, r *Result, text string) {
 	if timeout > 0 && r.paused {
 		r.turn, r.turnTime = time.AfterFunc(timeout, func() { cancel(errTimeout) }), timeout
 	}
+	s.tx.queried = s.tx.open
 	id := s.newID()
-	r.query = &runningQuery{id: id, session: s, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
+	r.query = &runningQuery{id: id, session: s, result: r, app: k.application, client: s.clientID, text: text, start: r.start, cancel: cancel}
 	s.eng.begin(r.query)
 	r.ctx, r.stop = dctx, stop
 	r.tab = s.openTab()
@@ -382,6 +391,7 @@ func (s *Session) discard(d *pg.DiscardStmt) (string, error) {
 		s.temps.close()
 		s.numbers.forget()
 		s.listen("", false)
+		s.locks.Load().UnlockAll()
 		return "DISCARD ALL", nil
 	case pg.DiscardMode_DISCARD_PLANS:
 		return "DISCARD PLANS", nil

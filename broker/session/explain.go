@@ -164,7 +164,7 @@ func (s *Session) runExplain(ctx context.Context, r *Result, p *Prepared, params
 	var extra plan.ExplainOptions
 	var tail []string
 	if p.explain.analyze {
-		if extra, tail, err = s.analyze(r, root); err != nil {
+		if extra, tail, err = s.analyze(r, p, root); err != nil {
 			return err
 		}
 	}
@@ -182,23 +182,19 @@ func (s *Session) explainedWith(r *Result, o *explainOptions, extra plan.Explain
 			extra.Statistics = func(uint32) plan.Statistics { return nil }
 		}
 	}
-	if e, ok := r.runner.(Exchanger); ok {
-		extra.NodeLines = func(n plan.Node) []string {
-			if g, ok := n.(*plan.Gather); ok {
-				return e.ExplainGather(g)
-			}
-			return nil
+	extra.NodeLines = func(n plan.Node) []string {
+		if g, ok := n.(*plan.Gather); ok {
+			return r.runner.ExplainGather(g)
 		}
+		return nil
 	}
-	if e, ok := r.runner.(Explainer); ok {
-		learnt := extra.LeafLines
-		extra.LeafLines = func(l *plan.Leaf) []string {
-			lines := slices.Concat(s.rollupsOf(r.ctx, l), s.vectorIndexesOf(r.ctx, l), e.Explain(l))
-			if learnt != nil {
-				lines = append(lines, learnt(l)...)
-			}
-			return lines
+	learnt := extra.LeafLines
+	extra.LeafLines = func(l *plan.Leaf) []string {
+		lines := slices.Concat(s.rollupsOf(r.ctx, l), s.vectorIndexesOf(r.ctx, l), r.runner.Explain(l))
+		if learnt != nil {
+			lines = append(lines, learnt(l)...)
 		}
+		return lines
 	}
 	return extra
 }
@@ -235,10 +231,10 @@ func (o *explainOptions) print(tree *plan.Explained, tail []string) ([]string, e
 }
 
 // analyze runs a plan to its end and returns the lines per leaf and at the end.
-func (s *Session) analyze(r *Result, root plan.Node) (plan.ExplainOptions, []string, error) {
+func (s *Session) analyze(r *Result, p *Prepared, root plan.Node) (plan.ExplainOptions, []string, error) {
 	start := s.eng.now()
 	var done actual
-	rows, err := rel.Run(r.fnCtx, root, rel.Env{Leaves: r.runner, OnDone: done.add, Spill: s.eng.cfg.Spill})
+	rows, err := s.runPlan(r, p, root, rel.Env{OnDone: done.add})
 	if err != nil {
 		return plan.ExplainOptions{}, nil, err
 	}

@@ -97,7 +97,7 @@ func (t *writeTree) of(p *Prepared) (*plan.Explained, error) {
 
 // nameWith names the rows of other parts of a statement as its WITH does.
 func nameWith(e *plan.Explained) {
-	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partsSchema+"."); ok {
+	if name, ok := strings.CutPrefix(e.Title, "Virtual Scan on "+partPrefix+"."); ok {
 		e.Title = "CTE Scan on " + name
 	}
 	for _, i := range e.Inputs {

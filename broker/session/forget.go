@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Forgetter is a Writer that has temporal tables forget.
+// Forgetter is the part of Writer that has temporal tables forget.
 type Forgetter interface {
 	// Horizons returns how far back a table knows its past, nil for all of it, and how far its RETAIN asks for
 	// now, nil if it asks for nothing.
@@ -38,8 +38,8 @@ type Forgetter interface {
 }
 
 func (s *Session) forgetter(what string) (Forgetter, error) {
-	f, ok := s.eng.cfg.Writer.(Forgetter)
-	if !ok {
+	f := s.eng.cfg.Writer
+	if f == nil {
 		return nil, sqlerr.Unsupported(what + " at this server")
 	}
 	return f, nil

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -10,35 +11,80 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-// SELECT … FOR UPDATE keeps nobody waiting. The rows that it reads in a transaction are held: COMMIT
-// tells the log which they are, and is refused if somebody has taken one of them away, by an
-// UPDATE or DELETE that was committed first. A transaction that writes nothing need not ask: it
-// was done when it read.
+// In a transaction, SELECT … FOR UPDATE locks each batch of rows before it returns the batch. A
+// competing FOR UPDATE waits, and the controllers reject a competing write with 40001.
+//
+// A lock names rows by their positions in a segment, which a merge changes. The commit therefore
+// also lists the rows, and fails if one of them is no longer where it was locked.
 
 // holding is what makes a query with a locking clause find out which rows it reads: behind its own
 // columns it has two for each table, with the segments and numbers of rows.
 type holding struct {
 	stmt   *Statement // with these columns
-	tables []*schema.Table
-	width  int      // columns without them
-	looked []uint32 // temporal tables
+	tables []lockedTable
+	width  int           // columns without them
+	looked []lockedTable // temporal tables
+	// unlockable describes a locked relation whose rows cannot be locked, "" if there is none.
+	unlockable string
 }
 
-// look notes that the open transaction counts on the temporal tables that a query is about to read: its
-// commit is refused if another one of them comes before it.
-func (h *holding) look(s *Session) {
+// lockedTable is a table with the strongest locking clause that applies to it.
+type lockedTable struct {
+	*schema.Table
+	mode   locks.RowMode
+	policy pg.LockWaitPolicy
+}
+
+// checkLockable rejects a query in a transaction block whose locking clauses would lock nothing.
+func (s *Session) checkLockable(p *Prepared) error {
+	switch {
+	case !s.inBlock():
+	case p.query.NestedLocking:
+		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE in a subquery of a SELECT").WithHint("Move the clause to the outermost query.")
+	case p.holding != nil && p.holding.unlockable != "":
+		return sqlerr.Unsupported("FOR UPDATE or FOR SHARE of " + p.holding.unlockable)
+	}
+	return nil
+}
+
+// look locks the temporal tables that a query is about to read. Their rows have no stable
+// positions, so each table is locked as a whole. The lock only excludes other locking clauses; a
+// write by another session makes this transaction's commit fail.
+func (h *holding) look(s *Session, r *Result) error {
 	if !s.tx.open {
-		return
+		return nil
 	}
-	for _, id := range h.looked {
-		s.tx.looked = append(s.tx.looked, Change{Table: id, Looked: true, Base: s.base()})
+	for _, t := range h.looked {
+		if err := s.lockRows(r, t, []locks.Rows{{Table: t.ID, Mode: t.mode}}); err != nil {
+			return err
+		}
+		s.tx.looked = append(s.tx.looked, Change{Table: t.ID, Looked: true, Base: s.base()})
 	}
+	return nil
+}
+
+// lockRows locks rows of one table until the transaction ends.
+func (s *Session) lockRows(r *Result, t lockedTable, rows []locks.Rows) error {
+	wait := t.policy != pg.LockWaitPolicy_LockWaitError && t.policy != pg.LockWaitPolicy_LockWaitSkip
+	granted, err := s.acquire(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) { return h.LockRows(r.ctx, rows, w) })
+	switch {
+	case err != nil || granted:
+		return err
+	case t.policy == pg.LockWaitPolicy_LockWaitError:
+		return sqlerr.New(locks.NotAvailable, "could not obtain lock on row in relation %q", nameIn(t.Name))
+	}
+	// LIMIT has already been applied, so skipping the row could return too few rows.
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: a row of relation %q is locked, and SKIP LOCKED cannot skip it", nameIn(t.Name)).
+		WithHint("The transaction might succeed if retried.")
 }
 
 // planHolding plans a query with a locking clause.
@@ -52,16 +98,18 @@ func (s *Session) planHolding(ctx context.Context, p *Prepared, stmt *Statement)
 	copySelect(own, stmt.Node.GetSelectStmt())
 	h := &holding{}
 	var more []*pg.Node
-	for _, r := range lockedTables(own) {
-		t, err := s.holdable(ctx, own, stmt, r)
+	for _, r := range lockedTables(own, h) {
+		table, err := s.holdable(ctx, own, stmt, r, h)
 		if err != nil {
 			return err
 		}
-		if t == nil {
+		if table == nil {
 			continue
 		}
+		t := lockedTable{Table: table}
+		t.mode, t.policy = lockingOf(own, r)
 		if t.Temporal() != nil { // whose rows do not go: it is held as a whole
-			h.looked = append(h.looked, t.ID)
+			h.looked = append(h.looked, t)
 			continue
 		}
 		name := r.Relname
@@ -89,8 +137,9 @@ func (s *Session) planHolding(ctx context.Context, p *Prepared, stmt *Statement)
 	return nil
 }
 
-// lockedTables returns the relations of a FROM clause that its locking clauses are about.
-func lockedTables(sel *pg.SelectStmt) (out []*pg.RangeVar) {
+// lockedTables returns the relations of a FROM clause that its locking clauses are about. It
+// notes in h if these include a subquery.
+func lockedTables(sel *pg.SelectStmt, h *holding) (out []*pg.RangeVar) {
 	named := map[string]bool{}
 	all := false
 	for _, n := range sel.LockingClause {
@@ -106,6 +155,9 @@ func lockedTables(sel *pg.SelectStmt) (out []*pg.RangeVar) {
 			visit(j.Larg)
 			visit(j.Rarg)
 		}
+		if q := n.GetRangeSubselect(); q != nil && (all || named[q.GetAlias().GetAliasname()]) && len(q.Subquery.GetSelectStmt().GetValuesLists()) == 0 {
+			h.unlockable = "a subquery"
+		}
 		r := n.GetRangeVar()
 		if r != nil && (all || named[r.Relname] && r.Alias == nil || named[r.GetAlias().GetAliasname()]) {
 			out = append(out, r)
@@ -117,30 +169,59 @@ func lockedTables(sel *pg.SelectStmt) (out []*pg.RangeVar) {
 	return out
 }
 
-// holdable returns the table that a relation is if SQL can change its rows, else nil.
-func (s *Session) holdable(ctx context.Context, sel *pg.SelectStmt, stmt *Statement, r *pg.RangeVar) (*schema.Table, error) {
+// lockingOf returns the strongest mode and wait policy among the locking clauses of a relation.
+func lockingOf(sel *pg.SelectStmt, r *pg.RangeVar) (mode locks.RowMode, policy pg.LockWaitPolicy) {
+	name := cmp.Or(r.GetAlias().GetAliasname(), r.Relname)
+	for _, n := range sel.LockingClause {
+		c := n.GetLockingClause()
+		if len(c.LockedRels) > 0 && !slices.ContainsFunc(c.LockedRels, func(n *pg.Node) bool { return n.GetRangeVar().GetRelname() == name }) {
+			continue
+		}
+		policy = max(policy, c.WaitPolicy)
+		switch c.Strength {
+		case pg.LockClauseStrength_LCS_FORUPDATE:
+			mode = locks.ForUpdate
+		case pg.LockClauseStrength_LCS_FORNOKEYUPDATE:
+			mode = max(mode, locks.ForNoKeyUpdate)
+		}
+	}
+	return mode, policy
+}
+
+// holdable returns the table that a relation is if its rows can be locked, else nil. It notes in h
+// if the relation would need a lock and cannot have one.
+func (s *Session) holdable(ctx context.Context, sel *pg.SelectStmt, stmt *Statement, r *pg.RangeVar, h *holding) (*schema.Table, error) {
 	for _, n := range sel.WithClause.GetCtes() {
 		if r.Schemaname == "" && n.GetCommonTableExpr().GetCtename() == r.Relname {
 			return nil, nil
 		}
 	}
-	ids := stmt.Idents(int(r.Location))
-	quoted := len(ids) == 0 || ids[len(ids)-1].Quoted
-	name := r.Relname
-	if len(ids) > 0 {
-		name = ids[len(ids)-1].Name
+	found, err := s.resolve(ctx, stmt, r)
+	switch {
+	case err != nil || found == nil || found.Virtual != nil:
+	case found.Table == nil || found.View != nil:
+		h.unlockable = "a view"
+	case found.Offline != nil || found.Table.Config.Replaces() || found.Table.Config.Consumes():
+		h.unlockable = "a stream table"
+	default:
+		return found.Table, nil
 	}
-	found, err := s.catalog().In(s.searchPath()).Relation(s.FnContext(ctx), r.Schemaname, name, quoted)
-	if err != nil || found == nil || found.Table == nil || found.View != nil || found.Offline != nil || found.Table.Config.Replaces() || found.Table.Config.Consumes() {
-		return nil, err
+	return nil, err
+}
+
+// resolve returns the relation that a name in a statement refers to, nil if there is none.
+func (s *Session) resolve(ctx context.Context, stmt *Statement, r *pg.RangeVar) (*plan.Relation, error) {
+	name, quoted := r.Relname, true
+	if ids := stmt.Idents(int(r.Location)); len(ids) > 0 {
+		name, quoted = ids[len(ids)-1].Name, ids[len(ids)-1].Quoted && s.dialect() != fn.Pinot
 	}
-	return found.Table, nil
+	return s.catalog().In(s.searchPath()).Relation(s.FnContext(ctx), r.Schemaname, name, quoted)
 }
 
 // heldRows are the rows of a query with a locking clause, without the columns that say which they are.
 type heldRows struct {
 	rel.Rows
-	s  *Session
+	r  *Result
 	of *holding
 }
 
@@ -151,11 +232,37 @@ func (h *heldRows) Next() (*column.Batch, error) {
 		return b, err
 	}
 	for i, t := range h.of.tables {
-		if h.s.tx.open {
-			h.s.tx.held.add(t.ID, b.Cols[h.of.width+2*i], b.Cols[h.of.width+2*i+1])
+		if err := h.lock(t, b.Cols[h.of.width+2*i], b.Cols[h.of.width+2*i+1]); err != nil {
+			return nil, err
 		}
 	}
 	return &column.Batch{N: b.N, Cols: b.Cols[:h.of.width:h.of.width]}, nil
+}
+
+// lock locks the rows of one table in a batch.
+func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
+	s := h.r.session
+	if !s.tx.open {
+		return nil
+	}
+	var batch heldOf
+	if batch.add(t.ID, segments, numbers); batch == nil {
+		return nil
+	}
+	var rows []locks.Rows
+	for segment, numbers := range batch[t.ID].of {
+		if !strings.HasPrefix(segment, api.PrivateSegment("")) { // other sessions cannot see these
+			rows = append(rows, locks.Rows{Table: t.ID, Segment: segment, Mode: t.mode, Numbers: numbers})
+		}
+	}
+	if len(rows) == 0 {
+		return nil
+	}
+	if err := s.lockRows(h.r, t, rows); err != nil {
+		return err
+	}
+	s.tx.held.merge(batch)
+	return nil
 }
 
 // heldOf are rows that a transaction counts on, by table.

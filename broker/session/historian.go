@@ -8,7 +8,7 @@ import (
 
 // KnownSince implements fn.Historian.
 func (f sessionFuncs) KnownSince(table uint32) (commit uint64, micros int64) {
-	if w, ok := f.s.eng.cfg.Writer.(Forgetter); ok {
+	if w := f.s.eng.cfg.Writer; w != nil {
 		return w.KnownSince(table)
 	}
 	return 0, 0

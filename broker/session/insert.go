@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -431,52 +430,6 @@ func (ins *insertion) once(s *Session, r *Result, params []column.Value) error {
 	}
 	r.tag = "INSERT 0 " + strconv.FormatInt(k.n, 10)
 	return nil
-}
-
-// within runs a query as a part of a statement, which goes on when the rows are closed.
-func (s *Session) within(r *Result, p *Prepared, params []column.Value) (rel.Rows, error) {
-	if err := s.stageLoose(r.ctx); err != nil { // the query may read them
-		return nil, err
-	}
-	return s.inside(r, p, params)
-}
-
-// each runs a query as a part of a statement and calls f with its rows.
-func (s *Session) each(r *Result, p *Prepared, params []column.Value, f func(*column.Batch) error) error {
-	rows, err := s.within(r, p, params)
-	if err != nil {
-		return err
-	}
-	defer rows.Close()
-	for {
-		b, err := rows.Next()
-		if err != nil || b == nil {
-			return err
-		}
-		if b.N == 0 {
-			continue
-		}
-		if err := f(b); err != nil {
-			return err
-		}
-	}
-}
-
-// inside is within for a query that does not read what the transaction has gathered.
-func (s *Session) inside(r *Result, p *Prepared, params []column.Value) (rel.Rows, error) {
-	root, err := s.bind(r, p, params)
-	if err != nil {
-		return nil, err
-	}
-	inner, ctx := *r, *r.fnCtx
-	inner.ctx, inner.stop = context.WithCancel(r.ctx)
-	ctx.Context = inner.ctx
-	inner.fnCtx = &ctx
-	rows, err := s.start(inner.ctx, &inner, p, root, params)
-	if err != nil {
-		inner.stop()
-	}
-	return rows, err
 }
 
 // takeQuery inserts the rows of a query.

@@ -1,8 +1,12 @@
 package session
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -34,6 +38,43 @@ func (s *Session) repeatable() bool {
 	}
 	level, _ := s.settings.get("transaction_isolation")
 	return level == "repeatable read" || level == "serializable"
+}
+
+// serializable reports whether the open transaction must validate its reads when it commits.
+func (s *Session) serializable() bool { return s.tx.open && s.settings.known().serializable }
+
+// tableVersion returns the current version of a table, for a read that bypasses the snapshot.
+func (s *Session) tableVersion(table uint32) *pb.TableRead {
+	return &pb.TableRead{TableId: table, Index: s.knows(), Written: s.written(table), Commit: s.head()}
+}
+
+// noteKeyRead adds a table to the read set because the transaction found a key in it. A key that
+// was not found needs no entry: the commit fails if another transaction has inserted it.
+func (s *Session) noteKeyRead(read *pb.TableRead) {
+	if !slices.ContainsFunc(s.tx.keyReads, func(r *pb.TableRead) bool { return r.TableId == read.TableId }) {
+		s.tx.keyReads = append(s.tx.keyReads, read)
+	}
+}
+
+// readValidation returns the command that validates the reads of a serializable transaction, or
+// nil if none is needed. A transaction that writes nothing needs none, because its snapshot is a
+// prefix of the log and every serializable writer takes effect at its own log entry.
+func (s *Session) readValidation() *pb.Command {
+	if !s.serializable() {
+		return nil
+	}
+	reads := slices.Clone(s.tx.keyReads)
+	if s.tx.reading != nil {
+		if snap := s.tx.reading.Snapshot(); snap != nil {
+			for _, t := range snap.Tables {
+				reads = append(reads, &pb.TableRead{TableId: t.ID, Index: t.Index, Written: t.EndsByPartition()[api.WritePartition], Commit: s.tx.head})
+			}
+		}
+	}
+	if len(reads) == 0 {
+		return nil
+	}
+	return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: &pb.ValidateReads{Tables: reads}}}
 }
 
 // importSnapshot carries out SET TRANSACTION SNAPSHOT.

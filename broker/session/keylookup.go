@@ -7,6 +7,7 @@ import (
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -28,10 +29,9 @@ type lookupOf struct {
 // wanted is the name of the keys in the query.
 const wanted = "wanted"
 
-// besideCatalog knows one more relation, by its name alone.
-type besideCatalog struct {
-	plan.Catalog
-	virtual *plan.Virtual
+// withVirtual returns a catalog that also finds a virtual relation by its unqualified name.
+func withVirtual(base plan.Catalog, v *plan.Virtual) plan.Catalog {
+	return plan.Overlay{Base: base, Relations: map[string]*plan.Relation{v.Name: {Virtual: v}}}
 }
 
 // maxLookups bounds the lookups that a session keeps.
@@ -65,11 +65,11 @@ func (s *Session) knownLookup(of lookupOf) *keyLookup {
 // keepLookup prepares the query of a lookup, in which v has the keys, and keeps it.
 func (s *Session) keepLookup(r *Result, of lookupOf, l *keyLookup, stmt *Statement, v *plan.Virtual) (*keyLookup, error) {
 	stmt.Unguarded = true
-	q, err := s.planIn(r.ctx, stmt, nil, true, &besideCatalog{s.catalog().In(s.searchPath()), v})
+	q, err := s.planIn(r.ctx, stmt, nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
 	if err != nil {
 		return nil, err
 	}
-	l.query = &Prepared{stmt: stmt, query: q, Columns: q.Columns, catalog: s.version()}
+	l.query = &Prepared{stmt: stmt, query: q, Columns: q.Columns, catalog: s.version(), keyLookup: true}
 	if len(s.lookups) >= maxLookups {
 		clear(s.lookups)
 	}
@@ -152,7 +152,14 @@ func (k *newKeys) findSeen(s *Session, r *Result, key *uniqueKey, gone *goneRows
 			return err
 		}
 	}
+	var version *pb.TableRead
+	if s.serializable() && s.temps.of(k.table) == nil {
+		version = s.tableVersion(k.table.ID)
+	}
 	found := func(segment []byte, row int64, place int) error {
+		if version != nil {
+			s.noteKeyRead(version)
+		}
 		if gone.has(segment, row) {
 			return nil
 		}
@@ -187,10 +194,7 @@ func (s *Session) lookWith(r *Result, l *keyLookup, values []*column.Vector, n i
 	}
 	l.keys = &column.Batch{N: n, Cols: append(slices.Clone(values), places)}
 	defer func() { l.keys = nil }()
-	if r.runner == nil {
-		r.runner = s.newRunner(r, false)
-	}
-	rows, err := s.inside(r, l.query, nil)
+	rows, err := s.within(r, l.query, nil)
 	if err != nil {
 		return err
 	}

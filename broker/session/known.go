@@ -20,6 +20,7 @@ type known struct {
 	memoryLimit                   int64         // memory_limit; 0 means none
 	allowPartial, leafJoins       bool
 	readOnly                      bool // transaction_read_only
+	serializable                  bool // transaction_isolation
 	keepSubqueries                bool
 	exchange                      string           // auto, on or off
 	consistency                   string           // read_consistency
@@ -46,6 +47,8 @@ func (s *settings) known() *known {
 			styles: s.styles(), servers: s.forServers(), readOnly: s.bool("transaction_read_only"), allRows: !s.bool("row_security"),
 		}
 		k.application, _ = s.get("application_name")
+		level, _ := s.get("transaction_isolation")
+		k.serializable = level == "serializable"
 		k.zone, _ = s.get("timezone")
 		k.exchange, _ = s.get("exchange")
 		k.consistency, _ = s.get("read_consistency")

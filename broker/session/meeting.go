@@ -168,7 +168,7 @@ func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same b
 		return err
 	}
 	list[0].Unguarded = true
-	q, err := s.planIn(r.ctx, &list[0], nil, true, &besideCatalog{s.catalog().In(s.searchPath()), v})
+	q, err := s.planIn(r.ctx, &list[0], nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
 	if err != nil {
 		return err
 	}

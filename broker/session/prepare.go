@@ -27,7 +27,8 @@ type Prepared struct {
 	// Columns describes the rows; nil for statements that return none.
 	Columns    []plan.OutCol
 	ParamTypes []schema.Type
-	query      *plan.Query // SELECT and EXPLAIN
+	query      *plan.Query  // SELECT and EXPLAIN
+	names      plan.Catalog // that query was planned in, if it is not the session's
 	explain    *explainOptions
 	define     definition // of a statement that changes definitions, else nil
 	catalog    uint64     // version that query was planned against
@@ -45,6 +46,8 @@ type Prepared struct {
 	copy     *CopyOptions
 	storedAt time.Time
 	fromSQL  bool // it was stored by PREPARE
+	// keyLookup is true for a query that need not see the write buffer; see runPlan.
+	keyLookup bool
 	// secretive tells that it writes to a table of which the session does not see everything: errors must not show rows.
 	secretive bool
 }
@@ -59,6 +62,9 @@ func (p *Prepared) Text() string {
 	}
 	return p.stmt.Text
 }
+
+// Statement returns the parsed statement, nil for an empty one.
+func (p *Prepared) Statement() *Statement { return p.stmt }
 
 // Shape returns the statement without its constants, by which its costs are known.
 func (p *Prepared) Shape() string {
@@ -243,7 +249,7 @@ func (s *Session) planKey(stmt *Statement, types []schema.Type) planKey {
 	}
 	return planKey{
 		text: stmt.Text[stmt.Offset:stmt.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
-		limit: s.opt.DefaultLimit, catalog: version, rights: rights, explaining: s.explaining, keepSubqueries: k.keepSubqueries,
+		limit: s.defaultLimit(), catalog: version, rights: rights, explaining: s.explaining, keepSubqueries: k.keepSubqueries,
 		past: k.past, pinot: s.pinot,
 	}
 }
@@ -260,9 +266,9 @@ func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Ty
 		return nil, err
 	}
 	defer done()
-	q, err := plan.Prepare(s.FnContext(ctx), stmt, plan.Options{
+	q, err := s.compile(ctx, stmt, plan.Options{
 		Catalog: names, Dialect: s.dialect(), SearchPath: s.searchPath(),
-		ParamTypes: types, DefaultLimit: s.opt.DefaultLimit, Statistics: s.eng.cfg.Statistics, KeepSubqueries: keepSubqueries,
+		ParamTypes: types, DefaultLimit: s.defaultLimit(), Statistics: s.eng.cfg.Statistics, KeepSubqueries: keepSubqueries,
 		SystemTime: s.settings.known().systemTime, TableAt: s.eng.cfg.TableAt, Pinot: s.pinot, Guard: s.guardOf(ctx, stmt),
 	})
 	s.eng.metrics.plan.Observe(s.eng.now().Sub(start).Seconds())

@@ -238,7 +238,7 @@ func (r *Result) notice(severity, code, message string) {
 
 // ParamChanges returns reported settings that the statement changed, once.
 func (r *Result) ParamChanges() []ParamStatus {
-	ch := r.session.takeChanges()
+	ch := r.session.ParamChanges()
 	if r.stats == nil {
 		return ch
 	}

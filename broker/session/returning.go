@@ -8,9 +8,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
-	"github.com/alluviumdb/alluvium/query/rel"
 )
 
 // returning is a RETURNING clause: a query over the rows that the statement wrote, which the
@@ -20,39 +20,35 @@ type returning struct {
 	rows  *column.Batch // of the execution at hand
 }
 
-// writtenCatalog resolves the first mention of a table to the rows that were written. What a
-// subquery of RETURNING reads is the table.
-type writtenCatalog struct {
-	plan.Catalog
-	table *schema.Table
-	rel   *plan.Relation
-}
-
-// Relation implements plan.Catalog.
-func (c *writtenCatalog) Relation(ctx context.Context, schemaName, name string, quoted bool) (*plan.Relation, error) {
-	found, err := c.Catalog.Relation(ctx, schemaName, name, quoted)
-	if err == nil && found != nil && c.rel != nil && (found.Table == c.table || found.Virtual != nil && found.Virtual.Schema == tempSchema && found.Virtual.Name == c.table.Name) {
-		c.rel.OID, c.rel.Of = found.OID, c.table
-		found, c.rel = c.rel, nil
-	}
-	return found, err
-}
+// writtenRows is the relation that a RETURNING clause reads. Subqueries that name the table read
+// the table itself.
+const writtenRows = "~written"
 
 // prepareReturning plans a RETURNING clause; the statement gives its columns.
 func (s *Session) prepareReturning(ctx context.Context, p *Prepared, t *schema.Table, of *pg.RangeVar, exprs []*pg.Node) (*returning, error) {
 	ret := &returning{}
-	v := &plan.Virtual{Schema: "public", Name: t.Name, Replacing: true, Scan: func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil }}
+	table, err := s.resolve(ctx, p.stmt, of)
+	if err != nil {
+		return nil, err
+	}
+	if table == nil {
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", of.Relname).At(int(of.Location))
+	}
+	name := s.rangeVar(t)
+	v := &plan.Virtual{Schema: name.Schemaname, Name: name.Relname, Replacing: true, Scan: func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil }}
 	for i := range t.Schema.Fields {
 		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})
 	}
+	from := &pg.RangeVar{Relname: writtenRows, Alias: of.Alias, Inh: true, Location: -1}
 	stmt := *p.stmt
+	if stmt.Target == of {
+		stmt.Target = from
+	}
 	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{
-		TargetList: exprs, FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: of}}},
+		TargetList: exprs, FromClause: []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: from}}},
 	}}}
-	q, err := plan.Prepare(s.FnContext(ctx), &stmt, plan.Options{
-		Catalog: &writtenCatalog{s.names(), t, &plan.Relation{Virtual: v}}, Dialect: s.dialect(), SearchPath: s.searchPath(),
-		ParamTypes: p.ParamTypes, Statistics: s.eng.cfg.Statistics, Guard: s.guardOf(ctx, &stmt),
-	})
+	names := plan.Overlay{Base: s.names(), Relations: map[string]*plan.Relation{writtenRows: {Virtual: v, OID: table.OID, Of: t}}}
+	q, err := s.planIn(ctx, &stmt, p.ParamTypes, s.settings.known().keepSubqueries, names)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +57,7 @@ func (s *Session) prepareReturning(ctx context.Context, p *Prepared, t *schema.T
 		setParam(&types, i+1, t)
 	}
 	p.ParamTypes, p.Columns = types, q.Columns
-	ret.query = &Prepared{stmt: &stmt, query: q, ParamTypes: q.ParamTypes}
+	ret.query = &Prepared{stmt: &stmt, query: q, ParamTypes: q.ParamTypes, given: q.ParamTypes, names: names}
 	return ret, nil
 }
 
@@ -74,26 +70,12 @@ func (ret *returning) compute(s *Session, r *Result, rows *column.Batch, fresh i
 	}
 	ret.rows = &column.Batch{N: rows.N, Cols: append(slices.Clip(rows.Cols), xmax)}
 	defer func() { ret.rows = nil }()
-	root, err := s.bound(r, ret.query, params[:len(ret.query.ParamTypes)])
-	if err != nil {
-		return nil, err
-	}
-	out, err := rel.Run(r.fnCtx, root, rel.Env{Leaves: r.runner, Spill: s.eng.cfg.Spill})
-	if err != nil {
-		return nil, err
-	}
-	defer out.Close()
 	var all []*column.Batch
-	for {
-		b, err := out.Next()
-		if err != nil || b == nil {
-			return all, err
-		}
-		if b.N == 0 {
-			continue
-		}
+	err := s.each(r, ret.query, params[:len(ret.query.ParamTypes)], func(b *column.Batch) error {
 		all = append(all, copyRows(b))
-	}
+		return nil
+	})
+	return all, err
 }
 
 func copyRows(b *column.Batch) *column.Batch {

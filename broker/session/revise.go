@@ -159,7 +159,7 @@ func (x *revisedRows) plan(ctx context.Context, s *Session, p *Prepared, t *sche
 	stmt.Node = &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
 	names, keep := s.names(), s.settings.known().keepSubqueries
 	if x.beside != nil {
-		names, keep = &besideCatalog{names, x.beside}, true
+		names, keep = withVirtual(names, x.beside), true
 	}
 	q, err := s.planIn(ctx, &stmt, types, keep, names)
 	if err != nil {

@@ -119,7 +119,7 @@ func mayUse(rights *access.Rights, o access.Object) error {
 	return nil
 }
 
-var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: queries of dashboards may change nothing")
+var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only and may change nothing")
 
 // mayChange refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
 func (s *Session) mayChange() error {

@@ -223,7 +223,7 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	q, err := s.lookAt(ctx, stmt, plan.OneTable{Table: &numbered})
+	q, err := s.lookAt(ctx, stmt, plan.Overlay{Base: s.catalog(), Relations: map[string]*plan.Relation{"t": {Table: &numbered}}})
 	if err != nil {
 		return nil, err
 	}

@@ -13,10 +13,10 @@ import (
 
 // start starts the operators of a bound plan.
 func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.Node, params []column.Value) (rel.Rows, error) {
-	env := rel.Env{Leaves: r.runner, Spill: s.eng.cfg.Spill}
+	var env rel.Env
 	if !p.query.Unnested && len(p.query.JoinsInLeaves()) == 0 {
 		env.Stop = r.stop
-		return rel.Run(r.fnCtx, root, env)
+		return s.runPlan(r, p, root, env)
 	}
 	again := func(why error) (rel.Rows, error) {
 		if errors.Is(why, plan.ErrSideTooLarge) {
@@ -24,7 +24,7 @@ func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.N
 			if err != nil {
 				return nil, err
 			}
-			return rel.Run(r.fnCtx, s.exchanged(r, plan.WithoutLeafJoins(root)), env)
+			return s.runPlan(r, p, s.exchanged(r, plan.WithoutLeafJoins(root)), env)
 		}
 		if !p.query.Unnested || !aboutValues(why) {
 			return nil, why
@@ -33,7 +33,11 @@ func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.N
 		if p.holding != nil {
 			stmt = p.holding.stmt
 		}
-		q, err := s.plan(ctx, stmt, paramTypes(p, stmt), true)
+		names := p.names
+		if names == nil {
+			names = s.names()
+		}
+		q, err := s.planIn(ctx, stmt, paramTypes(p, stmt), true, names)
 		if err != nil {
 			return nil, err
 		}
@@ -43,9 +47,9 @@ func (s *Session) start(ctx context.Context, r *Result, p *Prepared, root plan.N
 		if err != nil {
 			return nil, err
 		}
-		return rel.Run(r.fnCtx, root, env)
+		return s.runPlan(r, p, root, env)
 	}
-	rows, err := rel.Run(r.fnCtx, root, env)
+	rows, err := s.runPlan(r, p, root, env)
 	if err != nil {
 		return again(err)
 	}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/alluviumdb/alluvium/broker/locks"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -33,6 +34,8 @@ type Options struct {
 	// ReadsOnly tells that the statements are somebody else's, as those of a dashboard: whatever the user may do, they
 	// change nothing and send no notifications.
 	ReadsOnly bool
+	// SingleRequest is true if the session ends with its first request, as over HTTP.
+	SingleRequest bool
 }
 
 // Session is the state of one client: settings, transaction, prepared
@@ -53,9 +56,6 @@ type Session struct {
 	combined *combined               // the statement at hand that has others in its WITH which write, else nil
 	stored   map[string]*Prepared
 	cursors  map[string]*cursor
-	// together tells that the statement is one of several that came as one text, which
-	// are a transaction of their own.
-	together bool
 	inbox    inbox
 	changed  map[string]bool // reported settings that changed since last asked
 	running  atomic.Pointer[runningQuery]
@@ -71,6 +71,8 @@ type Session struct {
 	present    uint64
 	acting     atomic.Pointer[acting]
 	explaining explaining // of what is being planned
+	// locks is nil until the session requests a lock. Expressions can do so from other goroutines.
+	locks atomic.Pointer[locks.Holder]
 }
 
 // NameQueries lets the client cancel the session's next statements by an id of its own.
@@ -88,23 +90,15 @@ func (s *Session) Close() {
 		q.cancel(errSessionClosed)
 	}
 	s.closeCursors(func(*cursor) bool { return true })
+	if !s.explicit() {
+		s.rollbackImplicit()
+	}
 	s.tx.writes.cut(0, s.eng.cfg.Writer)
+	s.locks.Load().Close()
 	s.temps.close()
 	s.eng.notifier.listen(s, listenChange{})
 	s.eng.forget(s)
 }
-
-// Together begins (on) or ends a text of several statements. Outside of a block they are a
-// transaction of their own: cursors live until the last.
-func (s *Session) Together(on bool) {
-	s.together = on
-	if !on && !s.tx.open {
-		s.endCursors()
-	}
-}
-
-// inBlock tells whether there is a transaction beyond the statement.
-func (s *Session) inBlock() bool { return s.tx.open || s.together }
 
 // applyLogin takes over the settings of the startup message: known names by
 // name, `options` as command line switches.
@@ -222,6 +216,9 @@ func (s *Session) ReportedParams() []ParamStatus {
 
 // set changes a setting and notes that reported ones changed.
 func (s *Session) set(name, value string) error {
+	if err := s.checkTransactionMode(name, value); err != nil {
+		return err
+	}
 	if err := s.settings.set(name, value, "session"); err != nil {
 		return err
 	}
@@ -235,8 +232,8 @@ func (s *Session) noteChange(name string) {
 	}
 }
 
-// takeChanges returns the reported settings that changed since the last call.
-func (s *Session) takeChanges() []ParamStatus {
+// ParamChanges returns the reported settings that changed since the last call.
+func (s *Session) ParamChanges() []ParamStatus {
 	if len(s.changed) == 0 {
 		return nil
 	}
@@ -264,6 +261,15 @@ func (s *Session) FollowPinot(stmt *Statement, rules plan.PinotRules) {
 
 // dialect returns the dialect in force.
 func (s *Session) dialect() fn.Dialect { return s.settings.known().dialect }
+
+// defaultLimit returns the LIMIT of a query without one, 0 for none. The default limit is part of
+// Pinot's dialect, so it ends when a session switches to PostgreSQL's.
+func (s *Session) defaultLimit() int64 {
+	if s.opt.Dialect == fn.Pinot && s.dialect() != fn.Pinot {
+		return 0
+	}
+	return s.opt.DefaultLimit
+}
 
 // FnContext returns the context in which expressions of a statement that
 // begins now are evaluated.

@@ -19,14 +19,17 @@ var textType = schema.Text
 
 // variableSet carries out SET and RESET.
 func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) {
+	if v.IsLocal && !s.inBlock() {
+		r.notice("WARNING", sqlerr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
+	}
 	switch v.Kind {
 	case pg.VariableSetKind_VAR_RESET_ALL:
 		s.resetAll()
 		return "RESET", nil
 	case pg.VariableSetKind_VAR_RESET:
-		return "RESET", s.resetSetting(v.Name)
+		return "RESET", s.resetSetting(v.Name, v.IsLocal)
 	case pg.VariableSetKind_VAR_SET_DEFAULT:
-		return "SET", s.resetSetting(v.Name)
+		return "SET", s.resetSetting(v.Name, v.IsLocal)
 	case pg.VariableSetKind_VAR_SET_MULTI:
 		return "SET", s.setMulti(v, r)
 	case pg.VariableSetKind_VAR_SET_VALUE:
@@ -37,10 +40,6 @@ func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) 
 		if r.prepared != nil && r.prepared.stmt != nil && r.prepared.stmt.TimeSetting() != "" {
 			value = r.prepared.stmt.TimeSetting()
 		}
-		if v.IsLocal && !s.tx.open {
-			r.notice("WARNING", sqlerr.NoActiveTransaction, "SET LOCAL can only be used in transaction blocks")
-			return "SET", nil
-		}
 		return "SET", s.setFrom(v.Name, value, v.IsLocal)
 	}
 	return "SET", nil // FROM CURRENT
@@ -48,7 +47,7 @@ func (s *Session) variableSet(v *pg.VariableSetStmt, r *Result) (string, error) 
 
 // setFrom sets a value; a local one ends with the transaction.
 func (s *Session) setFrom(name, value string, local bool) error {
-	if local && !s.tx.open {
+	if local = local || isTransactionSetting(name); local && s.tx.kept == nil {
 		return nil
 	}
 	if d := settingByName[canonicalSetting(name)]; d != nil && d.context == "superuser" && !s.rights().Can(access.Administer) {
@@ -62,17 +61,24 @@ func (s *Session) setFrom(name, value string, local bool) error {
 	if err := s.set(name, value); err != nil {
 		return err
 	}
-	if s.tx.open && !local {
+	if s.tx.kept != nil && !local {
 		return s.tx.kept.set(name, value, "session")
 	}
 	return nil
 }
 
-func (s *Session) resetSetting(name string) error {
+func (s *Session) resetSetting(name string, local bool) error {
+	if local && !s.tx.open {
+		return nil
+	}
+	if isTransactionSetting(name) {
+		value, _ := s.settings.get("default_" + canonicalSetting(name))
+		return s.setFrom(name, value, true)
+	}
 	if err := s.settings.reset(name); err != nil {
 		return err
 	}
-	if s.tx.open {
+	if s.tx.open && !local {
 		s.tx.kept.reset(name)
 	}
 	s.noteChange(name)
@@ -96,8 +102,10 @@ func (s *Session) resetAll() {
 func (s *Session) setMulti(v *pg.VariableSetStmt, r *Result) error {
 	switch v.Name {
 	case "TRANSACTION":
-		if !s.tx.open {
+		if !s.inBlock() {
 			r.notice("WARNING", sqlerr.NoActiveTransaction, "SET TRANSACTION can only be used in transaction blocks")
+		}
+		if !s.tx.open {
 			return nil
 		}
 		return s.setTransactionOptions(v.Args)

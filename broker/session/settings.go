@@ -118,7 +118,7 @@ var ownSettings = []setting{
 	{name: "last_snapshot", readOnly: true, doc: "The snapshot of the latest answer that was read from tables."},
 	{name: "leaf_joins", kind: settingBool, def: "on", doc: "Whether servers join what they read with smaller tables that they are sent; else brokers do."},
 	{name: "idle_session_timeout", kind: settingMillis, def: "0", doc: "A session that is idle outside of a transaction for longer is ended; 0 switches it off."},
-	{name: "lock_timeout", kind: settingMillis, def: "0", doc: "Accepted for compatibility; queries take no locks."},
+	{name: "lock_timeout", kind: settingMillis, def: "0", doc: "A statement that waits longer for an advisory lock or a row lock fails; 0 switches it off."},
 	{name: "max_identifier_length", kind: settingInt, def: "63", readOnly: true, doc: "Longest identifier in bytes that clients should make."},
 	{name: "max_index_keys", kind: settingInt, def: "32", readOnly: true, doc: "Most columns of an index, for clients that ask."},
 	{name: "memory_limit", kind: settingBytes, def: sizeUnits.format(resource.Process().Query), doc: "Memory that one query may use on each node: a quarter of the machine's unless set; 0 means as much as all queries together."},

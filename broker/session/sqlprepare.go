@@ -123,12 +123,15 @@ func (s *Session) evaluate(ctx context.Context, stmt *Statement, exprs []*pg.Nod
 	if len(q.ParamTypes) > 0 {
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
-	fctx := s.FnContext(ctx)
-	root, err := q.Bind(fctx, nil)
+	if q.ReadsTables() {
+		return nil, sqlerr.Unsupported("a subquery over a table in a parameter")
+	}
+	r := &Result{ctx: ctx, fnCtx: s.FnContext(ctx)}
+	root, err := q.Bind(r.fnCtx, nil)
 	if err != nil {
 		return nil, err
 	}
-	rows, err := rel.Run(fctx, root, rel.Env{Leaves: noLeaves{}})
+	rows, err := s.runPlan(r, &Prepared{query: q}, root, rel.Env{})
 	if err != nil {
 		return nil, err
 	}
@@ -145,11 +148,4 @@ func (s *Session) evaluate(ctx context.Context, stmt *Statement, exprs []*pg.Nod
 		}
 	}
 	return out, nil
-}
-
-// noLeaves are the leaves of expressions that may not read tables.
-type noLeaves struct{}
-
-func (noLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) error {
-	return sqlerr.Unsupported("a subquery over a table in a parameter")
 }

@@ -17,7 +17,7 @@ import (
 // (checkFree), DELETE and UPDATE turn what they find into such rows (revise.go). Both tell the log as
 // of which commit they looked, and are carried out again when there is a later one.
 
-// Historian is a Writer that knows commits of temporal tables.
+// Historian is the part of Writer that knows commits of temporal tables.
 type Historian interface {
 	// Head returns the number of the latest commit that statements of this broker see.
 	Head() uint64
@@ -25,8 +25,8 @@ type Historian interface {
 
 // head returns the number of the latest commit.
 func (s *Session) head() uint64 {
-	if h, ok := s.eng.cfg.Writer.(Historian); ok {
-		return h.Head()
+	if w := s.eng.cfg.Writer; w != nil {
+		return w.Head()
 	}
 	return 0
 }
@@ -130,9 +130,6 @@ func endless(v *column.Vector) *column.Vector {
 func (s *Session) checkFree(r *Result, t *schema.Table, rows *column.Batch) error {
 	if rows.N == 0 {
 		return nil
-	}
-	if r.runner == nil {
-		r.runner = s.newRunner(r, false)
 	}
 	x := t.Temporal()
 	key := &newKeys{table: t, rows: &column.Batch{N: rows.N}}

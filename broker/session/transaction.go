@@ -2,10 +2,12 @@ package session
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -16,10 +18,13 @@ import (
 // ROLLBACK undoes SET and COMMIT undoes SET LOCAL, and what it has written.
 type txState struct {
 	open   bool
+	scope  Scope // of the open transaction
 	failed bool
-	start  int64 // µs; 0 outside a block
+	// queried is true once a statement has run that fixes the isolation level.
+	queried bool
+	start   int64 // µs; 0 outside a block
 	// before are the settings at BEGIN, kept are those with SET but without
-	// SET LOCAL applied.
+	// SET LOCAL applied. Outside a transaction, both are nil until a statement calls set_config.
 	before *settings
 	kept   *settings
 	saves  []savepoint
@@ -36,8 +41,10 @@ type txState struct {
 	// of temporal tables when the first of them began.
 	reading *snapshot.Reading
 	head    uint64
-	view    *statementView    // of a statement that has others in its WITH which write, else nil
-	clause  *sql.CommitClause // what COMMIT says of the commit, nil for nothing
+	// keyReads are the tables in which a serializable transaction has found a unique key.
+	keyReads []*pb.TableRead
+	view     *statementView    // of a statement that has others in its WITH which write, else nil
+	clause   *sql.CommitClause // what COMMIT says of the commit, nil for nothing
 	// audited is the kind of what the audit has recorded of it, "" for nothing: its end is recorded as well.
 	audited audit.Kind
 }
@@ -49,6 +56,7 @@ type savepoint struct {
 	writes   int // changes before it
 	notes    int // notifications before it
 	listens  int // of LISTEN and UNLISTEN
+	locks    int // advisory locks before it
 }
 
 // now returns the time of the transaction, or outside one the present.
@@ -59,22 +67,30 @@ func (t *txState) now(clock func() time.Time) int64 {
 	return clock().UnixMicro()
 }
 
-// TxStatus returns the byte of ReadyForQuery: 'I' idle, 'T' in a transaction,
-// 'E' in a failed one.
+// TxStatus returns the byte of ReadyForQuery: 'T' in an explicit transaction, 'E' in a failed
+// one, and otherwise 'I'.
 func (s *Session) TxStatus() byte {
 	switch {
 	case s.tx.failed:
 		return 'E'
-	case s.tx.open:
+	case s.explicit():
 		return 'T'
 	}
 	return 'I'
 }
 
-// Fail marks an open transaction block as failed.
+// Fail is called after an error. It marks an explicit transaction as failed, and rolls back an
+// implicit one.
 func (s *Session) Fail() {
-	if s.tx.open {
+	switch n := len(s.tx.saves); {
+	case !s.explicit():
+		s.rollbackImplicit()
+	case n > 0:
 		s.tx.failed = true
+		s.locks.Load().RollbackTo(s.tx.saves[n-1].locks)
+	default:
+		s.tx.failed = true
+		s.locks.Load().EndTransaction()
 	}
 }
 
@@ -89,6 +105,9 @@ func (s *Session) IdleLimit() time.Duration {
 
 // transaction carries out a transaction statement and returns its tag.
 func (s *Session) transaction(ctx context.Context, t *pg.TransactionStmt, r *Result) (tag string, err error) {
+	if t.Chain && !s.explicit() {
+		return "", sqlerr.New(sqlerr.NoActiveTransaction, "AND CHAIN can only be used in transaction blocks")
+	}
 	switch t.Kind {
 	case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START:
 		return s.begin(t, r)
@@ -111,16 +130,19 @@ func (s *Session) begin(t *pg.TransactionStmt, r *Result) (string, error) {
 	if t.Kind == pg.TransactionStmtKind_TRANS_STMT_START {
 		tag = "START TRANSACTION"
 	}
-	if s.tx.open {
+	if s.explicit() {
 		r.notice("WARNING", sqlerr.ActiveTransaction, "there is already a transaction in progress")
 		return tag, nil
 	}
-	s.openBlock()
+	if !s.tx.open {
+		s.openBlock()
+	}
+	s.tx.scope = explicitScope // the earlier statements of an implicit transaction become part of it
 	return tag, s.setTransactionOptions(t.Options)
 }
 
 func (s *Session) openBlock() {
-	s.tx = txState{open: true, start: s.eng.now().UnixMicro(), before: s.settings.clone(), kept: s.settings.clone()}
+	s.tx = txState{open: true, scope: explicitScope, start: s.eng.now().UnixMicro(), before: s.settings.clone(), kept: s.settings.clone()}
 	for _, name := range transactionSettings {
 		s.settings.values[name], _ = s.settings.get("default_" + name)
 	}
@@ -128,8 +150,10 @@ func (s *Session) openBlock() {
 
 // commit ends the block. One that cannot be published has not been.
 func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) (string, error) {
-	if !s.tx.open {
+	if !s.explicit() {
 		r.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
+	}
+	if !s.tx.open {
 		return "COMMIT", nil
 	}
 	if s.tx.failed {
@@ -137,6 +161,11 @@ func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) 
 		return "ROLLBACK", nil
 	}
 	s.tx.clause = clauseOf(r)
+	return "COMMIT", s.commitBlock(ctx, t.Chain)
+}
+
+// commitBlock publishes the open transaction, or rolls it back if that fails.
+func (s *Session) commitBlock(ctx context.Context, chain bool) error {
 	err := s.holdCursors()
 	if err == nil {
 		err = s.stageLoose(ctx)
@@ -149,21 +178,22 @@ func (s *Session) commit(ctx context.Context, t *pg.TransactionStmt, r *Result) 
 	}
 	if err != nil {
 		s.endBlock(s.tx.before, false)
-		return "", err
+		return err
 	}
 	s.keepCursors()
 	s.endTemps()
 	s.settleListening()
-	s.endBlock(s.tx.kept, t.Chain)
-	return "COMMIT", nil
+	s.endBlock(s.tx.kept, chain)
+	return nil
 }
 
 func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
-	if !s.tx.open {
+	if !s.explicit() {
 		r.notice("WARNING", sqlerr.NoActiveTransaction, "there is no transaction in progress")
-		return "ROLLBACK"
 	}
-	s.endBlock(s.tx.before, t.Chain)
+	if s.tx.open {
+		s.endBlock(s.tx.before, t.Chain)
+	}
 	return "ROLLBACK"
 }
 
@@ -172,10 +202,16 @@ func (s *Session) rollback(t *pg.TransactionStmt, r *Result) string {
 func (s *Session) endBlock(next *settings, chain bool) {
 	s.endCursors()
 	s.tx.writes.cut(0, s.eng.cfg.Writer)
+	s.locks.Load().EndTransaction()
+	ended := s.settings
 	s.restore(next)
 	s.tx = txState{}
 	if chain {
 		s.openBlock()
+		for _, name := range transactionSettings {
+			s.settings.values[name], _ = ended.get(name)
+		}
+		s.settings.changed()
 	}
 }
 
@@ -195,18 +231,18 @@ func (s *Session) restore(next *settings) {
 }
 
 func (s *Session) savepoint(ctx context.Context, name string) error {
-	if !s.tx.open {
+	if !s.explicit() {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "SAVEPOINT can only be used in transaction blocks")
 	}
 	if err := s.stageLoose(ctx); err != nil {
 		return err
 	}
-	s.tx.saves = append(s.tx.saves, savepoint{name, s.settings.clone(), s.tx.kept.clone(), len(s.tx.writes.changes), len(s.tx.notes), len(s.tx.on)})
+	s.tx.saves = append(s.tx.saves, savepoint{name, s.settings.clone(), s.tx.kept.clone(), len(s.tx.writes.changes), len(s.tx.notes), len(s.tx.on), s.locks.Load().Savepoint()})
 	return nil
 }
 
 func (s *Session) findSavepoint(name string) (int, error) {
-	if !s.tx.open {
+	if !s.explicit() {
 		return 0, sqlerr.New(sqlerr.NoActiveTransaction, "savepoints can only be used in transaction blocks")
 	}
 	for i := len(s.tx.saves) - 1; i >= 0; i-- {
@@ -241,6 +277,7 @@ func (s *Session) rollbackTo(name string) error {
 	s.tx.kept = sp.kept.clone()
 	s.tx.writes.cut(sp.writes, s.eng.cfg.Writer)
 	s.tx.notes, s.tx.on = s.tx.notes[:sp.notes], s.tx.on[:sp.listens]
+	s.locks.Load().RollbackTo(sp.locks)
 	s.tx.loose = nil
 	s.tx.failed = false
 	return nil
@@ -249,6 +286,29 @@ func (s *Session) rollbackTo(name string) error {
 // transactionSettings are the settings of the open transaction; each has a
 // default_… one beside it.
 var transactionSettings = []string{"transaction_isolation", "transaction_read_only"}
+
+func isTransactionSetting(name string) bool {
+	return slices.Contains(transactionSettings, canonicalSetting(name))
+}
+
+// checkTransactionMode rejects a change of the isolation level, or to READ WRITE, after the
+// transaction's first query.
+func (s *Session) checkTransactionMode(name, value string) error {
+	if !s.tx.queried || !isTransactionSetting(name) {
+		return nil
+	}
+	name = canonicalSetting(name)
+	next, err := settingByName[name].normalise(value)
+	switch current, _ := s.settings.get(name); {
+	case err != nil || next == current:
+		return err
+	case name == "transaction_isolation":
+		return sqlerr.New(sqlerr.ActiveTransaction, "SET TRANSACTION ISOLATION LEVEL must be called before any query")
+	case next == "off":
+		return sqlerr.New(sqlerr.ActiveTransaction, "transaction read-write mode must be set before any query")
+	}
+	return nil
+}
 
 // setTransactionOptions applies the options of BEGIN and SET TRANSACTION.
 func (s *Session) setTransactionOptions(opts []*pg.Node) error {

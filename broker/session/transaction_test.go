@@ -113,6 +113,8 @@ func TestTransactionsUndoSettings(t *testing.T) {
 	f("RELEASE a", "RELEASE", 'T')
 	f("SET SESSION CHARACTERISTICS AS TRANSACTION READ ONLY", "SET", 'T')
 	f("COMMIT AND CHAIN", "COMMIT", 'T')
+	f("SHOW transaction_read_only", "off", 'T') // a chained transaction keeps the previous one's modes
+	f("COMMIT; BEGIN", "BEGIN", 'T')
 	f("SHOW transaction_read_only", "on", 'T')
 	f("SET LOCAL application_name = 'local'", "SET", 'T')
 	f("RESET ALL", "RESET", 'T')
@@ -173,13 +175,13 @@ func TestRefusedStatements(t *testing.T) {
 func TestReportedChanges(t *testing.T) {
 	s := newSession(t, nil)
 	do(t, s, "SET application_name = 'x'")
-	if ch := s.takeChanges(); len(ch) != 1 || ch[0] != (ParamStatus{"application_name", "x"}) {
+	if ch := s.ParamChanges(); len(ch) != 1 || ch[0] != (ParamStatus{"application_name", "x"}) {
 		t.Errorf("changes %v", ch)
 	}
 	do(t, s, "BEGIN; SET timezone = 'Asia/Tokyo'")
-	s.takeChanges()
+	s.ParamChanges()
 	do(t, s, "ROLLBACK")
-	if ch := s.takeChanges(); len(ch) != 1 || ch[0].Value != "UTC" {
+	if ch := s.ParamChanges(); len(ch) != 1 || ch[0].Value != "UTC" {
 		t.Errorf("changes after ROLLBACK %v", ch)
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// Chronicler is a Writer that has the records of commits.
+// Chronicler is the part of Writer that has the records of commits.
 type Chronicler interface {
 	// Commits iterates over all commits, until one cannot be read.
 	Commits(ctx context.Context) iter.Seq2[*pb.Commit, error]
@@ -50,8 +50,8 @@ func (s *Session) verifyTable(r *Result, c *sql.Command) error {
 	if err != nil {
 		return err
 	}
-	log, ok := s.eng.cfg.Writer.(Chronicler)
-	if !ok {
+	log := s.eng.cfg.Writer
+	if log == nil {
 		return sqlerr.Unsupported("VERIFY at this server")
 	}
 	for attempt := 1; ; attempt++ {

@@ -14,6 +14,9 @@ import (
 // Writer brings what statements write to servers and controllers. It is safe for concurrent
 // use. Its errors have the SQLSTATE that the client is to see.
 type Writer interface {
+	Historian
+	Chronicler
+	Forgetter
 	// Stage puts rows of a table into files of servers, where nobody sees them until their
 	// block is published. The columns of rows are those of the table's schema, in order. A block of
 	// at most carry bytes may instead hold its rows itself, which costs no time until it is published.
@@ -240,6 +243,9 @@ func (s *Session) knows() uint64 {
 
 // mayWrite refuses writes where the session cannot make any.
 func (s *Session) mayWrite() error {
+	if s.opt.ReadsOnly {
+		return errReadsOnly
+	}
 	if s.settings.known().readOnly {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot write in a read-only transaction")
 	}

@@ -240,16 +240,16 @@ BEGIN`)
 			t.Errorf("%d columns", len(names))
 		}
 		rows.Close()
-		scripted(t, other, "UPDATE jobs SET state = 'taken' WHERE id = 1")
+		scripted(t, other, "UPDATE jobs SET state = 'taken' WHERE id = 1 -- 40001")
 		scripted(t, conn, `
 INSERT INTO log VALUES (1)
-COMMIT -- 40001
+COMMIT
 BEGIN
 SELECT id FROM jobs WHERE id = 2 FOR NO KEY UPDATE NOWAIT
 UPDATE jobs SET state = 'done' WHERE id = 2
 INSERT INTO log VALUES (2)
 COMMIT`)
-		f("2", "SELECT string_agg(id::text, ',') FROM log")
+		f("1,2", "SELECT string_agg(id::text, ',' ORDER BY id) FROM log")
 	})
 	t.Run("files", func(t *testing.T) { // nobody looks at rows that come so
 		for _, table := range []string{"jobs", "c"} {

@@ -103,6 +103,8 @@ func buildBench(g data.Source, table *schema.Table, path string, rows int) error
 
 type ssbCatalog struct{}
 
+func (ssbCatalog) Functions(string, string) []*plan.Function { return nil }
+
 func (ssbCatalog) Relation(_ context.Context, _, name string, _ bool) (*plan.Relation, error) {
 	if name == "hits" {
 		return &plan.Relation{Table: hitsTable(), OID: 20001}, nil

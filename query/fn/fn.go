@@ -73,6 +73,8 @@ type Session interface {
 	// EndBackend ends what another session runs, or the whole session; false means that
 	// there is none, or none that the user may end.
 	EndBackend(pid int32, session bool) bool
+	AdvisoryLocker
+	Historian
 }
 
 // Func is one overload of a function or operator ("+", "=", "~~" for LIKE, …).

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Historian is what a Session may do beyond its interface: telling what temporal tables still know.
+// Historian is the part of Session that reports how much history temporal tables retain.
 type Historian interface {
 	// KnownSince returns the first commit as of which a table can be read, and its time in µs; 0 for all of them.
 	KnownSince(table uint32) (commit uint64, micros int64)
@@ -35,11 +35,7 @@ func registerHistory(r *registry) {
 	})
 	r.row("erasures_since_tag(text) int8[] session", func(c *call, i int) error {
 		return c.withSession(func(s Session) error {
-			h, ok := s.(Historian)
-			if !ok {
-				return sqlerr.Unsupported("erasures_since_tag here")
-			}
-			list, err := h.ErasuresSinceTag(c.str(0, i))
+			list, err := s.ErasuresSinceTag(c.str(0, i))
 			if err != nil {
 				return err
 			}

@@ -166,12 +166,8 @@ func registerBackend(r *registry) {
 		}
 		return oneColumn(out), nil
 	})
-	for _, name := range []string{"pg_advisory_unlock_all()", "pg_advisory_lock(int8)", "pg_advisory_xact_lock(int8)", "pg_stat_reset()"} {
-		r.row(name+" void volatile", func(c *call, i int) error { return c.putStr("") })
-	}
-	for _, name := range []string{"pg_try_advisory_lock(int8)", "pg_try_advisory_xact_lock(int8)", "pg_advisory_unlock(int8)"} {
-		r.row(name+" bool volatile", func(c *call, i int) error { return c.putBool(true) })
-	}
+	r.row("pg_stat_reset() void volatile", func(c *call, i int) error { return c.putStr("") })
+	registerAdvisoryLocks(r)
 }
 
 // registerConstants makes functions that have one answer here.

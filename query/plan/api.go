@@ -62,6 +62,8 @@ type Query struct {
 	Moving bool
 	// Written tells that a table is read whose rows come by SQL or in loads, not by a stream.
 	Written bool
+	// NestedLocking is true if a subquery, CTE or view has a locking clause such as FOR UPDATE.
+	NestedLocking bool
 	// Reads are the object ids of the relations that Options.Guard was asked about. Hides tells that policies keep rows or values
 	// from the statement, PolicyReads that they read tables for that.
 	Reads              []uint32

@@ -21,6 +21,12 @@ func repeated(root Node) (out []uint32) {
 	return out
 }
 
+// ReadsTables reports whether the query reads a stored table, including in subqueries.
+func (q *Query) ReadsTables() (reads bool) {
+	eachLeafIn(q.Root, map[*CTE]bool{}, false, func(*Leaf, bool) { reads = true })
+	return reads
+}
+
 // readsWritten tells whether a plan reads a table without a stream.
 func readsWritten(root Node) (yes bool) {
 	eachLeafIn(root, map[*CTE]bool{}, false, func(l *Leaf, _ bool) {

@@ -42,6 +42,8 @@ type binder struct {
 	moving   bool         // as Query.Moving
 	times    *times       // clauses about time that temporal tables without one have, nil for none
 	guarded
+
+	nestedLocking bool // as Query.NestedLocking
 }
 
 // goesOn fails if the statement was cancelled or its time is over; it looks now

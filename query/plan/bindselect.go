@@ -27,6 +27,9 @@ func (b *binder) query(s *pg.SelectStmt, outer *scope) (*query, error) {
 	if err := refuseClauses(s); err != nil {
 		return nil, err
 	}
+	if len(s.LockingClause) > 0 && (b.nested > 0 || s != b.stmt.Node.GetSelectStmt()) {
+		b.nestedLocking = true
+	}
 	q, err := b.queryBody(s, sc)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,8 @@ import (
 // pg_catalog.
 type testCatalog struct{ rels map[string]*Relation }
 
+func (*testCatalog) Functions(string, string) []*Function { return nil }
+
 func (c *testCatalog) Relation(_ context.Context, schemaName, name string, quoted bool) (*Relation, error) {
 	if !quoted {
 		if r := c.get(schemaName, strings.ToLower(name)); r != nil {

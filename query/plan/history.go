@@ -7,7 +7,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
@@ -187,11 +186,10 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 // forgets tells whether a table has forgotten a part of its past by now.
 func (b *binder) forgets(t *schema.Table) bool {
 	b.moving = true // another answer will need another plan
-	h, ok := b.ctx.Session.(fn.Historian)
-	if !ok {
+	if b.ctx.Session == nil {
 		return false
 	}
-	commit, _ := h.KnownSince(t.ID)
+	commit, _ := b.ctx.Session.KnownSince(t.ID)
 	return commit > 0
 }
 

@@ -351,4 +351,7 @@ type Catalog interface {
 	Relation(ctx context.Context, schemaName, name string, quoted bool) (*Relation, error)
 	// RelationNames lists known names, for "did you mean".
 	RelationNames() []string
+	// Functions returns the user-defined functions with a name; schemaName is "" for an
+	// unqualified one.
+	Functions(schemaName, name string) []*Function
 }

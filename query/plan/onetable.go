@@ -20,6 +20,9 @@ func (c OneTable) Relation(context.Context, string, string, bool) (*Relation, er
 // RelationNames implements Catalog.
 func (OneTable) RelationNames() []string { return nil }
 
+// Functions implements Catalog. Servers plan with OneTable, and they have no user-defined functions.
+func (OneTable) Functions(string, string) []*Function { return nil }
+
 // LeafOf plans a query of a single table, whatever it calls that, and returns its leaf. The leaf is nil if the text is not
 // one statement without parameters that reads the table once.
 func LeafOf(ctx *fn.Context, t *schema.Table, text string) (*Leaf, error) {

@@ -30,19 +30,13 @@ func (x *exprBinder) filterMV(f *pg.FuncCall) (Expr, error) {
 	return &Call{Fn: keep, Args: []Expr{list}, Typ: keep.Ret}, nil
 }
 
-// noTables is the catalog of an expression that may read none.
-type noTables struct{}
-
-func (noTables) Relation(context.Context, string, string, bool) (*Relation, error) { return nil, nil }
-func (noTables) RelationNames() []string                                           { return nil }
-
 // keepFunc makes the function of a name that begins with keepPrefix.
 func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 	if !list.List || list.More > 0 {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the first argument of filterMv must be a multi-value column")
 	}
 	ctx := foldContext(&fn.Context{Context: context.Background(), Dialect: fn.Pinot})
-	b := &binder{ctx: ctx, opt: Options{Catalog: noTables{}, Dialect: fn.Pinot}, stmt: &sql.Statement{}, literals: map[*Const]int{}, sizes: map[Expr]int{}}
+	b := &binder{ctx: ctx, opt: Options{Catalog: EmptyCatalog{}, Dialect: fn.Pinot}, stmt: &sql.Statement{}, literals: map[*Const]int{}, sizes: map[Expr]int{}}
 	element := &nsItem{cols: []nsCol{{"v", &ColRef{Name: "v", Typ: list.Elem()}}}, colsVisible: true}
 	x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{element}}, clause: "filterMv"}
 	cond, err := x.quotedExpr(textNode(strings.TrimPrefix(name, keepPrefix), -1), func(n *pg.Node) (Expr, error) {

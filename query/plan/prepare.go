@@ -94,6 +94,7 @@ func (b *binder) plan(q *query) (*Query, error) {
 		Reads: b.reads, Hides: b.hides, PolicyReads: b.policyReads, ahead: b.ahead,
 		dynamic: b.hides || isDynamic(root, map[*CTE]bool{}), joins: p.joinTables(root), sizes: p.est.sizes,
 		Unnested: unnested || p.eager, Exchanges: exchanges, Repeated: repeated(root), Moving: b.moving, Written: readsWritten(root),
+		NestedLocking: b.nestedLocking,
 	}, nil
 }
 

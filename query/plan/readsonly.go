@@ -11,7 +11,11 @@ import (
 )
 
 // changing are functions that change more than their session, by their calledName.
-var changing = []string{"nextval", "setval", "pgnotify", "pgcancelbackend", "pgterminatebackend"}
+var changing = []string{
+	"nextval", "setval", "pgnotify", "pgcancelbackend", "pgterminatebackend",
+	"pgadvisorylock", "pgadvisorylockshared", "pgadvisoryxactlock", "pgadvisoryxactlockshared",
+	"pgtryadvisorylock", "pgtryadvisorylockshared", "pgtryadvisoryxactlock", "pgtryadvisoryxactlockshared",
+}
 
 // calledName is the name of a function as Pinot's dialect reads it, to which any text can switch.
 func calledName(f *pg.FuncCall) string {
@@ -22,9 +26,11 @@ func calledName(f *pg.FuncCall) string {
 // may be run again when their answer was lost. A text that is no SQL changes nothing.
 func ReadsOnly(text string) bool {
 	statements, err := sql.Parse(text, true)
-	if err != nil {
-		return true
-	}
+	return err != nil || StatementsReadOnly(statements)
+}
+
+// StatementsReadOnly is ReadsOnly for parsed statements.
+func StatementsReadOnly(statements []sql.Statement) bool {
 	reads := true
 	for _, s := range statements {
 		switch s.Node.Node.(type) {

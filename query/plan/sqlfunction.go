@@ -16,8 +16,8 @@ import (
 // userFunctions returns the functions of users that a call may mean, nil when it means one
 // that is built in.
 func (x *exprBinder) userFunctions(f *pg.FuncCall) []*Function {
-	c, ok := x.opt.Catalog.(FunctionCatalog)
-	if !ok {
+	c := x.opt.Catalog
+	if c == nil {
 		return nil
 	}
 	parts := names(f.Funcname)

@@ -120,7 +120,7 @@ func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
 func (b *binder) mustRemember(rel *relation, at Expr) error {
 	var commit uint64
 	var micros int64
-	if h, ok := b.ctx.Session.(fn.Historian); ok {
+	if h := b.ctx.Session; h != nil {
 		commit, micros = h.KnownSince(rel.table.Table.ID)
 	}
 	b.moving = true // the horizon of the table

@@ -49,12 +49,6 @@ type FunctionArg struct {
 	Default *sql.Statement
 }
 
-// FunctionCatalog is a Catalog that knows functions of users.
-type FunctionCatalog interface {
-	// Functions returns those of a name; schemaName is "" for an unqualified one.
-	Functions(schemaName, name string) []*Function
-}
-
 // maxNested bounds how deep views and functions may be made of others.
 const maxNested = 64
 

@@ -93,3 +93,7 @@ func TestCloseEndsWhatRunsAside(t *testing.T) {
 		rows.Close()
 	})
 }
+
+func (m *meeting) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	return m.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+}

@@ -63,6 +63,8 @@ func (c *testCatalog) virtual(name string, cols []string, types []schema.Type, n
 	c.rels[name] = &plan.Relation{OID: 1, Virtual: v}
 }
 
+func (*testCatalog) Functions(string, string) []*plan.Function { return nil }
+
 func (c *testCatalog) Relation(_ context.Context, _, name string, _ bool) (*plan.Relation, error) {
 	return c.rels[strings.ToLower(name)], nil
 }
@@ -251,4 +253,8 @@ func errorText(err error) string {
 		return e.Code
 	}
 	return err.Error()
+}
+
+func (l *testLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }

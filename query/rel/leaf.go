@@ -90,15 +90,11 @@ func (l *leaf) push(emit func(*column.Batch) error) error {
 
 // pushGroups runs an aggregating leaf here.
 func (l *leaf) pushGroups(want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error {
-	leaves, ok := l.q.env.Leaves.(GroupLeaves)
-	if !ok {
-		return l.push(func(b *column.Batch) error { return emit(b, false) })
-	}
 	node, err := l.settle()
 	if err != nil {
 		return err
 	}
-	return leaves.RunGroups(l.q.ctx, node, want, func(b *column.Batch, finished bool) error {
+	return l.q.env.Leaves.RunGroups(l.q.ctx, node, want, func(b *column.Batch, finished bool) error {
 		if err := l.q.check(); err != nil {
 			return err
 		}

@@ -19,12 +19,6 @@ type Leaves interface {
 	// keeps the batch. It returns when all is delivered, when emit fails (with
 	// that error), or when the context of ctx ends.
 	RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error
-}
-
-// GroupLeaves is Leaves whose servers can finish the groups of an aggregating
-// leaf, which is cheaper than merging them here.
-type GroupLeaves interface {
-	Leaves
 	// RunGroups is RunLeaf for an aggregating leaf. A batch with finished set
 	// holds group columns and results, of which at least those that are wanted
 	// are given, and groups that no other batch has; the others hold group

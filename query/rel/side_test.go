@@ -84,3 +84,7 @@ func TestBuildSideMemory(t *testing.T) {
 		t.Errorf("a build side above the limit: %v", err)
 	}
 }
+
+func (l *sideLeaves) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, emit func(*column.Batch, bool) error) error {
+	return l.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
+}

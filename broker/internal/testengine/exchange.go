@@ -77,7 +77,7 @@ func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) >
 func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.Batch) error) error {
 	r.c.exchanged.Add(1)
 	return r.onServers(ctx, slices.Collect(maps.Values(g.Leaves)), func(on session.LeafRunner) error {
-		return on.(rel.GatherLeaves).RunGather(ctx, g, emit)
+		return on.RunGather(ctx, g, emit)
 	})
 }
 
@@ -95,7 +95,7 @@ func (r *runner) runSpread(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, 
 		if want == nil {
 			return on.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 		}
-		return on.(rel.GroupLeaves).RunGroups(ctx, leaf, want, emit)
+		return on.RunGroups(ctx, leaf, want, emit)
 	})
 }
 

@@ -31,7 +31,7 @@ func (r *runner) Stats() session.LeafStats {
 	return r.stats
 }
 
-// Rows implements session.Estimator.
+// Rows implements session.LeafRunner.
 func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	segs, _ := r.c.snapshot(leaf.Table.ID)
 	for _, seg := range segs {
@@ -39,6 +39,12 @@ func (r *runner) Rows(leaf *plan.Leaf) (rows int64) {
 	}
 	return rows
 }
+
+// Repeats implements session.LeafRunner. It does nothing, because the runner takes no snapshots.
+func (r *runner) Repeats([]uint32) {}
+
+// FragmentVersion implements session.LeafRunner.
+func (r *runner) FragmentVersion([]uint32) uint32 { return plan.FragmentVersion }
 
 // RunLeaf implements rel.Leaves.
 func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Batch) error) error {
@@ -52,7 +58,7 @@ func (r *runner) RunLeaf(ctx *fn.Context, leaf *plan.Leaf, emit func(*column.Bat
 	return err
 }
 
-// RunGroups implements rel.GroupLeaves.
+// RunGroups implements rel.Leaves.
 func (r *runner) RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(*column.Batch, bool) error) error {
 	if r.spread() && (getsSides(leaf) || len(leaf.GroupBy) > 0) {
 		return r.runSpread(ctx, leaf, want, emit)
@@ -77,7 +83,7 @@ func (r *runner) halves(leaf *plan.Leaf) ([]*plan.Leaf, error) {
 	return leaf.Halves(r.c.divided[leaf.Table.Name])
 }
 
-// Explain implements session.Explainer.
+// Explain implements session.LeafRunner.
 func (r *runner) Explain(leaf *plan.Leaf) []string {
 	if halves, err := r.halves(leaf); leaf.Offline != nil && err == nil {
 		return plan.DescribeHalves(halves)

@@ -145,6 +145,8 @@ func run(ctx *fn.Context, text string) (string, error) {
 // noCatalog has no tables.
 type noCatalog struct{}
 
+func (noCatalog) Functions(string, string) []*plan.Function { return nil }
+
 func (noCatalog) Relation(context.Context, string, string, bool) (*plan.Relation, error) {
 	return nil, nil
 }

@@ -1,0 +1,150 @@
+package session
+
+import (
+	"context"
+	"slices"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Outside BEGIN and COMMIT, the statements of one Query message, one HTTP request or one pipeline
+// of the extended protocol form an implicit transaction. A front end calls BeginImplicit before
+// each statement, and then CommitImplicit after the last one or Fail after an error.
+//
+// A statement that is alone in its transaction opens none. It commits by itself, which lets the
+// broker retry it after a conflict and group its rows with the inserts of other sessions.
+
+// Scope says which statements share a transaction.
+type Scope int
+
+const (
+	// StatementScope is for a statement that is known to be the only one.
+	StatementScope Scope = iota
+	// PipelineScope is for the statements up to the next Sync. As in PostgreSQL 15, a pipeline is a
+	// transaction but not a transaction block: SET LOCAL warns, and LOCK TABLE fails.
+	PipelineScope
+	// ScriptScope is for the statements of one text, which are an implicit transaction block.
+	ScriptScope
+	explicitScope
+)
+
+// explicit reports whether a transaction is open that began with BEGIN.
+func (s *Session) explicit() bool { return s.tx.scope == explicitScope }
+
+// inBlock reports whether an explicit or implicit transaction block is open.
+func (s *Session) inBlock() bool { return s.tx.scope >= ScriptScope }
+
+// BeginImplicit opens an implicit transaction for a statement, unless a transaction is open or the
+// statement needs none. stmt is nil for an empty statement.
+func (s *Session) BeginImplicit(stmt *Statement, scope Scope) {
+	switch {
+	case s.tx.open:
+		s.tx.scope = max(s.tx.scope, scope)
+	case scope == StatementScope && !s.settings.known().serializable: // else its reads need validation
+	case scope != ScriptScope && (stmt == nil || runsAlone(stmt)):
+	default:
+		s.endStatement(s.tx.kept)
+		s.openBlock()
+		s.tx.scope = scope
+	}
+}
+
+// runsAlone reports whether a statement cannot run in a transaction. At the start of a pipeline,
+// such a statement takes effect immediately.
+func runsAlone(stmt *Statement) bool {
+	if stmt.Command != nil {
+		return slices.Contains([]string{"EXPIRE", "ERASE", "ROLLBACK TABLE"}, stmt.Command.Name)
+	}
+	return stmt.Node.GetVacuumStmt().GetIsVacuumcmd() || stmt.Node.GetDiscardStmt().GetTarget() == pg.DiscardMode_DISCARD_ALL
+}
+
+// CommitImplicit commits the implicit transaction, if there is one. After an error, the
+// transaction has ended. The results of its statements must be closed.
+func (s *Session) CommitImplicit(ctx context.Context) error {
+	switch {
+	case s.explicit():
+		return nil
+	case !s.tx.open:
+		s.endStatement(s.tx.kept)
+		return nil
+	case s.tx.audited == "":
+		return s.commitBlock(ctx, false)
+	}
+	err := s.endAudited(ctx, "COMMIT")
+	if err != nil {
+		s.rollbackImplicit()
+	}
+	return err
+}
+
+func (s *Session) rollbackImplicit() {
+	if s.tx.open && s.tx.audited != "" {
+		_ = s.endAudited(context.Background(), "ROLLBACK") // the transaction ends below in any case
+	}
+	if s.tx.open {
+		s.endBlock(s.tx.before, false)
+	} else {
+		s.endStatement(s.tx.before)
+	}
+}
+
+// endAudited ends an implicit transaction with a statement, so that the audit log records whether
+// the transaction's changes took effect.
+func (s *Session) endAudited(ctx context.Context, text string) error {
+	stmts, err := s.Parse(text)
+	if err != nil {
+		return err
+	}
+	r, err := s.Execute(ctx, &Prepared{stmt: &stmts[0]}, nil, ExecuteOptions{})
+	if err != nil {
+		return err
+	}
+	r.Close()
+	return nil
+}
+
+// endStatement releases what a statement that opened no transaction held for its own duration.
+// next are the settings to continue with, nil if the statement did not call set_config.
+func (s *Session) endStatement(next *settings) {
+	if next != nil {
+		s.restore(next)
+		s.tx.before, s.tx.kept = nil, nil
+	}
+	s.locks.Load().EndTransaction()
+}
+
+// CheckRequest rejects the statements of a single-request session if they depend on an earlier
+// request or could only affect a later one. It is called before any of them runs.
+func CheckRequest(stmts []Statement) error {
+	const hint = "Each HTTP request is a separate session. Send all statements in one request, or use the PostgreSQL protocol."
+	open := false
+	var last *Statement // ignoring transaction control
+	for i := range stmts {
+		t := stmts[i].Node.GetTransactionStmt()
+		switch t.GetKind() {
+		case pg.TransactionStmtKind_TRANS_STMT_BEGIN, pg.TransactionStmtKind_TRANS_STMT_START:
+			open = true
+		case pg.TransactionStmtKind_TRANS_STMT_COMMIT, pg.TransactionStmtKind_TRANS_STMT_ROLLBACK:
+			if !open {
+				return sqlerr.Unsupported("ending a transaction that did not begin in the same request").At(stmts[i].Offset).WithHint(hint)
+			}
+			open = t.Chain
+		}
+		if t == nil {
+			last = &stmts[i]
+		}
+	}
+	if open {
+		return sqlerr.Unsupported("a transaction that does not end in the same request").WithHint(hint)
+	}
+	if last == nil {
+		return nil
+	}
+	switch last.Node.Node.(type) {
+	case *pg.Node_VariableSetStmt, *pg.Node_PrepareStmt, *pg.Node_DeclareCursorStmt, *pg.Node_ListenStmt:
+		return sqlerr.Unsupported("changing the session at the end of a request").At(last.Offset).WithHint(hint)
+	}
+	return nil
+}

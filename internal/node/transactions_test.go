@@ -1,0 +1,197 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/api"
+)
+
+// expectAnswer sends one Query message and compares its rows, tags or error with want.
+func expectAnswer(t *testing.T, conn *pgx.Conn, sql, want string) {
+	t.Helper()
+	if got := strings.ReplaceAll(answer(conn, sql), "\n", ", "); got != want {
+		t.Errorf("%s: %s, want %s", sql, got, want)
+	}
+}
+
+// runPipeline sends statements with a single Sync and returns the SQLSTATE.
+func runPipeline(conn *pgx.Conn, statements ...string) string {
+	var batch pgconn.Batch
+	for _, sql := range statements {
+		batch.ExecParams(sql, nil, nil, nil, nil)
+	}
+	_, err := conn.PgConn().ExecBatch(context.Background(), &batch).ReadAll()
+	return sqlState(err)
+}
+
+func TestImplicitTransactions(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	scripted(t, conn, `
+CREATE TABLE implicit (id int PRIMARY KEY); INSERT INTO implicit VALUES (1)
+TRUNCATE implicit; INSERT INTO implicit VALUES (9), (9) -- 23505
+INSERT INTO implicit VALUES (2); COMMIT; INSERT INTO implicit VALUES (9); SELECT 1/0 -- 22012
+INSERT INTO implicit VALUES (9); BEGIN; INSERT INTO implicit VALUES (8)
+ROLLBACK
+INSERT INTO implicit VALUES (9); ROLLBACK; INSERT INTO implicit VALUES (3)
+SET TRANSACTION READ ONLY; DELETE FROM implicit -- 25006
+SELECT 1; SET TRANSACTION ISOLATION LEVEL SERIALIZABLE -- 25001
+SELECT 1; SAVEPOINT a -- 25P01
+SELECT 1; COMMIT AND CHAIN -- 25P01
+SELECT 1; VACUUM -- 25001
+LOCK TABLE implicit IN ACCESS SHARE MODE; SELECT 1
+SET LOCAL search_path = nowhere; DELETE FROM implicit -- 42P01
+SET TimeZone = 'Asia/Tokyo'; SELECT 1/0 -- 22012`)
+	for _, c := range []struct {
+		statements []string
+		want       string
+	}{
+		{[]string{"INSERT INTO implicit VALUES (9)", "INSERT INTO implicit VALUES (1)"}, "23505"},
+		{[]string{"SET LOCAL search_path = nowhere", "DELETE FROM implicit"}, "42P01"},
+		{[]string{"VACUUM", "INSERT INTO implicit VALUES (4)", "INSERT INTO implicit VALUES (5)"}, ""},
+	} {
+		if got := runPipeline(conn, c.statements...); got != c.want || conn.PgConn().TxStatus() != 'I' {
+			t.Errorf("%q: %q, status %c; want %q", c.statements, got, conn.PgConn().TxStatus(), c.want)
+		}
+	}
+	expectAnswer(t, conn, "SELECT id FROM implicit ORDER BY id", "1, 2, 3, 4, 5")
+	expectAnswer(t, conn, "SELECT set_config('TimeZone', 'Asia/Tokyo', true)", "Asia/Tokyo")
+	expectAnswer(t, conn, "SHOW TimeZone", "UTC")
+	if zone := conn.PgConn().ParameterStatus("TimeZone"); zone != "UTC" {
+		t.Errorf("the client's time zone is %s", zone)
+	}
+}
+
+func TestInternalQueries(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	scripted(t, conn, `
+CREATE SCHEMA inner_q
+CREATE FUNCTION doubled(x int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT x * 2'
+CREATE TABLE inner_q.kv (k int PRIMARY KEY, v int CHECK (doubled(v) < 100))
+INSERT INTO inner_q.kv VALUES (1, 50) -- 23514
+BEGIN
+INSERT INTO inner_q.kv VALUES (1, 7)`)
+	expectAnswer(t, conn, "INSERT INTO inner_q.kv VALUES (2, 1) RETURNING kv.k, inner_q.kv.v, (SELECT doubled(o.v) FROM inner_q.kv o WHERE o.k = kv.v)", "2|1|14")
+	if plan := answer(conn, "EXPLAIN ANALYZE SELECT * FROM inner_q.kv"); !strings.Contains(plan, "Rows: 2") {
+		t.Errorf("EXPLAIN ANALYZE misses the transaction's rows:\n%s", plan)
+	}
+	expectAnswer(t, conn, "INSERT INTO inner_q.kv VALUES (1, 4) ON CONFLICT (k) DO UPDATE SET v = doubled(excluded.v) RETURNING v", "8")
+	expectAnswer(t, conn, "WITH d AS (DELETE FROM inner_q.kv WHERE k = 1 RETURNING doubled(v) AS v) SELECT doubled(v) FROM d", "32")
+}
+
+func TestSerializable(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE ser_read (id int PRIMARY KEY)", "CREATE TABLE ser_write (id int)")
+	for _, c := range []struct{ read, concurrent, want string }{
+		{"SELECT * FROM ser_read", "INSERT INTO ser_read VALUES (1), (2), (3)", "40001"},
+		{"SELECT * FROM ser_read WHERE id = 9", "INSERT INTO ser_read VALUES (9)", "40001"},
+		{"SELECT count(*) FROM ser_read", "DELETE FROM ser_read WHERE id = 1", "40001"},
+		{"INSERT INTO ser_read VALUES (2) ON CONFLICT DO NOTHING", "DELETE FROM ser_read WHERE id = 2", "40001"},
+		{"DELETE FROM ser_read WHERE id = 3", "INSERT INTO ser_write VALUES (1)", ""},
+		{"SELECT * FROM ser_read", "TRUNCATE ser_read", "40001"},
+		{"SELECT * FROM ser_read", "SELECT 1", ""},
+	} {
+		script(t, a, "BEGIN ISOLATION LEVEL SERIALIZABLE", c.read, "INSERT INTO ser_write VALUES (1)")
+		script(t, b, c.concurrent)
+		if _, err := a.Exec(t.Context(), "COMMIT"); sqlState(err) != c.want {
+			t.Errorf("%s, concurrently with %s: %v, want %q", c.read, c.concurrent, err, c.want)
+		}
+	}
+	script(t, a, "BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT * FROM ser_read")
+	script(t, b, "INSERT INTO ser_read VALUES (1)")
+	expectAnswer(t, a, "COMMIT AND CHAIN; SHOW transaction_isolation", "COMMIT, serializable")
+}
+
+func TestAdvisoryLocks(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	expectAnswer(t, a, "SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(1), pg_try_advisory_lock_shared(2), pg_try_advisory_xact_lock(3)", "t|t|t|t")
+	expectAnswer(t, b, "SELECT pg_try_advisory_lock(1), pg_try_advisory_lock(0, 1), pg_try_advisory_lock(2), pg_try_advisory_lock_shared(2), pg_try_advisory_lock(3)", "f|t|f|t|t")
+	expectAnswer(t, a, "SELECT pg_advisory_unlock(1), pg_advisory_unlock(2), pg_advisory_unlock(3)", "t|f|f")
+	scripted(t, b, `
+SET LOCAL lock_timeout = 1; SELECT pg_advisory_lock(1) -- 55P03
+SET LOCAL statement_timeout = 20; SELECT pg_advisory_lock(1) -- 57014
+DISCARD ALL`)
+	script(t, a, "BEGIN", "SELECT pg_advisory_xact_lock(3)", "SAVEPOINT s", "SELECT pg_advisory_xact_lock(4)", "ROLLBACK TO s")
+	expectAnswer(t, b, "SELECT pg_try_advisory_xact_lock(3), pg_try_advisory_xact_lock(4)", "f|t")
+	script(t, a, "COMMIT")
+	expectAnswer(t, b, "SELECT pg_try_advisory_xact_lock(3)", "t")
+	if err := a.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	script(t, b, "SELECT pg_advisory_lock(1)")
+}
+
+func TestRowLocks(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	scripted(t, a, `
+CREATE TABLE locked (id int PRIMARY KEY, v int)
+CREATE TABLE locked_child (id int REFERENCES locked)
+CREATE VIEW locked_view AS SELECT * FROM locked
+INSERT INTO locked VALUES (1, 0), (2, 0), (3, 0)
+SELECT 1; SELECT * FROM locked_view FOR UPDATE -- 0A000
+SELECT 1; SELECT * FROM (SELECT * FROM locked FOR UPDATE) s -- 0A000
+BEGIN
+SELECT * FROM locked WHERE id = 1 FOR UPDATE
+SELECT * FROM locked WHERE id = 2 FOR SHARE`)
+	scripted(t, b, `
+UPDATE locked SET v = 9 WHERE id = 1 -- 40001
+DELETE FROM locked WHERE id = 2 -- 40001
+TRUNCATE locked, locked_child -- 40001
+INSERT INTO locked_child VALUES (1) -- 40001
+INSERT INTO locked_child VALUES (2)
+UPDATE locked SET v = 9 WHERE id = 3
+SELECT 1; SELECT * FROM locked WHERE id = 2 FOR SHARE
+SELECT 1; SELECT * FROM locked WHERE id = 2 FOR UPDATE NOWAIT -- 55P03
+SELECT 1; SELECT * FROM locked WHERE id = 1 FOR UPDATE SKIP LOCKED -- 40001
+SET LOCAL lock_timeout = 1; SELECT * FROM locked WHERE id = 1 FOR SHARE -- 55P03`)
+	script(t, a, "UPDATE locked SET v = 1 WHERE id = 1", "COMMIT")
+	expectAnswer(t, b, "SELECT v FROM locked ORDER BY id FOR UPDATE NOWAIT; DELETE FROM locked WHERE id = 1", "1, 0, 9, DELETE 1")
+}
+
+func TestTransactionsOverHTTP(t *testing.T) {
+	n := sharedNode(t)
+	conn := connect(t, n)
+	script(t, conn, "CREATE TABLE over_http (id int)")
+	const lines = "application/vnd.alluvium.rows"
+	request := func(sql, accept string, readOnly bool, want string) {
+		t.Helper()
+		body, err := json.Marshal(map[string]string{"sql": sql, "queryOptions": "dialect=postgres"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, got := ask(t, n, "controller-addr", "POST /sql", func(r *http.Request) {
+			r.SetBasicAuth("admin", testPassword)
+			r.Header.Set("Accept", accept)
+			if readOnly {
+				r.Header.Set(api.ReadsOnlyHeader, "1")
+			}
+			r.Body, r.ContentLength = io.NopCloser(strings.NewReader(string(body))), int64(len(body))
+		})
+		if !strings.Contains(got, want) {
+			t.Errorf("%s as %s: %s, want %s", sql, accept, got, want)
+		}
+	}
+	for _, accept := range []string{"application/json", "text/csv", lines} {
+		for _, sql := range []string{"BEGIN", "ROLLBACK", "SET TimeZone = 'UTC'", "INSERT INTO over_http VALUES (100); BEGIN", "SELECT pg_advisory_lock(200)"} {
+			request(sql, accept, false, "not supported")
+		}
+		request("INSERT INTO over_http VALUES (100); SELECT 1/0", accept, false, "division by zero")
+		request("INSERT INTO over_http VALUES (1); SELECT 'ok'", accept, false, "ok")
+		for _, sql := range []string{"INSERT INTO over_http VALUES (100)", "EXPLAIN ANALYZE DELETE FROM over_http", "DROP TABLE over_http"} {
+			request(sql, accept, true, "read-only")
+		}
+	}
+	request("BEGIN; INSERT INTO over_http VALUES (10); COMMIT", lines, false, `"writes":true`)
+	expectAnswer(t, conn, "SELECT sum(id) FROM over_http", "13")
+	request("SELECT * FROM generate_series(1, 12)", "application/json", false, `"numRowsResultSet":12`)
+}

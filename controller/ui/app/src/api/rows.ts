@@ -15,6 +15,8 @@ export interface QueryEnd extends Omit<QueryAnswer, "resultTable"> {
   command?: string;
   /** Whether there were more than were asked for. */
   moreRows?: boolean;
+  /** The request may have changed something, so it must not be repeated automatically. */
+  writes?: boolean;
 }
 
 /** Options of queries that people write: they are PostgreSQL's. Else now() would be a number, as for clients of Pinot. */
@@ -74,7 +76,11 @@ export class Collector {
 /** How often rows that come are shown, ms. */
 const pace = 200;
 
+/** Makes the broker reject any write. Requests that repeat an earlier one carry it. */
+const readOnlyHeader = { "Alluvium-Reads-Only": "1" };
+
 export interface Ask {
+  readOnly?: boolean;
   body: unknown;
   /** At most so many rows come. */
   most: number;
@@ -85,7 +91,7 @@ export interface Ask {
 
 /** Sends a query to an address that answers as POST /sql does. */
 export async function query(path: string, ask: Ask): Promise<Rows> {
-  const headers = { Accept: `application/vnd.alluvium.rows; rows=${ask.most}, application/json` };
+  const headers = { Accept: `application/vnd.alluvium.rows; rows=${ask.most}, application/json`, ...(ask.readOnly ? readOnlyHeader : {}) };
   const res = await send("POST", path, { body: ask.body, headers, signal: ask.signal });
   if (res.headers.get("Content-Type")?.startsWith("application/json")) return whole((await res.json()) as QueryEnd & QueryAnswer);
   const all = new Collector();
@@ -117,9 +123,9 @@ function checked(r: Rows): Rows {
   throw new ApiError(400, faults.map((e) => e.message).join("\n"));
 }
 
-/** Fetches all rows as a file. */
+/** Runs a query again, without allowing it to write, and fetches all rows as a file. */
 export async function download(body: unknown, mediaType: string, signal?: AbortSignal): Promise<Blob> {
-  const res = await send("POST", "/sql", { body, headers: { Accept: mediaType }, signal });
+  const res = await send("POST", "/sql", { body, headers: { Accept: mediaType, ...readOnlyHeader }, signal });
   const type = res.headers.get("Content-Type") ?? "";
   if (type.startsWith("application/json")) throw new ApiError(500, "This broker cannot write the file yet: upgrade it.");
   return res.blob();

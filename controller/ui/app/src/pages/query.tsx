@@ -86,7 +86,7 @@ export default function QueryPage(p: PageProps) {
   };
   useEffect(() => {
     const passing = !(shown?.error instanceof ApiError) || shown.error.status === 0 || shown.error.status >= 500;
-    if (every === 0 || !shown || shown.at === 0 || !passing) return;
+    if (every === 0 || !shown || shown.at === 0 || shown.rows?.end?.writes || !passing) return;
     const id = setInterval(() => document.hidden || void runs.run(shown.sql, optionsOf(travel), true), every);
     return () => clearInterval(id);
   }, [every, shown]);
@@ -174,21 +174,23 @@ function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; op
     <section aria-label="Answer">
       <div class="table-tools result-tools">
         <Told of={of.rows} />
-        {of.at > 0 && <Taken at={of.at} every={p.every} />}
-        <div class="actions">
-          <label>
-            Refresh{" "}
-            <select value={p.every} onChange={(e) => p.refresh(Number(e.currentTarget.value))}>
-              {[[0, "off"], [1000, "1 s"], [5000, "5 s"], [30_000, "30 s"]].map(([ms, name]) => <option key={ms} value={ms}>{name}</option>)}
-            </select>
-          </label>
-          <SaveAs sql={of.sql} options={p.options} />
-          <button type="button" onClick={() => addToDashboard(of.sql)}>To dashboard…</button>
-        </div>
+        {of.at > 0 && <Taken at={of.at} every={of.rows.end?.writes ? 0 : p.every} />}
+        {!of.rows.end?.writes && (
+          <div class="actions">
+            <label>
+              Refresh{" "}
+              <select value={p.every} onChange={(e) => p.refresh(Number(e.currentTarget.value))}>
+                {[[0, "off"], [1000, "1 s"], [5000, "5 s"], [30_000, "30 s"]].map(([ms, name]) => <option key={ms} value={ms}>{name}</option>)}
+              </select>
+            </label>
+            <SaveAs sql={of.sql} options={p.options} />
+            <button type="button" onClick={() => addToDashboard(of.sql)}>To dashboard…</button>
+          </div>
+        )}
       </div>
       {missing.length > 0 && <Note bad text={`A part of the answer is missing: ${missing.join("; ")}`} />}
       {warnings.map((w) => <Note key={w} text={w} />)}
-      {of.rows.end?.moreRows && <Note text={`These are the first ${count(mostRows)} rows. A file has all of them.`} />}
+      {of.rows.end?.moreRows && <Note text={`These are the first ${count(mostRows)} rows.${of.rows.end.writes ? "" : " A file has all of them."}`} />}
       {answer}
     </section>
   );

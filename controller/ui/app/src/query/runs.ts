@@ -20,6 +20,7 @@ export interface Runs {
   shown: Shown | undefined;
   /** When the present run began, 0 for none. */
   running: number;
+  /** A quiet run refreshes the shown result, and cannot write. */
   run: (sql: string, options: Record<string, string>, quiet?: boolean) => Promise<Shown | undefined>;
   cancel: () => void;
   /** Ends what runs and forgets what is shown. */
@@ -62,7 +63,7 @@ export function useRuns(): Runs {
     try {
       const body = { sql, queryOptions: { ...written, ...options, clientQueryId: one.id } };
       const rows = await query("/sql", {
-        body, most: mostRows, signal: one.abort.signal,
+        body, most: mostRows, signal: one.abort.signal, readOnly: quiet,
         ...(quiet ? {} : { show: (part: Rows) => latest({ sql, began, at: 0, rows: part }) }),
       });
       return latest({ sql, began, at: Date.now(), rows });

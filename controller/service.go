@@ -192,7 +192,12 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 
 // Propose implements api.Controller.
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	return c.propose(ctx, cmd)
+	res, err := c.propose(ctx, cmd)
+	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
+		// The broker waits for this index, and watchers are not woken for entries without changes.
+		c.node.Expect(res.Index)
+	}
+	return res, err
 }
 
 // ServeSegments implements api.Controller.

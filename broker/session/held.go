@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/locks"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -204,6 +205,10 @@ func (s *Session) holdable(ctx context.Context, sel *pg.SelectStmt, stmt *Statem
 	case found.Offline != nil || found.Table.Config.Replaces() || found.Table.Config.Consumes():
 		h.unlockable = "a stream table"
 	default:
+		// A lock makes writers fail, so it takes the UPDATE privilege, as in PostgreSQL.
+		if o, ok := s.catalog().Protected(found.OID); ok && !s.rights().OnAnyColumn(o).Has(access.Update) {
+			return nil, denied(o)
+		}
 		return found.Table, nil
 	}
 	return nil, err

@@ -78,7 +78,7 @@ func auditedStatements(t *testing.T, n *Node, auditor *pgx.Conn) {
 	f("SELECT 1 / (n - n) FROM people", "query SELECT failed 22012 people")
 	f("SELECT * FROM nowhere", "query SELECT failed 42P01 nowhere")
 	f("SET application_name = x; SHOW timezone; BEGIN; COMMIT", "SELECT 0")
-	f("PREPARE p(int) AS DELETE FROM people WHERE n = $1; EXECUTE p(5)", "write DELETE begun people\nwrite DELETE ok 1 people")
+	f("PREPARE p(int) AS DELETE FROM people WHERE n = $1; EXECUTE p(5)", "write DELETE begun people\nwrite DELETE ok 1 people\nwrite COMMIT begun\nwrite COMMIT ok")
 	f("BEGIN; DECLARE c CURSOR FOR SELECT n FROM people WHERE n < 3; FETCH ALL c; COMMIT", "query SELECT begun\nquery SELECT ok 2 people")
 	f("COPY (SELECT n FROM people WHERE n < 3) TO STDOUT", "query COPY ok 2 people")
 	f("BEGIN; DROP TABLE people; ROLLBACK", "ddl DROP TABLE begun people\nddl DROP TABLE ok people\nddl ROLLBACK ok")

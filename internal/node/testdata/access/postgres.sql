@@ -729,3 +729,15 @@ SELECT who FROM barred WHERE n::int = 1
 > viewer
 RESET SESSION AUTHORIZATION
 > RESET
+
+-- SET LOCAL ROLE lasts until the end of the message, and row locks take the UPDATE privilege.
+CREATE TABLE lockable (id int); INSERT INTO lockable VALUES (1); GRANT SELECT ON lockable TO viewer
+> CREATE TABLE
+> INSERT 0 1
+> GRANT
+SET LOCAL ROLE viewer; SELECT * FROM lockable FOR SHARE
+> ERROR 42501
+GRANT UPDATE ON lockable TO viewer; SET LOCAL ROLE viewer; SELECT * FROM lockable FOR UPDATE
+> GRANT
+> SET
+> 1

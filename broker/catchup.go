@@ -74,6 +74,14 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 		WithDetail("%v", err).WithHint("FOR SYSTEM_TIME AS OF VERSION does not need a controller.")
 }
 
+// awaitIndex waits until this broker's state includes a log index.
+func (b *Broker) awaitIndex(ctx context.Context, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, mustCatchUpTime)
+	defer cancel()
+	_, err := b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
+	return err
+}
+
 // alone tells whether the cluster has no other broker: what SQL commits comes from here then.
 func (b *Broker) alone() bool {
 	for id, in := range b.view.State().Instances {

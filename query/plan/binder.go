@@ -43,6 +43,8 @@ type binder struct {
 	periodScans int          // counts the scans of temporal tables that are not AS OF one valid time
 	times       *times       // clauses about time that temporal tables without one have, nil for none
 	guarded
+
+	nestedLocking bool // as Query.NestedLocking
 }
 
 // goesOn fails if the statement was cancelled or its time is over; it looks now

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/segment"
 )
 
 // dictEncoder assigns ids to values in order of first occurrence. It is a hash
@@ -31,7 +32,7 @@ func newDictEncoder(t schema.Type) *dictEncoder {
 	return &dictEncoder{
 		values: column.New(t, 0),
 		slots:  make([]slot, 64),
-		exact:  k != schema.KindBytes && k != schema.KindDecimal,
+		exact:  k != schema.KindBytes && k != schema.KindDecimal && k != schema.KindInterval && k != schema.KindList,
 	}
 }
 
@@ -83,6 +84,11 @@ func hashKeys(v vector, from int, keys []uint64) {
 	case schema.KindDecimal:
 		for i, d := range v.Decimals[from : from+n] {
 			keys[i] = d.Coef.Lo ^ uint64(d.Coef.Hi)*31 ^ uint64(d.Scale)<<56
+		}
+	case schema.KindInterval, schema.KindList:
+		h := segment.NewCellHasher(0)
+		for i := range keys {
+			keys[i] = h.Value(v.Value(from + i))
 		}
 	default:
 		key, _ := sortKey(v)
@@ -147,7 +153,7 @@ func (e *dictEncoder) id(part vector, i int, key uint64) uint32 {
 		if s.next == 0 {
 			return e.insert(s, part, i, key)
 		}
-		if s.key == key && (e.exact || e.same(part, i, int(s.next-1))) {
+		if s.key == key && (e.exact || identical(part, i, e.values, int(s.next-1))) {
 			return s.next - 1
 		}
 	}
@@ -192,15 +198,30 @@ func appendRow(dst, src vector, i int) {
 	dst.N++
 }
 
-// same compares row i with the dictionary's value at id, whose keys are equal.
-func (e *dictEncoder) same(part vector, i, id int) bool {
-	switch part.Kind() {
+// identical reports whether row i of a and row j of b, neither of which is NULL, have the same
+// representation. Values that only compare equal, such as 2.5 and 2.50, are not identical.
+func identical(a vector, i int, b vector, j int) bool {
+	switch a.Kind() {
 	case schema.KindBytes:
-		return bytes.Equal(part.Bytes(i), e.values.Bytes(id))
+		return bytes.Equal(a.Bytes(i), b.Bytes(j))
 	case schema.KindDecimal:
-		return part.Decimals[i] == e.values.Decimals[id]
+		return a.Decimals[i] == b.Decimals[j]
+	case schema.KindInterval:
+		return a.Intervals[i] == b.Intervals[j]
+	case schema.KindList:
+		x, y, n := int(a.Offsets[i]), int(b.Offsets[j]), a.Offsets[i+1]-a.Offsets[i]
+		if n != b.Offsets[j+1]-b.Offsets[j] {
+			return false
+		}
+		for k := range int(n) {
+			null := a.Elems.IsNull(x + k)
+			if null != b.Elems.IsNull(y+k) || !null && !identical(a.Elems, x+k, b.Elems, y+k) {
+				return false
+			}
+		}
+		return true
 	}
-	return true
+	return segment.Compare(a.Value(i), b.Value(j)) == 0
 }
 
 // reserve makes room for n values.

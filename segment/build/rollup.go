@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -127,11 +128,15 @@ func (r *rolledUp) dimension(f *schema.Field) (*data, error) {
 	switch f.Type.Kind() {
 	case schema.KindInt64:
 		for i, v := range d.values.Int64s {
-			d.values.Int64s[i] = v - floorMod(v, width)
+			if v != math.MaxInt64 && v != math.MinInt64 { // infinity stays infinite
+				d.values.Int64s[i] = v - floorMod(v, width)
+			}
 		}
 	case schema.KindInt32:
 		for i, v := range d.values.Int32s {
-			d.values.Int32s[i] = int32(int64(v) - floorMod(int64(v), width))
+			if v != math.MaxInt32 && v != math.MinInt32 {
+				d.values.Int32s[i] = int32(int64(v) - floorMod(int64(v), width))
+			}
 		}
 	default:
 		return nil, segment.Unsupportedf("rounding times of column %q, which has the type %v", f.Name, f.Type)

@@ -17,8 +17,11 @@ func (p *plan) planList() error {
 	f := p.field
 	p.elements = elementPlan{dict: p.dict, noDict: p.noDict}
 	inverted := p.inverted && p.noDict
-	if f.Type.Elem().Kind() == schema.KindBool {
-		p.elements = elementPlan{dict: true} // as in columns of single values
+	switch k := f.Type.Elem().Kind(); { // as in columns of single values
+	case k == schema.KindBool:
+		p.elements = elementPlan{dict: true}
+	case noDictKind(k) && !p.elements.dict:
+		p.elements.noDict = true
 	}
 	p.dict, p.noDict = false, true
 	switch {

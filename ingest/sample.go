@@ -4,33 +4,67 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 	"time"
 )
 
-// sampleTime bounds how long one partition is read for a sample.
-const sampleTime = 2 * time.Second
+const (
+	// sampleTime bounds how long one partition is read for a sample.
+	sampleTime = 2 * time.Second
+	// sampleReaders is the number of partitions that are read concurrently.
+	sampleReaders = 16
+)
 
-// Sample returns some of the first records that a stream still has: at most most of them, and no more than
-// that many bytes unless the first record has more. A stream without records gives none.
+// Sample returns the oldest records of every partition of a stream, interleaved: at most most of
+// them, and no more than that many bytes unless the first record has more. A partition with few
+// records leaves its share to the others. A stream without records gives none.
 func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) {
 	parts, err := src.Partitions(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s := sampler{most: most, bytes: bytes}
-	for _, p := range parts {
-		err := s.read(ctx, src, p.ID)
-		if s.full() || err != nil && ctx.Err() != nil && len(s.records) > 0 {
-			break // what came in time is a sample, too
-		}
-		if err != nil {
+	// Each partition may fill the whole sample if there are few. With many, that would take too
+	// much memory.
+	shares := (len(parts) + sampleReaders - 1) / sampleReaders
+	samplers, errs := make([]sampler, len(parts)), make([]error, len(parts))
+	slots := make(chan struct{}, sampleReaders)
+	var wg sync.WaitGroup
+	for i, p := range parts {
+		samplers[i] = sampler{most: (most + shares - 1) / shares, bytes: (bytes + shares - 1) / shares}
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			errs[i] = samplers[i].read(ctx, src, p.ID)
+		})
+	}
+	wg.Wait()
+	records := interleave(samplers, most, bytes)
+	for _, err := range errs {
+		if err != nil && (ctx.Err() == nil || len(records) == 0) { // what came in time is a sample, too
 			return nil, err
 		}
 	}
-	return s.records, nil
+	return records, nil
 }
 
-// sampler collects records until it has enough.
+// interleave takes one record from each partition in turn until the sample is full. A partition
+// whose next record does not fit drops out.
+func interleave(parts []sampler, most, bytes int) (out [][]byte) {
+	for more := true; more; {
+		more = false
+		for i := range parts {
+			p := &parts[i]
+			if len(p.records) == 0 || len(out) >= most || len(out) > 0 && len(p.records[0]) > bytes {
+				continue
+			}
+			out, bytes, more = append(out, p.records[0]), bytes-len(p.records[0]), true
+			p.records = p.records[1:]
+		}
+	}
+	return out
+}
+
+// sampler collects the records of one partition until it has enough.
 type sampler struct {
 	most, bytes int // what is still wanted
 	records     [][]byte

@@ -267,6 +267,34 @@ type Decoded struct {
 	// arrays, would take more than MaxRepeatedBytes. Nothing else holds then: fewer are to be decoded
 	// at once. It is never set for one record, so that what a record gives does not depend on its batch.
 	TooLarge bool
+	// Filled[i] reports whether column i received a value, other than NULL or its default.
+	Filled []bool
+	// Unmatched names the record fields that matched no column in any batch so far. The list is
+	// bounded, and later batches only append to it.
+	Unmatched []string
+	// Changes has one entry per record if the records are change events, and is nil otherwise.
+	Changes []Change
+}
+
+// ChangeOp is what a change event did to the source table.
+type ChangeOp uint8
+
+// The operations of change events. A record that does not name its operation is an update.
+const (
+	ChangeUpdate ChangeOp = iota
+	ChangeInsert
+	ChangeDelete
+	ChangeTruncate // decoded as one row without values
+)
+
+// Change describes a record that is a change event of a database.
+type Change struct {
+	Op ChangeOp
+	// Time is the commit time in the source, in µs since 1970, or else the record's timestamp.
+	Time int64
+	// Unchanged lists the columns whose values the event omits because they did not change.
+	// Their decoded values are meaningless.
+	Unchanged []int
 }
 
 // MaxRepeatedBytes bounds what the repeated values of a batch take.

@@ -39,24 +39,34 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 	if t.Kind != AvroRecord && t.Kind != AvroUnion && t.Kind != AvroMap && len(d.root.targets) == 0 {
 		return nil, errors.New("its values are no records")
 	}
-	r := &avroRows{d: d, root: planAvro(t, &d.root)}
-	if d.changes {
-		r.envelope = planEnvelope(t, &d.root)
+	r := &avroRows{d: d, root: avroStep{typ: t}}
+	if d.changes != nil {
+		r.envelope = d.planEnvelope(t)
+	}
+	if r.envelope == nil {
+		r.root = d.planAvro(t, &d.root)
 	}
 	return r, nil
 }
 
 // planAvro ends although types may hold themselves, for the tree of nodes does.
-func planAvro(t *AvroType, n *node) avroStep {
+func (d *jsonDecoder) planAvro(t *AvroType, n *node) avroStep {
 	s := avroStep{typ: t, node: n}
 	if n == nil {
 		return s
 	}
 	for _, o := range t.Options {
-		s.kids = append(s.kids, planAvro(o, n))
+		s.kids = append(s.kids, d.planAvro(o, n))
 	}
-	for i := 0; i < len(t.Fields) && len(n.kids) > 0; i++ {
-		s.kids = append(s.kids, planAvro(t.Fields[i].Type, n.find([]byte(t.Fields[i].Name))))
+	if len(n.kids) == 0 {
+		return s
+	}
+	names := make([]string, len(t.Fields))
+	for i := range t.Fields {
+		names[i] = t.Fields[i].Name
+	}
+	for i, kid := range d.matchNames(n, names) {
+		s.kids = append(s.kids, d.planAvro(t.Fields[i].Type, kid))
 	}
 	return s
 }
@@ -68,8 +78,8 @@ func (r *avroRows) read(b []byte) (reason string) {
 	row := true
 	if r.envelope != nil {
 		row, reason, err = r.change()
-	} else {
-		reason, err = r.value(&r.root, 0)
+	} else if reason, err = r.value(&r.root, 0); r.d.changes != nil {
+		r.d.changes.noteFlattened()
 	}
 	switch {
 	case err != nil:
@@ -116,9 +126,38 @@ func (r *avroRows) value(s *avroStep, depth int) (reason string, err error) {
 		return "", r.in.Skip(t, depth)
 	}
 	for i := 0; i < len(s.kids) && reason == "" && err == nil; i++ {
-		reason, err = r.value(&s.kids[i], depth+1)
+		kid := &s.kids[i]
+		if c := r.d.changes; c != nil && n == &r.d.root && kid.node != nil && r.atPlaceholder(kid.typ) {
+			reason, err = c.noteUnchanged(kid.node), r.in.Skip(kid.typ, depth+1)
+		} else {
+			reason, err = r.value(kid, depth+1)
+		}
 	}
 	return reason, err
+}
+
+// atPlaceholder reports whether the next value is Debezium's placeholder for an unchanged value.
+func (r *avroRows) atPlaceholder(t *AvroType) bool {
+	var ahead AvroReader
+	ahead.Reset(r.in.b[:min(len(r.in.b), maxPlaceholderBytes)])
+	if t.Kind == AvroUnion {
+		i, err := ahead.Branch(t)
+		if err != nil {
+			return false
+		}
+		t = t.Options[i]
+	}
+	if t.Kind == AvroArray || t.Kind == AvroMap {
+		ahead.steps = maxPlaceholderBytes
+		text, err := ahead.AppendJSON(r.in.text[:0], t, 0)
+		r.in.text = text
+		return err == nil && isPlaceholder(text)
+	}
+	if t.Kind != AvroString && t.Kind != AvroBytes {
+		return false
+	}
+	b, err := ahead.sized()
+	return err == nil && (string(b) == placeholder || string(b) == placeholderMap)
 }
 
 // document reads a value by way of JSON: a map whose keys are columns, or an array whose elements are rows.
@@ -140,15 +179,14 @@ type avroEnvelope struct {
 	fields []AvroField
 	// These are places in fields; source is -1 where there is none.
 	before, after, op, source int
-	// rows are the steps of before and after, time that of source.
+	// rows are the steps of before and after.
 	rows [2]avroStep
-	time avroStep
 	// starts are where the fields begin in the record at hand.
 	starts [][]byte
 }
 
 // planEnvelope returns nil for the schema of records that Debezium has flattened.
-func planEnvelope(t *AvroType, root *node) *avroEnvelope {
+func (d *jsonDecoder) planEnvelope(t *AvroType) *avroEnvelope {
 	at := func(name string) int {
 		return slices.IndexFunc(t.Fields, func(f AvroField) bool { return f.Name == name })
 	}
@@ -156,13 +194,7 @@ func planEnvelope(t *AvroType, root *node) *avroEnvelope {
 	if e.before < 0 || e.after < 0 || e.op < 0 || t.Fields[e.op].Type.Kind != AvroString {
 		return nil
 	}
-	e.rows = [2]avroStep{planAvro(t.Fields[e.before].Type, root), planAvro(t.Fields[e.after].Type, root)}
-	if n := root.find([]byte(changeTime)); n != nil && e.source >= 0 {
-		source := &node{}
-		source.child("ts_ms").targets = n.targets
-		source.seal(false)
-		e.time = planAvro(t.Fields[e.source].Type, source)
-	}
+	e.rows = [2]avroStep{d.planAvro(t.Fields[e.before].Type, &d.root), d.planAvro(t.Fields[e.after].Type, &d.root)}
 	e.starts = make([][]byte, len(t.Fields))
 	return e
 }
@@ -179,25 +211,57 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 	end := r.in.b
 	r.in.b = e.starts[e.op]
 	op, err := r.in.sized()
-	if err != nil || string(op) == "t" || string(op) == "m" { // a table was emptied, or a message was written
+	if err != nil || string(op) == opMessage {
 		return false, "", err
 	}
+	c := r.d.changes
+	kind := c.begin(op)
+	defer c.end()
 	body, at := &e.rows[1], e.after
-	if string(op) == "d" {
+	if kind == ingest.ChangeDelete {
 		body, at = &e.rows[0], e.before
 	}
-	if r.in.b = e.starts[at]; r.absent(body.typ) {
-		return false, "the change has no row as " + e.fields[at].Name, nil
+	if kind != ingest.ChangeTruncate {
+		if r.in.b = e.starts[at]; r.absent(body.typ) {
+			return false, "the change has no row as " + e.fields[at].Name, nil
+		}
+		if reason, err = r.value(body, 1); reason != "" || err != nil {
+			return false, reason, err
+		}
 	}
-	if reason, err = r.value(body, 1); reason == "" && err == nil && e.time.typ != nil {
-		r.in.b = e.starts[e.source]
-		reason, err = r.value(&e.time, 1)
-	}
+	millis, known := r.commitTime()
 	r.in.b = end
-	if reason == "" && err == nil {
-		reason = r.tellChange(op)
+	return true, c.fillMetadata(op, millis, known), nil
+}
+
+// commitTime returns source.ts_ms of the current change event, which is known to be well-formed.
+func (r *avroRows) commitTime() (millis int64, known bool) {
+	e := r.envelope
+	if e.source < 0 {
+		return 0, false
 	}
-	return true, reason, err
+	var in AvroReader
+	in.Reset(e.starts[e.source])
+	resolve := func(t *AvroType) *AvroType {
+		if t.Kind != AvroUnion {
+			return t
+		}
+		if i, err := in.Branch(t); err == nil {
+			return t.Options[i]
+		}
+		return t
+	}
+	for _, f := range resolve(e.fields[e.source].Type).Fields {
+		t := resolve(f.Type)
+		if f.Name == "ts_ms" && t.Kind == AvroLong {
+			millis, err := in.long()
+			return millis, err == nil
+		}
+		if in.Skip(t, 1) != nil {
+			break
+		}
+	}
+	return 0, false
 }
 
 // absent tells whether the next value is null.
@@ -208,21 +272,6 @@ func (r *avroRows) absent(t *AvroType) bool {
 	ahead := AvroReader{b: r.in.b}
 	i, err := ahead.Branch(t)
 	return err == nil && t.Options[i].Kind == AvroNull
-}
-
-// tellChange fills the columns that say what kind of change the row is.
-func (r *avroRows) tellChange(op []byte) string {
-	for _, t := range r.d.root.targetsOf(changeDeleted) {
-		if reason := t.refused(t.begins().Bool(string(op) == "d")); reason != "" {
-			return reason
-		}
-	}
-	for _, t := range r.d.root.targetsOf(changeKind) {
-		if reason := t.refused(t.begins().Cell(op)); reason != "" {
-			return reason
-		}
-	}
-	return ""
 }
 
 // targetsOf returns the columns that take the value of a key.

@@ -41,6 +41,7 @@ type AvroType struct {
 	Options          []*AvroType // unions
 	Logical          string
 	Scale, Precision int      // decimals
+	connect          string   // the name of the Kafka Connect logical type
 	symbols          []string // enums
 	size             int      // fixed
 }
@@ -122,9 +123,9 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 		space = s
 	}
 	t := &AvroType{}
+	t.connect, _ = d["connect.name"].(string)
 	if t.Logical, _ = d["logicalType"].(string); t.Logical == "" {
-		name, _ := d["connect.name"].(string)
-		t.Logical = connectTypes[name]
+		t.Logical = connectTypes[t.connect]
 	}
 	t.Scale, t.Precision = wholeOf(d["scale"]), wholeOf(d["precision"])
 	if name, ok := d["name"].(string); ok {

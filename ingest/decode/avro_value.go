@@ -165,6 +165,18 @@ func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err
 		if f.List() && !f.inList {
 			return a.list(t, f, depth)
 		}
+	case AvroRecord:
+		if t.connect == connectVariableDecimal && len(t.Fields) == 2 && t.Fields[0].Type.Kind == AvroInt && t.Fields[1].Type.Kind == AvroBytes {
+			scale, err := a.long()
+			if err != nil {
+				return "", err
+			}
+			unscaled, err := a.sized()
+			if err != nil {
+				return "", err
+			}
+			return fillConnectDecimal(f, unscaled, scale), nil
+		}
 	}
 	if t.Kind == AvroArray || t.Kind == AvroMap || t.Kind == AvroRecord {
 		if a.text, err = a.AppendJSON(a.text[:0], t, depth); err != nil {
@@ -234,6 +246,8 @@ func (a *AvroReader) scalar(t *AvroType, f *Filler) (reason string, err error) {
 			return "", err
 		case !utf8.Valid(b):
 			return "text is not valid UTF-8", nil
+		case t.connect != "":
+			return fillConnectString(f, t.connect, b), nil
 		}
 		return f.Text(b), nil
 	}
@@ -263,6 +277,11 @@ func (a *AvroReader) binary(t *AvroType) ([]byte, error) {
 }
 
 func fillAvroInt(t *AvroType, f *Filler, v int64) string {
+	if t.connect != "" {
+		if reason, ok := fillConnectInt(f, t.connect, v); ok {
+			return reason
+		}
+	}
 	switch t.Logical {
 	case "date":
 		if int64(int32(v)) != v {

@@ -33,9 +33,22 @@ func (t *target) fromText(s, raw []byte) string {
 	case opBytes:
 		return t.bytesFromText(s, raw)
 	case opSQL:
-		return t.cannot("string", raw)
+		return t.putSQL("string", s, raw)
 	}
 	return t.numberFromText(bytes.TrimSpace(s), raw)
+}
+
+// putSQL appends a value that is given in the text form of its SQL type.
+func (t *target) putSQL(what string, s, raw []byte) string {
+	if t.parseSQL == nil {
+		return t.cannot(what, raw)
+	}
+	v, err := t.parseSQL(s, t.typ)
+	if err != nil {
+		return t.cannot(what, raw)
+	}
+	t.vec.Append(v)
+	return ""
 }
 
 // putText appends text. Text over the field's maximum length is cut, as Pinot
@@ -313,6 +326,9 @@ func (t *target) fromNumber(raw []byte) string {
 		t.vec.AppendBytes(raw)
 		return ""
 	case opBytes, opUUID, opTime, opEvent, opSQL:
+		if t.typ.ID == schema.TypeMoney {
+			return t.putSQL("number", raw, raw)
+		}
 		return t.cannot("number", raw)
 	}
 	d, fits, _ := parseNumber(raw)

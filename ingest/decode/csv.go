@@ -16,6 +16,7 @@ type csvRows struct {
 	d *jsonDecoder
 	schema.RecordFormat
 	columns [][]*target // that take the cells, by the header
+	names   []string    // of the header
 	cell    []byte      // without its quotes
 }
 
@@ -39,11 +40,19 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 
 // header reads the names of the cells.
 func (r *csvRows) header(b []byte) (rest []byte, reason string) {
-	r.columns = r.columns[:0]
-	return r.line(b, func(_ int, name []byte, _ bool) string {
-		r.columns = append(r.columns, r.d.root.targetsOf(strings.TrimSpace(string(name))))
+	r.columns, r.names = r.columns[:0], r.names[:0]
+	rest, reason = r.line(b, func(_ int, name []byte, _ bool) string {
+		r.names = append(r.names, strings.TrimSpace(string(name)))
 		return ""
 	})
+	for _, n := range r.d.matchNames(&r.d.root, r.names) {
+		var targets []*target
+		if n != nil {
+			targets = n.targets
+		}
+		r.columns = append(r.columns, targets)
+	}
+	return rest, reason
 }
 
 func (r *csvRows) read(b []byte) (reason string) {

@@ -1,165 +1,446 @@
 package decode
 
 import (
+	"bytes"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// debezium decodes the changes of a database as Debezium writes them in Avro, or in JSON with and
-// without a schema beside the payload: a row is what a row of the database is after the
-// change, or was before it was deleted. Records that Debezium itself has flattened are read
-// as they are.
+// debezium decodes Debezium's change events: in Avro, or in JSON with or without an embedded
+// schema. An event becomes the source row after the change, or before it for a delete. A TRUNCATE
+// becomes a row without values. Events that Debezium has flattened are read as they are.
 //
-// Fields of these names get what is known of the change, as in Debezium's flattened records:
-// __deleted, __op (c, r, u, d) and __source_ts_ms, the time of the commit.
+// The decoder does not apply a change. It describes each event in Decoded.Changes, and fills the
+// fields __deleted, __op and __source_ts_ms as Debezium's flattening does.
 type debezium struct {
-	scanner
-	rows    ingest.Decoder
-	extra   []string // those of the names that the schema has
-	records []ingest.Record
-	buf     []byte
+	d       *jsonDecoder
+	strict  []*target       // the columns that are lenient only in deletes
+	changes []ingest.Change // of the current batch
+	// schemas caches embedded schemas by their text, which repeats in every event.
+	schemas map[string]*connectType
+	text    *Filler // formats values that are stored inside a JSON array
 }
 
 const (
 	changeDeleted = "__deleted"
 	changeKind    = "__op"
 	changeTime    = "__source_ts_ms"
+
+	opMessage = "m" // a logical decoding message, which changes no row
+
+	maxCachedSchemas = 16
 )
 
-// NewDebezium returns a decoder of Debezium's changes for a schema.
+// IsChangeField reports whether the Debezium decoder fills a field from an event's metadata
+// instead of the source row.
+func IsChangeField(f *schema.Field) bool {
+	return DescribesOperation(f) || readsKey(f, changeTime)
+}
+
+// DescribesOperation reports whether the Debezium decoder fills a field with __deleted or __op.
+func DescribesOperation(f *schema.Field) bool {
+	return readsKey(f, changeDeleted) || readsKey(f, changeKind)
+}
+
+func readsKey(f *schema.Field, key string) bool {
+	keys, err := PathKeys(f)
+	return err == nil && len(keys) == 1 && keys[0] == key
+}
+
+// NewDebezium returns a decoder of Debezium's change events for a schema.
 func NewDebezium(s *schema.Schema, opt Options) (ingest.Decoder, error) {
-	rows, err := newDecoder(s, opt)
+	d, err := newDecoder(s, opt)
 	if err != nil {
 		return nil, err
 	}
-	rows.changes = true
-	d := &debezium{rows: rows}
-	if d.maxDepth = opt.MaxDepth; d.maxDepth <= 0 {
-		d.maxDepth = DefaultMaxDepth
-	}
-	for i := range s.Fields {
-		keys, err := PathKeys(&s.Fields[i])
-		if err == nil && len(keys) == 1 && slices.Contains([]string{changeDeleted, changeKind, changeTime}, keys[0]) {
-			d.extra = append(d.extra, keys[0])
+	c := &debezium{d: d, schemas: map[string]*connectType{}}
+	d.changes, d.plain = c, c
+	for _, t := range d.targets {
+		if !t.lenient {
+			c.strict = append(c.strict, t)
 		}
 	}
-	return d, nil
+	c.text, err = NewFiller(&schema.Field{Name: "element", Type: schema.Text}, Options{})
+	return c, err
 }
 
 // Decode implements ingest.Decoder.
-func (d *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
-	d.records, d.buf = append(d.records[:0], records...), d.buf[:0]
-	for i := range d.records {
-		r := &d.records[i]
-		if r.Schema != nil && r.Schema.Format == formatJSON {
-			r.Value, r.Schema = r.Value[ingest.FrameBytes:], nil
-		}
-		if r.Schema == nil {
-			r.Value = d.row(r.Value)
-		}
+func (c *debezium) Decode(records []ingest.Record, out *ingest.Decoded) {
+	c.changes = c.changes[:0]
+	for i := range records {
+		c.changes = append(c.changes, ingest.Change{Time: records[i].Timestamp})
 	}
-	d.rows.Decode(d.records, out)
-	clear(d.records)
+	c.d.Decode(records, out)
+	out.Changes = c.changes
 }
 
-// change is the parts of a record that matter.
-type change struct{ op, before, after, source []byte }
+func (c *debezium) current() *ingest.Change { return &c.changes[c.d.nth] }
 
-// row returns the row of a change as a record of its own, nil for a change that is none
-// of a row.
-func (d *debezium) row(record []byte) []byte {
-	c, at := change{}, skipSpace(record, 0)
-	d.members(record, at, func(key, value []byte) {
-		if string(key) == "payload" && len(value) > 0 && value[0] == '{' {
-			record, c = value, change{}
-			d.members(value, 0, c.take)
-			return
+// begin starts an event with the given operation code. The caller must call end.
+func (c *debezium) begin(op []byte) ingest.ChangeOp {
+	change := c.current()
+	switch string(op) {
+	case "c", "r":
+		change.Op = ingest.ChangeInsert
+	case "t":
+		change.Op = ingest.ChangeTruncate
+	case "d":
+		// A delete needs only its key. Debezium fills other NOT NULL columns with dummy values,
+		// such as "" for a UUID, which must not get the event rejected.
+		change.Op = ingest.ChangeDelete
+		c.setLenient(true)
+	}
+	return change.Op
+}
+
+func (c *debezium) end() {
+	if c.current().Op == ingest.ChangeDelete {
+		c.setLenient(false)
+	}
+}
+
+func (c *debezium) setLenient(lenient bool) {
+	for _, t := range c.strict {
+		t.lenient = lenient
+	}
+}
+
+// fillMetadata fills the columns that describe the event. millis is its commit time, if known.
+func (c *debezium) fillMetadata(op []byte, millis int64, known bool) (reason string) {
+	change := c.current()
+	removes := change.Op == ingest.ChangeDelete || change.Op == ingest.ChangeTruncate
+	if change.Op == ingest.ChangeTruncate && len(c.d.levels) > 1 {
+		return "TRUNCATE is not supported for a table whose rows are array elements"
+	}
+	fill := func(key string, put func(*Filler) string) {
+		for _, t := range c.d.root.targetsOf(key) {
+			if reason == "" {
+				reason = t.refused(put(t.begins()))
+			}
 		}
-		c.take(key, value)
+	}
+	fill(changeDeleted, func(f *Filler) string { return f.Bool(removes) })
+	fill(changeKind, func(f *Filler) string { return f.Cell(op) })
+	if known && -maxMillis < millis && millis < maxMillis {
+		change.Time = millis * 1000
+		fill(changeTime, func(f *Filler) string { return f.Int(millis) })
+	}
+	return reason
+}
+
+// noteFlattened marks a flattened event as a delete if the row that was just read has __deleted.
+func (c *debezium) noteFlattened() {
+	for _, t := range c.d.root.targetsOf(changeDeleted) {
+		if row := t.at.row; t.vec.N > row && t.op == opBool && t.elem == nil && !t.vec.IsNull(row) && t.vec.Bools[row] {
+			c.current().Op = ingest.ChangeDelete
+		}
+	}
+}
+
+// noteUnchanged records that the event has a placeholder for the value at n.
+func (c *debezium) noteUnchanged(n *node) (reason string) {
+	if n.explodes {
+		return n.key + ": the event omits this unchanged array, whose elements are rows"
+	}
+	change := c.current()
+	for _, t := range n.leaves {
+		if !slices.Contains(change.Unchanged, t.column) {
+			change.Unchanged = append(change.Unchanged, t.column)
+		}
+	}
+	return ""
+}
+
+// PostgreSQL does not log a TOASTed value that an UPDATE leaves unchanged. Debezium sends a
+// placeholder instead, converted to the type of the column.
+const (
+	placeholder     = "__debezium_unavailable_value"
+	placeholderMap  = `{"` + placeholder + `":"` + placeholder + `"}` // hstore
+	placeholderUUID = "b68a35a7-17ad-35b3-af2a-ae46edb4545a"
+
+	maxPlaceholderBytes = 192
+)
+
+// placeholders holds the forms of the placeholder as compact JSON.
+var placeholders = func() map[string]bool {
+	forms := map[string]bool{placeholderMap: true, strconv.Quote(placeholderMap): true, `["` + placeholderUUID + `"]`: true}
+	raw := []byte(placeholder)
+	for _, s := range []string{placeholder, base64.StdEncoding.EncodeToString(raw), hex.EncodeToString(raw)} {
+		forms[`"`+s+`"`], forms[`["`+s+`"]`] = true, true
+	}
+	integers := bytes.ReplaceAll(fmt.Append(nil, raw), []byte(" "), []byte(","))
+	forms[string(integers)] = true
+	return forms
+}()
+
+// isPlaceholder reports whether a valid JSON value is the placeholder.
+func isPlaceholder(value []byte) bool {
+	if len(value) < len(placeholder) || len(value) > maxPlaceholderBytes {
+		return false
+	}
+	if value[0] != '"' {
+		var buf [maxPlaceholderBytes]byte
+		value = compact(buf[:0], value)
+	}
+	return placeholders[string(value)]
+}
+
+// jsonEvent holds the members of a JSON object that matter for a change event.
+type jsonEvent struct {
+	schema, payload           []byte
+	op, before, after, source []byte
+	unwrapped                 bool // it has members other than schema and payload
+}
+
+// parse splits an object. It returns false if b is anything but one well-formed object.
+func (e *jsonEvent) parse(s *scanner, b []byte) bool {
+	*e = jsonEvent{}
+	end := s.members(b, skipSpace(b, 0), func(key, value []byte) bool {
+		switch string(key) {
+		case "schema":
+			e.schema = value
+			return true
+		case "payload":
+			e.payload = value
+			return true
+		case "op":
+			e.op = value
+		case "before":
+			e.before = value
+		case "after":
+			e.after = value
+		case "source":
+			e.source = value
+		}
+		e.unwrapped = true
+		return true
 	})
-	if len(c.op) != 3 || c.op[0] != '"' {
-		return record // no change, or no JSON, which the decoder of rows will say
-	}
-	body := c.after
-	switch c.op[1] {
-	case 'd':
-		body = c.before
-	case 't', 'm': // a table was emptied, or a message was written
-		return nil
-	}
-	if len(body) == 0 || body[0] != '{' {
-		return record
-	}
-	return d.with(&c, body)
+	return end >= 0 && skipSpace(b, end) == len(b)
 }
 
-func (c *change) take(key, value []byte) {
-	switch string(key) {
-	case "op":
-		c.op = value
-	case "before":
-		c.before = value
-	case "after":
-		c.after = value
-	case "source":
-		c.source = value
-	}
+// isEnvelope distinguishes a change event from a flattened row that has a column named op.
+func (e *jsonEvent) isEnvelope() bool {
+	return len(e.op) == 3 && e.op[0] == '"' && (isObject(e.before) || isObject(e.after) || isObject(e.source))
 }
 
-// with adds to a row what the schema asks for of its change.
-func (d *debezium) with(c *change, body []byte) []byte {
-	if len(d.extra) == 0 {
-		return body
-	}
-	from := len(d.buf)
-	d.buf = append(d.buf, '{')
-	for _, name := range d.extra {
-		switch name {
-		case changeDeleted:
-			d.buf = fmt.Appendf(d.buf, "%q:%t,", name, c.op[1] == 'd')
-		case changeKind:
-			d.buf = fmt.Appendf(d.buf, "%q:%s,", name, c.op)
-		case changeTime:
-			d.members(c.source, 0, func(key, value []byte) {
-				if string(key) == "ts_ms" {
-					d.buf = fmt.Appendf(d.buf, "%q:%s,", name, value)
-				}
-			})
+func isObject(value []byte) bool { return len(value) > 0 && value[0] == '{' }
+
+// read implements valueReader, for events in JSON.
+func (c *debezium) read(b []byte) (reason string) {
+	var e jsonEvent
+	var typ *connectType
+	size := len(b)
+	if !e.parse(&c.d.scanner, b) {
+		if reason = c.d.read(b); reason == "" && (e.payload != nil || e.isEnvelope()) {
+			return "record contains more than one change event"
 		}
+		return reason
 	}
-	rest := body[1:]
-	if at := skipSpace(rest, 0); at < len(rest) && rest[at] == '}' && d.buf[len(d.buf)-1] == ',' {
-		d.buf = d.buf[:len(d.buf)-1]
+	if !e.unwrapped && string(e.payload) == "null" {
+		return "" // a tombstone
 	}
-	d.buf = append(d.buf, rest...)
-	return d.buf[from:len(d.buf):len(d.buf)]
+	if !e.unwrapped && isObject(e.payload) {
+		if typ, reason = c.schemaOf(e.schema); reason != "" {
+			return reason
+		}
+		b = e.payload
+		e.parse(&c.d.scanner, b)
+	}
+	c.d.root.at.begin()
+	switch {
+	case !e.isEnvelope():
+		reason = c.value(bytes.TrimSpace(b), typ, &c.d.root)
+		c.noteFlattened()
+	case string(e.op[1:2]) == opMessage:
+		return ""
+	default:
+		reason = c.envelope(&e, typ)
+	}
+	if reason == "" {
+		reason = c.d.endRow()
+	}
+	if reason == "" {
+		reason = c.d.tooWide(size)
+	}
+	return reason
 }
 
-// members calls f for the members of an object until its end or its first fault.
-func (d *debezium) members(b []byte, i int, f func(key, value []byte)) {
-	if i >= len(b) || b[i] != '{' {
-		return
+func (c *debezium) envelope(e *jsonEvent, typ *connectType) string {
+	op := e.op[1:2]
+	kind := c.begin(op)
+	defer c.end()
+	name, row := "after", e.after
+	if kind == ingest.ChangeDelete {
+		name, row = "before", e.before
 	}
-	for i = skipSpace(b, i+1); i < len(b) && b[i] == '"'; {
-		end, _ := d.text(b, i+1)
-		if end < 0 {
-			return
+	if kind != ingest.ChangeTruncate {
+		if !isObject(row) {
+			return "the change has no row as " + name
 		}
-		key := b[i+1 : end]
-		if i = d.colon(b, end+1); i < 0 {
-			return
-		}
-		next := d.skip(b, i, 1)
-		if next < 0 {
-			return
-		}
-		f(key, b[i:next])
-		var last bool
-		if i, last = d.comma(b, next, '}'); i < 0 || last {
-			return
+		if reason := c.value(row, typ.field([]byte(name)), &c.d.root); reason != "" {
+			return reason
 		}
 	}
+	millis, known := int64(0), false
+	if isObject(e.source) {
+		c.d.members(e.source, 0, func(key, value []byte) bool {
+			if string(key) == "ts_ms" {
+				millis, known = parseInt(value)
+			}
+			return !known
+		})
+	}
+	return c.fillMetadata(op, millis, known)
+}
+
+func (c *debezium) schemaOf(text []byte) (typ *connectType, reason string) {
+	if !isObject(text) {
+		return nil, ""
+	}
+	if typ = c.schemas[string(text)]; typ != nil {
+		return typ, ""
+	}
+	typ = &connectType{}
+	if err := json.Unmarshal(text, typ); err != nil {
+		return nil, "malformed schema in the change event: " + err.Error()
+	}
+	typ.index()
+	if len(c.schemas) == maxCachedSchemas {
+		clear(c.schemas)
+	}
+	c.schemas[string(text)] = typ
+	return typ, ""
+}
+
+// value reads a valid JSON value into the columns at and below n. typ is nil without a schema.
+func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
+	d := c.d
+	hasPaths := len(n.kids) > 0 || n.items != nil
+	switch {
+	case typ == nil && isImplausibleTime(b, n) && c.current().Op != ingest.ChangeDelete:
+		return fmt.Sprintf("%s: %s is not a time in milliseconds, and the event has no schema that gives its unit", n.targets[0].name, b)
+	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
+		return c.plain(b, n)
+	case hasPaths && b[0] == '"' && typ.Name == connectJSON:
+		doc := bytes.TrimSpace(unescape(nil, b[1:len(b)-1]))
+		if d.skip(doc, 0, 0) != len(doc) {
+			return n.key + ": the value is not valid JSON"
+		}
+		return c.plain(doc, n)
+	case b[0] == '{' && (len(n.kids) > 0 || n == &d.root):
+		reason = c.fields(b, typ, n)
+	case b[0] == '[' && n.items != nil:
+		reason = d.eachElement(b, func(element []byte) string {
+			n.items.at.begin()
+			reason := c.value(element, typ.Items, n.items)
+			if n.items.at.filled = 0; reason == "" && !d.end(n.items.at) {
+				return d.reason()
+			}
+			return reason
+		})
+	}
+	for _, t := range n.targets {
+		if reason == "" {
+			reason = t.refused(c.fill(t.begins(), b, typ))
+		}
+	}
+	return reason
+}
+
+// isImplausibleTime reports whether a timestamp column would read a number as milliseconds beyond
+// the year 9999. Such a number is Debezium's count of microseconds or nanoseconds.
+func isImplausibleTime(b []byte, n *node) bool {
+	const maxPlausibleMillis = 253402300799999
+	if len(n.targets) == 0 || n.targets[0].op != opInstant || n.targets[0].time.kind != schema.FormatTimestamp || b[0] == '"' {
+		return false
+	}
+	v, ok := parseInt(b)
+	return ok && (v > maxPlausibleMillis || v < -maxPlausibleMillis)
+}
+
+// plain reads a value that needs no conversion.
+func (c *debezium) plain(b []byte, n *node) string {
+	if c.d.member(b, 0, n, 1) < 0 {
+		return c.d.reason()
+	}
+	return ""
+}
+
+// fields reads the members of an object.
+func (c *debezium) fields(b []byte, typ *connectType, n *node) (reason string) {
+	d := c.d
+	d.objects++
+	object := d.objects
+	d.members(b, 0, func(key, value []byte) bool {
+		kid := d.lookup(n, key)
+		if kid != nil {
+			if kid.exactIn = object; kid.foreign {
+				kid = d.aliased(kid, object, b, 0)
+			}
+		}
+		switch {
+		case kid == nil:
+		case n == &d.root && isPlaceholder(value):
+			reason = c.noteUnchanged(kid)
+		default:
+			reason = c.value(value, typ.field(key), kid)
+		}
+		return reason == ""
+	})
+	return reason
+}
+
+// fill appends a valid JSON value to a column, converted according to its type.
+func (c *debezium) fill(f *Filler, b []byte, typ *connectType) string {
+	switch {
+	case b[0] == 'n':
+		return f.Null()
+	case typ == nil || !typ.logical:
+		return f.Document(b)
+	case b[0] == '[' && f.List() && !f.inList:
+		f.BeginList()
+		if reason := c.d.eachElement(b, func(element []byte) string { return c.fill(f, element, typ.Items) }); reason != "" {
+			f.AbortList()
+			return reason
+		}
+		f.EndList()
+		return ""
+	case b[0] == '[' && f != c.text:
+		return c.fillArrayAsJSON(f, b, typ.Items)
+	}
+	return typ.fillScalar(f, b)
+}
+
+// fillArrayAsJSON stores an array of a logical type in a column that is not an array.
+func (c *debezium) fillArrayAsJSON(f *Filler, b []byte, items *connectType) string {
+	doc := []byte{'['}
+	reason := c.d.eachElement(b, func(element []byte) string {
+		if len(doc) > 1 {
+			doc = append(doc, ',')
+		}
+		c.text.Reset()
+		if reason := c.fill(c.text, element, items); reason != "" {
+			return reason
+		}
+		switch v := c.text.Finish(); {
+		case v.IsNull(0):
+			doc = append(doc, "null"...)
+		case items != nil && (items.Name == connectJSON || items.Name == connectDecimal || items.Name == connectVariableDecimal):
+			doc = append(doc, v.Bytes(0)...)
+		default:
+			doc = AppendQuoted(doc, v.Bytes(0))
+		}
+		return ""
+	})
+	if reason != "" {
+		return reason
+	}
+	return f.Document(append(doc, ']'))
 }

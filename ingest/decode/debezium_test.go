@@ -2,10 +2,12 @@ package decode
 
 import (
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -50,8 +52,110 @@ func TestDebezium(t *testing.T) {
 	f(`{"schema":{"type":"struct"},"payload":{"before":{"id":1,"name":"a"},"after":{"id":1,"name":"b"},"op":"u",`+source+`}}`, "1 b 0 u 77")
 	f(`{"before":{"id":1},"after":null,"op":"d",`+source+`}`, "1 - 1 d 77")
 	f(`{"before":{ },"after":null,"op":"d"}`, "- - 1 d -")
-	f(`{"op":"t",`+source+`}`, "")
+	f(`{"op":"t",`+source+`}`, "- - 1 t 77")
+	f(`{"op":"m",`+source+`}`, "")
+	f(`{"schema":null,"payload":null}`, "")
+	f(`{"id":3,"name":"x","op":"t","payload":{"id":4}}`, "3 x - - -")
 	f(`{"id":2,"name":"flat","__deleted":"true"}`, "2 flat 1 - -")
 	f("", "") // the tombstone behind a deletion
 	f(`{"before":null,"after":{"id":1,`, "malformed JSON at byte 31: unexpected end of record, expected a key")
+}
+
+// recordedEvents reads events that Debezium 2.7 wrote for PostgreSQL 15. The first line of the file
+// is the schema that all of them embed, and the other lines are their payloads.
+func recordedEvents(t *testing.T, name string) (events []string) {
+	t.Helper()
+	text, err := os.ReadFile("testdata/debezium/" + name + ".jsonl")
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+	for _, payload := range lines[1:] {
+		events = append(events, `{"schema":`+lines[0]+`,"payload":`+payload+`}`)
+	}
+	return events
+}
+
+func TestDebeziumLogicalTypes(t *testing.T) {
+	events := recordedEvents(t, "types")
+	f := func(path string, typ schema.Type, want ...string) {
+		t.Helper()
+		expect(t, decodeAll(decoderOf(t, "debezium", Options{}, schema.Field{Name: "v", Path: path, Type: typ}), events[:len(want)]...), want...)
+	}
+	const infinity, minusInfinity = "294247-01-10T04:00:54.775807", "-290308-12-21T19:59:05.224192"
+	f("ts", schema.Timestamp, "2024-03-01T12:00:00.123456", infinity, minusInfinity, "-0043-03-15T12:00:00", "12000-01-01T00:00:00")
+	f("tz", schema.TimestampTZ, "2024-03-01T10:00:00.123456", infinity, minusInfinity, "-0043-03-15T12:00:00", "12000-01-01T00:00:00")
+	f("ts3", schema.Timestamp, "1960-03-01T12:00:00.123", infinity, minusInfinity)
+	f("ts", schema.Int64, "1709294400123456")
+	f("d", schema.Text, "2024-03-01", "infinity", "-infinity")
+	f("d", schema.Date, "2024-03-01")
+	f("t", schema.Time, "45296789012", "86400000000")
+	f("t3", schema.Time, "45296789000")
+	f("n", schema.Numeric, "-1234.56", "NULL", "0.00")
+	f("n", schema.Float64, "-1234.56")
+	f("vn", schema.Numeric, "0.000123", "100000000000000000000")
+	f("iv", schema.Text, "429 days 25506700000 microseconds")
+	f("b", schema.Bytea, "00ff10")
+	f("j", schema.JSON, `{"a":[1,2]}`)
+	f("j.a", schema.Int32.AsList(), "[1|2]")
+	f("jb", schema.JSONB, `"str"`)
+	f("u", schema.UUID, "a0eebc999c0b4ef8bb6d6bb9bd380a11")
+	f("ia", schema.Int32.AsList(), "[1|NULL|3]")
+	f("na", schema.Numeric.AsList(), "[1.50|NULL]")
+	f("na", schema.JSON, "[1.50,null]")
+	f("da", schema.Date.AsList(), "[2024-03-01]")
+	f("da[*]", schema.Date, "2024-03-01")
+	f("tsa", schema.Timestamp.AsList(), "[2024-03-01T12:00:00.5]")
+}
+
+func TestDebeziumOperations(t *testing.T) {
+	fields := []schema.Field{{Name: "id", Type: schema.Int32}, {Name: "body", Type: schema.Text}, {Name: "b", Type: schema.Bytea},
+		{Name: "jb", Type: schema.JSONB}, {Name: "ia", Type: schema.Int32.AsList()}, {Name: "la", Type: schema.Int64.AsList()},
+		{Name: "ta", Type: schema.Text.AsList()}, {Name: "ua", Type: schema.UUID.AsList()}}
+	out := decodeAll(decoderOf(t, "debezium", Options{}, fields...), recordedEvents(t, "notes")...)
+	const nulls = ",NULL,NULL,NULL,NULL,NULL,NULL,NULL"
+	expect(t, out, "1"+nulls, "1"+nulls, "2"+nulls, "2"+nulls, "NULL"+nulls)
+	for i, op := range []ingest.ChangeOp{ingest.ChangeUpdate, ingest.ChangeDelete, ingest.ChangeInsert, ingest.ChangeDelete, ingest.ChangeTruncate} {
+		unchanged := 0
+		if op == ingest.ChangeUpdate || op == ingest.ChangeInsert {
+			unchanged = len(fields) - 1
+		}
+		if c := out.Changes[i]; c.Op != op || len(c.Unchanged) != unchanged || c.Time == arrival {
+			t.Errorf("event %d: %+v, want operation %d with %d unchanged columns and its commit time", i, c, op, unchanged)
+		}
+	}
+}
+
+func TestDebeziumAvroTypes(t *testing.T) {
+	w := &ingest.WriterSchema{ID: 1, Format: formatAvro, Text: `{"type":"record","name":"Envelope","fields":[
+		{"name":"before","type":["null",{"type":"record","name":"Value","fields":[
+			{"name":"n","type":{"type":"record","name":"D","connect.name":"io.debezium.data.VariableScaleDecimal",
+				"fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]}},
+			{"name":"span","type":{"type":"long","connect.name":"io.debezium.time.MicroDuration"}},
+			{"name":"body","type":["null","string"]},{"name":"tags","type":{"type":"array","items":"string"}}]}]},
+		{"name":"after","type":["null","Value"]},{"name":"op","type":"string"}]}`}
+	opt := registered
+	opt.ParseSQL = func(text []byte, typ schema.Type) (v column.Value, err error) {
+		_, err = fmt.Sscanf(string(text), "%d days %d microseconds", &v.Iv.Days, &v.Iv.Micros)
+		v.Type = typ
+		return v, err
+	}
+	d := decoderOf(t, "debezium", opt, schema.Field{Name: "n", Type: schema.Numeric}, schema.Field{Name: "body", Type: schema.Text},
+		schema.Field{Name: "tags", Type: schema.Text.AsList()}, schema.Field{Name: "span", Type: schema.Interval})
+	out := decodeRecords(d, framed(w, avro(0, 1, 2, "\x04\xd2", 86_400_000_005, 1, placeholder, 1, placeholder, 0, "u")),
+		framed(w, avro(0, 1, -2, "\x01", 0, 1, "text", 1, "tag", 0, "u")))
+	if got := out.Rows.Cols[3].Intervals; len(got) != 2 || got[0] != (column.Interval{Days: 1, Micros: 5}) {
+		t.Errorf("intervals %v", got)
+	}
+	out.Rows.Cols = out.Rows.Cols[:3]
+	expect(t, out, "12.34,NULL,NULL", "100,text,[tag]")
+	if got := fmt.Sprint(out.Changes[0].Unchanged, out.Changes[1].Unchanged); got != "[1 2] []" {
+		t.Errorf("unchanged columns %s", got)
+	}
+}
+
+func TestDebeziumTimeWithoutSchema(t *testing.T) {
+	d := decoderOf(t, "debezium", Options{}, schema.Field{Name: "at", Type: schema.Timestamp})
+	expect(t, decodeAll(d, `{"op":"c","after":{"at":1709294400123}}`, `{"op":"c","after":{"at":1709294400123456}}`), "2024-03-01T12:00:00.123",
+		"#1 at: 1709294400123456 is not a time in milliseconds, and the event has no schema that gives its unit")
 }

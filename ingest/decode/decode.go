@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -41,7 +42,7 @@ type Options struct {
 	// MaxDepth bounds nesting; 0 means DefaultMaxDepth.
 	MaxDepth int
 	// IgnoreCase lets a record's key match a field whose name differs only by
-	// case when no key matches exactly.
+	// case when no key matches exactly. Fields without upper-case letters always do.
 	IgnoreCase bool
 	// Bytes is the format of BYTES values.
 	Bytes BytesFormat
@@ -52,7 +53,7 @@ type Options struct {
 	// there once, with the places of those of the rows.
 	Runs bool
 	// Unknown, if set, is told of the keys of records that no field takes or looks
-	// into, each time. It must not keep them.
+	// into, at least once each. It must not keep them.
 	Unknown func(key []byte)
 	// Lenient keeps a row of which a value does not fit its field, without the value; a text ends
 	// before its first NUL.
@@ -63,6 +64,8 @@ type Options struct {
 	Delimiter string
 	// Format is what binary records and CSV do not tell of themselves.
 	Format schema.RecordFormat
+	// ParseSQL, if set, parses the text of types that have no form in JSON, such as interval and inet.
+	ParseSQL func(text []byte, t schema.Type) (column.Value, error)
 }
 
 // factories holds the record formats by name.

@@ -92,11 +92,13 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	switch {
 	case w.Format == "":
 		return nil, errors.New("the registry has no such schema")
+	case w.Format == formatJSON && d.changes != nil:
+		return d.changes, nil
 	case w.Format == formatJSON:
 		return d, nil
 	case w.Format == formatAvro:
 		return d.avroRows(w)
-	case w.Format == formatProtobuf && d.changes:
+	case w.Format == formatProtobuf && d.changes != nil:
 		return nil, errors.New("changes of Debezium are read in Avro and JSON, not in Protobuf")
 	case w.Format == formatProtobuf:
 		return d.protobufRows(w)

@@ -30,21 +30,30 @@ type jsonDecoder struct {
 	maxBytes int
 	unknown  func(key []byte)
 
+	// These belong to name matching (names.go).
+	objects     uint64 // counts the JSON objects read
+	foreignKeys int
+	unmatched   []string
+	usedAlias   bool // by the current record
+	lookAhead   bool
+
 	levels []*level // of the records themselves, and of the arrays in them
 	record *ingest.Record
+	nth    int // the position of record in its batch
 	// faulty is the field whose value was refused, nil for malformed JSON.
 	faulty *target
 	// value holds the unescaped form of the string being read.
 	value   []byte
 	rowsPer []uint32
+	filled  []bool
 	runs    []column.Encoded // nil unless asked for
 
 	// Other formats fill the same columns. plain reads the values that name no schema, nil for JSON;
 	// named has the readers of the schemas of a registry that records have named.
 	plain valueReader
 	named map[*ingest.WriterSchema]valueReader
-	// changes tells that Avro records are Debezium's envelopes.
-	changes bool
+	// changes is nil unless the records are Debezium's change events.
+	changes *debezium
 }
 
 // NewJSON returns a decoder of JSON records for a schema. Types that JSON
@@ -139,11 +148,11 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	rows := d.levels[len(d.levels)-1]
 	uneven := false
 	for i := range records {
+		d.nth, d.usedAlias = i, false
 		if reason := d.decodeRecord(&records[i]); reason != "" {
-			for _, l := range d.levels {
-				l.cut(l.mark)
+			if reason = d.retry(&records[i], reason); reason != "" {
+				out.Rejected = append(out.Rejected, ingest.Rejected{Record: i, Reason: reason})
 			}
-			out.Rejected = append(out.Rejected, ingest.Rejected{Record: i, Reason: reason})
 		}
 		uneven = uneven || rows.row != rows.mark+1
 		d.rowsPer = append(d.rowsPer, uint32(rows.row-rows.mark))
@@ -154,9 +163,12 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	if out.TooLarge = len(records) > 1 && d.repeatedBytes(false) > ingest.MaxRepeatedBytes; out.TooLarge {
 		return
 	}
+	d.filled = d.filled[:0]
 	for _, t := range d.targets {
 		t.finish()
+		d.filled = append(d.filled, t.vec.N > t.absent)
 	}
+	out.Filled, out.Unmatched = d.filled, d.unmatched
 	for i := range d.runs {
 		d.runs[i] = column.Encoded{N: rows.row, Values: d.cols[i]}
 	}
@@ -168,6 +180,27 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	out.RecordRows = nil
 	if uneven {
 		out.RecordRows = d.rowsPer
+	}
+}
+
+// retry discards the rows of a record that failed. If a key matched only by case, it decodes the
+// record again, giving exact keys precedence. It returns why the record is rejected, "" if it is not.
+func (d *jsonDecoder) retry(r *ingest.Record, reason string) string {
+	d.discardRecord()
+	if !d.usedAlias {
+		return reason
+	}
+	d.lookAhead = true
+	reason = d.decodeRecord(r)
+	if d.lookAhead = false; reason != "" {
+		d.discardRecord()
+	}
+	return reason
+}
+
+func (d *jsonDecoder) discardRecord() {
+	for _, l := range d.levels {
+		l.cut(l.mark)
 	}
 }
 
@@ -293,10 +326,12 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 	if depth > d.maxDepth {
 		return d.tooDeep(i)
 	}
+	start := i - 1
 	if i = skipSpace(b, i); i < len(b) && b[i] == '}' {
 		return i + 1
 	}
-	guess := &n.first
+	d.objects++
+	guess, object := &n.first, d.objects
 	for {
 		if i >= len(b) || b[i] != '"' {
 			return d.unexpected(b, i, "a key")
@@ -311,11 +346,16 @@ func (d *jsonDecoder) object(b []byte, i int, n *node, depth int) int {
 		if i = d.colon(b, i); i < 0 {
 			return -1
 		}
+		if kid != nil {
+			*guess = kid
+			guess = &kid.next
+			if kid.exactIn = object; kid.foreign {
+				kid = d.aliased(kid, object, b, start)
+			}
+		}
 		if kid == nil {
 			i = d.skip(b, i, depth)
 		} else {
-			*guess = kid
-			guess = &kid.next
 			i = d.member(b, i, kid, depth)
 		}
 		if i < 0 {
@@ -341,7 +381,7 @@ func kidQuoted(n *node) string {
 }
 
 // key reads a key that was not the expected one, without its opening quote. It
-// returns its node, nil if the schema has none, and the position after it.
+// returns its node, as lookup does, and the position after it.
 func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
 	end, escaped := d.text(b, i)
 	if end < 0 {
@@ -352,11 +392,7 @@ func (d *jsonDecoder) key(b []byte, i int, n *node) (*node, int) {
 		d.value = unescape(d.value[:0], key)
 		key = d.value
 	}
-	kid := n.find(key)
-	if kid == nil && n == &d.root && d.unknown != nil {
-		d.unknown(key)
-	}
-	return kid, end + 1
+	return d.lookup(n, key), end + 1
 }
 
 // member reads the value at a node.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"math"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -56,14 +57,16 @@ func reference(record []byte) (objects []map[string]json.RawMessage, ok bool) {
 	}
 }
 
+var upperCaseKey = regexp.MustCompile(`"([JOS]|\\u00(4[aAfF]|53))"`)
+
 // strict tells that the record lies outside of what the two decoders are
 // documented to judge differently: invalid UTF-8 and unpaired surrogates, which
-// encoding/json replaces, and deep nesting.
+// encoding/json replaces, deep nesting, and keys that match a field only by case.
 func strict(record []byte) bool {
 	if !utf8.Valid(record) || bytes.Count(record, []byte("["))+bytes.Count(record, []byte("{")) > 100 {
 		return false
 	}
-	return !bytes.Contains(bytes.ToLower(record), []byte(`\ud`))
+	return !bytes.Contains(bytes.ToLower(record), []byte(`\ud`)) && !upperCaseKey.Match(record)
 }
 
 // FuzzJSON compares acceptance and values with encoding/json.

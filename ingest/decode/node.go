@@ -31,9 +31,21 @@ type node struct {
 
 	next, first *node
 
-	table  []*node // open addressing by keyHash, a power of two
-	shift  uint
-	folded map[string]*node // by lower-case key; nil unless case is ignored
+	// foreign marks a key that records have and the schema does not (names.go). It is another
+	// spelling of aliasOf, or matches no column if aliasOf is nil.
+	foreign bool
+	aliasOf *node
+	// exactIn and absentIn are the latest JSON objects known to contain and to lack this exact key.
+	exactIn, absentIn uint64
+
+	table   []*node // the children and foreign keys; open addressing by keyHash, a power of two
+	shift   uint
+	entries int // in table
+	// folded maps lower-case keys to aliases of the children that match in any case.
+	folded map[string]*node
+
+	path   string // of the children in reports: empty, or ending in a dot
+	stored bool   // a column stores this value or one that contains it
 }
 
 // child returns the node of a key, made if needed.
@@ -43,11 +55,17 @@ func (n *node) child(key string) *node {
 			return k
 		}
 	}
-	k := &node{key: key, at: n.at}
+	k := newNode(key)
+	k.at = n.at
+	n.kids = append(n.kids, k)
+	return k
+}
+
+func newNode(key string) *node {
+	k := &node{key: key}
 	if isPlain(key) {
 		k.quoted = key + `"`
 	}
-	n.kids = append(n.kids, k)
 	return k
 }
 
@@ -64,64 +82,65 @@ func isPlain(key string) bool {
 // seal builds the look-up tables of the tree once all nodes are there.
 func (n *node) seal(ignoreCase bool) {
 	n.leaves = append(n.leaves, n.targets...)
+	n.stored = n.stored || len(n.targets) > 0
 	if n.items != nil {
+		n.items.path, n.items.stored = strings.TrimSuffix(n.path, ".")+"[*].", n.stored
 		n.items.seal(ignoreCase)
 		n.explodes = true
 	}
 	if len(n.kids) == 0 {
 		return
 	}
-	width := bits.Len(uint(2*len(n.kids) - 1))
-	n.table = make([]*node, 1<<width)
-	n.shift = uint(64 - width)
-	if ignoreCase {
-		n.folded = map[string]*node{}
-	}
+	n.resize(len(n.kids))
+	n.folded = map[string]*node{}
 	for i, k := range n.kids {
+		k.path, k.stored = n.path+k.key+".", n.stored
 		k.seal(ignoreCase)
 		n.leaves = append(n.leaves, k.leaves...)
 		n.explodes = n.explodes || k.explodes
 		n.insert(k)
 		k.next = n.kids[(i+1)%len(n.kids)]
+		// Of keys that differ only by case the first in the schema wins.
+		if low := strings.ToLower(k.key); (ignoreCase || isFolded(k.key)) && n.folded[low] == nil {
+			n.folded[low] = &node{foreign: true, aliasOf: k}
+		}
 	}
 	n.first = n.kids[0]
 }
 
+// resize rebuilds the hash table so that it is at most half full with that many keys.
+func (n *node) resize(keys int) {
+	old, width := n.table, bits.Len(uint(2*keys-1))
+	n.table, n.shift, n.entries = make([]*node, 1<<width), uint(64-width), 0
+	for _, k := range old {
+		if k != nil {
+			n.insert(k)
+		}
+	}
+}
+
 func (n *node) insert(k *node) {
+	if 2*(n.entries+1) > len(n.table) {
+		n.resize(n.entries + 1)
+	}
 	h := keyHash([]byte(k.key)) >> n.shift
 	for n.table[h] != nil {
 		h = (h + 1) & uint64(len(n.table)-1)
 	}
 	n.table[h] = k
-	if n.folded == nil {
-		return
-	}
-	// Of keys that differ only by case the first in the schema wins.
-	if low := strings.ToLower(k.key); n.folded[low] == nil {
-		n.folded[low] = k
-	}
+	n.entries++
 }
 
-// find returns the child of a key, nil if there is none.
-func (n *node) find(key []byte) *node {
+// entry returns the child or foreign key with exactly that spelling, nil if there is none.
+func (n *node) entry(key []byte) *node {
 	if len(n.table) == 0 {
 		return nil
 	}
-	h := keyHash(key) >> n.shift
-	for {
-		k := n.table[h]
-		if k == nil {
-			break
-		}
-		if k.key == string(key) {
+	for h := keyHash(key) >> n.shift; ; h = (h + 1) & uint64(len(n.table)-1) {
+		if k := n.table[h]; k == nil || k.key == string(key) {
 			return k
 		}
-		h = (h + 1) & uint64(len(n.table)-1)
 	}
-	if n.folded == nil {
-		return nil
-	}
-	return n.folded[strings.ToLower(string(key))]
 }
 
 // keyHash mixes the length and the first and last eight bytes of a key, which

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -42,8 +43,8 @@ type protobufRows struct {
 
 // protoMessage and protoField hold what descriptors say, which are slow to ask.
 type protoMessage struct {
-	fields          []protoField // by number
-	time, isWrapper bool
+	fields []protoField // by number
+	known  wellKnown
 	// wanted are the fields that columns take something of where the message is a record, once it was one.
 	wanted []wantedField
 }
@@ -74,7 +75,8 @@ type protoValue struct {
 
 func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) {
 	const name = "schema of the records"
-	files := map[string]string{name: w.Text}
+	files := maps.Clone(builtinImports)
+	files[name] = w.Text
 	for _, i := range w.Imports {
 		files[i.Name] = i.Text
 	}
@@ -87,32 +89,62 @@ func (d *jsonDecoder) protobufRows(w *ingest.WriterSchema) (valueReader, error) 
 	return &protobufRows{d: d, file: out[0], messages: map[protoreflect.MessageDescriptor]*protoMessage{}}, nil
 }
 
-// only says which message all records are: the first one without a name. The name may be that of Java's class.
+// only selects the message type of all records: the first one if name is empty. The name is a
+// Protobuf name such as shop.Order.Item, a Java class name such as com.shop.Protos$Order$Item, or
+// an unambiguous end of either.
 func (r *protobufRows) only(name string) error {
-	name = name[strings.LastIndexAny(name, ".$")+1:]
-	var find func(in protoreflect.MessageDescriptors)
-	find = func(in protoreflect.MessageDescriptors) {
-		for i := 0; i < in.Len() && r.fixed == nil; i++ {
-			if m := in.Get(i); name == "" || string(m.Name()) == name {
-				r.fixed = m
+	if name == "" && r.file.Messages().Len() > 0 {
+		r.fixed = r.file.Messages().Get(0)
+		return nil
+	}
+	wanted := strings.Split(strings.ReplaceAll(name, "$", "."), ".")
+	var best []protoreflect.MessageDescriptor
+	bestScore := 1
+	var visit func(in protoreflect.MessageDescriptors, outer []string)
+	visit = func(in protoreflect.MessageDescriptors, outer []string) {
+		for i := range in.Len() {
+			m := in.Get(i)
+			path := append(slices.Clip(outer), string(m.Name()))
+			switch score := nameScore(path, wanted); {
+			case string(m.FullName()) == strings.TrimPrefix(name, "."):
+				best, bestScore = append(best[:0], m), math.MaxInt
+			case score > bestScore:
+				best, bestScore = append(best[:0], m), score
+			case score == bestScore:
+				best = append(best, m)
 			}
-		}
-		for i := 0; i < in.Len() && r.fixed == nil; i++ {
-			find(in.Get(i).Messages())
+			visit(m.Messages(), path)
 		}
 	}
-	if find(r.file.Messages()); r.fixed == nil {
-		return fmt.Errorf("it has no message %s", name)
+	visit(r.file.Messages(), nil)
+	switch len(best) {
+	case 0:
+		return fmt.Errorf("it has no message %s", wanted[len(wanted)-1])
+	case 1:
+		r.fixed = best[0]
+		return nil
 	}
-	return nil
+	return fmt.Errorf("message name %s is ambiguous: it matches %s and %s", name, best[0].FullName(), best[1].FullName())
+}
+
+// nameScore rates how well the nested name of a message matches the end of a wanted name. More
+// matching components win; among equals, a message whose whole name matches wins. 0 is no match.
+func nameScore(path, wanted []string) int {
+	n := 0
+	for n < len(path) && n < len(wanted) && path[len(path)-1-n] == wanted[len(wanted)-1-n] {
+		n++
+	}
+	if n == len(path) {
+		return 2*n + 1
+	}
+	return 2 * n
 }
 
 func (r *protobufRows) messageOf(md protoreflect.MessageDescriptor) *protoMessage {
 	if m := r.messages[md]; m != nil {
 		return m
 	}
-	known := md.ParentFile().Package() == "google.protobuf"
-	m := &protoMessage{time: known && md.Name() == "Timestamp", isWrapper: known && md.ParentFile().Path() == "google/protobuf/wrappers.proto"}
+	m := &protoMessage{known: wellKnownOf(md)}
 	r.messages[md] = m
 	for i := range md.Fields().Len() {
 		if fd := md.Fields().Get(i); fd.Kind() != protoreflect.GroupKind {
@@ -159,7 +191,7 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	}
 	r.text, r.values = r.text[:0], r.values[:0]
 	root := &r.d.root
-	if len(root.targets) > 0 || root.items != nil { // the record as a whole is wanted
+	if len(root.targets) > 0 || root.items != nil || m.known == knownStruct { // the record as a whole is wanted
 		if err := r.message(m, b, root, 0); err != nil {
 			return "", err
 		}
@@ -170,7 +202,7 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 		return "", err
 	}
 	root.at.begin()
-	for _, f := range m.wantedBy(root) {
+	for _, f := range m.wantedBy(r.d) {
 		var own []protoValue
 		if own, values = valuesOf(f.protoField, values); len(own) == 0 && f.mayBeNull {
 			continue
@@ -185,13 +217,17 @@ func (r *protobufRows) record(b []byte) (reason string, err error) {
 	return r.d.tooWide(max(len(b), len(r.text))), nil
 }
 
-func (m *protoMessage) wantedBy(root *node) []wantedField {
+func (m *protoMessage) wantedBy(d *jsonDecoder) []wantedField {
 	if m.wanted != nil {
 		return m.wanted
 	}
 	m.wanted = []wantedField{}
+	names := make([]string, len(m.fields))
 	for i := range m.fields {
-		f := wantedField{protoField: &m.fields[i], node: root.find(m.fields[i].name)}
+		names[i] = string(m.fields[i].name)
+	}
+	for i, n := range d.matchNames(&d.root, names) {
+		f := wantedField{protoField: &m.fields[i], node: n}
 		if f.node == nil {
 			continue
 		}
@@ -370,12 +406,10 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 	}
 	defer func(before int) { r.values = r.values[:before] }(len(r.values) - len(values))
 	parts := n != nil && len(n.kids) > 0
-	switch {
-	case m.time && !parts:
-		return r.time(m, values, n)
-	case m.isWrapper && len(m.fields) == 1 && !parts: // a registry may have any file under that name
-		own, _ := valuesOf(&m.fields[0], values)
-		return r.single(&m.fields[0], own, nil, depth)
+	if m.known != notKnown && (!parts || m.known.isJSON()) {
+		if done, err := r.wellKnown(m, values, n, depth); done || err != nil {
+			return err
+		}
 	}
 	r.text = append(r.text, '{')
 	for i := range m.fields {
@@ -384,7 +418,10 @@ func (r *protobufRows) message(m *protoMessage, b []byte, n *node, depth int) er
 		var kid *node
 		own, values = valuesOf(f, values)
 		if parts && len(n.targets) == 0 {
-			if kid = n.find(f.name); kid == nil {
+			if kid = r.d.lookup(n, f.name); kid != nil && kid.foreign {
+				kid = kid.aliasOf
+			}
+			if kid == nil {
 				continue
 			}
 		}
@@ -411,13 +448,7 @@ func (r *protobufRows) close(bracket byte) {
 
 // time writes a Timestamp as ms since 1970, without their fraction for a column of whole numbers.
 func (r *protobufRows) time(m *protoMessage, values []protoValue, n *node) error {
-	var parts [2]int64
-	for i := range min(len(m.fields), len(parts)) {
-		if own, _ := valuesOf(&m.fields[i], values); len(own) > 0 {
-			parts[i] = int64(own[len(own)-1].x)
-		}
-	}
-	seconds, nanos := parts[0], parts[1]
+	seconds, nanos := int64(m.last(0, values).x), int64(m.last(1, values).x)
 	if seconds < -maxMillis/2000 || seconds > maxMillis/2000 || nanos < 0 || nanos >= 1e9 {
 		return errors.New("a timestamp is out of range")
 	}

@@ -417,3 +417,53 @@ func stringEnd(raw []byte, i int) int {
 	}
 	return i + 1
 }
+
+// members calls f with the unescaped key and the text of each member of the object at b[i], until f
+// returns false. It returns the position after the object, or -1 if the object is malformed or f
+// stopped the iteration.
+func (s *scanner) members(b []byte, i int, f func(key, value []byte) bool) int {
+	if i >= len(b) || b[i] != '{' {
+		return s.unexpected(b, i, "an object")
+	}
+	if i = skipSpace(b, i+1); i < len(b) && b[i] == '}' {
+		return i + 1
+	}
+	for {
+		if i >= len(b) || b[i] != '"' {
+			return s.unexpected(b, i, "a key")
+		}
+		end, escaped := s.text(b, i+1)
+		if end < 0 {
+			return -1
+		}
+		key := b[i+1 : end]
+		if escaped {
+			key = unescape(nil, key)
+		}
+		if i = s.colon(b, end+1); i < 0 {
+			return -1
+		}
+		next := s.skip(b, i, 1)
+		if next < 0 || !f(key, b[i:next]) {
+			return -1
+		}
+		var last bool
+		if i, last = s.comma(b, next, '}'); i < 0 || last {
+			return i
+		}
+	}
+}
+
+// eachElement calls f with the text of each element of a valid array, until f returns a reason.
+func (s *scanner) eachElement(array []byte, f func(value []byte) string) string {
+	for i := skipSpace(array, 1); array[i] != ']'; {
+		end := s.skip(array, i, 1)
+		if reason := f(array[i:end]); reason != "" {
+			return reason
+		}
+		if i = skipSpace(array, end); array[i] == ',' {
+			i = skipSpace(array, i+1)
+		}
+	}
+	return ""
+}

@@ -48,9 +48,11 @@ type target struct {
 	required    string
 	standIn     *column.Vector // one row: the value of records without one; nil: NULL
 	fromArrival bool
-	lenient     bool    // as Options.Lenient
-	cutAtNUL    bool    // a text ends before its first NUL
-	filler      *Filler // for formats whose values have types
+	lenient     bool                                            // as Options.Lenient
+	cutAtNUL    bool                                            // a text ends before its first NUL
+	filler      *Filler                                         // for formats whose values have types
+	absent      int                                             // rows of the batch without a value, including rejected ones
+	parseSQL    func([]byte, schema.Type) (column.Value, error) // opSQL: as Options.ParseSQL
 
 	lo, hi    int64 // opInt; opScaled: the bounds that the precision sets
 	maxLength int   // opText: longer text is cut; 0 means no limit
@@ -116,6 +118,7 @@ func (t *target) setDefault(f *schema.Field) error {
 
 // putNull appends what a record without a value has.
 func (t *target) putNull() {
+	t.absent++
 	switch {
 	case t.op == opEvent: // most rows say nothing
 		t.vec.Int32s = append(t.vec.Int32s, schema.OpPut)
@@ -184,7 +187,7 @@ func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, er
 		if !typ.OnlySQL() {
 			return nil, fmt.Errorf("type %s cannot be read from JSON", typ)
 		}
-		t.op = opSQL
+		t.op, t.parseSQL = opSQL, opt.ParseSQL
 	}
 	if t.op == opDate || t.op == opInstant || f.FromArrival {
 		reader, err := newClockReader(f.Format)
@@ -310,6 +313,7 @@ func clip(b []byte) string {
 
 // reset empties the column for a new batch and keeps its memory.
 func (t *target) reset() {
+	t.absent = 0
 	if t.vec.Nulls == nil {
 		t.vec.Nulls = t.nulls
 	}
@@ -381,6 +385,8 @@ func truncate(v *column.Vector, n int) {
 		v.Float64s = v.Float64s[:n]
 	case schema.KindDecimal:
 		v.Decimals = v.Decimals[:n]
+	case schema.KindInterval:
+		v.Intervals = v.Intervals[:n]
 	case schema.KindBytes:
 		v.Offsets = v.Offsets[:n+1]
 		v.Data = v.Data[:v.Offsets[n]]

@@ -1,0 +1,80 @@
+package decode
+
+import (
+	"encoding/binary"
+	"math"
+	"strings"
+	"testing"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func protoBytes(number protowire.Number, value string) string {
+	return string(protowire.AppendString(protowire.AppendTag(nil, number, protowire.BytesType), value))
+}
+
+func TestProtobufBuiltinImports(t *testing.T) {
+	text := `syntax = "proto3";`
+	for name := range builtinImports {
+		text += `import "` + name + `";`
+	}
+	text += `message R { google.type.Date day = 1 [(confluent.field_meta) = { doc: "d", params: [{ key: "k", value: "v" }] }];
+		confluent.type.Decimal price = 2; google.type.TimeOfDay clock = 3; google.type.Money cost = 4; }`
+	d := decoderOf(t, "protobuf", Options{Format: schema.RecordFormat{Schema: text}},
+		schema.Field{Name: "day", Type: schema.Date}, schema.Field{Name: "units", Path: "cost.units", Type: schema.Int64},
+		schema.Field{Name: "price", Type: schema.Numeric}, schema.Field{Name: "clock", Type: schema.Time})
+	expect(t, decodeAll(d, protoBytes(1, "\x08\xe8\x0f\x10\x03\x18\x01")+protoBytes(2, protoBytes(1, "\xfb\x2e")+"\x18\x02")+
+		protoBytes(3, "\x08\x01\x20\xe8\x07")+protoBytes(4, "\x10\x09"), ""),
+		"2024-03-01,9,-12.34,3600000001", "NULL,NULL,NULL,NULL")
+}
+
+func TestProtobufStruct(t *testing.T) {
+	props, err := structpb.NewStruct(map[string]any{"plan": "pro", "seats": 1e6, "list": []any{true, nil, map[string]any{}, 0.5}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	encoded, err := proto.MarshalOptions{Deterministic: true}.Marshal(props)
+	if err != nil {
+		t.Fatal(err)
+	}
+	opt := Options{Format: schema.RecordFormat{Schema: `syntax = "proto3"; import "google/protobuf/struct.proto";
+		message R { google.protobuf.Struct props = 1; google.protobuf.Value v = 2; }`}}
+	record := protoBytes(1, string(encoded)) + protoBytes(2, string(binary.LittleEndian.AppendUint64([]byte{0x11}, math.Float64bits(7))))
+	expect(t, decodeAll(decoderOf(t, "protobuf", opt, schema.Field{Name: "props", Type: schema.JSON}, schema.Field{Name: "v", Type: schema.Int32}), record),
+		`{"list":[true,null,{},0.5],"plan":"pro","seats":1000000},7`)
+	expect(t, decodeAll(decoderOf(t, "protobuf", opt, schema.Field{Name: "plan", Path: "props.plan", Type: schema.Text}), record), "pro")
+}
+
+func TestProtobufMessageNames(t *testing.T) {
+	const text = `syntax = "proto3"; package shop;
+		message Order { message Item { string ordered = 1; } message Note { string x = 1; } message Line { string line = 1; } }
+		message Cart { message Note { string carted = 1; } }
+		message Item { string top = 1; }`
+	f := func(name, want string) {
+		t.Helper()
+		d, err := New("protobuf", &schema.Schema{Fields: []schema.Field{{Name: "all", Path: "$", Type: schema.JSON}}},
+			Options{Format: schema.RecordFormat{Schema: text, Message: name}})
+		var got string
+		if err != nil {
+			got = err.Error()
+		} else {
+			got = rows(decodeAll(d, protoBytes(1, "v")))
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%s: %s, want %s", name, got, want)
+		}
+	}
+	f("shop.Order.Item", "ordered")
+	f("Order.Item", "ordered")
+	f("com.shop.Protos$Order$Item", "ordered")
+	f("shop.Item", "top")
+	f("Item", "top")
+	f("com.shop.Protos$Item", "top")
+	f("Cart.Note", "carted")
+	f("Line", "line")
+	f("Note", "ambiguous")
+}

@@ -1,0 +1,136 @@
+package decode
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// wellKnown identifies a message type that stands for a single value instead of a set of fields.
+type wellKnown uint8
+
+const (
+	notKnown wellKnown = iota
+	knownTimestamp
+	knownDuration
+	knownWrapper // its value is that of its only field
+	knownDate
+	knownTimeOfDay
+	knownDecimal // Confluent's
+	knownStruct
+	knownListValue
+	knownValue
+)
+
+// isJSON reports whether the type represents JSON. Paths lead into that JSON, not into the fields.
+func (k wellKnown) isJSON() bool { return k == knownStruct || k == knownListValue || k == knownValue }
+
+// wellKnownTypes has the number of fields of each type, because a registry may provide any
+// definition under a well-known name.
+var wellKnownTypes = map[protoreflect.FullName]struct {
+	known  wellKnown
+	fields int
+}{
+	"google.protobuf.Timestamp": {knownTimestamp, 2},
+	"google.protobuf.Duration":  {knownDuration, 2},
+	"google.protobuf.Struct":    {knownStruct, 1},
+	"google.protobuf.ListValue": {knownListValue, 1},
+	"google.protobuf.Value":     {knownValue, 6},
+	"google.type.Date":          {knownDate, 3},
+	"google.type.TimeOfDay":     {knownTimeOfDay, 4},
+	"google.type.Decimal":       {knownWrapper, 1},
+	"confluent.type.Decimal":    {knownDecimal, 3},
+}
+
+func wellKnownOf(md protoreflect.MessageDescriptor) wellKnown {
+	t := wellKnownTypes[md.FullName()]
+	if file := md.ParentFile(); file.Package() == "google.protobuf" && file.Path() == "google/protobuf/wrappers.proto" {
+		t.known, t.fields = knownWrapper, 1
+	}
+	fields := md.Fields()
+	if fields.Len() != t.fields {
+		return notKnown
+	}
+	for i := range fields.Len() {
+		if fields.Get(i).Kind() == protoreflect.GroupKind { // protoMessage omits groups
+			return notKnown
+		}
+	}
+	return t.known
+}
+
+// last returns the last value of the i-th field, or the zero value.
+func (m *protoMessage) last(i int, values []protoValue) protoValue {
+	if own, _ := valuesOf(&m.fields[i], values); len(own) > 0 {
+		return own[len(own)-1]
+	}
+	return protoValue{}
+}
+
+// wellKnown writes a message of a well-known type as its value. If done is false, the message has
+// to be written as an object.
+func (r *protobufRows) wellKnown(m *protoMessage, values []protoValue, n *node, depth int) (done bool, err error) {
+	part := func(i int) int32 { return int32(m.last(i, values).x) }
+	switch m.known {
+	case knownTimestamp:
+		return true, r.time(m, values, n)
+	case knownDuration:
+		return r.duration(int64(m.last(0, values).x), part(1), n), nil
+	case knownDate:
+		if part(0) == 0 || part(1) == 0 || part(2) == 0 { // a partial date, such as an anniversary
+			return false, nil
+		}
+		r.text = fmt.Appendf(r.text, `"%04d-%02d-%02d"`, part(0), part(1), part(2))
+	case knownTimeOfDay:
+		r.text = fmt.Appendf(r.text, `"%02d:%02d:%02d`, part(0), part(1), part(2))
+		if part(3) != 0 {
+			r.text = fmt.Appendf(r.text, ".%09d", part(3))
+		}
+		r.text = append(r.text, '"')
+	case knownDecimal:
+		text, err := decimalText(m.last(0, values).b, int64(part(2)))
+		r.text = append(r.text, text...)
+		return true, err
+	case knownValue:
+		return true, r.jsonValue(m, values, depth)
+	default: // the value of the only field
+		own, _ := valuesOf(&m.fields[0], values)
+		return true, r.field(&m.fields[0], own, nil, depth)
+	}
+	return true, nil
+}
+
+// duration writes a Duration for a column of type interval, and reports whether there is one.
+func (r *protobufRows) duration(seconds int64, nanos int32, n *node) bool {
+	if n == nil || !slices.ContainsFunc(n.targets, func(t *target) bool { return t.typ.ID == schema.TypeInterval }) {
+		return false
+	}
+	r.text = fmt.Appendf(r.text, `"%d seconds %d microseconds"`, seconds, NanosToMicros(int64(nanos)))
+	return true
+}
+
+// jsonValue writes a google.protobuf.Value, whose fields are alternatives. The first is null.
+func (r *protobufRows) jsonValue(m *protoMessage, values []protoValue, depth int) error {
+	for i := 1; i < len(m.fields); i++ {
+		f := &m.fields[i]
+		own, _ := valuesOf(f, values)
+		if len(own) == 0 {
+			continue
+		}
+		// JSON has one number type, and 1000000 should not become 1e+06.
+		if v := own[len(own)-1]; f.kind == protoreflect.DoubleKind && v.wire == f.wire {
+			if x := math.Float64frombits(v.x); math.Abs(x) >= 1e-6 && math.Abs(x) < 1e21 {
+				r.text = strconv.AppendFloat(r.text, x, 'f', -1, 64)
+				return nil
+			}
+		}
+		return r.field(f, own, nil, depth)
+	}
+	r.text = append(r.text, "null"...)
+	return nil
+}

@@ -4,8 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -71,9 +75,52 @@ func (c *consumer) complete() error {
 		}
 		c.out.Runs = nil
 	}
+	if c.out.Changes != nil {
+		return c.mergeChanges(x)
+	}
 	rows, err := c.merger.Merge(x, c.out.Rows)
 	c.out.Rows = rows
 	return err
+}
+
+// mergeChanges is complete for change events. It adds the events that cannot be merged to the
+// rejected records of the batch.
+func (c *consumer) mergeChanges(x *upsert.Index) error {
+	out := &c.out
+	if out.RecordRows == nil {
+		out.RecordRows = slices.Repeat([]uint32{1}, len(out.Changes))
+	}
+	t := c.srv.view.State().Tables[c.table.ID]
+	changes := upsert.Changes{Omissions: map[int]upsert.Omission{}, SolePartition: t != nil && streamPartitions(t) == 1}
+	records := make([]int, 0, out.Rows.N) // of each row
+	for record, change := range out.Changes {
+		for range out.RecordRows[record] {
+			if len(change.Unchanged) > 0 {
+				changes.Omissions[len(records)] = upsert.Omission{Columns: change.Unchanged, Insert: change.Op == ingest.ChangeInsert}
+			}
+			records = append(records, record)
+		}
+	}
+	rows, rejected, err := c.merger.MergeChanges(x, out.Rows, changes)
+	out.Rows = rows
+	for i, r := range rejected {
+		record := records[r.Row]
+		if out.RecordRows[record]--; i == 0 || records[rejected[i-1].Row] != record {
+			out.Rejected = append(out.Rejected, ingest.Rejected{Record: record, Reason: r.Reason})
+		}
+	}
+	slices.SortFunc(out.Rejected, func(a, b ingest.Rejected) int { return a.Record - b.Record })
+	return err
+}
+
+// streamPartitions returns the number of partitions of a table's stream.
+func streamPartitions(t *clusterview.Table) (n int) {
+	for id := range t.Partitions {
+		if id != api.WritePartition && id != api.LoadPartition {
+			n++
+		}
+	}
+	return n
 }
 
 // before returns an index of the rows before one.

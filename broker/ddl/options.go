@@ -64,7 +64,7 @@ var options = map[string]option{
 	"stream":         {"kafka, kinesis or s3: rows come from a stream, which stream.topic, stream.brokers, stream.start, … describe", (*Table).setStream},
 	"paths":          {"where records have the values of columns, as column = path, …; a path with [*] gives a row for each element of an array", (*Table).setPaths},
 	"mode":           {"upsert, partial_upsert or dedup: what becomes of rows of a stream whose PRIMARY KEY was there before; '' for nothing", (*Table).setMode},
-	"compare_by":     {"the column that tells which of two rows with one key is newer; without it the time column does", keyOption("compare_by", "comparisonColumn")},
+	"compare_by":     {"the column that tells which of two rows with one key is newer; without it the time column does, or for Debezium the order of the stream", keyOption("compare_by", "comparisonColumn")},
 	"deleted_by":     {"a BOOLEAN column that is true for rows which take their key away", keyOption("deleted_by", "deleteRecordColumn")},
 	"encryption":     {"sse-s3 or sse-kms: how S3 encrypts the segments; '' for as the deep store does", (*Table).setEncryption},
 	"encryption_key": {"the key by which the cluster encrypts the table's files: aws-kms:…, vault:… or file:…; '' for that of the cluster", (*Table).setKey},

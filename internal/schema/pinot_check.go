@@ -93,10 +93,21 @@ func (v *validator) primaryKey(path string) {
 // records refuses columns that the records of a stream cannot fill.
 func (v *validator) records(cfg *TableConfig) {
 	for i := range v.schema.Fields {
-		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() {
+		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
 			v.fail("streamConfigs: column %q of type %s is for rows that SQL writes", f.Name, dataTypeName(f.Type))
 		}
 	}
+}
+
+// decodesType reports whether a decoder can fill a column of a type that JSON records have no form of.
+func decodesType(decoder string, t Type) bool {
+	switch decoder {
+	case "debezium":
+		return t.ID != TypeBit && t.ID != TypeVarbit && t.ID != TypeNested
+	case "protobuf":
+		return t.ID == TypeInterval || t.ID == TypeJSONB
+	}
+	return false
 }
 
 func (v *validator) columns(path string, names []string) {

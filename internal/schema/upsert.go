@@ -53,6 +53,22 @@ func (c *TableConfig) Replaces() bool { return (c.Upsert != nil || c.Dedup != ni
 // key, or are left out: who writes sees to it.
 func (c *TableConfig) Overwrites() bool { return (c.Upsert != nil || c.Dedup != nil) && c.UniqueKey }
 
+// ReadsChanges reports whether the records of the table's stream are change events of a database.
+func (c *TableConfig) ReadsChanges() bool { return c.Stream != nil && c.Stream.Decoder == "debezium" }
+
+// MergesChanges reports whether each change event is merged with the stored row of its key before it
+// is appended. Only such a table can restore a value that an event omits.
+func (c *TableConfig) MergesChanges() bool {
+	return c.ReadsChanges() && c.Consumes() && c.Replaces() && c.Upsert != nil && len(c.Upsert.Comparisons) == 0
+}
+
+// AppliesTruncate reports whether a TRUNCATE event empties the table. The event is stored as a
+// delete marker whose key is NULL, so no other row may have such a key.
+func (t *Table) AppliesTruncate() bool {
+	return t.Config.MergesChanges() && t.Config.Upsert.Deleted != "" &&
+		slices.ContainsFunc(t.Schema.Fields, func(f Field) bool { return f.NotNull && slices.Contains(t.Schema.PrimaryKey, f.Name) })
+}
+
 // KeyHolds reports whether queries never see two rows with the same primary key.
 func (c *TableConfig) KeyHolds() bool { return c != nil && (c.UniqueKey || c.Replaces()) }
 
@@ -171,7 +187,12 @@ func (r *tableReader) readUpsert(o *object) {
 		o.fail("mode", "unknown mode %q; it is FULL, PARTIAL or NONE", mode)
 	}
 	r.cfg.Upsert = u
-	u.Compare = r.cfg.TimeColumn
+	u.TTL, u.DeletedTTL = o.period("metadataTTL"), o.period("deletedKeysTTL")
+	// Change events arrive in commit order. The time column of the source table says nothing about
+	// that order: an UPDATE can lower it, and a delete event does not contain it.
+	if !r.cfg.ReadsChanges() || u.Partial || u.TTL > 0 || u.DeletedTTL > 0 {
+		u.Compare = r.cfg.TimeColumn
+	}
 	columns := o.names("comparisonColumns")
 	if c, ok := o.str("comparisonColumn"); ok && len(columns) == 0 && c != "" {
 		columns = []string{c}
@@ -184,7 +205,6 @@ func (r *tableReader) readUpsert(o *object) {
 		u.Compare, u.Comparisons = "", columns
 	}
 	u.Deleted, _ = o.str("deleteRecordColumn")
-	u.TTL, u.DeletedTTL = o.period("metadataTTL"), o.period("deletedKeysTTL")
 	o.readStrategies(u)
 	o.silent("dropOutOfOrderRecord") // nobody sees them in any case
 	if c, ok := o.str("outOfOrderRecordColumn"); ok && c != "" {

@@ -10,7 +10,7 @@ import (
 )
 
 // Merger completes rows by those that they take the place of, before they are appended: a
-// partial upsert. It belongs to one goroutine.
+// partial upsert, or change events that omit values (changes.go). It belongs to one goroutine.
 type Merger struct {
 	fields []schema.Field
 	how    []schema.Strategy // by field, "" for columns that stay as they came
@@ -25,6 +25,9 @@ type Merger struct {
 	erased        []erasedBy
 	// void tells of each old row of the batch that nothing is taken from it: it was purged, or is about to be.
 	void []bool
+
+	partial bool
+	changes changeBatch
 }
 
 // erasedBy is a column that tells the rows of people who were erased.
@@ -40,6 +43,10 @@ type before struct {
 	row  uint64 // its number, or its place in the batch
 	old  int    // its place among the rows that were read
 	late bool   // the other one comes too late
+	// omitted are the columns that the other row takes from this one. If deletes is set, it takes
+	// nothing else.
+	omitted []int
+	deletes bool
 }
 
 type priorKind uint8
@@ -53,10 +60,10 @@ const (
 // NewMerger returns the merger of a table, nil where rows replace others as a whole.
 func NewMerger(t *schema.Table) *Merger {
 	u := t.Config.Upsert
-	if u == nil || !u.Partial && len(u.Comparisons) == 0 || !t.Config.Replaces() {
+	if u == nil || !u.Partial && len(u.Comparisons) == 0 && !t.Config.MergesChanges() || !t.Config.Replaces() {
 		return nil
 	}
-	m := &Merger{fields: t.Schema.Fields, how: t.MergedBy(), several: len(u.Comparisons) > 0}
+	m := &Merger{fields: t.Schema.Fields, how: t.MergedBy(), several: len(u.Comparisons) > 0, partial: u.Partial}
 	for i := range m.fields {
 		switch name := m.fields[i].Name; {
 		case u.ComparedBy(name):
@@ -96,7 +103,7 @@ func (m *Merger) Merge(x *Index, rows column.Batch) (column.Batch, error) {
 	}
 	out := column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
 	for i, how := range m.how {
-		if !m.late && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
+		if !m.late && !m.changes.omits(i) && (how == "" || how == schema.ForceOverwrite || how == schema.Overwrite && !rows.Cols[i].HasNulls()) {
 			continue
 		}
 		was, err := m.read(x, old, m.fields[i])
@@ -121,19 +128,19 @@ func (m *Merger) column(i int, how schema.Strategy, fresh, was *column.Vector) *
 		case b.kind == nothing, b.kind == takenUp && m.void[b.old]:
 			out.Append(x)
 		case b.kind == inBatch:
-			out.Append(b.merged(how, out.Value(int(b.row)), x))
+			out.Append(b.merged(i, how, out.Value(int(b.row)), x))
 		default:
-			out.Append(b.merged(how, was.Value(b.old), x))
+			out.Append(b.merged(i, how, was.Value(b.old), x))
 		}
 	}
 	return out
 }
 
-func (b *before) merged(how schema.Strategy, old, fresh column.Value) column.Value {
+func (b *before) merged(col int, how schema.Strategy, old, fresh column.Value) column.Value {
 	switch {
-	case b.late:
+	case b.late || slices.Contains(b.omitted, col):
 		return old
-	case how == "":
+	case how == "" || b.deletes:
 		return fresh
 	}
 	return segment.Merged(how, old, fresh)
@@ -157,32 +164,62 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if err := x.compare(b); err != nil {
 			return nil, err
 		}
+		if err := m.readDeletedValues(x, b, rows); err != nil {
+			return nil, err
+		}
 	}
 	// latest are the rows of the batch that stand for their keys so far.
 	latest, highest := map[hash]int{}, x.values.highest
 	m.before = m.before[:0]
+	// justDeleted is the row that the previous row deleted.
+	justDeleted, truncated := x.justDeleted(), false
 	for i := range rows.N {
-		h := m.keys.at(i)
+		h, deletes := m.keys.at(i), m.deletes(rows, i)
+		if deletes && x.isTruncate(h) {
+			if m.changes.admitTruncate(i) {
+				clear(latest)
+				justDeleted, truncated = before{}, true
+			}
+			m.before = append(m.before, before{})
+			continue
+		}
 		prior, late, value := before{}, false, int64(nullValue)
 		if j, ok := latest[h]; ok {
 			prior = before{kind: inBatch, row: uint64(j)}
 			value = at(m.values, j)
-		} else if p := x.keys.find(h); p.found && p.row() >= x.begin {
+		} else if p := x.keys.find(h); !truncated && p.found && p.row() >= x.begin {
 			prior = before{kind: takenUp, row: p.row()}
 			if x.rule.Compare != 0 {
 				value = x.values.of(b, i, p.row())
 			}
 		}
+		omission, gone := m.changes.Omissions[i], m.gone(x, rows, prior)
 		if x.rule.Compare != 0 {
+			if deletes && omission.Columns != nil && prior.kind != nothing && !gone {
+				m.values[i] = value
+			}
 			highest = max(highest, m.values[i])
-			if value < x.rule.oldest(highest, m.gone(x, rows, prior)) {
+			if value < x.rule.oldest(highest, gone) {
 				prior = before{} // it is forgotten
 			}
 			late = prior.kind != nothing && m.values[i] < value
 		}
-		if late || m.gone(x, rows, prior) || m.deletes(rows, i) {
+		if late || gone {
 			prior = before{}
 		}
+		if omission.Columns != nil && prior.kind == nothing && !late && !deletes {
+			if prior = m.keyChangeSource(i, justDeleted); prior.kind == nothing {
+				m.before = append(m.before, prior) // the row is rejected
+				continue
+			}
+		}
+		if justDeleted = (before{}); deletes {
+			justDeleted = prior
+		}
+		if omission.Columns == nil && (deletes || !m.partial) {
+			prior = before{}
+		}
+		prior.omitted, prior.deletes = omission.Columns, deletes
 		if !late {
 			latest[h] = i
 		}

@@ -36,7 +36,7 @@ func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	for i, s := range segs {
 		out[i] = roaring.New()
 		err := x.each(s, func(doc uint32, row uint64, key hash) {
-			if at := x.keys.find(key); x.dead.has(row) && at.found && at.row() != row { // a row that took its key away stays
+			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row { // a row that took its key away stays
 				out[i].Add(doc)
 			}
 		})
@@ -66,14 +66,17 @@ func Purged(rule Rule, segs []segment.Segment, gone []*roaring.Bitmap) error {
 		return err
 	}
 	defer x.Close()
-	keys := map[hash]bool{}
+	keys, truncated := map[hash]bool{}, uint64(0) // the rows before a TRUNCATE marker go with the marker
 	for i, s := range segs {
 		if gone[i].IsEmpty() {
 			continue
 		}
-		err := x.each(s, func(doc uint32, _ uint64, key hash) {
-			if gone[i].Contains(doc) {
-				keys[key] = true
+		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if !gone[i].Contains(doc) {
+				return
+			}
+			if keys[key] = true; x.isTruncate(key) {
+				truncated = row
 			}
 		})
 		if err != nil {
@@ -82,6 +85,9 @@ func Purged(rule Rule, segs []segment.Segment, gone []*roaring.Bitmap) error {
 	}
 	for i, s := range segs {
 		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if row < truncated {
+				gone[i].Add(doc)
+			}
 			if !x.dead.has(row) || !keys[key] {
 				return
 			}

@@ -18,6 +18,8 @@ type Rule struct {
 	Compare uint32
 	// Deleted is a column that is true for rows which take their key away, 0 for none.
 	Deleted uint32
+	// Truncates makes a deleted row whose key is NULL delete all rows before it.
+	Truncates bool
 
 	float bool // Compare has the order of floats
 	// ttl is how far a key may fall behind the highest value of Compare until it counts as
@@ -46,7 +48,7 @@ func RuleOf(t *schema.Table) *Rule {
 		}
 		return t.Schema.Fields[i].Type, t.Schema.Fields[i].ID
 	}
-	r := &Rule{}
+	r := &Rule{Truncates: t.AppliesTruncate()}
 	for _, name := range t.Schema.PrimaryKey {
 		_, key := id(name)
 		r.Key = append(r.Key, key)

@@ -31,8 +31,9 @@ type Find func(row uint64) segment.Segment
 
 // Index tells which rows of one partition stand. It is safe for concurrent use.
 type Index struct {
-	rule Rule
-	find Find
+	rule        Rule
+	find        Find
+	truncateKey hash
 
 	mu     sync.Mutex // guards the fields below
 	begin  uint64     // the rows before it do not exist any more
@@ -46,13 +47,17 @@ type Index struct {
 	// forgotten last: see Save.
 	marks  []mark
 	forgot uint64
-	err    error // why no more rows can be taken up
+	// truncated is the latest TRUNCATE marker, and lastDelete the latest row that was deleted.
+	// Checkpoints omit both.
+	truncated  uint64
+	lastDelete death
+	err        error // why no more rows can be taken up
 }
 
 // New returns the index of a partition that begins with a row. find is asked for rows
 // that were taken up before. arena has the memory of keys; nil is without a limit.
 func New(rule Rule, first uint64, find Find, arena *vfs.Arena) *Index {
-	x := &Index{rule: rule, find: find, next: first, keys: newKeyMap(arena), masks: map[string]*masked{}}
+	x := &Index{rule: rule, find: find, truncateKey: rule.truncateKey(), next: first, keys: newKeyMap(arena), masks: map[string]*masked{}}
 	x.Begin(first)
 	return x
 }
@@ -171,7 +176,13 @@ func (x *Index) take(b *batch, now time.Time) error {
 		if x.rule.Compare != 0 {
 			x.values.note(row, b.values[i])
 		}
-		h := b.keys.at(i)
+		h, deletes := b.keys.at(i), len(b.deleted) > 0 && b.deleted[i]
+		if deletes && x.isTruncate(h) {
+			if err := x.truncate(row, now); err != nil {
+				return err
+			}
+			continue
+		}
 		at := x.keys.find(h)
 		old, newer := uint64(0), true
 		there := at.found && at.row() >= x.begin
@@ -193,10 +204,13 @@ func (x *Index) take(b *batch, now time.Time) error {
 		switch {
 		case replaces && !x.dead.has(old): // it is, if it took its key away
 			x.dead.kill(old, row, now)
+			if deletes {
+				x.lastDelete = death{cause: row, row: old}
+			}
 		case there:
 			x.dead.pass(old, row, now)
 		}
-		if len(b.deleted) > 0 && b.deleted[i] {
+		if deletes {
 			x.dead.kill(row, row, now)
 		}
 	}

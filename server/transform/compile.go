@@ -71,6 +71,9 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 		c.p.filter = c.emit(filter, schema.Field{Name: "filterFunction", Type: schema.Bool}, nil)
 	}
 	c.finishLevels()
+	if streamed && cfg.ReadsChanges() && len(c.errs) == 0 {
+		c.p.changes = c.changeRules()
+	}
 	for _, r := range c.rules {
 		if !r.emitted {
 			c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: no column %q in the schema, and no other expression uses it", r.where, r.name))
@@ -352,7 +355,7 @@ func listAsJSON(e plan.Expr, to schema.Type) (plan.Expr, error) {
 
 // computed adds a step at the first level that has all that it needs.
 func (c *compiler) computed(f schema.Field, s *step) *value {
-	s.to = &value{name: f.Name, typ: f.Type}
+	s.to = &value{name: f.Name, typ: f.Type, inputs: s.inputs, own: s.own}
 	for _, in := range append(slices.Clone(s.inputs), cmp.Or(s.own, s.to)) {
 		s.to.level = max(s.to.level, in.level)
 	}

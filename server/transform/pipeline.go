@@ -23,6 +23,7 @@ type pipeline struct {
 	filter      *value // nil for none
 	columns     []output
 	private     []*privacy.Column
+	changes     *changeRules // nil unless the records are change events
 	// withholds tells that reasons must not quote records.
 	withholds bool
 	// pointless names what the config asks for in vain.
@@ -35,6 +36,7 @@ type pipeline struct {
 	times         []uint32
 	rowsPer       []uint32
 	cols          []*column.Vector
+	filled        []bool
 	unwanted      value // the rows that are dropped, where some are of erased people
 }
 
@@ -44,6 +46,12 @@ type value struct {
 	typ   schema.Type
 	level int
 	vec   *column.Vector
+	// inputs and own are the values that a step computes it from. For an element of an unnested
+	// array, inputs is the array.
+	inputs   []*value
+	own      *value
+	unnested bool
+	metadata bool // it describes the record or change event and is not part of its row
 	// copies take turns as vec when rows repeat or go.
 	copies [2]column.Vector
 }
@@ -64,6 +72,9 @@ type fault struct {
 // run replaces what was read of so many records, which are nil for files, by the rows of the table.
 func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) {
 	p.begin(count, out)
+	if p.changes != nil {
+		p.changes.begin(p, out.Changes)
+	}
 	for _, part := range p.parts {
 		part.read(p, records)
 	}
@@ -76,10 +87,21 @@ func (p *pipeline) run(records []ingest.Record, count int, out *ingest.Decoded) 
 			s.run(p)
 		}
 	}
+	p.filled = p.filled[:0]
+	for _, c := range p.columns {
+		p.filled = append(p.filled, c.vec.Nulls.Count() < c.vec.N)
+	}
+	if p.changes != nil {
+		p.changes.exemptMarkers(p)
+		p.changes.setCommitTimes(p)
+	}
 	unwanted := p.protect()
 	p.cols = p.cols[:0]
 	for i := range p.columns {
-		p.complete(&p.columns[i])
+		p.complete(i)
+	}
+	if p.changes != nil {
+		p.changes.finishMarkers(p)
 	}
 	p.drop(unwanted)
 	for _, c := range p.columns {
@@ -146,8 +168,11 @@ func (v *value) repeat(times []uint32) {
 	}
 }
 
+// fail records that a value could not be computed for a row. A marker does without the value.
 func (p *pipeline) fail(row int, v *value, reason string) {
-	p.faults = append(p.faults, fault{row, v.name + ": " + reason})
+	if !p.changes.isMarker(p.origin[row]) {
+		p.faults = append(p.faults, fault{row, v.name + ": " + reason})
+	}
 }
 
 // reject refuses a record, for the first reason that is found.
@@ -181,15 +206,16 @@ func (p *pipeline) kept(row int) uint32 {
 }
 
 // complete sees to the rows that lack a value of a column.
-func (p *pipeline) complete(c *output) {
+func (p *pipeline) complete(col int) {
+	c := &p.columns[col]
 	from := c.vec
 	if c.required == "" && c.standIn == nil || !from.HasNulls() {
 		return
 	}
 	if c.standIn == nil {
 		for i := range from.N {
-			if from.Nulls.Get(i) {
-				p.fail(i, c.value, c.required)
+			if from.Nulls.Get(i) && !p.changes.mayLack(p.origin[i], col) {
+				p.faults = append(p.faults, fault{i, c.name + ": " + c.required})
 			}
 		}
 		return
@@ -227,6 +253,9 @@ func (p *pipeline) drop(filter *column.Vector) {
 
 func (p *pipeline) report(count int, out *ingest.Decoded) {
 	out.Rows, out.RecordRows = column.Batch{N: len(p.origin), Cols: p.cols}, nil
+	if out.Filled = p.filled; p.withholds { // a key can be personal data
+		out.Unmatched = nil
+	}
 	p.rowsPer = slices.Grow(p.rowsPer[:0], count)[:count]
 	clear(p.rowsPer)
 	for _, record := range p.origin {

@@ -32,7 +32,7 @@ var places = map[string]func(*ingest.Metadata) string{
 }
 
 func (c *compiler) recordPart(f schema.Field, name string) *value {
-	part := &recordPart{to: &value{name: f.Name, typ: f.Type}, fill: c.filler(f)}
+	part := &recordPart{to: &value{name: f.Name, typ: f.Type, metadata: true}, fill: c.filler(f)}
 	header, isHeader := strings.CutPrefix(name, schema.HeaderPrefix)
 	place := places[strings.TrimPrefix(name, schema.MetaPrefix)]
 	switch {

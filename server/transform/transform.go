@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // Options returns how the values of a table's records and files are read.
@@ -26,6 +27,9 @@ func Options(t *schema.Table) decode.Options {
 func withRules(cfg *schema.TableConfig, opt decode.Options) decode.Options {
 	if cfg.Stream != nil {
 		opt.Format = cfg.Stream.Format
+		if cfg.ReadsChanges() || cfg.Stream.Decoder == "protobuf" { // these have intervals and other SQL types
+			opt.ParseSQL = func(text []byte, t schema.Type) (column.Value, error) { return fn.ParseText(nil, text, t) }
+		}
 	}
 	if c := cfg.Ingestion.Complex; c != nil {
 		opt.Delimiter = c.Delimiter
@@ -53,7 +57,7 @@ func cutsAtNUL(cfg *schema.TableConfig) bool {
 // needed tells whether the columns of a table are more than the values of their names.
 func needed(cfg *schema.TableConfig, s *schema.Schema, streamed bool) bool {
 	n := &cfg.Ingestion
-	return len(n.Transforms)+len(n.Aggregations)+len(n.Privacy) > 0 || n.Filter != "" || n.Complex != nil ||
+	return len(n.Transforms)+len(n.Aggregations)+len(n.Privacy) > 0 || n.Filter != "" || n.Complex != nil || streamed && cfg.ReadsChanges() ||
 		slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
 			key, _ := recordKey(&f)
 			return f.Transform != "" || generates(cfg, &f, streamed) || streamed && schema.IsRecordPart(key)

@@ -35,7 +35,10 @@ type level struct {
 
 // add reads a field at the level.
 func (l *level) add(f schema.Field) *value {
-	v := &value{name: f.Name, typ: f.Type}
+	v := &value{name: f.Name, typ: f.Type, metadata: f.FromArrival || decode.IsChangeField(&f)}
+	if l.array != nil {
+		v.inputs, v.unnested = []*value{l.array}, true
+	}
 	l.fields, l.read, l.values = append(l.fields, f), append(l.read, v), append(l.values, v)
 	return v
 }

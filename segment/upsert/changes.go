@@ -1,0 +1,123 @@
+package upsert
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+)
+
+// Changes describes a batch of rows that were decoded from change events.
+type Changes struct {
+	// Omissions has an entry, by row, for each row whose event omits values.
+	Omissions map[int]Omission
+	// SolePartition is true if the stream has one partition, so that the rows before the batch are
+	// all the changes that the source made before it.
+	SolePartition bool
+}
+
+// Omission lists the columns that a row takes from the row that it replaces.
+type Omission struct {
+	Columns []int
+	// Insert is true for an insert event. An insert omits values only if it is the second half of
+	// a primary key change, which the source sends as a delete followed by an insert.
+	Insert bool
+}
+
+// Rejection is a row that could not be merged.
+type Rejection struct {
+	Row    int
+	Reason string
+}
+
+// changeBatch is the state of one call of MergeChanges.
+type changeBatch struct {
+	Changes
+	columns  []int // omitted by any row
+	rejected []Rejection
+}
+
+func (c *changeBatch) omits(col int) bool { return slices.Contains(c.columns, col) }
+
+// MergeChanges is Merge for change events. It restores omitted values, and removes the rows that it
+// rejects from the result. Rejections are in order of their rows.
+func (m *Merger) MergeChanges(x *Index, rows column.Batch, changes Changes) (column.Batch, []Rejection, error) {
+	if !m.partial && !m.several && len(changes.Omissions) == 0 && (changes.SolePartition || !m.hasNullKey(&rows)) {
+		return rows, nil, nil
+	}
+	m.changes = changeBatch{Changes: changes}
+	defer func() { m.changes = changeBatch{} }()
+	for _, o := range changes.Omissions {
+		for _, col := range o.Columns {
+			if !m.changes.omits(col) {
+				m.changes.columns = append(m.changes.columns, col)
+			}
+		}
+	}
+	rows, err := m.Merge(x, rows)
+	rejected := m.changes.rejected
+	if err != nil || len(rejected) == 0 {
+		return rows, nil, err
+	}
+	times := slices.Repeat([]uint32{1}, rows.N)
+	for _, r := range rejected {
+		times[r.Row] = 0
+	}
+	out := column.Batch{N: rows.N - len(rejected)}
+	for _, v := range rows.Cols {
+		kept := column.New(v.Type, out.N)
+		kept.ExtendEach(v, times)
+		out.Cols = append(out.Cols, kept)
+	}
+	return out, rejected, nil
+}
+
+func (m *Merger) hasNullKey(rows *column.Batch) bool {
+	return slices.ContainsFunc(m.at.keys, func(col int) bool { return rows.Cols[col].HasNulls() })
+}
+
+// admitTruncate reports whether the TRUNCATE marker in a row can be applied, and rejects it otherwise.
+// The source sends the event to one partition, and it has no position in the others.
+func (c *changeBatch) admitTruncate(row int) bool {
+	if !c.SolePartition {
+		c.rejected = append(c.rejected, Rejection{row, "TRUNCATE is not supported for a stream with more than one partition"})
+	}
+	return c.SolePartition
+}
+
+// keyChangeSource returns the row that has the omitted values of a row whose key has no stored
+// row. If there is none, it rejects the row.
+//
+// After a primary key change the values are in the row that was just deleted. With several
+// partitions that delete may be in another one, and the delete before the insert may be unrelated.
+func (m *Merger) keyChangeSource(row int, justDeleted before) before {
+	c := &m.changes
+	o := c.Omissions[row]
+	if o.Insert && c.SolePartition && justDeleted.kind != nothing {
+		return justDeleted
+	}
+	c.rejected = append(c.rejected, Rejection{row, m.fields[o.Columns[0]].Name +
+		": the event omits this unchanged value and no stored row has it; set REPLICA IDENTITY FULL on the source table"})
+	return before{}
+}
+
+// justDeleted returns the row that the last row of the index deleted, if any.
+func (x *Index) justDeleted() before {
+	if d := x.lastDelete; d.cause > 0 && d.cause+1 == x.next && d.row >= x.begin {
+		return before{kind: takenUp, row: d.row}
+	}
+	return before{}
+}
+
+// readDeletedValues reads the exact comparison values of the stored rows that deletes inherit from.
+// Index.compare may have substituted a bound of their block.
+func (m *Merger) readDeletedValues(x *Index, b *batch, rows *column.Batch) error {
+	var open []doubt
+	for i := range m.changes.Omissions {
+		if p := x.keys.find(b.keys.at(i)); m.deletes(rows, i) && p.found && p.row() >= x.begin {
+			if _, known := x.values.known(p.row()); !known {
+				open = append(open, doubt{p.row(), i})
+			}
+		}
+	}
+	return x.settle(b, open)
+}

@@ -1,0 +1,231 @@
+package transform
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// changeRules adapts a pipeline to change events, which are not always complete rows.
+//
+// In an upsert table with a delete column, a delete or TRUNCATE event becomes a marker: a row that
+// no query sees. A marker needs only its key, so constraints, expression errors and filters on its
+// other values must not get it dropped, or the deleted row would stay.
+//
+// An event can also omit unchanged values. The pipeline maps them to the table's columns and leaves
+// it to the upsert merger to restore them.
+type changeRules struct {
+	key     []int // columns of the primary key
+	deleted int   // the delete column, -1 unless deletes become markers
+	compare int   // the comparison column if it comes from the source row, else -1
+
+	time       int            // the time column if it can be set to the commit time, else -1
+	commitTime *decode.Filler // converts the commit time for the time column
+
+	upsert, partial bool
+	merges          bool // as schema.TableConfig.MergesChanges
+	truncates       bool // as schema.Table.AppliesTruncate
+	// ignoresDeletes is true if an upsert table has no column that could show a delete.
+	ignoresDeletes bool
+	// filtersMarkers is true if the filter uses event metadata, as in __op = 'd'.
+	filtersMarkers bool
+
+	batch []ingest.Change // by record
+}
+
+func (c *compiler) changeRules() *changeRules {
+	cfg, s, p := c.cfg, c.schema, c.p
+	r := &changeRules{deleted: -1, compare: -1, time: -1, merges: cfg.MergesChanges(),
+		truncates: (&schema.Table{Config: cfg, Schema: s}).AppliesTruncate()}
+	for _, name := range s.PrimaryKey {
+		r.key = append(r.key, s.Index(name))
+	}
+	fromRow := func(col int) bool {
+		return col >= 0 && !slices.Contains(r.key, col) && !p.columns[col].usesMetadata()
+	}
+	if u := cfg.Upsert; u != nil {
+		r.upsert, r.partial, r.deleted = true, u.Partial, s.Index(u.Deleted)
+		r.ignoresDeletes = r.deleted < 0 && !slices.ContainsFunc(p.read.Fields, func(f schema.Field) bool { return decode.DescribesOperation(&f) })
+		if col := s.Index(u.Compare); fromRow(col) {
+			r.compare = col
+		}
+	}
+	if col := s.Index(cfg.TimeColumn); fromRow(col) && s.Fields[col].Format.Kind != schema.FormatSimpleDate {
+		r.time, r.commitTime = col, c.filler(s.Fields[col])
+	}
+	r.filtersMarkers = p.filter != nil && p.filter.usesMetadata()
+	return r
+}
+
+// usesMetadata reports whether a value depends on anything but the source row.
+func (v *value) usesMetadata() bool {
+	return v.metadata || v.own != nil && v.own.usesMetadata() || slices.ContainsFunc(v.inputs, (*value).usesMetadata)
+}
+
+// availability says how the values that an event omits affect a value of the pipeline.
+type availability uint8
+
+const (
+	available availability = iota
+	unchanged              // all of its inputs are omitted, so it equals the stored value
+	unknown                // it depends on both omitted and new values
+)
+
+// availability classifies v for an event that omits the given values of the record.
+func (v *value) availability(omitted []*value) availability {
+	if slices.Contains(omitted, v) || v.own != nil && v.own.availability(omitted) == unchanged {
+		return unchanged
+	}
+	result := available
+	for i, in := range v.inputs {
+		a := in.availability(omitted)
+		if i > 0 && a != result || a != available && v.unnested {
+			return unknown
+		}
+		result = a
+	}
+	return result
+}
+
+// isMarker reports whether a row of the current batch becomes a marker. r may be nil.
+func (r *changeRules) isMarker(record uint32) bool {
+	if r == nil || r.deleted < 0 {
+		return false
+	}
+	op := r.batch[record].Op
+	return op == ingest.ChangeDelete || op == ingest.ChangeTruncate
+}
+
+// mayLack reports whether the row of a record may have no value in a required column. r may be nil.
+func (r *changeRules) mayLack(record uint32, col int) bool {
+	switch {
+	case r == nil:
+		return false
+	case r.isMarker(record):
+		return r.batch[record].Op == ingest.ChangeTruncate || !slices.Contains(r.key, col)
+	}
+	return r.merges && slices.Contains(r.batch[record].Unchanged, col)
+}
+
+// begin rejects the events that the table cannot apply, and rewrites the Unchanged list of the others
+// to name columns of the table instead of values of the record.
+func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
+	r.batch = changes
+	for _, record := range p.origin {
+		switch op := changes[record].Op; {
+		case op == ingest.ChangeTruncate && !r.truncates:
+			p.reject(record, "TRUNCATE requires an upsert table with deleted_by and a NOT NULL key that is not writable with SQL")
+		case op == ingest.ChangeDelete && r.ignoresDeletes:
+			p.reject(record, "a delete requires a boolean column named by deleted_by")
+		}
+	}
+	for i, record := range p.origin {
+		c := &changes[record]
+		switch {
+		case i > 0 && p.origin[i-1] == record:
+		case r.isMarker(record):
+			// A delete does not contain the comparison value, so it takes that of the deleted row.
+			if c.Unchanged = nil; c.Op == ingest.ChangeDelete && r.compare >= 0 {
+				c.Unchanged = []int{r.compare}
+			}
+		case len(c.Unchanged) > 0 && r.upsert:
+			var reason string
+			if c.Unchanged, reason = r.unchangedColumns(p, c.Unchanged); reason != "" {
+				p.reject(record, reason)
+			}
+		}
+	}
+}
+
+// unchangedColumns returns the columns that keep their stored values when an event omits some values.
+func (r *changeRules) unchangedColumns(p *pipeline, read []int) (columns []int, reason string) {
+	const hint = "; set REPLICA IDENTITY FULL on the source table"
+	omitted := make([]*value, len(read))
+	for i, at := range read {
+		omitted[i] = p.levels[0].read[at]
+	}
+	if p.filter != nil && p.filter.availability(omitted) != available {
+		return nil, "the filter depends on an unchanged value that the event omits" + hint
+	}
+	for col, c := range p.columns {
+		switch a := c.availability(omitted); {
+		case a == available:
+		case a == unknown:
+			return nil, c.name + ": the column is computed from an unchanged value that the event omits" + hint
+		case slices.Contains(r.key, col), !r.merges && !r.partial: // in a partial upsert, NULL keeps the value
+			return nil, c.name + ": the event omits this unchanged value" + hint
+		default:
+			columns = append(columns, col)
+		}
+	}
+	return columns, ""
+}
+
+// exemptMarkers keeps the filter from dropping markers because of their dummy values.
+func (r *changeRules) exemptMarkers(p *pipeline) {
+	if p.filter != nil && !r.filtersMarkers {
+		override(p.filter, func(row int) (column.Value, bool) { return column.BoolValue(false), r.isMarker(p.origin[row]) })
+	}
+}
+
+// setCommitTimes gives deletes a time. Debezium sends NULL or 1970, either of which would keep
+// retention from expiring the segment.
+func (r *changeRules) setCommitTimes(p *pipeline) {
+	if r.time < 0 {
+		return
+	}
+	times := p.columns[r.time].value
+	override(times, func(row int) (column.Value, bool) {
+		record := p.origin[row]
+		if !r.isMarker(record) && (r.batch[record].Op != ingest.ChangeDelete || !times.vec.IsNull(row)) {
+			return column.Value{}, false
+		}
+		r.commitTime.Reset()
+		if r.commitTime.Instant(r.batch[record].Time) != "" {
+			return column.Value{}, false
+		}
+		return r.commitTime.Finish().Value(0), true
+	})
+}
+
+// finishMarkers sets the delete column of markers, and the NULL key that identifies a TRUNCATE.
+func (r *changeRules) finishMarkers(p *pipeline) {
+	if r.deleted < 0 {
+		return
+	}
+	deleted := p.columns[r.deleted].value
+	override(deleted, func(row int) (column.Value, bool) {
+		return column.BoolValue(true), r.isMarker(p.origin[row]) && !isTrue(deleted.vec, row)
+	})
+	for _, col := range r.key {
+		key := p.columns[col].value
+		override(key, func(row int) (column.Value, bool) {
+			return column.NullValue(key.typ), r.batch[p.origin[row]].Op == ingest.ChangeTruncate
+		})
+	}
+}
+
+// override replaces the value of each row for which f returns true. It copies v only if there is one.
+func override(v *value, f func(row int) (column.Value, bool)) {
+	var to *column.Vector
+	for row := range v.vec.N {
+		x, replace := f(row)
+		if replace && to == nil {
+			to = v.next()
+			for before := range row {
+				to.AppendFrom(v.vec, before)
+			}
+		}
+		if replace {
+			to.Append(x)
+		} else if to != nil {
+			to.AppendFrom(v.vec, row)
+		}
+	}
+	if to != nil {
+		v.take(to)
+	}
+}

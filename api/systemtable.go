@@ -6,6 +6,10 @@ const (
 	// SystemIngestionErrors: table text, partition int8, offset text, time
 	// int8, reason text, sample text, segment text.
 	SystemIngestionErrors = "ingestion_errors"
+	// SystemIngestionFields: table text, kind text (one of the Field constants), name text, rows
+	// read int8, since int8. Rows and time count from when the server began to read the table's
+	// stream with the current schema.
+	SystemIngestionFields = "ingestion_fields"
 	// SystemConsumers: table text, partition int8, segment text, state text,
 	// offset text, high watermark text, lag records int8, lag ms int8, rows
 	// int8, error text, since int8, time at which the stream last
@@ -20,4 +24,11 @@ const (
 	// cached on disk, requests, failed requests, bytes fetched, bytes read from the
 	// disk, bytes read from memory; last error text.
 	SystemRemoteReads = "remote_reads"
+)
+
+// The kinds of rows in SystemIngestionFields.
+const (
+	FieldColumnFilled = "column with values"
+	FieldColumnEmpty  = "column without values"
+	FieldUnmatched    = "field without column"
 )

@@ -416,6 +416,31 @@ func (s *source) IngestionErrors(ctx context.Context) ([]catalog.IngestionError,
 	return out, holders(s.b.view.State(), failed)
 }
 
+// IngestionMismatches implements catalog.Source. A column has no values only if no server saw one.
+func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMismatch, error) {
+	type key struct{ table, kind, name string }
+	found := map[key]catalog.IngestionMismatch{}
+	failed := s.ask(ctx, api.SystemIngestionFields, func(_ string, b *column.Batch, i int) {
+		k, since := key{text(b, 0, i), text(b, 1, i), text(b, 2, i)}, micros(b.Cols[4].Int64s[i])
+		m, known := found[k]
+		if !known || since.Before(m.Since) {
+			m.Since = since
+		}
+		m.Table, m.Kind, m.Name, m.Rows = k.table, k.kind, k.name, m.Rows+b.Cols[3].Int64s[i]
+		found[k] = m
+	})
+	var out []catalog.IngestionMismatch
+	for k, m := range found {
+		if _, filled := found[key{k.table, api.FieldColumnFilled, k.name}]; k.kind == api.FieldUnmatched || !filled {
+			out = append(out, m)
+		}
+	}
+	slices.SortFunc(out, func(a, b catalog.IngestionMismatch) int {
+		return cmp.Or(strings.Compare(a.Table, b.Table), strings.Compare(a.Kind, b.Kind), strings.Compare(a.Name, b.Name))
+	})
+	return out, holders(s.b.view.State(), failed)
+}
+
 // StreamReads implements catalog.Source. A sum must not leave a server out.
 func (s *source) StreamReads(ctx context.Context) ([]catalog.StreamRead, error) {
 	var out []catalog.StreamRead

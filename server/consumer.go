@@ -93,6 +93,8 @@ type consumer struct {
 	refused           int64
 	first             int64 // stream timestamp of the first record, µs, 0 until there is one
 
+	unmatched int // fields of the decoder that rt.fields has seen
+
 	// other is a stream that was read before and shows itself again, since when.
 	other      string
 	otherSince time.Time
@@ -516,6 +518,7 @@ func (c *consumer) take(b *ingest.RawBatch) error {
 	c.checkFloor(b)
 	c.srv.set.grew()
 	c.observeBatch(b, newestArrival(b))
+	c.unmatched = c.rt.fields.observe(c.table.Schema, &c.out, c.unmatched, c.srv.cfg.Now())
 	return nil
 }
 

@@ -32,6 +32,7 @@ type partFeeder struct {
 	other      string
 	otherSince time.Time
 	ended      atomic.Bool // the partition has no more records
+	unmatched  int         // fields of the decoder that the table's fieldUsage has seen
 }
 
 // feedPart is a run of records of one partition, as rows.
@@ -196,6 +197,7 @@ func (r *partFeeder) decode(b *ingest.RawBatch, from, to int, next ingest.Offset
 					Time: rec.Timestamp, Reason: b.Reason(x), Sample: sampleOf(r.f.table, rec)})
 			}
 		}
+		r.unmatched = r.f.rt.fields.observe(r.f.table.Schema, &r.dec.out, r.unmatched, r.f.srv.cfg.Now())
 		err := p.keep(rows, n)
 		r.f.srv.metrics.steps.WithLabelValues(stepDecode).Observe(time.Since(begun).Seconds())
 		r.f.srv.cfg.Meter.Add(r.f.table, &pb.UsageCounts{IngestSeconds: time.Since(begun).Seconds()}) // rows count when they are appended

@@ -15,6 +15,8 @@ func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, err
 	switch name {
 	case api.SystemIngestionErrors:
 		return s.ingestionErrors(), nil
+	case api.SystemIngestionFields:
+		return s.ingestionFields(), nil
 	case api.SystemConsumers:
 		return s.consumerRows(), nil
 	case api.SystemStreamReads:

@@ -37,6 +37,7 @@ type tableRuntime struct {
 	retention atomic.Int64
 	lastFault atomic.Int64 // ms since 1970 of the latest failed fetch
 	floors    floors
+	fields    fieldUsage
 	fed       fedState // of a temporal table with a stream
 	// effort is what reading backlogs has taken.
 	effort resource.Effort

@@ -136,6 +136,10 @@ func (f *fakeSource) Consumers(context.Context) ([]Consumer, error) {
 	return []Consumer{{Table: "events_REALTIME", Instance: "Server_127.0.0.1_8098", Segment: "events__0__1", State: "CONSUMING",
 		Offset: "1010", Latest: "1010", LagMillis: -1, Rows: 10}}, nil
 }
+func (f *fakeSource) IngestionMismatches(context.Context) ([]IngestionMismatch, error) {
+	return nil, nil
+}
+
 func (f *fakeSource) StreamReads(context.Context) ([]StreamRead, error) { return nil, nil }
 func (f *fakeSource) RemoteReads(context.Context) []RemoteReads {
 	return []RemoteReads{{Table: "events_REALTIME", Instance: "Server_a", Segments: 2, Requests: 7, Fetched: 900}}

@@ -33,6 +33,7 @@ var liveRelations = map[string]func(*Catalog, *fn.Context, *relDef) (*column.Bat
 	"system.remote_reads":                 systemRemoteReads,
 	"system.ingestion_errors":             systemErrors,
 	"system.ingestion_gaps":               systemGaps,
+	"system.ingestion_mismatches":         systemMismatches,
 	"system.stream_reads":                 systemStreamReads,
 	"system.queries":                      systemQueries,
 	"system.query_rules":                  systemRules,

@@ -208,7 +208,7 @@ func maskRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 var forEverybody = map[string]bool{"settings": true, "queries": true, "quotas": true, "tags": true}
 
 // withValues are those that show values of rows.
-var withValues = map[string]bool{"ingestion_errors": true, "holds": true}
+var withValues = map[string]bool{"ingestion_errors": true, "ingestion_mismatches": true, "holds": true}
 
 // shownRows returns those rows of a relation of the schema system that a session may see. Figures of a table are for who
 // monitors it or may read all of it, values only for the latter; what is about no table is for who monitors the cluster.

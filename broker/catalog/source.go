@@ -73,6 +73,8 @@ type Source interface {
 	RemoteReads(ctx context.Context) []RemoteReads
 	// IngestionErrors asks the servers for records that were refused.
 	IngestionErrors(ctx context.Context) ([]IngestionError, error)
+	// IngestionMismatches lists columns without values and record fields without columns.
+	IngestionMismatches(ctx context.Context) ([]IngestionMismatch, error)
 	// StreamReads asks the servers what they have read of streams that charge for it.
 	StreamReads(ctx context.Context) ([]StreamRead, error)
 }
@@ -202,6 +204,14 @@ type Gap struct {
 	Count     int64 // -1 means unknown
 	At        time.Time
 	Reason    string
+}
+
+// IngestionMismatch is a column of a stream table that has not received a value, or a field of its
+// records that matches no column. Rows counts the rows that all replicas have read since Since.
+type IngestionMismatch struct {
+	Table, Kind, Name string
+	Rows              int64
+	Since             time.Time
 }
 
 // IngestionError is a record that was refused.

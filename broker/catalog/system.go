@@ -148,6 +148,18 @@ func systemErrors(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error)
 	return r.done(nil), nil
 }
 
+func systemMismatches(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
+	list, err := c.src.IngestionMismatches(ctx)
+	if err != nil {
+		return nil, err
+	}
+	r := newRowset(d, "table_name", "kind", "name", "rows_read", "since")
+	for _, m := range list {
+		r.add(m.Table, m.Kind, m.Name, m.Rows, m.Since)
+	}
+	return r.done(nil), nil
+}
+
 func systemStreamReads(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
 	list, err := c.src.StreamReads(ctx)
 	if err != nil {

@@ -88,6 +88,11 @@ func (c *Cluster) Settings() []catalog.Setting {
 // Consumers implements catalog.Source.
 func (c *Cluster) Consumers(context.Context) ([]catalog.Consumer, error) { return nil, nil }
 
+// IngestionMismatches implements catalog.Source.
+func (c *Cluster) IngestionMismatches(context.Context) ([]catalog.IngestionMismatch, error) {
+	return nil, nil
+}
+
 // StreamReads implements catalog.Source.
 func (c *Cluster) StreamReads(context.Context) ([]catalog.StreamRead, error) { return nil, nil }
 

@@ -12,6 +12,7 @@ import { Columns } from "./columns";
 import { Config } from "./config";
 import { Consumption } from "./consumption";
 import { FindRow } from "./find";
+import { Mismatches } from "./mismatches";
 import { Rejected } from "./rejected";
 import { Segments } from "./segments";
 
@@ -70,6 +71,7 @@ export default function TablePage(p: PageProps) {
             {halves.length > 1 && <Boundary name={name} />}
             {live && <Figure name="Lag" value={duration(live.lagMillis)} note="of the slowest partition" />}
           </Grid>
+          {streams && <Mismatches name={name} />}
           <Tabs label={name} at={tab} tabs={shown.map(([id, t]) => ({ id, text: t.text, href: url("tables", name, id) }))} />
           {View ? <View key={name} name={name} /> : <Fault error={`There is no page “${tab}” of a table.`} />}
         </>

@@ -182,6 +182,7 @@ func (s *Source) recordAt(ctx context.Context, partition int32, offset int64) (*
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{s.topic: {partition: kgo.NoResetOffset().At(offset)}}),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()), kgo.FetchMaxWait(fetchMaxWait),
 		kgo.FetchMaxBytes(1 << 10), kgo.FetchMaxPartitionBytes(1 << 10), kgo.KeepControlRecords(),
+		kgo.MaxDecompressBatchBytes(decompressedLimit(s.fetchBytes)),
 	}, s.opts...)...)
 	if err != nil {
 		return nil, fmt.Errorf("kafka: %w", err)

@@ -18,16 +18,17 @@ import (
 // reader reads one partition with a client of its own, so that the fetch
 // buffer of one partition never holds back another. The client holds at most
 // one fetch that was not polled yet, so a reader's memory is about twice the
-// fetch size.
+// decompressed size of a fetch, which fetchDecompressor bounds.
 //
 // Control records (the ends of transactions) are asked for, and dropped here:
 // they carry the position over aborted records and over themselves, without
 // which a reader at the end of a transactional topic would seem to lag for ever.
 type reader struct {
-	src       *Source
-	client    *kgo.Client
-	partition int32
-	next      int64
+	src          *Source
+	client       *kgo.Client
+	decompressor *fetchDecompressor
+	partition    int32
+	next         int64
 	// stream is the id of the topic that next belongs to, "" while none is known;
 	// nameless tells that the brokers have none, and mark is what stands for it.
 	// sure is set once the topic was seen to be the right one.
@@ -70,6 +71,9 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 		return nil, err
 	}
 	r := &reader{src: s, partition: int32(partition), next: next, stream: at.Stream, mark: at.Mark}
+	if r.decompressor, err = newFetchDecompressor(decompressedLimit(s.fetchBytes)); err != nil {
+		return nil, fmt.Errorf("kafka: %w", err)
+	}
 	if err := r.connect(); err != nil {
 		return nil, err
 	}
@@ -87,7 +91,7 @@ func (r *reader) connect() error {
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchMinBytes(1), kgo.FetchMaxWait(fetchMaxWait),
 		kgo.FetchMaxBytes(r.src.fetchBytes), kgo.FetchMaxPartitionBytes(r.src.fetchBytes),
-		kgo.KeepRetryableFetchErrors(), kgo.KeepControlRecords(), kgo.WithHooks(r),
+		kgo.KeepRetryableFetchErrors(), kgo.KeepControlRecords(), kgo.WithHooks(r), kgo.WithDecompressor(r.decompressor),
 	}, r.src.opts...)
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
@@ -118,6 +122,7 @@ func (r *reader) OnBrokerRead(_ kgo.BrokerMetadata, key int16, _ int, readWait, 
 	if err == nil && kmsg.Key(key) == kmsg.Fetch {
 		given := time.Now().Add(-max(readWait+timeToRead-fetchMaxWait, 0))
 		r.heard.Store(&given)
+		r.decompressor.beginResponse()
 	}
 }
 
@@ -163,8 +168,10 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
-		if err := fetchError(fetches); err != nil {
-			if err := r.recover(ctx, r.src.explain(askRecords, err)); err != nil {
+		// errFetchFull surfaces if all batches before the limit were aborted. The client has moved
+		// past them, and a new client would not.
+		if err := fetchError(fetches); err != nil && !errors.Is(err, errFetchFull) {
+			if err := r.recover(ctx, r.src.explain(askRecords, r.decompressor.explainTooLarge(err))); err != nil {
 				return nil, err
 			}
 		}

@@ -61,6 +61,8 @@ type Record struct {
 	Schema *WriterSchema
 	// Meta is nil unless the stream's config asks for metadata.
 	Meta *Metadata
+	// File is set if the record is a row of a file.
+	File *FileInfo
 }
 
 // Metadata is what a stream knows of a record beside its key and time.
@@ -264,7 +266,7 @@ type Decoded struct {
 	RecordRows []uint32
 	Rejected   []Rejected
 	// TooLarge tells that the rows of several records, whose values repeat for the elements of their
-	// arrays, would take more than MaxRepeatedBytes. Nothing else holds then: fewer are to be decoded
+	// arrays, would take more than MaxRepeatedBytes, or otherwise expand too far. Nothing else holds then: fewer are to be decoded
 	// at once. It is never set for one record, so that what a record gives does not depend on its batch.
 	TooLarge bool
 }
@@ -276,6 +278,8 @@ const MaxRepeatedBytes = 64 << 20
 type Rejected struct {
 	Record int    // index in the batch
 	Reason string // names the field and what was wrong
+	// Unreadable is set if a column needs a value of a file that cannot be read (see ValueType).
+	Unreadable error
 }
 
 // Decoder turns raw records into columns. It is a pure function of record

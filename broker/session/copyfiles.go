@@ -2,14 +2,13 @@ package session
 
 import (
 	"context"
-	"net/url"
-	"path"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -26,7 +25,7 @@ type Files interface {
 }
 
 // FileRows are the rows of a file. A batch is valid until the next call of Next, which returns
-// io.EOF behind the last.
+// io.EOF behind the last. An error about the contents of the file has a SQLSTATE.
 type FileRows interface {
 	Next(ctx context.Context) (*column.Batch, error)
 	Close() error
@@ -40,9 +39,6 @@ const (
 
 // successMark is the object that tells others that all files of a prefix are there.
 const successMark = "_SUCCESS"
-
-// noPartition stands in names of folders for NULL and empty texts, as Hive has it.
-const noPartition = "__HIVE_DEFAULT_PARTITION__"
 
 // mayCopyFiles refuses an address that COPY does not reach, or not for this user.
 func (s *Session) mayCopyFiles(c *pg.CopyStmt) error {
@@ -63,42 +59,10 @@ func (s *Session) mayCopyFiles(c *pg.CopyStmt) error {
 	return nil
 }
 
-// hiveName writes a column and its value as the name of a folder.
-func hiveName(column string, value []byte) string {
-	if len(value) == 0 {
-		return hiveEscape(column) + "=" + noPartition
-	}
-	return hiveEscape(column) + "=" + hiveEscape(string(value))
-}
-
-func hiveEscape(s string) string { return strings.ReplaceAll(url.PathEscape(s), "=", "%3D") }
-
-// hiveValues reads the names and values that the folders of a key have behind a prefix. A value is
-// nil for NULL.
-func hiveValues(prefix, key string) map[string][]byte {
-	out := map[string][]byte{}
-	for _, dir := range strings.Split(path.Dir(strings.TrimPrefix(key, prefix)), "/") {
-		name, value, ok := strings.Cut(dir, "=")
-		if !ok {
-			continue
-		}
-		name, err := url.PathUnescape(name)
-		text, err2 := url.PathUnescape(value)
-		switch {
-		case err != nil || err2 != nil:
-		case value == noPartition:
-			out[name] = nil
-		default:
-			out[name] = []byte(text)
-		}
-	}
-	return out
-}
-
 // dataFile tells objects with rows from marks and hidden ones.
 func dataFile(prefix, key string) bool {
 	for _, part := range strings.Split(strings.TrimPrefix(key, prefix), "/") {
-		if part == "" || part[0] == '_' && !strings.Contains(part, "=") || part[0] == '.' {
+		if part == "" || hive.Hidden(part) {
 			return false
 		}
 	}

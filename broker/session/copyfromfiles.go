@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -33,7 +34,7 @@ func (c *CopyIn) load(files Files) error {
 	}
 	whole := c.copyIn
 	for _, object := range objects {
-		if c.copyIn, err = whole.within(c.r.fnCtx, hiveValues(prefix, object.Key)); err != nil {
+		if c.copyIn, err = whole.within(c.r.fnCtx, hive.Parse(prefix, object.Key)); err != nil {
 			return err
 		}
 		c.file = store.URI(object.Key)
@@ -68,20 +69,20 @@ func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []
 }
 
 // within returns the COPY for files whose folders name values of some columns.
-func (k *copyIn) within(ctx *fn.Context, values map[string][]byte) (*copyIn, error) {
+func (k *copyIn) within(ctx *fn.Context, partitions []hive.Partition) (*copyIn, error) {
 	own := *k
 	own.cols, own.ins.from, own.ins.fixed = nil, slices.Clone(k.ins.from), map[int]column.Value{}
 	for _, at := range k.cols {
 		f := &k.ins.table.Schema.Fields[at]
-		text, ok := values[f.Name]
+		p, ok := hive.Lookup(partitions, f.Name)
 		if !ok {
 			own.cols = append(own.cols, at)
 			continue
 		}
 		v := column.NullValue(looseType(f.Type))
-		if text != nil {
+		if p.Value != nil {
 			var err error
-			if v, err = fn.ParseText(ctx, text, v.Type); err != nil {
+			if v, err = fn.ParseText(ctx, p.Value, v.Type); err != nil {
 				return nil, inColumn(err, f)
 			}
 		}
@@ -112,11 +113,15 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 	}
 	buf := make([]byte, copyPiece)
 	for {
-		n, err := io.ReadFull(src, buf)
+		// io.ReadFull would report a short last piece with the same error as a truncated gzip stream.
+		n, err := 0, error(nil)
+		for read := 0; n < len(buf) && err == nil; n += read {
+			read, err = src.Read(buf[n:])
+		}
 		if e := c.Write(buf[:n]); e != nil {
 			return e
 		}
-		if err == io.EOF || err == io.ErrUnexpectedEOF {
+		if err == io.EOF { //nolint:errorlint // a wrapped io.EOF means truncated input
 			break
 		}
 		if err != nil {
@@ -147,7 +152,7 @@ func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.
 			return nil
 		}
 		if err != nil {
-			return sqlerr.New("22P04", "%w", err)
+			return err
 		}
 		out, err := c.ins.columns(c.r.fnCtx, b)
 		if err != nil {

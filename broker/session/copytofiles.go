@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -179,7 +180,7 @@ func (o *filesOut) folder(b *column.Batch, i int) (out string) {
 		if !b.Cols[k].IsNull(i) {
 			o.text = fn.FormatText(o.text, o.fn, b.Cols[k], i)
 		}
-		out += hiveName(o.query.Columns[k].Name, o.text) + "/"
+		out += hive.DirName(o.query.Columns[k].Name, o.text) + "/"
 	}
 	return out
 }

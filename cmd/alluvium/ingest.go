@@ -19,6 +19,7 @@ type ingestOptions struct {
 	create, again, lenient  bool
 	format, delimiter, null string
 	escape, encoding        string
+	noQuotes                bool
 	header                  []string
 	replace                 string
 	tableConfig, schemaFile string
@@ -81,6 +82,7 @@ func (o *ingestOptions) fileFlags(cmd *cobra.Command) {
 	f.StringVar(&o.format, "format", "", "parquet, csv, json, avro, or pinot for its segments (default: the names of the files tell)")
 	f.StringVar(&o.delimiter, "csv-delimiter", "", "byte between the fields of CSV (default: the files tell)")
 	f.StringVar(&o.escape, "csv-escape", "", "byte before quotes within quotes of CSV (default: the files tell)")
+	f.BoolVar(&o.noQuotes, "csv-no-quotes", false, "treat quotes in CSV as ordinary characters (default: detected for tab-separated files)")
 	f.StringVar(&o.encoding, "encoding", "", "encoding of CSV and JSON files, such as windows-1252 (default: UTF-8, or UTF-16 where the files begin so)")
 	f.StringVar(&o.null, "csv-null", "", `how CSV spells NULL (default: empty, or \N)`)
 	f.StringSliceVar(&o.header, "csv-header", nil, "names of the columns of CSV files that have no header row")
@@ -96,7 +98,7 @@ func (o *ingestOptions) fileOptions() (file.Options, error) {
 	if err != nil {
 		return file.Options{}, fmt.Errorf("--format: %w", err)
 	}
-	opt := file.Options{Format: format, Null: o.null, Header: o.header, Encoding: o.encoding, TempDir: o.tempDir}
+	opt := file.Options{Format: format, Null: o.null, Header: o.header, NoQuotes: o.noQuotes, Encoding: o.encoding, TempDir: o.tempDir}
 	if opt.Delimiter, err = oneByte("--csv-delimiter", o.delimiter); err != nil {
 		return opt, err
 	}

@@ -174,6 +174,9 @@ func (in *ingestion) makeKey() string {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %q %q %d\n", in.req.Mode, in.req.From, in.req.To, in.opt.rowsPerSegment)
 	fmt.Fprintf(h, "%q %d %d %q %q %q\n", in.file.Format, in.file.Delimiter, in.file.Escape, in.file.Encoding, in.file.Null, in.file.Header)
+	if in.file.NoQuotes {
+		fmt.Fprintln(h, "no quotes")
+	}
 	for _, i := range in.inputs {
 		fmt.Fprintf(h, "%q %d %q\n", i.Path, i.Bytes, i.Version)
 	}

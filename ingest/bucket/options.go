@@ -11,6 +11,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -120,7 +121,7 @@ func (o *options) wants(key string) bool {
 		return false
 	}
 	for name := range strings.SplitSeq(key[strings.LastIndexByte(o.prefix, '/')+1:], "/") {
-		if strings.HasPrefix(name, "_") || strings.HasPrefix(name, ".") {
+		if hive.Hidden(name) {
 			return false
 		}
 	}

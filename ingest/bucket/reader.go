@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/hive"
 )
 
 const (
@@ -199,14 +200,13 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 		return err
 	}
 	b := batcher{reader: r, entry: e, content: c, skip: r.at.row}
-	bad := file.Records(ctx, file.Input{Path: r.store.URI(c.Key), Bytes: c.Bytes}, c, r.files, func(record []byte, fault string) error {
-		return b.add(ctx, record, fault)
-	})
+	in := file.Input{Path: r.store.URI(c.Key), Bytes: c.Bytes, Partitions: hive.Parse(r.prefix, c.Key)}
+	bad := file.Records(ctx, in, c, r.files, func(record ingest.Record) error { return b.add(ctx, record) })
 	if b.err == nil && bad != nil {
 		if named := new(file.Error); errors.As(bad, &named) {
 			bad = named.Err
 		}
-		_ = b.add(ctx, nil, fmt.Sprintf("the file is left out from here on: %v", bad)) // b.err has it
+		_ = b.add(ctx, ingest.Record{Fault: fmt.Sprintf("the file is left out from here on: %v", bad)}) // b.err has it
 	}
 	if b.err != nil {
 		return b.err
@@ -226,7 +226,7 @@ type batcher struct {
 	err     error // of handing a batch on
 }
 
-func (b *batcher) add(ctx context.Context, record []byte, fault string) error {
+func (b *batcher) add(ctx context.Context, record ingest.Record) error {
 	if b.skip > 0 {
 		b.skip--
 		b.err = ctx.Err()
@@ -239,12 +239,14 @@ func (b *batcher) add(ctx context.Context, record []byte, fault string) error {
 			return b.err
 		}
 	}
-	if len(record) > cap(b.values)-len(b.values) {
-		b.values = make([]byte, 0, max(len(record), min(2*int(b.content.Bytes), batchBytes/4)))
+	size := len(record.Value)
+	if size > cap(b.values)-len(b.values) {
+		b.values = make([]byte, 0, max(size, min(2*int(b.content.Bytes), batchBytes/4)))
 	}
 	from := len(b.values)
-	b.values, b.bytes = append(b.values, record...), b.bytes+len(record)
-	b.records = append(b.records, ingest.Record{Value: slices.Clip(b.values[from:]), Timestamp: b.content.Modified, Fault: fault})
+	b.values, b.bytes = append(b.values, record.Value...), b.bytes+size
+	record.Value, record.Timestamp = slices.Clip(b.values[from:]), b.content.Modified
+	b.records = append(b.records, record)
 	return nil
 }
 

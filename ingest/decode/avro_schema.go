@@ -60,10 +60,16 @@ const (
 	maxAvroFixed = 64 << 20
 )
 
+// maxAvroSchemaBytes bounds the text of a schema, whose parsed form is many times larger.
+const maxAvroSchemaBytes = 8 << 20
+
 // ParseAvro reads the last of some schemas, which may refer to the types of those before it.
 func ParseAvro(texts ...string) (t *AvroType, err error) {
 	p := avroParser{names: map[string]*AvroType{}}
 	for _, text := range texts {
+		if len(text) > maxAvroSchemaBytes {
+			return nil, fmt.Errorf("schema is larger than %d MiB", maxAvroSchemaBytes>>20)
+		}
 		var doc any
 		if err := json.Unmarshal([]byte(text), &doc); err != nil {
 			return nil, fmt.Errorf("schema: %w", err)
@@ -98,13 +104,17 @@ func (p *avroParser) parse(doc any, space string, depth int) (*AvroType, error) 
 		}
 		return nil, fmt.Errorf("schema: unknown type %q", d)
 	case []any:
-		t := &AvroType{Kind: AvroUnion}
+		t, seen := &AvroType{Kind: AvroUnion}, map[*AvroType]bool{}
 		for _, o := range d {
 			option, err := p.parse(o, space, depth+1)
 			if err != nil {
 				return nil, err
 			}
-			t.Options = append(t.Options, option)
+			// The specification forbids this, and each repetition would multiply a decoder's plan.
+			if seen[option] {
+				return nil, fmt.Errorf("schema: a union contains %v twice", o)
+			}
+			t.Options, seen[option] = append(t.Options, option), true
 		}
 		return t, nil
 	case map[string]any:
@@ -176,12 +186,17 @@ func wholeOf(v any) int {
 
 func (p *avroParser) record(t *AvroType, d map[string]any, space string, depth int) error {
 	fields, _ := d["fields"].([]any)
+	seen := map[string]bool{}
 	for _, f := range fields {
 		m, _ := f.(map[string]any)
 		name, ok := m["name"].(string)
 		if !ok {
 			return fmt.Errorf("schema: a field has no name")
 		}
+		if seen[name] {
+			return fmt.Errorf("schema: a record has two fields named %q", name)
+		}
+		seen[name] = true
 		typ, err := p.parse(m["type"], space, depth+1)
 		if err != nil {
 			return err

@@ -1,7 +1,6 @@
 package decode
 
 import (
-	"encoding/hex"
 	"strings"
 	"time"
 )
@@ -29,14 +28,4 @@ func avroTimeText(t *AvroType, v int64) string {
 		return at.UTC().Format("2006-01-02T15:04:05.999999Z07:00")
 	}
 	return ""
-}
-
-// avroBytesText writes a decimal as a number, and other bytes in hexadecimal.
-func avroBytesText(t *AvroType, b []byte) string {
-	if t.isDecimal() {
-		if d, err := BigEndianDecimal(b, uint8(t.Scale)); err == nil {
-			return d.String()
-		}
-	}
-	return `\x` + hex.EncodeToString(b)
 }

@@ -16,7 +16,7 @@ import (
 
 // AvroReader reads Avro's binary encoding.
 type AvroReader struct {
-	// Textual has AppendJSON write times in ISO 8601, and decimals and bytes as texts that columns read.
+	// Textual has AppendJSON write times in ISO 8601 and bytes with a leading \x, as for files.
 	Textual bool
 	b       []byte
 	// steps is how many values may still be read. Some take no bytes, so that a few bytes could stand for billions.
@@ -26,8 +26,11 @@ type AvroReader struct {
 	misfit string
 }
 
+// spareAvroSteps is how many values that take no bytes even the shortest input may have.
+const spareAvroSteps = 1 << 12
+
 // Reset begins to read other bytes.
-func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.misfit = b, 16*len(b)+1<<17, "" }
+func (a *AvroReader) Reset(b []byte) { a.b, a.steps, a.misfit = b, 16*len(b)+spareAvroSteps, "" }
 
 // Misfit returns, once, why what AppendJSON wrote is not the value; "" if it is.
 func (a *AvroReader) Misfit() (reason string) {
@@ -180,7 +183,11 @@ func (a *AvroReader) Fill(t *AvroType, f *Filler, depth int) (reason string, err
 
 func (a *AvroReader) list(t *AvroType, f *Filler, depth int) (reason string, err error) {
 	f.BeginList()
+	limit := f.Bytes() + maxTextBytes
 	err = a.blocks(func() error {
+		if f.Bytes() > limit {
+			return errLongList
+		}
 		r, err := a.Fill(t.Items, f, depth+1)
 		if r != "" && reason == "" {
 			reason = r
@@ -355,8 +362,6 @@ func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, err
 	switch {
 	case t.Kind == AvroString || err != nil:
 		return a.appendText(dst, b), err
-	case a.Textual:
-		return AppendQuoted(dst, []byte(avroBytesText(t, b))), nil
 	case t.isDecimal():
 		d, err := BigEndianDecimal(b, uint8(t.Scale))
 		if err != nil {
@@ -364,7 +369,10 @@ func (a *AvroReader) AppendJSON(dst []byte, t *AvroType, depth int) ([]byte, err
 		}
 		return append(dst, d.String()...), nil
 	}
-	return append(hex.AppendEncode(append(dst, '"'), b), '"'), nil
+	if dst = append(dst, '"'); a.Textual {
+		dst = append(dst, `\\x`...)
+	}
+	return append(hex.AppendEncode(dst, b), '"'), nil
 }
 
 func (a *AvroReader) appendText(dst, text []byte) []byte {

@@ -12,6 +12,8 @@ const maxTextBytes = 128 << 20
 
 var errLongText = errors.New("as JSON it would take more than 128 MB")
 
+var errLongList = errors.New("an array would take more than 128 MB")
+
 // NanosToMicros rounds half up, as text with nine fraction digits is rounded.
 func NanosToMicros(x int64) int64 {
 	q, r := x/1000, x%1000

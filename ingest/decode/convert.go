@@ -42,11 +42,8 @@ func (t *target) fromText(s, raw []byte) string {
 // does by default; text over the length of VARCHAR(n) or CHAR(n) is refused
 // unless only spaces are lost, as in PostgreSQL. NUL is no character of SQL.
 func (t *target) putText(s []byte) string {
-	if at := bytes.IndexByte(s, 0); at >= 0 {
-		if !t.cutAtNUL {
-			return "text contains the character \\u0000"
-		}
-		s = s[:at]
+	if bytes.IndexByte(s, 0) >= 0 {
+		return "text contains the character \\u0000"
 	}
 	if t.maxLength > 0 && len(s) > t.maxLength {
 		s = firstRunes(s, t.maxLength)

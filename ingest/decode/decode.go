@@ -54,11 +54,8 @@ type Options struct {
 	// Unknown, if set, is told of the keys of records that no field takes or looks
 	// into, each time. It must not keep them.
 	Unknown func(key []byte)
-	// Lenient keeps a row of which a value does not fit its field, without the value; a text ends
-	// before its first NUL.
+	// Lenient keeps a row of which a value does not fit its field, without the value.
 	Lenient bool
-	// CutAtNUL ends a text before its first NUL also without Lenient.
-	CutAtNUL bool
 	// Delimiter, if set, lets a field with a path also take the key that is its keys joined by this.
 	Delimiter string
 	// Format is what binary records and CSV do not tell of themselves.

@@ -112,6 +112,9 @@ func (f *Filler) Finish() *column.Vector {
 // Len returns the number of values so far.
 func (f *Filler) Len() int { return f.t.vec.N }
 
+// Bytes estimates the memory that the values so far take.
+func (f *Filler) Bytes() int { return vectorBytes(f.e.vec) }
+
 // Truncate drops the values from row n on.
 func (f *Filler) Truncate(n int) { truncate(f.t.vec, n) }
 

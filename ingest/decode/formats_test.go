@@ -251,7 +251,7 @@ func TestLenient(t *testing.T) {
 	fields := []schema.Field{{Name: "at", Type: schema.Int64}, {Name: "x", Type: schema.Float64}, {Name: "s", Type: schema.Text}, {Name: "l", Type: schema.Int32.AsList()}}
 	records := []string{`{"at":1,"x":1e505}`, `{"at":2,"s":"a\u0000b"}`, `{"at":3,"l":[1,"x"]}`, `{"at":4,"l":[2]}`, `{"at":"x"}`, `{"at":5,"l":["x",}`}
 	expect(t, decodeAll(newJSON(t, Options{Lenient: true, TimeColumn: "at"}, fields...), records...),
-		"1,NULL,NULL,NULL", "2,NULL,a,NULL", "3,NULL,NULL,NULL", "4,NULL,NULL,[2]",
+		"1,NULL,NULL,NULL", "2,NULL,NULL,NULL", "3,NULL,NULL,NULL", "4,NULL,NULL,[2]",
 		`#4 at: cannot convert string "x" to LONG`, "#5 malformed JSON at byte 17: unexpected character '}', expected a value")
 	// What a refused list began with is no part of the next one.
 	expect(t, decodeAll(newJSON(t, Options{}, fields...), records[2:4]...), "4,NULL,NULL,[2]", `#0 l: cannot convert string "x" to INT`)

@@ -27,6 +27,7 @@ type jsonDecoder struct {
 	root     node
 	targets  []*target
 	cols     []*column.Vector
+	variable []*column.Vector // the texts and the list elements of cols
 	maxBytes int
 	unknown  func(key []byte)
 
@@ -45,6 +46,9 @@ type jsonDecoder struct {
 	named map[*ingest.WriterSchema]valueReader
 	// changes tells that Avro records are Debezium's envelopes.
 	changes bool
+
+	file  fileBinding // of the current record
+	typed Filler      // reused by fromTyped
 }
 
 // NewJSON returns a decoder of JSON records for a schema. Types that JSON
@@ -87,9 +91,12 @@ func (d *jsonDecoder) addField(f *schema.Field, opt Options) error {
 	if t.filler, err = fillerOf(t, f); err != nil {
 		return err
 	}
-	t.column = len(d.cols)
+	t.column, t.scalar().owner = len(d.cols), t
 	d.targets = append(d.targets, t)
 	d.cols = append(d.cols, t.vec)
+	if t.elem != nil || t.vec.Kind() == schema.KindBytes {
+		d.variable = append(d.variable, t.scalar().vec)
+	}
 	n := &d.root
 	if !f.FromArrival {
 		if n, err = d.place(f); err != nil {
@@ -143,12 +150,16 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 			for _, l := range d.levels {
 				l.cut(l.mark)
 			}
-			out.Rejected = append(out.Rejected, ingest.Rejected{Record: i, Reason: reason})
+			out.Rejected = append(out.Rejected, ingest.Rejected{Record: i, Reason: reason, Unreadable: d.file.unreadable})
 		}
 		uneven = uneven || rows.row != rows.mark+1
 		d.rowsPer = append(d.rowsPer, uint32(rows.row-rows.mark))
 		for _, l := range d.levels {
 			l.mark = l.row
+		}
+		if len(records) > 1 && d.overflows(&records[i], rows.row) {
+			out.TooLarge = true
+			return
 		}
 	}
 	if out.TooLarge = len(records) > 1 && d.repeatedBytes(false) > ingest.MaxRepeatedBytes; out.TooLarge {
@@ -174,6 +185,12 @@ func (d *jsonDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 // decodeRecord appends the rows of a record. It returns the reason why the
 // record is refused, "" if it is not.
 func (d *jsonDecoder) decodeRecord(r *ingest.Record) string {
+	if r.File != d.file.info {
+		d.bindFile(r.File)
+	}
+	if d.file.unreadable != nil {
+		return d.file.unreadable.Error()
+	}
 	b := r.Value
 	if r.Fault != "" {
 		return r.Fault
@@ -259,7 +276,7 @@ func (d *jsonDecoder) oneRow(b []byte, i, depth int) int {
 	} else {
 		i = d.branch(b, i, &d.root, depth)
 	}
-	if i < 0 || !d.end(d.root.at) {
+	if i < 0 || len(d.file.partitions) > 0 && !d.fillPartitions() || !d.end(d.root.at) {
 		return -1
 	}
 	return i
@@ -507,7 +524,13 @@ func (d *jsonDecoder) stringValue(b []byte, i int, t *target) int {
 		d.value = unescape(d.value[:0], s)
 		s = d.value
 	}
-	if msg := t.fromText(s, b[i:end+1]); msg != "" {
+	var msg string
+	if t.source == ingest.PlainValue {
+		msg = t.fromText(s, b[i:end+1])
+	} else {
+		msg = d.fromTyped(t, s)
+	}
+	if msg != "" {
 		return d.refuse(t, msg)
 	}
 	return end + 1
@@ -523,7 +546,13 @@ func (d *jsonDecoder) numberValue(b []byte, i int, t *target) int {
 	if end < 0 {
 		return -1
 	}
-	if msg := t.fromNumber(b[i:end]); msg != "" {
+	var msg string
+	if t.source == ingest.PlainValue {
+		msg = t.fromNumber(b[i:end])
+	} else {
+		msg = d.fromTyped(t, b[i:end])
+	}
+	if msg != "" {
 		return d.refuse(t, msg)
 	}
 	return end

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -111,8 +112,19 @@ func (l *level) begin() {
 	l.filled = 0
 }
 
-// end finishes an element, false if it lacks a value.
+// An empty JSON object gives every column a NULL, so a short record can fill a wide table with many
+// values. These constants bound the values of one record and of one batch.
+const (
+	maxRecordValues = 1 << 24
+	maxBatchValues  = 2 * maxRecordValues
+)
+
+// end finishes an element, false if it lacks a value or the record has too many.
 func (d *jsonDecoder) end(l *level) bool {
+	if (l.row-l.mark)*len(l.targets) > maxRecordValues {
+		d.refuse(l.targets[0], fmt.Sprintf("the record has more than %d values", maxRecordValues))
+		return false
+	}
 	if l.filled < len(l.targets) && !d.fillMissing(l) {
 		return false
 	}
@@ -180,6 +192,19 @@ func (d *jsonDecoder) repeatedBytes(latest bool) (size int) {
 	}
 	return size
 }
+
+// overflows reports whether the batch has become too large with the record that was just decoded.
+func (d *jsonDecoder) overflows(r *ingest.Record, rows int) bool {
+	size := 0
+	if r.Schema != nil || d.plain != nil { // A few bytes of a binary format can be a long list or text.
+		for _, v := range d.variable {
+			size += vectorBytes(v)
+		}
+	}
+	return size > ingest.MaxRepeatedBytes || rows*len(d.targets) > maxBatchValues
+}
+
+func vectorBytes(v *column.Vector) int { return 8*v.N + len(v.Data) }
 
 // ValueBytes returns about how much a value takes.
 func ValueBytes(v *column.Vector, i int) int {

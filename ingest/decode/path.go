@@ -17,6 +17,15 @@ func PathKeys(f *schema.Field) ([]string, error) {
 	return parsePath(f.Path)
 }
 
+// OuterKeys is like PathKeys, but for a path through an array it returns the keys of that array.
+func OuterKeys(f *schema.Field) ([]string, error) {
+	steps, err := pathSteps(f)
+	if err != nil {
+		return nil, err
+	}
+	return steps[0], nil
+}
+
 // pathSteps returns the keys of a field's path, divided where it goes through all elements of an
 // array: a.b[*].c is a, b and then c. A field without a path has its name.
 func pathSteps(f *schema.Field) ([][]string, error) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -49,8 +50,10 @@ type target struct {
 	standIn     *column.Vector // one row: the value of records without one; nil: NULL
 	fromArrival bool
 	lenient     bool    // as Options.Lenient
-	cutAtNUL    bool    // a text ends before its first NUL
 	filler      *Filler // for formats whose values have types
+
+	source ingest.ValueKind // of the values in the current file
+	owner  *target          // the column: the target itself, or the list whose elements it takes
 
 	lo, hi    int64 // opInt; opScaled: the bounds that the precision sets
 	maxLength int   // opText: longer text is cut; 0 means no limit
@@ -139,7 +142,7 @@ func (t *target) excused() bool {
 }
 
 func newScalarTarget(f *schema.Field, typ schema.Type, opt Options) (*target, error) {
-	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: opt.Lenient, cutAtNUL: opt.Lenient || opt.CutAtNUL, maxDepth: opt.MaxDepth}
+	t := &target{name: f.Name, typ: typ, bytes: opt.Bytes, lenient: opt.Lenient, maxDepth: opt.MaxDepth}
 	if t.maxDepth <= 0 {
 		t.maxDepth = DefaultMaxDepth
 	}

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
+	"strings"
 
 	"github.com/klauspost/compress/flate"
 	"github.com/klauspost/compress/snappy"
@@ -43,7 +45,7 @@ func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*av
 	if err != nil {
 		return nil, err
 	}
-	r := &avroReader{rows: rows, opt: opt, plan: avroNode{field: -1}}
+	r := &avroReader{rows: rows, opt: opt, plan: avroNode{field: -1}, block: decode.AvroReader{Textual: true}}
 	if r.stream, err = openStream(ctx, in, opt); err != nil {
 		return nil, err
 	}
@@ -68,7 +70,7 @@ func (r *avroReader) named(err error) error {
 
 // take returns the next n bytes of the file.
 func (r *avroReader) take(n int) ([]byte, error) {
-	if n < 0 || n > maxRecordBytes {
+	if n < 0 || n > r.in.recordLimit() {
 		return nil, errPage("block of %d bytes", n)
 	}
 	for len(r.buf)-r.at < n {
@@ -162,7 +164,9 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 				}
 				pair[i] = bytes.Clone(b)
 			}
-			meta[string(pair[0])] = pair[1]
+			if key := string(pair[0]); key == "avro.codec" || key == "avro.schema" {
+				meta[key] = pair[1]
+			}
 		}
 	}
 }
@@ -177,24 +181,56 @@ func (r *avroReader) makePlan() error {
 		names[i] = f.Name
 	}
 	r.opt.tellUnused(r.rows.schema, columnsOf(names))
-	r.planRecord(&r.plan, r.root, "", 0)
+	p := avroPlanner{prefixes: map[string]bool{}}
+	for i := range r.rows.schema.Fields {
+		path := strings.ToLower(fieldPath(&r.rows.schema.Fields[i]))
+		for at := range len(path) {
+			if path[at] == '.' {
+				p.prefixes[path[:at]] = true
+			}
+		}
+	}
+	if err := p.addRecord(&r.plan, r.root, ""); err != nil {
+		return err
+	}
+	for i, field := range r.rows.bind(p.names) {
+		p.nodes[i].field = field
+	}
 	return r.rows.anyFound()
 }
 
-func (r *avroReader) planRecord(n *avroNode, t *decode.AvroType, prefix string, depth int) {
+// errPathIntoMap is returned by openAvro for a schema that needs a recordReader.
+var errPathIntoMap = errors.New("a path leads into a map")
+
+// avroPlanner lists the values that fields can take, with their dotted names.
+type avroPlanner struct {
+	// prefixes are the records that some path leads into, in lower case. Each is expanded only
+	// once, since a recursive type has an exponential number of paths.
+	prefixes map[string]bool
+	names    []string
+	nodes    []*avroNode
+}
+
+func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) error {
 	n.kids = map[string]*avroNode{}
 	for _, f := range t.Fields {
-		kid := &avroNode{field: r.rows.fieldFor(prefix+f.Name, r.opt.Decode.IgnoreCase)}
-		if kid.field >= 0 && !r.rows.found[kid.field] {
-			r.rows.found[kid.field] = true
-		} else {
-			kid.field = -1
+		kid, name := &avroNode{field: -1}, prefix+f.Name
+		n.kids[f.Name], p.names, p.nodes = kid, append(p.names, name), append(p.nodes, kid)
+		if !p.prefixes[strings.ToLower(name)] {
+			continue
 		}
-		if rec := recordOf(f.Type); rec != nil && depth < 8 {
-			r.planRecord(kid, rec, prefix+f.Name+".", depth+1)
+		isMap := func(t *decode.AvroType) bool { return t.Kind == decode.AvroMap }
+		if isMap(f.Type) || slices.ContainsFunc(f.Type.Options, isMap) {
+			return errPathIntoMap
 		}
-		n.kids[f.Name] = kid
+		if record := recordOf(f.Type); record != nil {
+			delete(p.prefixes, strings.ToLower(name))
+			if err := p.addRecord(kid, record, name+"."); err != nil {
+				return err
+			}
+		}
 	}
+	return nil
 }
 
 // recordOf returns the record that a type is, perhaps beside null.
@@ -226,7 +262,7 @@ func (r *avroReader) Next(ctx context.Context) (*column.Batch, error) {
 
 func (r *avroReader) next() (*column.Batch, error) {
 	r.rows.begin()
-	for r.rows.batch.N < batchRows {
+	for !r.rows.full() {
 		for r.left == 0 {
 			if err := r.nextBlock(); errors.Is(err, io.EOF) && r.rows.batch.N > 0 {
 				return r.rows.finish()
@@ -298,38 +334,46 @@ func (r *avroReader) nextBlock() error {
 
 // unpack decompresses a block.
 func (r *avroReader) unpack(b []byte) ([]byte, error) {
+	limit := r.in.recordLimit()
 	switch r.codec {
 	case "deflate":
-		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), 4*maxRecordBytes))
+		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))
 		if err != nil {
 			return nil, corrupt(err)
 		}
+		if len(out) > limit {
+			return nil, tooLarge("a block", limit)
+		}
 		return out, nil
 	case "zstandard":
-		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(4*maxRecordBytes))
+		z, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)))
 		if err != nil {
 			return nil, err
 		}
 		defer z.Close()
 		out, err := z.DecodeAll(b, nil)
-		if err != nil {
+		if errors.Is(err, zstd.ErrDecoderSizeExceeded) || errors.Is(err, zstd.ErrWindowSizeExceeded) {
+			return nil, tooLarge("a block", limit)
+		} else if err != nil {
 			return nil, corrupt(err)
 		}
 		return out, nil
 	case "snappy":
-		return unpackSnappy(b)
+		return unpackSnappy(b, limit)
 	}
 	return bytes.Clone(b), nil
 }
 
 // unpackSnappy reads a block that ends in a checksum of its content.
-func unpackSnappy(b []byte) ([]byte, error) {
+func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	if len(b) < 4 {
 		return nil, errPage("snappy block of %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
-	if n, err := snappy.DecodedLen(body); err != nil || n > 4*maxRecordBytes {
+	if n, err := snappy.DecodedLen(body); err != nil {
 		return nil, errPage("bad snappy block")
+	} else if n > limit {
+		return nil, tooLarge("a block", limit)
 	}
 	out, err := snappy.Decode(nil, body)
 	if err != nil {

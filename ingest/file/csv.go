@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -20,6 +22,9 @@ type csvReader struct {
 	rows   *rowFiller
 	opt    Options
 	fields []int // by column of the file; -1 where no field takes it
+	length int   // of the current record in bytes
+	// sawQuotes is set once a tab-separated file has had a quoted cell.
+	sawQuotes bool
 }
 
 // openText opens the file and finds out how it is written.
@@ -91,15 +96,13 @@ func (r *csvReader) header() error {
 		return err
 	}
 	r.opt.tellUnused(r.rows.schema, columnsOf(names))
-	for _, n := range names {
-		f := r.rows.fieldFor(n, r.opt.Decode.IgnoreCase)
-		if f >= 0 && r.rows.found[f] {
-			return r.rows.corrupt("the header names column %q twice", n)
+	r.fields = r.rows.bind(names)
+	taken := map[string]bool{}
+	for i, name := range names {
+		if taken[name] {
+			return r.rows.corrupt("the header names column %q twice", name)
 		}
-		if f >= 0 {
-			r.rows.found[f] = true
-		}
-		r.fields = append(r.fields, f)
+		taken[name] = r.fields[i] >= 0
 	}
 	return r.rows.anyFound()
 }
@@ -110,7 +113,7 @@ func (r *csvReader) Next(ctx context.Context) (*column.Batch, error) {
 		return nil, err
 	}
 	r.rows.begin()
-	for r.rows.batch.N < batchRows {
+	for size := 0; r.rows.batch.N < batchRows && (size < 4*targetBatchBytes || r.rows.batch.N == 0); size += r.length {
 		r.rows.row++
 		ok, err := r.record()
 		if err != nil {
@@ -190,16 +193,22 @@ func (r *csvReader) record() (bool, error) {
 		case end == badQuotes && r.slashQuote && r.escape == 0 && r.opt.Escape == 0 && !r.slashes:
 			r.escape = '\\' // no row before would have been read otherwise
 			continue
+		case (end == badQuotes || end == needMore && r.at < len(r.buf)) && r.delim == '\t' && !r.noQuotes && !r.sawQuotes:
+			r.noQuotes = true // No earlier row would have been read differently.
+			continue
+		case end == tooManyCells:
+			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", ErrUnsupported, maxCells)}
 		case end == badQuotes && r.slashQuote:
 			return false, r.rows.corrupt(`text after the closing quote of a field; say so if backslashes escape quotes here (--csv-escape '\')`)
 		case end == badQuotes:
-			return false, r.rows.corrupt("text after the closing quote of a field")
+			return false, r.rows.corrupt("text after the closing quote of a field; say so if fields are never quoted (--csv-no-quotes)")
 		case end == needMore && r.at < len(r.buf):
 			return false, r.rows.corrupt("the file ends within a quoted field")
 		case end == needMore || end == 0:
 			return false, nil
 		}
-		r.at += end
+		r.at, r.length = r.at+end, end
+		r.sawQuotes = r.sawQuotes || r.delim == '\t' && slices.Contains(r.quoted, true)
 		if !r.blank() {
 			return true, nil
 		}

@@ -149,8 +149,9 @@ func appendDeltaLengths(v *column.Vector, b []byte, n int) error {
 }
 
 // appendDeltaStrings appends n DELTA_BYTE_ARRAY values, each a prefix of the
-// one before and a suffix.
-func appendDeltaStrings(v *column.Vector, b []byte, n int) error {
+// one before and a suffix. Shared prefixes can be far longer than the page, so reserve is called
+// with their lengths.
+func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) error) error {
 	prefixes, b, err := readDeltas(b, n)
 	if err != nil {
 		return err
@@ -166,6 +167,9 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int) error {
 	for i, p := range prefixes {
 		if p < 0 || p > int64(len(last)) {
 			return errPage("prefix of %d bytes of a value of %d", p, len(last))
+		}
+		if err := reserve(int(p)); err != nil {
+			return err
 		}
 		last = append(last[:p], suffixes.Bytes(i)...)
 		if uint64(len(v.Data))+uint64(len(last)) > math.MaxUint32 {

@@ -3,6 +3,7 @@ package file
 import (
 	"bytes"
 	"path"
+	"slices"
 )
 
 // dialect is how a CSV file is written. RFC 4180 has commas, doubled quotes and
@@ -11,6 +12,7 @@ import (
 type dialect struct {
 	delim, escape, eol byte // escape 0: quotes are doubled
 	twice              bool // two delimiters stand between cells
+	noQuotes           bool // a quote is an ordinary character, as in IANA's text/tab-separated-values
 }
 
 // dialectRecords is how many records are looked at to tell a dialect.
@@ -27,14 +29,14 @@ func dialectOf(name string, head []byte, opt Options) dialect {
 	if ext, _ := splitName(path.Base(name)); ext == ".tsv" {
 		usual = '\t'
 	}
-	d := dialect{delim: usual, escape: opt.Escape, eol: lineEnd(head)}
+	d := dialect{delim: usual, escape: opt.Escape, eol: lineEnd(head), noQuotes: opt.NoQuotes}
 	if opt.Delimiter != 0 {
 		d.delim = opt.Delimiter
-		return d.withEscape(head, opt)
+		return d.withEscape(head, opt).withQuoting(head)
 	}
 	best := 1
 	for _, delim := range []byte(string(usual) + delimiters) {
-		try := dialect{delim: delim, escape: opt.Escape, eol: d.eol}.withEscape(head, opt)
+		try := dialect{delim: delim, escape: opt.Escape, eol: d.eol, noQuotes: opt.NoQuotes}.withEscape(head, opt).withQuoting(head)
 		n := try.columns(head, len(opt.Header))
 		if n > best {
 			best, d = n, try
@@ -110,6 +112,24 @@ func (d dialect) withEscape(head []byte, opt Options) dialect {
 	return d
 }
 
+// withQuoting returns the dialect without quoting if the text is tab-separated, its first record
+// has no quoted cell, and a later quote makes no sense as one.
+func (d dialect) withQuoting(head []byte) dialect {
+	if d.delim != '\t' {
+		return d
+	}
+	s := csvSplitter{dialect: d}
+	for at := 0; at < len(head); {
+		n := s.split(head[at:])
+		d.noQuotes = d.noQuotes || n == badQuotes
+		if n <= 0 || at == 0 && slices.Contains(s.quoted, true) {
+			break
+		}
+		at += n
+	}
+	return d
+}
+
 // columns returns how many cells each of the first records has, 0 if they differ
 // or are not as many as wanted (0: any).
 func (d dialect) columns(head []byte, want int) int {
@@ -150,9 +170,13 @@ type csvSplitter struct {
 }
 
 const (
-	needMore  = -1
-	badQuotes = -2
+	needMore     = -1
+	badQuotes    = -2
+	tooManyCells = -3
 )
+
+// maxCells bounds the cells of a record, each of which takes more memory than its delimiter.
+const maxCells = 1 << 17
 
 // trim drops the empty cell behind the last of n, as some programs end every
 // line with a delimiter.
@@ -173,7 +197,7 @@ func (s *csvSplitter) split(b []byte) int {
 	s.cells, s.quoted, s.scratch, s.slashQuote = s.cells[:0], s.quoted[:0], s.scratch[:0], false
 	for i := 0; ; {
 		var cell []byte
-		quoted := i < len(b) && b[i] == '"'
+		quoted := i < len(b) && b[i] == '"' && !s.noQuotes
 		if quoted {
 			if cell, i = s.quotedCell(b, i+1); i < 0 {
 				return i
@@ -197,6 +221,9 @@ func (s *csvSplitter) split(b []byte) int {
 		if last {
 			s.halve()
 			return i
+		}
+		if len(s.cells) == maxCells {
+			return tooManyCells
 		}
 	}
 }

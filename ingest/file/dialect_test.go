@@ -63,6 +63,12 @@ func TestDialects(t *testing.T) {
 	f("a.csv", "sep=;\r\nid;txt\r\n1;a\r\n2;b\r\n", want)
 	f("a.csv", "SEP=#\nid#txt\n1#a\n2#b\n", want)
 	f("a.csv", "txt\n12:30\n", "|12:30")
+	f("a.tsv", "id\ttxt\n1\t\"a\"\n2\t\"b\" c, d\n", `1|"a"`+"\n"+`2|"b" c, d`)
+	f("a.tsv", "id\ttxt\n1\t\"a\n2\tb\n", `1|"a`+"\n2|b")
+	f("a.tsv", "id\ttxt\n1\t\"a\tc\"\n2\tb\n", "1|a\tc\n2|b")
+	if got, err := texts(writeTemp(t, "a.csv", []byte("id,txt\n1,\"a\"\n")), Options{NoQuotes: true}); got != `1|"a"` {
+		t.Fatalf("without quoting: %q (%v)", got, err)
+	}
 	// The first backslash before a quote comes long after what is looked at first.
 	const many = 60_000
 	long := "id,txt\n" + strings.Repeat("1,\"the text of a row\"\n", many)

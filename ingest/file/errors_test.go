@@ -66,7 +66,7 @@ func TestParquetMismatch(t *testing.T) {
 	if !errors.As(err, &e) || e.Row != 8 || e.Column != "name" || e.Path != path || !errors.Is(err, ErrMismatch) {
 		t.Fatalf("%v", err)
 	}
-	s.Fields[0] = schema.Field{Name: "tags", Type: schema.Text}
+	s.Fields[0] = schema.Field{Name: "tags", Type: schema.Int64}
 	if _, err = readAll(path, s, Options{}); !errors.Is(err, ErrMismatch) {
 		t.Fatalf("%v", err)
 	}

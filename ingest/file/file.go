@@ -17,6 +17,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -96,6 +97,9 @@ type Options struct {
 	// Escape is the byte that stands before quotes within quotes of CSV; 0 means
 	// that the file tells: doubled quotes, or backslashes.
 	Escape byte
+	// NoQuotes makes the quote an ordinary character of CSV. Without it, only tab-separated files
+	// whose quotes make no sense are read that way.
+	NoQuotes bool
 	// Encoding names the encoding of CSV and JSON as the web does, such as
 	// windows-1252; "" means UTF-8, or UTF-16 and UTF-32 where the first bytes say so.
 	Encoding string
@@ -147,6 +151,9 @@ type Input struct {
 	// modification time of a local file. ModifiedMicros is the latter in µs.
 	Version        string
 	ModifiedMicros int64
+	// Partitions are the key=value directories between the path that was searched and the file.
+	// They override the file's columns of the same names.
+	Partitions []hive.Partition
 }
 
 // Reader reads the rows of one input in order. It is used by one goroutine.

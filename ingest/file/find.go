@@ -16,6 +16,7 @@ import (
 	"github.com/bmatcuk/doublestar/v4"
 
 	"github.com/alluviumdb/alluvium/ingest/pinotseg"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
@@ -74,6 +75,9 @@ func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 			return nil, &Error{Path: p, Err: ErrNoFiles}
 		}
 		f.skipArchives(before)
+		for i := before; i < len(f.list); i++ {
+			f.list[i].Partitions = PartitionsBelow(p, f.list[i].Path)
+		}
 		slices.SortFunc(f.list[before:], func(a, b Input) int { return strings.Compare(a.Path, b.Path) })
 	}
 	for i := range f.list {
@@ -86,6 +90,25 @@ func find(ctx context.Context, paths []string, opt Options) ([]Input, error) {
 		}
 	}
 	return f.list, nil
+}
+
+// PartitionsBelow returns the partition directories of a file that Find found for the searched
+// path: those below a directory, or from the first wildcard of a glob on. A file that was named
+// itself has none.
+func PartitionsBelow(searched, file string) []hive.Partition {
+	if !strings.HasPrefix(searched, "s3://") {
+		searched, file = filepath.ToSlash(filepath.Clean(searched)), filepath.ToSlash(filepath.Clean(file))
+	}
+	root := strings.TrimSuffix(searched, "/") + "/"
+	switch {
+	case searched == file:
+		return nil
+	case searched == ".":
+		root = ""
+	case !strings.HasPrefix(file, root) && isGlob(searched):
+		root = searched[:strings.IndexAny(searched, globBytes)]
+	}
+	return hive.Parse(root, file)
 }
 
 // skipArchives takes archives out of the inputs from a place on if they lie among files of other formats: the name
@@ -158,11 +181,11 @@ func (f *finder) folder(ctx context.Context, dir string) error {
 			return &Error{Path: p, Err: bare(err)}
 		case ctx.Err() != nil:
 			return ctx.Err()
-		case p != dir && hidden(d.Name()) && d.IsDir():
+		case p != dir && hive.Hidden(d.Name()) && d.IsDir():
 			return fs.SkipDir
 		case d.IsDir() && (f.opt.Format == "" || f.opt.Format == Pinot) && pinotseg.IsFolder(p):
 			return cmp.Or(f.segment(p), fs.SkipDir)
-		case d.IsDir() || hidden(d.Name()):
+		case d.IsDir() || hive.Hidden(d.Name()):
 			return nil
 		}
 		st, err := os.Stat(p) // follows links
@@ -193,10 +216,8 @@ func hiddenMatch(pattern, name string) bool {
 	asked := func(part string) bool {
 		return slices.ContainsFunc(strings.Split(pattern, "/"), func(p string) bool { return strings.HasPrefix(p, part[:1]) })
 	}
-	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return hidden(part) && !asked(part) })
+	return slices.ContainsFunc(strings.Split(name, "/"), func(part string) bool { return hive.Hidden(part) && !asked(part) })
 }
-
-func hidden(name string) bool { return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") }
 
 func (f *finder) local(p string, st fs.FileInfo, named bool) error {
 	t := st.ModTime()
@@ -262,7 +283,7 @@ func (f *finder) bucket(ctx context.Context, uri string) error {
 			}
 			return f.object(base, i, !anyDepth(key))
 		}
-		if slices.ContainsFunc(strings.Split(strings.TrimPrefix(i.Key, prefix), "/"), hidden) || i.Bytes == 0 {
+		if slices.ContainsFunc(strings.Split(strings.TrimPrefix(i.Key, prefix), "/"), hive.Hidden) || i.Bytes == 0 {
 			return nil
 		}
 		return f.object(base, i, false)

@@ -97,6 +97,12 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	if len(f.cols) == 0 {
 		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: it has no columns to make a table of", ErrMismatch)}
 	}
+	f.lookPartitions(inputs)
+	for _, c := range f.cols {
+		if strings.ContainsRune(c.name, 0) {
+			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", ErrMismatch)}
+		}
+	}
 	s := f.schema()
 	if err := s.Validate(); err != nil {
 		return nil, err
@@ -140,39 +146,33 @@ func (f *inferrer) column(name string, keys ...string) *found {
 }
 
 func (f *inferrer) lookParquet(ctx context.Context, in Input) error {
-	b, err := openBlob(ctx, in, f.opt.File)
-	if err != nil {
-		return &Error{Path: in.Path, Err: err}
-	}
-	p := &ParquetFile{in: in, blob: b, opt: f.opt.File}
-	defer p.Close()
-	leaves, err := p.leaves(ctx)
+	p, err := OpenParquet(ctx, in, nil, f.opt.File)
 	if err != nil {
 		return err
 	}
-	f.noteLeaves(leaves)
+	defer p.Close()
+	f.noteParquet(p.root)
 	return nil
 }
 
-// noteLeaves notes the columns of a Parquet file.
-func (f *inferrer) noteLeaves(leaves []leaf) {
+// noteParquet notes the columns of a Parquet file. Each field of a struct is a column.
+func (f *inferrer) noteParquet(root *parquetNode) {
 	seen := map[string]bool{}
-	for _, l := range leaves {
-		if l.name == "" { // lists of lists, of groups, maps: documents
-			f.column(strings.Join(l.nested, "."), l.nested...).guess.declare(schema.JSON)
-			continue
-		}
-		t := l.fieldType()
+	root.walk(nil, func(n *parquetNode, path []string) bool {
+		name := strings.Join(path, ".")
 		switch {
-		case t.ID == schema.TypeInvalid:
-			f.leaveOut(l.name, fmt.Sprintf("values of %v have no type here", l.physical))
-		case seen[l.name]:
-			f.leaveOut(l.name, "the file has another one of that name before it")
+		case n.unsupported != nil:
+			f.leaveOut(name, n.unsupported.Error())
+		case n.kind == structNode:
+			return true
+		case seen[name]:
+			f.leaveOut(name, "the file has another one of that name before it")
 		default:
-			f.column(l.name, l.keys...).guess.declare(t)
+			f.column(name, path...).guess.declare(n.fieldType())
 		}
-		seen[l.name] = true
-	}
+		seen[name] = true
+		return false
+	})
 }
 
 func (f *inferrer) lookAvro(ctx context.Context, in Input) error {
@@ -208,6 +208,9 @@ func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
 	if len(names) == 1 && strings.ContainsAny(names[0], " ,;:/#$%&*+") {
 		f.note("Only one column was found in %s; if there are more, --csv-delimiter says what is between them.", in.Path)
 	}
+	for _, name := range names {
+		f.column(name)
+	}
 	for range rows {
 		r.rows.row++
 		ok, err := r.record()
@@ -222,9 +225,6 @@ func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
 				c.rows++
 			}
 		}
-	}
-	for _, name := range names {
-		f.column(name)
 	}
 	return r.err
 }

@@ -188,14 +188,16 @@ func (s shape) typ() schema.Type {
 	return schema.Text
 }
 
-// fieldType is the type of a field for a column of Parquet, TypeInvalid if
-// there is none.
-func (l *leaf) fieldType() schema.Type {
-	t := l.scalarType()
-	if l.list && t.ID != schema.TypeInvalid {
-		return t.AsList()
+// fieldType is the type of a field for a Parquet column that can be read.
+func (n *parquetNode) fieldType() schema.Type {
+	switch l := n.columnLeaf(); {
+	case l == nil: // maps, and lists of lists or structs
+		return schema.JSON
+	case n.kind == listNode:
+		return l.scalarType().AsList()
+	default:
+		return l.scalarType()
 	}
-	return t
 }
 
 func (l *leaf) scalarType() schema.Type {

@@ -19,6 +19,8 @@ import (
 // their content is for the decoder of stream records.
 type jsonReader struct {
 	*stream
+	path    string
+	refill  func() error // sets todo to the next records, or returns io.EOF
 	decoder ingest.Decoder
 	records []ingest.Record
 	todo    []ingest.Record // those of them that are not decoded yet
@@ -31,6 +33,20 @@ type jsonReader struct {
 }
 
 func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*jsonReader, error) {
+	r, err := newJSONReader(in, s, opt)
+	if err != nil {
+		return nil, err
+	}
+	if r.stream, err = openStream(ctx, in, opt); err != nil {
+		return nil, err
+	}
+	r.skipMark()
+	r.refill = r.findObjects
+	return r, nil
+}
+
+// newJSONReader returns a reader that has its decoder but no source of records yet.
+func newJSONReader(in Input, s *schema.Schema, opt Options) (*jsonReader, error) {
 	if opt.Unused != nil {
 		seen := map[string]bool{}
 		opt.Decode.Unknown = func(key []byte) {
@@ -44,12 +60,7 @@ func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*js
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	r := &jsonReader{decoder: d, fitted: batchRows, rejected: opt.Rejected}
-	if r.stream, err = openStream(ctx, in, opt); err != nil {
-		return nil, err
-	}
-	r.skipMark()
-	return r, nil
+	return &jsonReader{path: in.Path, decoder: d, fitted: batchRows, rejected: opt.Rejected}, nil
 }
 
 // withoutArrival returns a schema whose fields all come from the file: files
@@ -78,7 +89,7 @@ func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 		return nil, err
 	}
 	if len(r.todo) == 0 {
-		if err := r.findObjects(); err != nil {
+		if err := r.refill(); err != nil {
 			return nil, err
 		}
 	}
@@ -90,7 +101,7 @@ func (r *jsonReader) next(ctx context.Context) (*column.Batch, error) {
 	r.todo, r.fitted = r.todo[n:], max(r.fitted, n)
 	for _, x := range r.out.Rejected {
 		e := r.errorOf(x)
-		if r.rejected == nil || errors.Is(e, ErrCorrupt) {
+		if r.rejected == nil || !errors.Is(e, ErrMismatch) {
 			return nil, e
 		}
 		r.rejected(e)
@@ -121,7 +132,11 @@ func (r *jsonReader) findObjects() error {
 var badText = regexp.MustCompile(`: (invalid UTF-8|unpaired surrogate|invalid (\\u )?escape.*|control character '\\(x..|t)' in a string)$`)
 
 func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
-	e := &Error{Path: r.in.Path, Row: r.rows + int64(x.Record) + 1}
+	e := &Error{Path: r.path, Row: r.rows + int64(x.Record) + 1}
+	if x.Unreadable != nil {
+		e.Err = x.Unreadable
+		return e
+	}
 	kind := ErrMismatch
 	if strings.HasPrefix(x.Reason, "malformed JSON") && !badText.MatchString(x.Reason) {
 		kind = ErrCorrupt

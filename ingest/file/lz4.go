@@ -10,30 +10,10 @@ import (
 	"github.com/pierrec/lz4/v4"
 )
 
-// The Parquet library has no LZ4 of its own. LZ4_RAW is one block. LZ4 is the
+// Parquet has two LZ4 codecs. LZ4_RAW is one block. LZ4 is the
 // older, ill-defined one: blocks in Hadoop's frames, LZ4's own frames, or a bare
 // block, depending on who wrote the file.
 const lz4Raw compress.Compression = 7
-
-func init() {
-	compress.RegisterCodec(lz4Raw, lz4Codec{decode: lz4Block})
-	compress.RegisterCodec(compress.Codecs.Lz4, lz4Codec{decode: lz4Any})
-}
-
-// lz4Codec only reads; the methods that write are the embedded nil interface's.
-type lz4Codec struct {
-	compress.Codec
-	decode func(dst, src []byte) error
-}
-
-// Decode implements compress.Codec; dst has the size that the page's header
-// tells. Bad bytes panic, as with the library's codecs; calls are guarded.
-func (c lz4Codec) Decode(dst, src []byte) []byte {
-	if err := c.decode(dst, src); err != nil {
-		panic(err)
-	}
-	return dst
-}
 
 func lz4Block(dst, src []byte) error {
 	if len(dst) == 0 {

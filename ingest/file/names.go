@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -17,6 +18,54 @@ func fieldPath(f *schema.Field) string {
 		return f.Path // no column is called so
 	}
 	return strings.Join(keys, ".")
+}
+
+// columnIndex finds the column of a file that a dotted name refers to, by the rule of the record
+// decoders: an exact match wins, and otherwise a name that SQL may have folded matches in any case.
+// A column that some field names exactly belongs to that field. Of equal candidates the first wins.
+type columnIndex struct {
+	names  []string
+	exact  map[string]int
+	folded map[string][]int
+}
+
+func newColumnIndex(names []string, s *schema.Schema) *columnIndex {
+	claimed := map[string]bool{}
+	for i := range s.Fields {
+		claimed[fieldPath(&s.Fields[i])] = true
+	}
+	x := &columnIndex{names: names, exact: map[string]int{}, folded: map[string][]int{}}
+	for i, name := range names {
+		if _, seen := x.exact[name]; !seen {
+			x.exact[name] = i
+		}
+		if lower := strings.ToLower(name); !claimed[name] {
+			x.folded[lower] = append(x.folded[lower], i)
+		}
+	}
+	return x
+}
+
+// find returns the position of a column, or -1.
+func (x *columnIndex) find(name string) int {
+	if i, ok := x.exact[name]; ok {
+		return i
+	}
+	for _, i := range x.folded[strings.ToLower(name)] {
+		if nameMatches(name, x.names[i]) {
+			return i
+		}
+	}
+	return -1
+}
+
+// nameMatches reports whether each part of a field's dotted name matches that of a column.
+func nameMatches(field, column string) bool {
+	return slices.EqualFunc(strings.Split(field, "."), strings.Split(column, "."), keyMatches)
+}
+
+func keyMatches(field, column string) bool {
+	return field == column || field == strings.ToLower(column)
 }
 
 // keyPath writes keys as the path of a field; false means that no path can say

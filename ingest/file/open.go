@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -10,16 +11,22 @@ import (
 func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
 	var r Reader
 	var err error
-	switch in.Format {
-	case Parquet:
+	switch format := in.Format; {
+	case (format == Parquet || format == Avro) && NeedsRecords(s):
+		r, err = openRecords(ctx, in, s, opt)
+	case format == Parquet:
 		r, err = openParquetRows(ctx, in, s, opt)
-	case CSV:
+	case len(in.Partitions) > 0 && format != Pinot:
+		r, err = openPartitioned(ctx, in, s, opt)
+	case format == CSV:
 		r, err = openCSV(ctx, in, s, opt)
-	case JSON:
+	case format == JSON:
 		r, err = openJSON(ctx, in, s, opt)
-	case Avro:
-		r, err = openAvro(ctx, in, s, opt)
-	case Pinot:
+	case format == Avro:
+		if r, err = openAvro(ctx, in, s, opt); errors.Is(err, errPathIntoMap) {
+			r, err = openRecords(ctx, in, s, opt)
+		}
+	case format == Pinot:
 		r, err = openPinot(ctx, in, s, opt)
 	default:
 		err = &Error{Path: in.Path, Err: fmt.Errorf("%w: format %q", ErrUnsupported, in.Format)}

@@ -4,13 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"strings"
 	"sync"
-
-	"github.com/apache/arrow/go/v17/parquet"
-	"github.com/apache/arrow/go/v17/parquet/file"
-	pq "github.com/apache/arrow/go/v17/parquet/schema"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -23,13 +18,14 @@ var errTooMuchText = fmt.Errorf("%w: more than 4 GiB of text in one page", ErrUn
 // group, in the encoded form that the file has it in. It is safe for
 // concurrent use.
 //
-// The metadata and the frames of pages are read by the Arrow library, which
-// panics on some bad input; every call into it is guarded. What is in the
-// pages is decoded here, straight into vectors and dictionary ids.
+// Metadata and pages are decoded in this package, because the Arrow library neither verifies page
+// checksums nor bounds the sizes that a file declares, and rejects a whole file for one column type
+// that it does not know.
 type ParquetFile struct {
 	in     Input
 	blob   blob
-	pf     *file.Reader
+	root   *parquetNode
+	chunks [][]columnChunk // by row group and leaf
 	schema *schema.Schema
 	cols   []parquetColumn // by field
 	groups []int64         // rows of each row group
@@ -38,28 +34,14 @@ type ParquetFile struct {
 	opt    Options
 }
 
-// parquetColumn is where a field's values lie: in one column of the file, or in
-// several, nested. A field that the file lacks has index -1 and no nested.
+// parquetColumn is where a field's values lie.
 type parquetColumn struct {
 	standIn *column.Vector // one row: what stands for NULL; nil: NULL
-	index   int
-	nested  *nestedColumn
-	leaf
-}
-
-// leaf describes a column of a file.
-type leaf struct {
-	name     string   // of the field that takes it, "" for a part of a nested value
-	keys     []string // the parts of the name
-	nested   []string // without a name: the path of the value that it is a part of
-	physical parquet.Type
-	length   int // of fixed-length byte arrays
-	logical  logical
-	maxDef   int
-	// list tells a column of lists; an entry has an element if its definition
-	// level is at least elemDef, and is an empty list at elemDef-1.
-	list    bool
-	elemDef int
+	node    *parquetNode   // nil if the field is not read from the file
+	// leaf is set if the field is decoded straight from one column chunk. Otherwise node is
+	// assembled, and mapKeys is the rest of the field's path within it.
+	leaf    *leaf
+	mapKeys []string
 }
 
 // OpenParquet opens a Parquet file for reading as columns of s. A field that
@@ -78,14 +60,7 @@ func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (
 }
 
 func (p *ParquetFile) open(ctx context.Context) error {
-	err := guard(func() (err error) {
-		at := &blobReader{ctx: ctx, blob: p.blob}
-		if p.pf, err = file.NewParquetReader(io.NewSectionReader(at, 0, p.in.Bytes)); err != nil {
-			return corrupt(err)
-		}
-		return p.readLayout()
-	})
-	if err != nil {
+	if err := p.readMetadata(ctx); err != nil {
 		return &Error{Path: p.in.Path, Err: err}
 	}
 	if p.schema == nil {
@@ -94,39 +69,25 @@ func (p *ParquetFile) open(ctx context.Context) error {
 	return p.resolve()
 }
 
-// leaves opens the file and returns its columns.
-func (p *ParquetFile) leaves(ctx context.Context) (out []leaf, err error) {
-	if err := p.open(ctx); err != nil {
-		return nil, err
+func (p *ParquetFile) readMetadata(ctx context.Context) error {
+	footer, err := readFooter(ctx, p.blob, p.in.Bytes)
+	if err != nil {
+		return err
 	}
-	out, _ = leavesOf(p.pf.MetaData().Schema)
-	return out, nil
-}
-
-// readLayout notes the row groups.
-func (p *ParquetFile) readLayout() error {
-	for i := range p.pf.NumRowGroups() {
-		n := p.pf.MetaData().RowGroups[i].GetNumRows()
-		if n < 0 || n > 1<<40 {
-			return errPage("row group of %d rows", n)
+	var leaves int
+	if p.root, leaves, err = buildSchema(footer.elements); err != nil {
+		return err
+	}
+	for _, g := range footer.groups {
+		if len(g.chunks) != leaves {
+			return errPage("row group of %d columns in a file of %d", len(g.chunks), leaves)
 		}
-		p.groups = append(p.groups, n)
-		p.rows += n
+		if p.rows += g.rows; p.rows > maxGroupRows {
+			return errPage("more than %d rows", int64(maxGroupRows))
+		}
+		p.groups, p.chunks = append(p.groups, g.rows), append(p.chunks, g.chunks)
 	}
 	return nil
-}
-
-// blobReader is a blob as an io.ReaderAt.
-type blobReader struct {
-	ctx  context.Context
-	blob blob
-}
-
-func (r *blobReader) ReadAt(b []byte, off int64) (int, error) {
-	if err := r.blob.ReadAt(r.ctx, b, off); err != nil {
-		return 0, err
-	}
-	return len(b), nil
 }
 
 // guard calls f and turns a panic into ErrCorrupt.
@@ -139,7 +100,7 @@ func guard(f func() error) (err error) {
 	return f()
 }
 
-// corrupt marks a fault of the library as one of the file's bytes, unless it
+// corrupt marks a fault of a decoder as one of the file's bytes, unless it
 // came from reading them.
 func corrupt(err error) error {
 	for _, other := range []error{context.Canceled, context.DeadlineExceeded, ErrUnsupported, ErrCorrupt} {
@@ -152,32 +113,40 @@ func corrupt(err error) error {
 
 // resolve finds the column of each field.
 func (p *ParquetFile) resolve() error {
-	leaves, groups := leavesOf(p.pf.MetaData().Schema)
 	if p.opt.Unused != nil {
 		f := newInferrer(InferOptions{})
-		f.noteLeaves(leaves)
+		f.noteParquet(p.root)
 		p.opt.tellUnused(p.schema, f.cols)
 	}
-	found := false
+	var nodes []*parquetNode
+	var names []string
+	p.root.walk(nil, func(n *parquetNode, path []string) bool {
+		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
+		return true
+	})
+	columns, found := newColumnIndex(names, p.schema), false
 	for i := range p.schema.Fields {
 		f := &p.schema.Fields[i]
-		c := parquetColumn{index: findLeaf(leaves, fieldPath(f), p.opt.Decode.IgnoreCase)}
-		if c.index >= 0 {
-			c.leaf = leaves[c.index]
-			found = true
-		} else if c.nested = groups[fieldPath(f)]; c.nested != nil {
-			found = true
+		c := locate(f, columns, nodes)
+		found = found || c.node != nil
+		partition, err := p.in.partitionValue(f, p.opt.Decode)
+		switch {
+		case err != nil:
+			return err
+		case partition == nil:
+			if c.standIn, err = defaultOf(f, p.opt.Decode); err == nil {
+				err = c.check(f)
+			}
+		case partition.IsNull(0):
+			c = parquetColumn{}
+		default:
+			c = parquetColumn{standIn: partition}
 		}
-		if err := c.check(f); err != nil {
-			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
+		if err == nil && c.node == nil && c.standIn == nil && p.rows > 0 && p.required(i) {
+			err = fmt.Errorf("%w: the file has no such column, and the field must have a value", ErrMismatch)
 		}
-		standIn, err := defaultOf(f, p.opt.Decode)
 		if err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
-		}
-		c.standIn = standIn
-		if c.index < 0 && c.nested == nil && standIn == nil && p.rows > 0 && p.required(i) {
-			return &Error{Path: p.in.Path, Column: f.Name, Err: fmt.Errorf("%w: the file has no such column, and the field must have a value", ErrMismatch)}
 		}
 		p.cols = append(p.cols, c)
 	}
@@ -185,6 +154,24 @@ func (p *ParquetFile) resolve() error {
 		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column has the name of a field", ErrMismatch)}
 	}
 	return nil
+}
+
+// locate finds the node that a field's path leads to, or the map that it leads into.
+func locate(f *schema.Field, columns *columnIndex, nodes []*parquetNode) parquetColumn {
+	if i := columns.find(fieldPath(f)); i >= 0 {
+		c := parquetColumn{node: nodes[i]}
+		if (c.node.kind == listNode) == f.Type.List {
+			c.leaf = c.node.columnLeaf()
+		}
+		return c
+	}
+	keys, _ := decode.PathKeys(f) // A path that is not understood leads nowhere.
+	for n := len(keys) - 1; n > 0; n-- {
+		if i := columns.find(strings.Join(keys[:n], ".")); i >= 0 && (nodes[i].kind == mapNode || nodes[i].unsupported != nil) {
+			return parquetColumn{node: nodes[i], mapKeys: keys[n:]}
+		}
+	}
+	return parquetColumn{}
 }
 
 // required tells whether a field must have a value.
@@ -195,93 +182,21 @@ func (p *ParquetFile) required(field int) bool {
 
 // check refuses a column that can never fit its field.
 func (c *parquetColumn) check(f *schema.Field) error {
-	if c.nested != nil {
-		return c.nested.check(f)
-	}
-	if c.index < 0 {
+	if c.node == nil {
 		return nil
 	}
-	if c.list && !f.Type.List {
-		return fmt.Errorf("%w: the file has lists, the field is %v", ErrMismatch, f.Type)
+	if err := c.node.firstUnsupported(); err != nil {
+		return err
 	}
-	if c.logical.kind == logicalUnknown {
-		return fmt.Errorf("%w: columns of type %v", ErrUnsupported, c.physical)
+	if c.node.kind != scalarNode && c.leaf == nil && c.mapKeys == nil {
+		switch f.Type.Elem().ID {
+		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
+		default:
+			return fmt.Errorf("%w: the file has lists or nested values, the field is %v; JSON or text takes them", ErrMismatch, f.Type)
+		}
 	}
 	_, err := decode.NewFiller(f, decode.Options{})
 	return err
-}
-
-func findLeaf(leaves []leaf, name string, ignoreCase bool) int {
-	folded := -1
-	for i := range leaves {
-		if leaves[i].name == name {
-			return i
-		}
-		if ignoreCase && folded < 0 && strings.EqualFold(leaves[i].name, name) {
-			folded = i
-		}
-	}
-	return folded
-}
-
-// leavesOf describes the columns of a file, and by their paths the groups of
-// several.
-func leavesOf(s *pq.Schema) (leaves []leaf, groups map[string]*nestedColumn) {
-	groups = map[string]*nestedColumn{}
-	for i := range s.NumColumns() {
-		c := s.Column(i)
-		l := leaf{physical: c.PhysicalType(), length: c.TypeLength(), logical: logicalOf(c), maxDef: int(c.MaxDefinitionLevel())}
-		path := c.ColumnPath()
-		l.name, l.keys = path.String(), path
-		if c.MaxRepetitionLevel() == 1 {
-			l.setList(c.SchemaNode(), path)
-		} else if c.MaxRepetitionLevel() > 1 {
-			l.name = ""
-		}
-		if l.name == "" {
-			l.nested = nestedPath(c.SchemaNode(), path)
-		}
-		for k := 1; k < len(path); k++ {
-			name := path[:k].String()
-			if groups[name] == nil {
-				groups[name] = &nestedColumn{keys: path[:k]}
-			}
-			groups[name].leaves = append(groups[name].leaves, i)
-		}
-		leaves = append(leaves, l)
-	}
-	return leaves, groups
-}
-
-// setList names a leaf below one repeated node after the list that it is the
-// element of; a leaf deeper inside elements gets no name.
-func (l *leaf) setList(n pq.Node, path []string) {
-	def, depth, below := l.maxDef, len(path), 0
-	for ; n.RepetitionType() != parquet.Repetitions.Repeated; n = n.Parent() {
-		if n.RepetitionType() == parquet.Repetitions.Optional {
-			def--
-		}
-		depth--
-		below++
-	}
-	l.list, l.elemDef, l.name = true, def, ""
-	parent := n.Parent()
-	switch {
-	case below > 1:
-	case parent != nil && parent.Parent() != nil && isList(parent):
-		l.setName(path[:depth-1])
-	case below == 0:
-		l.setName(path[:depth])
-	}
-}
-
-func (l *leaf) setName(keys []string) {
-	l.keys, l.name = keys, parquet.ColumnPath(keys).String()
-}
-
-func isList(n pq.Node) bool {
-	_, ok := n.LogicalType().(pq.ListLogicalType)
-	return ok || n.ConvertedType() == pq.ConvertedTypes.List
 }
 
 // NumRows returns the number of rows.
@@ -308,11 +223,13 @@ func (p *ParquetFile) readColumn(ctx context.Context, group, field int, from, to
 	if v := p.cols[field].standIn; v != nil {
 		f = fillNulls(v, f)
 	}
-	if p.cols[field].nested != nil {
-		return p.named(field, p.readNested(ctx, group, field, from, to, f, refuse))
-	}
-	if p.cols[field].index < 0 {
+	switch c := &p.cols[field]; {
+	case from == to:
+		return nil
+	case c.node == nil:
 		return f(allNull(p.schema.Fields[field].Type, int(to-from)))
+	case c.leaf == nil:
+		return p.named(field, p.readNested(ctx, group, field, from, to, f, refuse))
 	}
 	r, err := p.chunkReader(field)
 	if err == nil {
@@ -330,6 +247,14 @@ func (p *ParquetFile) named(field int, err error) error {
 		return err
 	}
 	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Err: err}
+}
+
+// misfit names a row of a row group, counted from 0, that does not fit.
+func (p *ParquetFile) misfit(group, field int, row int64, reason string) *Error {
+	for _, n := range p.groups[:group] {
+		row += n
+	}
+	return &Error{Path: p.in.Path, Column: p.schema.Fields[field].Name, Row: row + 1, Err: fmt.Errorf("%w: %s", ErrMismatch, reason)}
 }
 
 func allNull(t schema.Type, n int) *column.Encoded {

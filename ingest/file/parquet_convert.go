@@ -8,14 +8,11 @@ import (
 	"unicode/utf8"
 
 	"github.com/apache/arrow/go/v17/parquet"
-	pq "github.com/apache/arrow/go/v17/parquet/schema"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
-
-func unsupported(err error) error { return fmt.Errorf("%w: %w", ErrUnsupported, err) }
 
 // logicalKind says what the values of a Parquet column mean.
 type logicalKind uint8
@@ -46,46 +43,6 @@ type logical struct {
 	precision uint8
 	julian    bool // INT96: a day and a time of day
 	bits      int  // of integers
-}
-
-func logicalOf(c *pq.Column) logical {
-	switch t := c.LogicalType().(type) {
-	case pq.StringLogicalType, pq.EnumLogicalType:
-		return logical{kind: logicalText}
-	case pq.JSONLogicalType:
-		return logical{kind: logicalJSON}
-	case pq.UUIDLogicalType:
-		return logical{kind: logicalUUID}
-	case pq.DateLogicalType:
-		return logical{kind: logicalDate}
-	case *pq.TimeLogicalType:
-		return logical{kind: logicalTime, nanos: tick(t.TimeUnit())}
-	case *pq.TimestampLogicalType:
-		return logical{kind: logicalTimestamp, nanos: tick(t.TimeUnit()), utc: t.IsAdjustedToUTC()}
-	case *pq.DecimalLogicalType:
-		if t.Scale() < 0 || t.Scale() > schema.MaxPrecision || t.Precision() < 1 || t.Precision() > schema.MaxPrecision {
-			return logical{}
-		}
-		return logical{kind: logicalDecimal, scale: uint8(t.Scale()), precision: uint8(t.Precision())}
-	case *pq.IntLogicalType:
-		if !t.IsSigned() {
-			return logical{kind: logicalUnsigned, bits: int(t.BitWidth())}
-		}
-		return logical{kind: logicalInt, bits: int(t.BitWidth())}
-	case pq.IntervalLogicalType, pq.Float16LogicalType:
-		return logical{}
-	}
-	return physicalLogical(c.PhysicalType())
-}
-
-func tick(u pq.TimeUnitType) int64 {
-	switch u {
-	case pq.TimeUnitMillis:
-		return 1_000_000
-	case pq.TimeUnitMicros:
-		return 1000
-	}
-	return 1
 }
 
 // physicalLogical is what a column without a logical type means.

@@ -34,17 +34,31 @@ func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column
 		if !nulls.Any() {
 			return f(e)
 		}
-		out := column.New(value.Type, e.N)
-		for i := range e.N {
-			switch {
-			case nulls.Get(i):
-				out.AppendFrom(value, 0)
-			case e.IDs != nil:
-				out.AppendFrom(e.Values, int(e.IDs[i]))
-			default:
-				out.AppendFrom(e.Values, i)
+		// The result stays dictionary-encoded: expanding it could multiply its size.
+		out := &column.Encoded{N: e.N, Values: column.New(value.Type, e.Values.N+1), IDs: make([]uint32, e.N)}
+		for i := range e.Values.N {
+			if e.Values.IsNull(i) {
+				out.Values.AppendFrom(value, 0)
+			} else {
+				out.Values.AppendFrom(e.Values, i)
 			}
 		}
-		return f(&column.Encoded{N: e.N, Values: out})
+		out.Values.AppendFrom(value, 0)
+		for i := range out.IDs {
+			switch {
+			case nulls.Get(i):
+				out.IDs[i] = uint32(e.Values.N)
+			case e.IDs != nil:
+				out.IDs[i] = e.IDs[i]
+			default:
+				out.IDs[i] = uint32(i)
+			}
+		}
+		if value.Type.List { // Readers expect lists without a dictionary.
+			lists := column.New(value.Type, e.N)
+			out.AppendTo(lists)
+			out = &column.Encoded{N: e.N, Values: lists}
+		}
+		return f(out)
 	}
 }

@@ -1,95 +1,99 @@
 package file
 
 import (
-	"math"
+	"context"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// listState collects the lists of a column chunk, as a page may end within a
-// row.
-type listState struct {
-	rows  int
-	out   *column.Vector
-	nulls []bool
-}
-
-func (s *listState) reset() { s.rows, s.out, s.nulls = 0, nil, s.nulls[:0] }
-
-// lists adds the entries of a page.
-func (r *chunkReader) lists(values *column.Vector, faults []fault, byID bool, n int) error {
-	s := &r.list
-	if s.out == nil {
-		s.out = column.New(r.p.schema.Fields[r.field].Type, 0)
-	}
-	reasons := map[int]string{}
-	for _, f := range faults {
-		reasons[f.at] = f.reason
-	}
-	next := 0 // of the present values
-	for i := range n {
-		if r.reps[i] == 0 {
-			r.endList()
-			if int64(s.rows) == r.p.groups[r.group] {
-				return errPage("more lists than the row group's %d rows", s.rows)
-			}
-			s.rows++
-			s.nulls = append(s.nulls, int(r.defs[i]) < r.col.elemDef-1)
-		} else if s.rows == 0 {
-			return errPage("an element before the first list")
+// readLists passes on the wanted rows of a column of lists. A page may end within a row, so a list
+// is complete only when the next one begins or the chunk ends.
+func (r *chunkReader) readLists(ctx context.Context) error {
+	d, list := &r.pages, r.col.node
+	out := column.New(r.p.schema.Fields[r.field].Type, 0)
+	row, first := int64(-1), r.from // the row being read, and the first row of out
+	null := false
+	// endRow closes the list being read, and emits out when it is large or complete.
+	endRow := func() error {
+		if row < r.from {
+			return nil
 		}
-		def := int(r.defs[i])
-		switch {
-		case def == r.col.maxDef:
-			at := next
-			if byID {
-				at = int(r.ids[next])
-			}
-			next++
-			if reason, bad := reasons[at]; bad && r.wanted(int64(s.rows-1)) {
-				if err := r.refuse(int64(s.rows-1), reason); err != nil {
+		out.Offsets = append(out.Offsets, uint32(out.Elems.N))
+		if out.N++; null {
+			out.SetNull(out.N - 1)
+		}
+		if row+1 < r.to && heldBytes(out) < targetBatchBytes {
+			return nil
+		}
+		run := out.Slice(0, out.N)
+		if err := r.checkNulls(run.Nulls, 0, run.N, first); err != nil {
+			return err
+		}
+		out, first = column.New(out.Type, 0), row+1
+		return r.emit(&column.Encoded{N: run.N, Values: run})
+	}
+	limit := targetBatchBytes + r.p.in.recordLimit()
+	for {
+		if ok, err := r.nextPage(ctx, 0); err != nil {
+			return err
+		} else if !ok {
+			break
+		}
+		values, faults, err := r.values()
+		if err != nil {
+			return err
+		}
+		reasons := reasonsOf(faults)
+		present := 0
+		for i, rep := range d.reps {
+			def := int(d.defs[i])
+			if rep == 0 {
+				if err := endRow(); err != nil {
 					return err
 				}
+				if row++; row == r.p.groups[r.group] {
+					return errPage("more lists than the row group's %d rows", row)
+				} else if row == r.to {
+					return nil
+				}
+				null = def < list.def
+			} else if row < 0 {
+				return errPage("an element before the first list")
 			}
-			s.out.Elems.AppendFrom(values, at)
-		case def >= r.col.elemDef:
-			s.out.Elems.AppendNull()
-		}
-		if s.out.Elems.N == math.MaxInt32 {
-			return errTooMuchText
+			at := uint32(present)
+			if def == d.leaf.maxDef {
+				if present++; d.byID {
+					at = d.ids[at]
+				}
+			}
+			switch {
+			case row < r.from:
+			case def == d.leaf.maxDef:
+				if reason, bad := reasons[at]; bad {
+					if err := r.refuse(row, reason); err != nil {
+						return err
+					}
+				}
+				out.Elems.AppendFrom(values, int(at))
+			case def > list.def:
+				out.Elems.AppendNull()
+			}
+			if heldBytes(out.Elems) > limit {
+				return tooLarge("a list", r.p.in.recordLimit())
+			}
 		}
 	}
-	return nil
+	if row+1 < r.p.groups[r.group] {
+		return errPage("column chunk ends after %d of %d lists", row+1, r.p.groups[r.group])
+	}
+	return endRow()
 }
 
-func (r *chunkReader) wanted(row int64) bool { return row >= r.from && row < r.to }
-
-// endList closes the list at hand.
-func (r *chunkReader) endList() {
-	s := &r.list
-	if s.rows == 0 {
-		return
+// heldBytes estimates the memory that the values of a vector take.
+func heldBytes(v *column.Vector) int {
+	n := valueBytes*v.N + len(v.Data)
+	if v.Elems != nil {
+		n += valueBytes*v.Elems.N + len(v.Elems.Data)
 	}
-	s.out.Offsets = append(s.out.Offsets, uint32(s.out.Elems.N))
-	s.out.N++
-	if s.nulls[s.rows-1] {
-		s.out.SetNull(s.rows - 1)
-	}
-	// The chunk is read to its end even if rows behind it are not wanted.
-	if int64(s.rows) == r.p.groups[r.group] {
-		r.row = r.to
-	}
-}
-
-// emitLists passes on the wanted lists.
-func (r *chunkReader) emitLists() error {
-	s := &r.list
-	if s.out == nil || int64(s.out.N) < r.to {
-		return errPage("column chunk ends after %d of %d lists", s.rows, r.p.groups[r.group])
-	}
-	v := s.out.Slice(int(r.from), int(r.to))
-	if err := r.checkNulls(v.Nulls, 0, v.N, r.from); err != nil {
-		return err
-	}
-	return r.emit(&column.Encoded{N: v.N, Values: v})
+	return n
 }

@@ -1,50 +1,420 @@
 package file
 
 import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
 	"io"
+	"math/bits"
+	"sync"
 
+	"github.com/apache/arrow/go/v17/parquet"
 	"github.com/apache/arrow/go/v17/parquet/compress"
-	"github.com/apache/arrow/go/v17/parquet/file"
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/snappy"
+	"github.com/klauspost/compress/zstd"
+
+	"github.com/alluviumdb/alluvium/internal/column"
 )
 
-// newPageReader reads a column chunk into memory and returns its pages.
-func newPageReader(at *blobReader, start, size, values int64, c compress.Compression) (file.PageReader, error) {
-	data := make([]byte, size)
-	if _, err := at.ReadAt(data, start); err != nil {
+// Values of the PageType enum.
+const (
+	dataPageV1     = 0
+	dictionaryPage = 2
+	dataPageV2     = 3
+)
+
+// byteStreamSplit is the one encoding that the library has no name for.
+const byteStreamSplit parquet.Encoding = 9
+
+// pageHeader is a PageHeader of parquet.thrift, merged with the header of its page type.
+type pageHeader struct {
+	typ                  int64
+	size, compressedSize int
+	crc                  uint32
+	hasCRC               bool
+	values               int
+	encoding             parquet.Encoding
+	// Version 1 data pages only.
+	defEncoding, repEncoding parquet.Encoding
+	// Version 2 data pages only. Their levels precede the values and are never compressed.
+	defBytes, repBytes int
+	uncompressed       bool
+}
+
+func readPageHeader(r *thriftReader) (h pageHeader) {
+	encoding := func() parquet.Encoding { return parquet.Encoding(r.readCount()) }
+	r.readStruct(func(id int64) {
+		switch id {
+		case 1:
+			h.typ = r.readInt()
+		case 2:
+			h.size = r.readCount()
+		case 3:
+			h.compressedSize = r.readCount()
+		case 4:
+			h.crc, h.hasCRC = uint32(r.readInt()), true
+		case 5: // DataPageHeader
+			r.readStruct(func(id int64) {
+				switch id {
+				case 1:
+					h.values = r.readCount()
+				case 2:
+					h.encoding = encoding()
+				case 3:
+					h.defEncoding = encoding()
+				case 4:
+					h.repEncoding = encoding()
+				}
+			})
+		case 7: // DictionaryPageHeader
+			readPair(r, func() { h.values = r.readCount() }, func() {})
+		case 8: // DataPageHeaderV2
+			r.readStruct(func(id int64) {
+				switch id {
+				case 1:
+					h.values = r.readCount()
+				case 4:
+					h.encoding = encoding()
+				case 5:
+					h.defBytes = r.readCount()
+				case 6:
+					h.repBytes = r.readCount()
+				case 7:
+					h.uncompressed = !r.readBool()
+				}
+			})
+		}
+	})
+	return h
+}
+
+// pageDecoder decodes the data pages of one column chunk into levels and values of the physical
+// type. Every read of a Parquet column goes through it: it verifies page checksums, and charges a
+// budget before it allocates memory for a size that the file declares.
+type pageDecoder struct {
+	leaf  *leaf
+	codec compress.Compression
+	rest  []byte // the pages that have not been read
+	left  int64  // their number of entries
+
+	budget               *budget
+	dictBytes, pageBytes int // charged for the dictionary and for the current page
+	buf                  []byte
+
+	dict *column.Vector // nil without a dictionary page
+	// The current page has n entries, of which present have a value. The values are in native or,
+	// if byID is set, ids into dict. Levels are empty if their maximum is 0.
+	n, present int
+	defs, reps []uint32
+	byID       bool
+	ids        []uint32
+	native     column.Vector
+}
+
+// open reads a column chunk into memory. The decoder keeps its buffers.
+func (d *pageDecoder) open(ctx context.Context, p *ParquetFile, group int, l *leaf, b *budget) error {
+	c := &p.chunks[group][l.index]
+	d.leaf, d.codec, d.left, d.budget = l, c.codec, c.values, b
+	d.dict, d.dictBytes, d.pageBytes, d.n = nil, 0, 0, 0
+	if c.unavailable {
+		return fmt.Errorf("%w: Parquet columns that are encrypted or stored in another file", ErrUnsupported)
+	}
+	if l.maxRep == 0 && c.values != p.groups[group] {
+		return errPage("column chunk of %d values in a row group of %d rows", c.values, p.groups[group])
+	}
+	if d.rest = make([]byte, c.size); c.size == 0 {
+		return nil
+	}
+	return p.blob.ReadAt(ctx, d.rest, c.start)
+}
+
+// next decodes the next data page. It returns false after the last. Of a page with no more than
+// skip entries it only sets n.
+func (d *pageDecoder) next(skip int64) (bool, error) {
+	for d.left > 0 && len(d.rest) > 0 {
+		r := newThriftReader(d.rest)
+		h := readPageHeader(r)
+		stored := r.take(uint64(h.compressedSize))
+		if r.err != nil {
+			return false, r.err
+		}
+		d.rest = r.b
+		if h.hasCRC && crc32.ChecksumIEEE(stored) != h.crc {
+			return false, errPage("page checksum mismatch")
+		}
+		d.budget.used -= d.pageBytes
+		d.pageBytes = 0
+		switch h.typ {
+		case dictionaryPage:
+			if err := guard(func() error { return d.readDictionary(&h, stored) }); err != nil {
+				return false, err
+			}
+		case dataPageV1, dataPageV2:
+			if d.n, d.left = h.values, d.left-int64(h.values); skip > 0 && int64(d.n) <= skip {
+				return true, nil
+			}
+			return true, guard(func() error { return d.readData(&h, stored) })
+		}
+	}
+	return false, nil
+}
+
+// reserve charges memory for the current page.
+func (d *pageDecoder) reserve(n int) error {
+	err := d.budget.reserve(n)
+	if err == nil {
+		d.pageBytes += n
+	}
+	return err
+}
+
+// release returns the decoder's memory to the budget. The decoder must not be used afterwards.
+func (d *pageDecoder) release() {
+	d.budget.used -= d.dictBytes + d.pageBytes
+	*d = pageDecoder{budget: d.budget}
+}
+
+func (d *pageDecoder) readDictionary(h *pageHeader, stored []byte) error {
+	if d.dict != nil {
+		return errPage("a second dictionary")
+	}
+	b, err := d.decompress(stored, h.size)
+	if err != nil {
+		return err
+	}
+	if err := d.budget.reserve(len(b) + 4*h.values); err != nil {
+		return err
+	}
+	d.dict, d.dictBytes = column.New(nativeType(d.leaf.physical), 0), len(b)+4*h.values
+	return appendPlain(d.dict, b, h.values, d.leaf.physical, d.leaf.length)
+}
+
+func (d *pageDecoder) readData(h *pageHeader, stored []byte) error {
+	d.reps, d.defs = d.reps[:0], d.defs[:0]
+	if err := d.reserve(4 * d.n * (min(d.leaf.maxDef, 1) + min(d.leaf.maxRep, 1))); err != nil {
+		return err
+	}
+	readLevels := d.readLevelsV1
+	if h.typ == dataPageV2 {
+		readLevels = d.readLevelsV2
+	}
+	values, err := readLevels(h, stored)
+	if err != nil {
+		return err
+	}
+	present := d.n
+	if top := uint32(d.leaf.maxDef); top > 0 {
+		present = 0
+		for _, def := range d.defs {
+			if def == top {
+				present++
+			}
+		}
+	}
+	d.present = present
+	return d.readValues(values, h.encoding)
+}
+
+// readLevelsV1 decodes the levels of a version 1 page and returns its encoded values.
+func (d *pageDecoder) readLevelsV1(h *pageHeader, stored []byte) ([]byte, error) {
+	b, err := d.decompress(stored, h.size)
+	if err == nil && d.leaf.maxRep > 0 {
+		d.reps, b, err = prefixedLevels(d.reps, b, h.repEncoding, d.leaf.maxRep, d.n)
+	}
+	if err == nil && d.leaf.maxDef > 0 {
+		d.defs, b, err = prefixedLevels(d.defs, b, h.defEncoding, d.leaf.maxDef, d.n)
+	}
+	return b, err
+}
+
+// readLevelsV2 decodes the levels of a version 2 page and returns its encoded values.
+func (d *pageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte, err error) {
+	levels := h.repBytes + h.defBytes
+	if levels > len(stored) || levels > h.size {
+		return nil, errPage("levels end early")
+	}
+	if d.leaf.maxRep > 0 {
+		d.reps, err = readLevels(d.reps, stored[:h.repBytes], d.leaf.maxRep, d.n)
+	}
+	if err == nil && d.leaf.maxDef > 0 {
+		d.defs, err = readLevels(d.defs, stored[h.repBytes:levels], d.leaf.maxDef, d.n)
+	}
+	if err != nil || h.uncompressed {
+		return stored[levels:], err
+	}
+	return d.decompress(stored[levels:], h.size-levels)
+}
+
+func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int) ([]uint32, []byte, error) {
+	if enc != parquet.Encodings.RLE {
+		return dst, nil, fmt.Errorf("%w: levels encoded as %v", ErrUnsupported, enc)
+	}
+	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
+		return dst, nil, errPage("levels end early")
+	}
+	size := binary.LittleEndian.Uint32(b)
+	dst, err := readLevels(dst, b[4:4+size], highest, n)
+	return dst, b[4+size:], err
+}
+
+func readLevels(dst []uint32, b []byte, highest, n int) ([]uint32, error) {
+	dst, top, err := appendHybrid(dst, b, bits.Len(uint(highest)), n)
+	if err == nil && int(top) > highest {
+		err = errPage("level %d above %d", top, highest)
+	}
+	return dst, err
+}
+
+func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
+	n, native := d.present, &d.native
+	native.Reset(nativeType(d.leaf.physical))
+	d.ids = d.ids[:0]
+	if d.byID = n > 0 && (enc == parquet.Encodings.RLEDict || enc == parquet.Encodings.PlainDict); d.byID {
+		return d.readIDs(b)
+	}
+	if n == 0 { // Writers may omit the values of such a page entirely.
+		return nil
+	}
+	if err := d.reserve(len(b) + 8*n); err != nil {
+		return err
+	}
+	switch enc {
+	case parquet.Encodings.Plain:
+		return appendPlain(native, b, n, d.leaf.physical, d.leaf.length)
+	case parquet.Encodings.RLE:
+		return d.readBoolRuns(b)
+	case parquet.Encodings.DeltaBinaryPacked:
+		return appendDeltaInts(native, b, n)
+	case byteStreamSplit:
+		return appendSplit(native, b, n, d.leaf.physical, d.leaf.length)
+	case parquet.Encodings.DeltaLengthByteArray, parquet.Encodings.DeltaByteArray:
+		if d.leaf.physical != parquet.Types.ByteArray && d.leaf.physical != parquet.Types.FixedLenByteArray {
+			return errPage("%v encoded as %v", d.leaf.physical, enc)
+		}
+		if enc == parquet.Encodings.DeltaByteArray {
+			return appendDeltaStrings(native, b, n, d.reserve)
+		}
+		return appendDeltaLengths(native, b, n)
+	}
+	return fmt.Errorf("%w: encoding %v", ErrUnsupported, enc)
+}
+
+func (d *pageDecoder) readIDs(b []byte) error {
+	switch {
+	case d.dict == nil:
+		return errPage("dictionary ids without a dictionary")
+	case len(b) == 0:
+		return errPage("dictionary ids end early")
+	}
+	if err := d.reserve(4 * d.present); err != nil {
+		return err
+	}
+	ids, top, err := appendHybrid(d.ids, b[1:], int(b[0]), d.present)
+	if d.ids = ids; err == nil && int(top) >= d.dict.N {
+		err = errPage("id %d in a dictionary of %d", top, d.dict.N)
+	}
+	return err
+}
+
+func (d *pageDecoder) readBoolRuns(b []byte) (err error) {
+	if d.leaf.physical != parquet.Types.Boolean || len(b) < 4 {
+		return errPage("runs of %v", d.leaf.physical)
+	}
+	d.ids, _, err = appendHybrid(d.ids, b[4:], 1, d.present)
+	for _, x := range d.ids {
+		d.native.Bools = append(d.native.Bools, x != 0)
+	}
+	d.native.N = len(d.ids)
+	return err
+}
+
+// zstdSlack is spare capacity that lets the zstd decoder use its fastest loop up to the last byte.
+const zstdSlack = 64
+
+// decompress returns the size bytes that src holds. The result is valid until the next call.
+func (d *pageDecoder) decompress(src []byte, size int) ([]byte, error) {
+	if d.codec == compress.Codecs.Uncompressed {
+		return src, nil
+	}
+	if size == 0 {
+		return nil, nil
+	}
+	if err := d.reserve(size); err != nil {
 		return nil, err
 	}
-	pages, err := file.NewPageReader(&chunkBytes{rest: data}, values, c, nil, nil)
-	if err != nil {
-		return nil, unsupported(err)
+	// A much larger buffer is dropped, because the budget is charged only for the current page.
+	if c := cap(d.buf); c < size+zstdSlack || c > 2*size+1<<20 {
+		d.buf = make([]byte, size+size/16+zstdSlack)
 	}
-	return pages, nil
+	dst := d.buf[: size : size+zstdSlack]
+	if err := decompressPage(d.codec, dst, src); err != nil {
+		return nil, corrupt(err)
+	}
+	return dst, nil
 }
 
-// chunkBytes is a column chunk in memory as the library's BufferedReader.
-type chunkBytes struct{ rest []byte }
+var errPageSize = errors.New("page does not decompress to its declared size")
 
-func (c *chunkBytes) Read(p []byte) (int, error) {
-	if len(c.rest) == 0 {
-		return 0, io.EOF
+// zstdPages never decodes beyond the capacity of its destination.
+var zstdPages = sync.OnceValues(func() (*zstd.Decoder, error) {
+	return zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true), zstd.WithDecoderConcurrency(0))
+})
+
+// decompressPage fills dst exactly. No codec allocates the size that src itself declares.
+func decompressPage(codec compress.Compression, dst, src []byte) error {
+	switch codec {
+	case compress.Codecs.Snappy:
+		if n, err := snappy.DecodedLen(src); err != nil || n != len(dst) {
+			return errPageSize
+		}
+		_, err := snappy.Decode(dst, src)
+		return err
+	case compress.Codecs.Zstd:
+		z, err := zstdPages()
+		if err != nil {
+			return err
+		}
+		out, err := z.DecodeAll(src, dst[:0])
+		if err == nil && len(out) != len(dst) {
+			return errPageSize
+		}
+		copy(dst, out) // a no-op unless the decoder moved to another buffer
+		return err
+	case compress.Codecs.Gzip:
+		r, err := gzip.NewReader(bytes.NewReader(src))
+		if err != nil {
+			return err
+		}
+		return readExactly(r, dst)
+	case compress.Codecs.Brotli:
+		c, err := compress.GetCodec(codec)
+		if err != nil {
+			return err
+		}
+		return readExactly(c.NewReader(bytes.NewReader(src)), dst)
+	case compress.Codecs.Lz4:
+		return lz4Any(dst, src)
+	case lz4Raw:
+		return lz4Block(dst, src)
 	}
-	n := copy(p, c.rest)
-	c.rest = c.rest[n:]
-	return n, nil
+	return fmt.Errorf("%w: Parquet compression codec %v", ErrUnsupported, codec)
 }
 
-func (c *chunkBytes) Peek(n int) ([]byte, error) {
-	if n > len(c.rest) {
-		return c.rest, io.EOF
+// readExactly fills dst and reads on to the end of r, where a codec verifies its own checksum.
+func readExactly(r io.Reader, dst []byte) error {
+	if _, err := io.ReadFull(r, dst); err != nil {
+		return errPageSize
 	}
-	return c.rest[:n], nil
-}
-
-func (c *chunkBytes) Discard(n int) (int, error) {
-	if n > len(c.rest) {
-		n = len(c.rest)
-		c.rest = nil
-		return n, io.EOF
+	n, err := io.CopyN(io.Discard, r, 1)
+	if n > 0 {
+		return errPageSize
 	}
-	c.rest = c.rest[n:]
-	return n, nil
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }

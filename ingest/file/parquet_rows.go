@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"errors"
 	"io"
 	"maps"
 	"slices"
@@ -10,10 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// parquetRows reads a Parquet file row by row, a row group at a time.
+// parquetRows reads a Parquet file row by row, as much of a row group at a time as fits in memory.
 type parquetRows struct {
 	p     *ParquetFile
-	group int // the next one
+	group int   // the row group to read next
+	next  int64 // its first row that has not been read
 	cols  []*column.Vector
 	at, n int // rows handed out and rows of the group at hand
 	rows  int64
@@ -49,23 +51,60 @@ func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 }
 
 func (r *parquetRows) load(ctx context.Context) error {
-	n := r.p.groups[r.group]
-	b, err := r.p.ReadRows(ctx, r.group, 0, n)
+	b, end, err := r.p.ReadRows(ctx, r.group, r.next, r.p.groups[r.group])
 	if err != nil {
 		return err
 	}
 	r.cols, r.at, r.n = b.Cols, 0, b.N
-	r.group++
-	r.rows += n - int64(b.N)
+	r.rows += end - r.next - int64(b.N)
+	if r.next = end; end == r.p.groups[r.group] {
+		r.group, r.next = r.group+1, 0
+	}
 	return nil
 }
 
-// ReadRows returns rows from…to of a row group. Values that do not fit are treated as the options say.
-func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (*column.Batch, error) {
+// ReadRows returns rows from…end of a row group, where end is to unless that many rows would take
+// too much memory. Values that do not fit are treated as the options say.
+func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
+	limit := p.in.decodedLimit()
+	// Fixed-width values alone may fill half of the limit.
+	for n := min(to-from, max(int64(limit/(2*valueBytes*len(p.cols))), 1)); ; n = max(n/4, 1) {
+		if b, err = p.readRows(ctx, group, from, from+n, limit); !errors.Is(err, errBatchTooLarge) {
+			return b, from + n, err
+		}
+		if n == 1 {
+			return nil, from, &Error{Path: p.in.Path, Err: tooLarge("a row", limit)}
+		}
+	}
+}
+
+var errBatchTooLarge = errors.New("batch too large")
+
+// expandedBytes estimates the memory that a run takes once its dictionary is resolved.
+func expandedBytes(e *column.Encoded) int {
+	if e.IDs == nil {
+		return heldBytes(e.Values)
+	}
+	n := valueBytes * e.N
+	if offsets := e.Values.Offsets; e.Values.Kind() == schema.KindBytes && e.Values.N > 0 {
+		for i, id := range e.IDs {
+			if !e.Nulls.Get(i) {
+				n += int(offsets[id+1] - offsets[id])
+			}
+		}
+	}
+	return n
+}
+
+// readRows returns rows from…to, or errBatchTooLarge if they take more than limit bytes.
+func (p *ParquetFile) readRows(ctx context.Context, group int, from, to int64, limit int) (*column.Batch, error) {
 	b, leftOut := &column.Batch{N: int(to - from)}, map[int64]*Error{}
 	for i := range p.schema.Fields {
 		v, excused := column.New(p.schema.Fields[i].Type, min(b.N, 1<<20)), map[int]bool{}
 		err := p.readColumn(ctx, group, i, from, to, func(e *column.Encoded) error {
+			if limit -= expandedBytes(e); limit < 0 {
+				return errBatchTooLarge
+			}
 			e.AppendTo(v)
 			return nil
 		}, func(row int64, reason string) error {

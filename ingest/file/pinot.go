@@ -11,9 +11,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -173,10 +171,15 @@ var errHeld = fmt.Errorf("%w: columns that take more than %d GiB of memory toget
 // field comes before its path.
 func (r *pinotReader) resolve(opt *Options) error {
 	fields, used, held := r.rows.schema.Fields, map[string]bool{}, 0
+	var names []string
+	for _, c := range r.seg.Columns {
+		names = append(names, c.Name)
+	}
+	columns := newColumnIndex(names, r.rows.schema)
 	for i := range fields {
-		at := r.find(fields[i].Name, opt.Decode.IgnoreCase)
+		at := columns.find(fields[i].Name)
 		if at < 0 {
-			at = r.find(fieldPath(&fields[i]), opt.Decode.IgnoreCase)
+			at = columns.find(fieldPath(&fields[i]))
 		}
 		if at < 0 {
 			continue
@@ -200,14 +203,6 @@ func (r *pinotReader) resolve(opt *Options) error {
 		}
 	}
 	return r.rows.anyFound()
-}
-
-func (r *pinotReader) find(name string, ignoreCase bool) int {
-	at := slices.IndexFunc(r.seg.Columns, func(c pinotseg.Column) bool { return c.Name == name })
-	if at < 0 && ignoreCase {
-		at = slices.IndexFunc(r.seg.Columns, func(c pinotseg.Column) bool { return strings.EqualFold(c.Name, name) })
-	}
-	return at
 }
 
 // Next implements Reader. A batch is bounded in bytes too: a dictionary makes many long values of few bytes.

@@ -8,6 +8,7 @@ import (
 	"io"
 	"unicode/utf8"
 
+	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/decode"
 )
 
@@ -24,9 +25,9 @@ type borrowed struct{ Content }
 
 func (borrowed) Close() error { return nil }
 
-// EachRecord is told of a row of a file as the JSON of a stream's record, which it must not keep. fault
-// says why the row is none, "" if it is; record has what there is of it then.
-type EachRecord func(record []byte, fault string) error
+// EachRecord receives a row of a file as a JSON record, whose Value it must not keep. If Fault is
+// set, Value holds what could be read of the row.
+type EachRecord func(ingest.Record) error
 
 // Records reads the rows of a file as records, without a schema: the same bytes give the same records,
 // whatever becomes of a table. A row that is wrong in itself costs no other. The error is that of each, or
@@ -34,19 +35,25 @@ type EachRecord func(record []byte, fault string) error
 func Records(ctx context.Context, in Input, content Content, opt Options, each EachRecord) error {
 	opt.content = borrowed{content}
 	format, ok := formatOf(in.Path, opt)
-	switch in.Format = format; {
-	case !ok:
+	if !ok {
 		return fmt.Errorf("%w: the name tells no format", ErrUnsupported)
-	case format == Pinot:
-		return fmt.Errorf("%w: segments of Pinot as records of a stream", ErrUnsupported)
-	case format == JSON:
-		return jsonRecords(ctx, in, opt, each)
-	case format == CSV:
-		return csvRecords(ctx, in, opt, each)
-	case format == Avro:
-		return avroRecords(ctx, in, opt, each)
 	}
-	return parquetRecords(ctx, in, opt, each)
+	in.Format = format
+	return readRecords(ctx, in, opt, each)
+}
+
+func readRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
+	switch in.Format {
+	case JSON:
+		return jsonRecords(ctx, in, opt, each)
+	case CSV:
+		return csvRecords(ctx, in, opt, each)
+	case Avro:
+		return avroRecords(ctx, in, opt, each)
+	case Parquet:
+		return parquetRecords(ctx, in, opt, each)
+	}
+	return fmt.Errorf("%w: segments of Pinot as records of a stream", ErrUnsupported)
 }
 
 func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -56,8 +63,10 @@ func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 	}
 	defer s.close()
 	s.skipMark()
+	info := &ingest.FileInfo{Partitions: in.Partitions}
+	emit := func(object []byte) error { return each(ingest.Record{Value: object, File: info}) }
 	if hasLines(in.Path, s.buf[s.at:]) {
-		return s.lines(each)
+		return s.lines(emit)
 	}
 	for r := (&jsonReader{stream: s}); ; r.rows++ {
 		b, err := r.object(false)
@@ -65,7 +74,7 @@ func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 			return nil
 		}
 		if err == nil {
-			err = each(b, "")
+			err = emit(b)
 		}
 		if err != nil {
 			return err
@@ -85,7 +94,7 @@ func hasLines(name string, head []byte) bool {
 }
 
 // lines tells the lines that are not blank.
-func (s *stream) lines(each EachRecord) error {
+func (s *stream) lines(each func([]byte) error) error {
 	for {
 		line, _, whole := bytes.Cut(s.buf[s.at:], []byte("\n"))
 		if !whole && !s.eof && s.err == nil {
@@ -96,7 +105,7 @@ func (s *stream) lines(each EachRecord) error {
 			return s.err
 		}
 		if skipBlank(line, 0) < len(line) {
-			if err := each(line, ""); err != nil {
+			if err := each(line); err != nil {
 				return err
 			}
 		}
@@ -119,7 +128,9 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 		return err
 	}
 	keys := make([][]byte, len(names))
+	info, cell := &ingest.FileInfo{Row: &ingest.ValueType{}, Partitions: in.Partitions}, &ingest.ValueType{Kind: ingest.CellValue}
 	for i, name := range names {
+		info.Row.Fields = append(info.Row.Fields, ingest.FieldType{Name: name, Type: cell})
 		keys[i] = append(decode.AppendQuoted(comma(nil, i > 0), []byte(name)), ':')
 	}
 	var record []byte
@@ -132,7 +143,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 		if record, fault = r.appendObject(record[:0], keys); fault != "" {
 			record = bytes.Join(r.cells, []byte{r.delim})
 		}
-		if err := each(record, fault); err != nil {
+		if err := each(ingest.Record{Value: record, Fault: fault, File: info}); err != nil {
 			return err
 		}
 	}
@@ -166,6 +177,7 @@ func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (e
 	if err := r.header(); err != nil {
 		return err
 	}
+	info := &ingest.FileInfo{Row: r.root.ValueType(), Partitions: in.Partitions}
 	var record []byte
 	for {
 		if err := r.nextBlock(); errors.Is(err, io.EOF) && r.err == nil {
@@ -177,7 +189,7 @@ func avroRecords(ctx context.Context, in Input, opt Options, each EachRecord) (e
 			if record, err = r.block.AppendJSON(record[:0], r.root, 0); err != nil {
 				return corrupt(err)
 			}
-			if err := each(record, r.block.Misfit()); err != nil {
+			if err := each(ingest.Record{Value: record, Fault: r.block.Misfit(), File: info}); err != nil {
 				return err
 			}
 		}

@@ -16,11 +16,11 @@ import (
 
 // recordsOf returns the records of a file, with "!" before faults and "!!" before what ends it.
 func recordsOf(name string, data []byte, opt Options) (out []string) {
-	err := Records(context.Background(), Input{Path: name, Bytes: int64(len(data))}, whole(data), opt, func(record []byte, fault string) error {
-		if fault != "" {
-			record = []byte("!" + fault)
+	err := Records(context.Background(), Input{Path: name, Bytes: int64(len(data))}, whole(data), opt, func(r ingest.Record) error {
+		if r.Fault != "" {
+			r.Value = []byte("!" + r.Fault)
 		}
-		if out = append(out, string(record)); len(out) > 100_000 {
+		if out = append(out, string(r.Value)); len(out) > 100_000 {
 			return context.Canceled
 		}
 		return nil

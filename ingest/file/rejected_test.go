@@ -25,7 +25,7 @@ func TestRowsThatDoNotFit(t *testing.T) {
 	all := []int64{1, 8, 9, int64(len(rows))}
 	strict := slices.Concat(rows[1:7], rows[9:len(rows)-1])
 	lenient := slices.Clone(rows)
-	lenient[0].name, lenient[8].tags, lenient[len(rows)-1].name = ptr("a"), []string{"a", "b"}, ptr("")
+	lenient[0].name, lenient[len(rows)-1].name = nil, nil
 	lenient = slices.Delete(lenient, 7, 8)
 
 	for name, data := range map[string][]byte{"a.csv": writeCSV(rows), "a.json": writeJSON(rows, false), "a.avro": writeAvro(rows, "null"),
@@ -39,7 +39,11 @@ func TestRowsThatDoNotFit(t *testing.T) {
 				if err != nil || !slices.Equal(told, leftOut) {
 					t.Fatalf("the rows %v are left out, want %v; %v", told, leftOut, err)
 				}
-				sameBatch(t, got, wantBatch(want), s)
+				expected := wantBatch(want)
+				if opt.Lenient {
+					expected.Cols[7].SetNull(7) // the tags with a NUL
+				}
+				sameBatch(t, got, expected, s)
 			}
 			f(decode.Options{}, strict, all)
 			f(decode.Options{Lenient: true}, lenient, []int64{8})

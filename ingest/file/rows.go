@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -92,13 +93,24 @@ func (r *rowFiller) corrupt(format string, args ...any) error {
 	return &Error{Path: r.in.Path, Row: r.row, Err: errPage(format, args...)}
 }
 
-// fieldFor returns the field that takes a column of that name, -1 if none does.
-func (r *rowFiller) fieldFor(name string, ignoreCase bool) int {
-	leaves := make([]leaf, len(r.schema.Fields))
-	for i := range leaves {
-		leaves[i].name = fieldPath(&r.schema.Fields[i])
+// bind returns the field that takes each column of the file, or -1, and marks these fields as found.
+func (r *rowFiller) bind(names []string) []int {
+	fields, columns := slices.Repeat([]int{-1}, len(names)), newColumnIndex(names, r.schema)
+	for f := range r.schema.Fields {
+		if i := columns.find(fieldPath(&r.schema.Fields[f])); i >= 0 && fields[i] < 0 {
+			fields[i], r.found[f] = f, true
+		}
 	}
-	return findLeaf(leaves, name, ignoreCase)
+	return fields
+}
+
+// full reports whether the batch should end before the next row.
+func (r *rowFiller) full() bool {
+	size := 0
+	for _, f := range r.fillers {
+		size += f.Bytes()
+	}
+	return r.batch.N >= batchRows || size >= 4*targetBatchBytes
 }
 
 // anyFound refuses a file without a column that the schema knows.

@@ -99,15 +99,15 @@ func (s *stream) fill() bool {
 	}
 	rest := copy(s.buf, s.buf[s.at:])
 	s.buf, s.at = s.buf[:rest], 0
-	if rest > maxRecordBytes {
-		s.err = &Error{Path: s.in.Path, Err: fmt.Errorf("%w: record of more than %d bytes", ErrUnsupported, maxRecordBytes)}
+	if limit := s.in.recordLimit(); rest >= limit {
+		s.err = &Error{Path: s.in.Path, Err: tooLarge("a record", limit)}
 		return false
 	}
 	window := windowBytes
 	if !s.packed {
 		window = int(min(windowBytes, max(2*s.in.Bytes, 4096))) // a small file needs no more
 	}
-	want := max(window, rest) // doubling, as a long record is looked at anew
+	want := min(max(window, rest), s.in.recordLimit()-rest) // doubling, as a long record is looked at anew
 	if cap(s.buf)-rest < want {
 		s.buf = append(make([]byte, 0, rest+want), s.buf...)
 	}

@@ -48,7 +48,7 @@ func (s *stream) decompress() error {
 		s.text, err = gzip.NewReader(raw)
 		return err
 	case bytes.HasPrefix(head, magicZstd):
-		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(1<<30))
+		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(s.in.decodedLimit())))
 		if err == nil {
 			s.text, s.closer = z, z.Close
 		}

@@ -30,12 +30,14 @@ func Unused(ctx context.Context, inputs []Input, s *schema.Schema, opt Options) 
 func unusedOf(s *schema.Schema, cols []*found) (out []string) {
 	var taken [][]string
 	for i := range s.Fields {
-		if keys, err := decode.PathKeys(&s.Fields[i]); err == nil {
+		if keys, err := decode.OuterKeys(&s.Fields[i]); err == nil {
 			taken = append(taken, keys)
 		}
 	}
 	for _, c := range cols {
-		if !slices.ContainsFunc(taken, func(keys []string) bool { return overlap(keys, c.keys) || strings.Join(keys, ".") == c.name }) {
+		if !slices.ContainsFunc(taken, func(keys []string) bool {
+			return overlap(keys, c.keys) || nameMatches(strings.Join(keys, "."), c.name)
+		}) {
 			out = append(out, noField(c.name))
 		}
 	}
@@ -63,8 +65,8 @@ func columnsOf(names []string) []*found {
 	return out
 }
 
-// overlap tells whether one path lies at or below the other.
+// overlap tells whether a field's path a lies at or below a column's path b, or above it.
 func overlap(a, b []string) bool {
 	n := min(len(a), len(b))
-	return slices.Equal(a[:n], b[:n])
+	return slices.EqualFunc(a[:n], b[:n], keyMatches)
 }

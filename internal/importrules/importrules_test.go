@@ -72,13 +72,14 @@ var rules = []rule{
 	{"segment", []string{"internal/schema", "internal/column", "internal/sqlerr", "internal/jsonmatch", "internal/fulltext", "internal/geo"}},
 	{"segment/", []string{"segment", "segment/...", "internal/fulltext", "internal/geo", "internal/jsontext", "internal/jsonmatch", "internal/schema", "internal/column", "internal/simd", "internal/vfs", "internal/invariants"}},
 
+	{"internal/hive", nil},
 	{"ingest/kpl", nil},
 	{"ingest/pinotseg", nil},
-	{"ingest", []string{"ingest/kpl", "internal/schema", "internal/column", "internal/timetext"}},
+	{"ingest", []string{"ingest/kpl", "internal/hive", "internal/schema", "internal/column", "internal/timetext"}},
 	// Files of a batch load lie in folders or in S3.
-	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/schema", "internal/objstore", "internal/awsconf"}},
-	{"ingest/file", []string{"ingest", "ingest/...", "internal/schema", "internal/column", "internal/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
-	{"ingest/", []string{"ingest", "ingest/...", "internal/schema", "internal/column", "internal/jsonb", "internal/timetext", "internal/awsconf"}},
+	{"ingest/bucket", []string{"ingest", "ingest/file", "internal/hive", "internal/schema", "internal/objstore", "internal/awsconf"}},
+	{"ingest/file", []string{"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/jsonb", "internal/timetext", "internal/objstore", "internal/awsconf", "internal/vfs"}},
+	{"ingest/", []string{"ingest", "ingest/...", "internal/hive", "internal/schema", "internal/column", "internal/jsonb", "internal/timetext", "internal/awsconf"}},
 
 	{"query/sql", []string{"internal/sqlerr"}},
 	{"query/join", []string{"query/kernel", "internal/schema", "internal/column"}},

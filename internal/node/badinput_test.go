@@ -24,7 +24,7 @@ func TestWideRecords(t *testing.T) {
 	script(t, c.connect(), fmt.Sprintf(`CREATE TABLE wide (id int NOT NULL, s text, l int) WITH (stream = kafka, stream.topic = 'wide', stream.brokers = '%s', stream.start = smallest,
 		stream.flush_rows = 500, config = '{"ingestionConfig":{"continueOnError":true,"complexTypeConfig":{"fieldsToUnnest":["l"]}}}')`, brokers))
 	c.eventually("SELECT sum(id) FROM wide", 3700)
-	c.eventually("SELECT count(*) FROM wide WHERE s = 'a'", 1)
+	c.eventually("SELECT count(*) FROM wide WHERE id = 100 AND s IS NULL", 1)
 	c.eventually(`SELECT count(*) FROM system.ingestion_errors WHERE offset_text = '9'`, 1)
 	c.audited("wide")
 }

@@ -45,7 +45,7 @@ func (n *Node) buildFile(ctx context.Context, l *controller.FileLoad) (names, un
 	}
 	opt.Stores = file.NewStores(opt.S3)
 	defer opt.Stores.Close()
-	inputs, err := inputsOf(ctx, l, &opt)
+	inputs, err := n.inputsOf(ctx, l, &opt)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,12 +69,18 @@ func findPartitions(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segm
 }
 
 // inputsOf returns the files of a load, and completes how they are read.
-func inputsOf(ctx context.Context, l *controller.FileLoad, opt *file.Options) (inputs []file.Input, err error) {
+func (n *Node) inputsOf(ctx context.Context, l *controller.FileLoad, opt *file.Options) (inputs []file.Input, err error) {
 	if l.Files == nil {
 		return file.Find(ctx, []string{l.Path}, *opt)
 	}
 	for _, f := range l.Files {
-		inputs = append(inputs, file.Input{Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version})
+		place, err := n.placeOf(f.Source)
+		if err != nil {
+			return nil, err
+		}
+		inputs = append(inputs, file.Input{
+			Path: f.Path, Format: file.Format(f.Format), Bytes: f.Bytes, Version: f.Version, Partitions: file.PartitionsBelow(place, f.Path),
+		})
 	}
 	s := l.Files[0].Source // all sources of a table write CSV alike
 	if opt.Null = s.Null; s.Delimiter != "" {
@@ -86,14 +92,20 @@ func inputsOf(ctx context.Context, l *controller.FileLoad, opt *file.Options) (i
 	return inputs, nil
 }
 
-// findFiles lists the files of a source that a table's config names. Of this machine they must lie in the folder
-// for COPY: whoever may make a table chooses the path.
+// placeOf returns the directory or S3 prefix of a source. A local directory must lie in the one for
+// COPY, because anyone who may create a table chooses the path.
+func (n *Node) placeOf(s schema.BatchSource) (string, error) {
+	if strings.HasPrefix(s.URI, "s3://") {
+		return strings.TrimSuffix(s.URI, "/") + "/", nil
+	}
+	return inFolder(n.cfg.CopyDir, strings.TrimPrefix(s.URI, "file://"))
+}
+
+// findFiles lists the files of a source that a table's config names.
 func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []controller.BatchFile, err error) {
-	place := strings.TrimSuffix(s.URI, "/") + "/"
-	if !strings.HasPrefix(place, "s3://") {
-		if place, err = inFolder(n.cfg.CopyDir, strings.TrimPrefix(s.URI, "file://")); err != nil {
-			return nil, err
-		}
+	place, err := n.placeOf(s)
+	if err != nil {
+		return nil, err
 	}
 	opt := file.Options{S3: n.s3Options(), Format: file.Format(s.Format)}
 	opt.Stores = file.NewStores(opt.S3)

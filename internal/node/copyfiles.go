@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/url"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/ingest/file"
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -104,5 +106,30 @@ func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object obj
 		Version: object.Version, ModifiedMicros: object.Modified.UnixMicro(),
 	}
 	bucket, _ := store.(copyBucket)
-	return file.Open(ctx, in, s, file.Options{S3: bucket.opt})
+	r, err := file.Open(ctx, in, s, file.Options{S3: bucket.opt})
+	if err != nil {
+		return nil, copyError(err)
+	}
+	return copyRows{r}, nil
+}
+
+// copyRows gives the errors of a file reader a SQLSTATE.
+type copyRows struct{ file.Reader }
+
+// Next implements session.FileRows.
+func (r copyRows) Next(ctx context.Context) (*column.Batch, error) {
+	b, err := r.Reader.Next(ctx)
+	return b, copyError(err)
+}
+
+const badCopyFileFormat = "22P04"
+
+func copyError(err error) error {
+	switch {
+	case errors.Is(err, file.ErrUnsupported):
+		return sqlerr.New(sqlerr.FeatureNotSupported, "%w", err)
+	case errors.Is(err, file.ErrCorrupt), errors.Is(err, file.ErrMismatch):
+		return sqlerr.New(badCopyFileFormat, "%w", err)
+	}
+	return err
 }

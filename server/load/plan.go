@@ -105,7 +105,8 @@ func plan(ctx context.Context, opt *Options, inputs []file.Input) (*planner, err
 // byColumns tells whether the columns of segments come straight from those of a file. Rows that are computed,
 // dropped or divided among partitions are read like those of text.
 func (p *planner) byColumns(in file.Input) bool {
-	return in.Format == file.Parquet && p.opt.Name == "" && !transform.ChangesFiles(p.opt.Table) && !p.opt.partitioning().divides()
+	return in.Format == file.Parquet && p.opt.Name == "" && !transform.ChangesFiles(p.opt.Table) && !p.opt.partitioning().divides() &&
+		!file.NeedsRecords(p.opt.Table.Schema)
 }
 
 // texts puts files from…to together until they have unitBytes.

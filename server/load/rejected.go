@@ -93,10 +93,16 @@ func (t *textUnit) piece(ctx context.Context, c piece) error {
 		return err
 	}
 	defer f.Close()
-	batch, err := f.ReadRows(ctx, c.group, c.from, c.to)
-	if err != nil {
-		return err
+	for from := c.from; from < c.to; {
+		batch, end, err := f.ReadRows(ctx, c.group, from, c.to)
+		if err != nil {
+			return err
+		}
+		t.l.advance(int64(batch.N), 0)
+		if err := t.add(ctx, batch); err != nil {
+			return err
+		}
+		from = end
 	}
-	t.l.advance(int64(batch.N), 0)
-	return t.add(ctx, batch)
+	return nil
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func TestFilesOfPinotTablesAreCutAtNUL(t *testing.T) {
+func TestNULInFileIsNeverTruncated(t *testing.T) {
 	in := file.Input{Path: filepath.Join(t.TempDir(), "a.json"), Format: file.JSON}
 	if err := os.WriteFile(in.Path, []byte(`{"s":"a\u0000b"}`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	f := func(keys string, cut bool) {
+	f := func(keys string, null bool) {
 		t.Helper()
 		cfg, name, typ, _, err := schema.ParsePinotTable([]byte(`{"tableName":"t","tableType":"OFFLINE"` + keys + "}"))
 		if err != nil {
@@ -28,13 +28,14 @@ func TestFilesOfPinotTablesAreCutAtNUL(t *testing.T) {
 		}
 		defer r.Close()
 		b, err := r.Next(t.Context())
-		if err == io.EOF || cut != (err == nil) || cut && string(b.Cols[0].Bytes(0)) != "a" {
+		if err == io.EOF || null != (err == nil) || null && !b.Cols[0].IsNull(0) {
 			t.Errorf("%s: %v, %v", keys, b, err)
 		}
 	}
 	const pinot = `,"segmentsConfig":{},"tenants":{},"tableIndexConfig":{}`
-	f(pinot, true)
-	f(pinot+`,"ingestionConfig":{"transformConfigs":[{"columnName":"s","transformFunction":"lower(s)"}]}`, true)
+	f(pinot, false)
+	f(pinot+`,"ingestionConfig":{"transformConfigs":[{"columnName":"s","transformFunction":"lower(s)"}]}`, false)
+	f(pinot+`,"ingestionConfig":{"continueOnError":true}`, true)
 	f(pinot+`,"ingestionConfig":{"continueOnError":false}`, false)
 	f("", false)
 }

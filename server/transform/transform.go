@@ -7,7 +7,6 @@
 package transform
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 
@@ -30,24 +29,11 @@ func withRules(cfg *schema.TableConfig, opt decode.Options) decode.Options {
 	if c := cfg.Ingestion.Complex; c != nil {
 		opt.Delimiter = c.Delimiter
 	}
-	opt.CutAtNUL = cutsAtNUL(cfg)
 	if fills := opt.FillDefault; cfg.Ingestion.Lenient {
 		opt.Lenient = true
 		opt.FillDefault = func(f *schema.Field) bool { return f.NotNull && f.HasDefault || fills != nil && fills(f) }
 	}
 	return opt
-}
-
-// cutsAtNUL tells whether the files of a table get Pinot's treatment of a NUL in a text: if its config is one that
-// Pinot would take, and does not say continueOnError. Streams keep their rule, as records that are read again must
-// give the same rows in each release.
-func cutsAtNUL(cfg *schema.TableConfig) bool {
-	var doc struct {
-		SegmentsConfig, Tenants, TableIndexConfig *struct{}
-		IngestionConfig                           struct{ ContinueOnError any }
-	}
-	return cfg.Stream == nil && json.Unmarshal(cfg.Raw, &doc) == nil &&
-		doc.SegmentsConfig != nil && doc.Tenants != nil && doc.TableIndexConfig != nil && doc.IngestionConfig.ContinueOnError == nil
 }
 
 // needed tells whether the columns of a table are more than the values of their names.

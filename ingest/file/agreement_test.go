@@ -1,0 +1,187 @@
+package file
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/apache/arrow/go/v17/parquet/compress"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// formatRows prints rows as "a|b", separated by spaces.
+func formatRows(b *column.Batch) string {
+	var rows []string
+	for i := range b.N {
+		var cells []string
+		for _, v := range b.Cols {
+			switch x := v.Value(i); {
+			case !v.IsNull(i) && v.Kind() == schema.KindBytes:
+				cells = append(cells, string(x.B))
+			case !v.IsNull(i) && (v.Kind() == schema.KindInt32 || v.Kind() == schema.KindInt64):
+				cells = append(cells, strconv.FormatInt(x.I, 10))
+			default:
+				cells = append(cells, show(v, i))
+			}
+		}
+		rows = append(rows, strings.Join(cells, "|"))
+	}
+	return strings.Join(rows, " ")
+}
+
+// writeBelow writes a file at a relative path below a new directory, which it returns.
+func writeBelow(t *testing.T, name string, data []byte) string {
+	t.Helper()
+	root := filepath.Join(t.TempDir(), "id=above")
+	path := filepath.Join(root, name)
+	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, data, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	return root
+}
+
+// readEveryWay reads a file as a load does and as an S3 source does. It fails the test unless both
+// return the same rows or the same kind of error.
+func readEveryWay(t *testing.T, name string, data []byte, fields ...schema.Field) (string, error) {
+	t.Helper()
+	s, root := &schema.Schema{Name: "t", Fields: fields}, writeBelow(t, name, data)
+	loaded := ""
+	b, loadErr := readAll(root, s, Options{})
+	if loadErr == nil {
+		loaded = formatRows(b)
+	}
+
+	var records []ingest.Record
+	in := Input{Path: name, Bytes: int64(len(data)), Partitions: PartitionsBelow(".", name)}
+	sourceErr := Records(t.Context(), in, whole(data), Options{}, func(r ingest.Record) error {
+		r.Value = []byte(string(r.Value))
+		records = append(records, r)
+		return nil
+	})
+	d, err := decode.NewJSON(s, decode.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out ingest.Decoded
+	if d.Decode(records, &out); len(out.Rejected) > 0 {
+		if sourceErr = out.Rejected[0].Unreadable; sourceErr == nil {
+			sourceErr = errors.Join(ErrMismatch, errors.New(out.Rejected[0].Reason))
+		}
+	}
+	for _, kind := range []error{ErrCorrupt, ErrUnsupported, ErrMismatch} {
+		if errors.Is(loadErr, kind) != errors.Is(sourceErr, kind) {
+			t.Fatalf("%s, %+v:\nload:   %v\nsource: %v", name, fields, loadErr, sourceErr)
+		}
+	}
+	if streamed := formatRows(&out.Rows); loadErr == nil && streamed != loaded {
+		t.Fatalf("%s, %+v:\nload:   %s\nsource: %s", name, fields, loaded, streamed)
+	}
+	return loaded, loadErr
+}
+
+func testFiles(rows []row) map[string][]byte {
+	return map[string][]byte{
+		"a.csv": writeCSV(rows), "a.json": writeJSON(rows, false), "a.avro": writeAvro(rows, "null"),
+		"a.parquet": writeParquet(rows, true, compress.Codecs.Uncompressed, false),
+	}
+}
+
+// Every column of every format converts to every type in the same way in loads and S3 sources.
+func TestConversionsAgree(t *testing.T) {
+	types := []schema.Type{schema.Int64, schema.Float64, schema.Text, schema.Date, schema.Timestamp, schema.JSON, schema.Text.AsList()}
+	for name, data := range testFiles(testRows(6)) {
+		for _, column := range testSchema.Fields[:9] {
+			for _, typ := range types {
+				if column.Type.List && typ.ID != schema.TypeText && typ.ID != schema.TypeJSON || name == "a.json" {
+					continue
+				}
+				_, _ = readEveryWay(t, name, data, schema.Field{Name: column.Name, Type: typ}) // Many pairs are errors.
+			}
+		}
+	}
+	got, err := readEveryWay(t, "a.parquet", testFiles(testRows(1))["a.parquet"], schema.Field{Name: "at", Type: schema.Int64})
+	if got != "1700000000000" || err != nil {
+		t.Errorf("a timestamp as bigint: %q, %v", got, err)
+	}
+}
+
+func TestPathsAgree(t *testing.T) {
+	f := func(name string, data []byte, path, want string) {
+		t.Helper()
+		if got, err := readEveryWay(t, name, data, schema.Field{Name: "x", Path: path, Type: schema.Text}); got != want || err != nil {
+			t.Errorf("%s in %s: %q, want %q (%v)", path, name, got, want, err)
+		}
+	}
+	nested := nestedParquet(t)
+	f("a.parquet", nested, "$.items[*].k", "1 2")
+	f("a.parquet", nested, "$.lists[*][*]", "1 2 3")
+	f("a.parquet", nested, "$.st.in[*].k", "9")
+	f("a.parquet", nested, "$.map.x", "1.5 NULL NULL")
+	f("a.parquet", nested, "$.st.a", "7 8 NULL")
+	f("a.avro", writeAvro(testRows(3), "null"), "$.tags[*]", "t1 t2 t3")
+}
+
+func TestPartitionDirectories(t *testing.T) {
+	fields := []schema.Field{
+		{Name: "id", Type: schema.Int64}, {Name: "region", Type: schema.Text, NotNull: true},
+		{Name: "name", Type: schema.Int32}, // The files have texts under this name.
+		{Name: "_n", Type: schema.Int32},
+	}
+	for name, data := range testFiles(testRows(2)) {
+		got, err := readEveryWay(t, "Region=a%2Fb/name=5/_n=__HIVE_DEFAULT_PARTITION__/"+name, data, fields...)
+		if want := "-500|a/b|5|NULL 999503|a/b|5|NULL"; got != want || err != nil {
+			t.Errorf("%s: %q, want %q (%v)", name, got, want, err)
+		}
+		if _, err := readEveryWay(t, "region=eu/name=x/"+name, data, fields...); !errors.Is(err, ErrMismatch) {
+			t.Errorf("%s with an invalid value: %v", name, err)
+		}
+	}
+}
+
+func TestUnquotedNamesMatchAnyCase(t *testing.T) {
+	s := &schema.Schema{Fields: []schema.Field{{Name: "userid", Type: schema.Int32}, {Name: "id", Type: schema.Int32}, {Name: "Quoted", Type: schema.Int32}}}
+	elements := []thriftValue{groupElement("root", 4), int32Element("userId"), int32Element("ID"), int32Element("id"), int32Element("QUOTED")}
+	for name, data := range map[string][]byte{
+		"a.csv":     []byte("userId,ID,id,QUOTED\n1,2,3,4\n"),
+		"a.parquet": buildParquet(1, elements, int32Chunk("", "", 1), int32Chunk("", "", 2), int32Chunk("", "", 3), int32Chunk("", "", 4)),
+	} {
+		b, err := readAll(writeTemp(t, name, data), s, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := formatRows(b); got != "1|3|NULL" {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+}
+
+func TestInferredColumns(t *testing.T) {
+	infer := func(name, data string) (*Inferred, error) {
+		inputs, err := Find(t.Context(), []string{writeBelow(t, name, []byte(data))}, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return Infer(t.Context(), inputs, InferOptions{Table: "t"})
+	}
+	inf, err := infer("region=eu/a.csv", "id,middle,last\n1,,Roe\n2,Q,Doe\n")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, f := range inf.Schema.Fields {
+		names = append(names, f.Name)
+	}
+	if got := strings.Join(names, " "); got != "id middle last region" {
+		t.Errorf("columns %s", got)
+	}
+	if _, err := infer("a.csv", "id,na\x00me\n1,x\n"); err == nil || !strings.Contains(err.Error(), "NUL") {
+		t.Errorf("a NUL in the header: %v", err)
+	}
+}

@@ -1,0 +1,45 @@
+package file
+
+import "fmt"
+
+// Compression and run-length encoding let a small file declare any amount of data. A reader
+// therefore limits how much decoded data it holds at a time. The limit depends only on the size of
+// the file, because all replicas of an S3 source must derive the same rows from it.
+const (
+	minDecodedLimit = 128 << 20
+	maxDecodedLimit = 1<<31 - 1
+	maxExpansion    = 32
+
+	// targetBatchBytes is the size at which a batch of rows ends early.
+	targetBatchBytes = 8 << 20
+	// valueBytes is the estimated size of a value, not counting its text.
+	valueBytes = 8
+)
+
+// errTooLarge marks data that a reader refuses to hold in memory.
+var errTooLarge = fmt.Errorf("%w: data exceeds the memory limit for a file of this size", ErrUnsupported)
+
+// decodedLimit returns the number of decoded bytes that a reader of the file may hold at a time.
+func (in Input) decodedLimit() int {
+	return int(min(minDecodedLimit+maxExpansion*min(in.Bytes, maxDecodedLimit), maxDecodedLimit))
+}
+
+// recordLimit returns the maximum size of one row, or of one block of Avro rows. It leaves room for
+// the copies that are made while the row is decoded.
+func (in Input) recordLimit() int { return min(in.decodedLimit()/4, maxRecordBytes) }
+
+func tooLarge(what string, limit int) error {
+	return fmt.Errorf("%w (%s needs more than %d MiB)", errTooLarge, what, limit>>20)
+}
+
+// budget is the memory shared by the columns that are decoded side by side.
+type budget struct{ limit, used int }
+
+// reserve charges n bytes before they are allocated.
+func (b *budget) reserve(n int) error {
+	if n > b.limit-b.used {
+		return tooLarge("decoding a page", b.limit)
+	}
+	b.used += n
+	return nil
+}

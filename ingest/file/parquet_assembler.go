@@ -1,0 +1,300 @@
+package file
+
+import (
+	"context"
+	"encoding/hex"
+	"math"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/apache/arrow/go/v17/parquet"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// assembler rebuilds one value of each row from the definition and repetition levels of its leaves
+// (Melnik et al., "Dremel", 2010), and writes it as JSON the way PostgreSQL's to_json does: times in
+// ISO 8601, bytes in hexadecimal, and NaN and infinities as strings. Maps become objects. Fields of
+// a struct that are unsupported are omitted. The assembler holds one page of each leaf at a time.
+type assembler struct {
+	root    valueCursor
+	cursors []*leafCursor
+	limit   int // of the length of a record
+	rows    int
+	fault   string // why the current row is invalid
+}
+
+// valueCursor is a node together with the cursors of the leaves below it.
+type valueCursor struct {
+	*parquetNode
+	key     []byte // the name as a JSON key, with the colon
+	members []valueCursor
+	leaves  []*leafCursor
+}
+
+// leafCursor is a position in a column chunk.
+type leafCursor struct {
+	pageDecoder
+	entry, value int // the next entry of the current page, and the next of its values
+}
+
+// newAssembler opens the leaves of a node that is not unsupported.
+func (p *ParquetFile) newAssembler(ctx context.Context, group int, n *parquetNode, b *budget) (*assembler, error) {
+	a := &assembler{limit: p.in.recordLimit()}
+	a.root = a.addCursors(n)
+	for _, c := range a.cursors {
+		if err := c.open(ctx, p, group, c.leaf, b); err != nil {
+			return nil, err
+		}
+	}
+	return a, nil
+}
+
+func (a *assembler) addCursors(n *parquetNode) valueCursor {
+	v, first := valueCursor{parquetNode: n, key: append(decode.AppendQuoted(nil, []byte(n.name)), ':')}, len(a.cursors)
+	if n.kind == scalarNode {
+		a.cursors = append(a.cursors, &leafCursor{pageDecoder: pageDecoder{leaf: n.leaf}})
+	}
+	for _, child := range n.children {
+		if child.unsupported == nil {
+			v.members = append(v.members, a.addCursors(child))
+		}
+	}
+	v.leaves = a.cursors[first:]
+	return v
+}
+
+// release returns the memory of the assembler to its budget.
+func (a *assembler) release() {
+	for _, c := range a.cursors {
+		c.release()
+	}
+}
+
+// appendRow appends the value of the next row. A fault affects only that row; after an error the
+// assembler is unusable.
+func (a *assembler) appendRow(ctx context.Context, dst []byte) (_ []byte, fault string, err error) {
+	if a.rows++; a.rows%batchRows == 0 && ctx.Err() != nil {
+		return dst, "", ctx.Err()
+	}
+	a.fault = ""
+	dst, err = a.appendValue(dst, &a.root, 0)
+	return dst, a.fault, err
+}
+
+// checkEnd verifies that no leaf has entries beyond the last row.
+func (a *assembler) checkEnd() error {
+	for _, c := range a.cursors {
+		if more, err := c.more(); err != nil {
+			return err
+		} else if more {
+			return errPage("a column has more values than its row group has rows")
+		}
+	}
+	return nil
+}
+
+// more reports whether there is another entry, and decodes its page if necessary.
+func (c *leafCursor) more() (bool, error) {
+	for c.entry == c.n {
+		if ok, err := c.next(0); err != nil || !ok {
+			return false, err
+		}
+		c.entry, c.value = 0, 0
+	}
+	return true, nil
+}
+
+// levelAt returns an entry's level. A leaf stores no levels if their maximum is 0.
+func levelAt(levels []uint32, entry int) int {
+	if len(levels) == 0 {
+		return 0
+	}
+	return int(levels[entry])
+}
+
+// peek returns the definition level of the next entry, whose repetition level must be rep.
+func (c *leafCursor) peek(rep int) (def int, err error) {
+	switch more, err := c.more(); {
+	case err != nil:
+		return 0, err
+	case !more:
+		return 0, errPage("a column has fewer values than its row group has rows")
+	case levelAt(c.reps, c.entry) != rep:
+		return 0, errPage("the repetition levels of a nested value are inconsistent")
+	}
+	return levelAt(c.defs, c.entry), nil
+}
+
+// appendValue appends the next value of v, which begins at repetition level rep.
+func (a *assembler) appendValue(dst []byte, v *valueCursor, rep int) ([]byte, error) {
+	def, err := v.leaves[0].peek(rep)
+	switch {
+	case err != nil:
+	case def < v.def:
+		dst, err = append(dst, "null"...), v.skipEntry(rep)
+	case v.kind == scalarNode:
+		dst, err = a.appendNext(dst, v.leaves[0])
+	case v.kind == structNode:
+		dst = append(dst, '{')
+		for i := 0; i < len(v.members) && err == nil; i++ {
+			dst, err = a.appendValue(append(comma(dst, i > 0), v.members[i].key...), &v.members[i], rep)
+		}
+		dst = append(dst, '}')
+	case def == v.def && v.kind == listNode:
+		dst, err = append(dst, "[]"...), v.skipEntry(rep)
+	case def == v.def:
+		dst, err = append(dst, "{}"...), v.skipEntry(rep)
+	case v.kind == listNode:
+		dst, err = a.appendEntries(append(dst, '['), v, rep)
+		dst = append(dst, ']')
+	default:
+		dst, err = a.appendEntries(append(dst, '{'), v, rep)
+		dst = append(dst, '}')
+	}
+	if err == nil && len(dst) > a.limit {
+		err = tooLarge("a row", a.limit)
+	}
+	return dst, err
+}
+
+// skipEntry consumes the one entry that each leaf has for a value that is NULL or empty.
+func (v *valueCursor) skipEntry(rep int) error {
+	for _, c := range v.leaves {
+		if def, err := c.peek(rep); err != nil {
+			return err
+		} else if def == c.leaf.maxDef {
+			return errPage("the definition levels of a nested value are inconsistent")
+		}
+		c.entry++
+	}
+	return nil
+}
+
+// appendEntries appends the elements of a list, or the members of a map, that is not empty.
+func (a *assembler) appendEntries(dst []byte, v *valueCursor, rep int) (_ []byte, err error) {
+	for first := v.leaves[0]; ; rep = v.rep {
+		start := len(dst)
+		if dst, err = a.appendValue(dst, &v.members[0], rep); err != nil {
+			return dst, err
+		}
+		if v.kind == mapNode {
+			if dst[start] != '"' { // The key of an object must be a string.
+				dst = decode.AppendQuoted(dst[:start], append([]byte(nil), dst[start:]...))
+			}
+			if dst, err = a.appendValue(append(dst, ':'), &v.members[1], rep); err != nil {
+				return dst, err
+			}
+		}
+		if more, err := first.more(); err != nil || !more || levelAt(first.reps, first.entry) != v.rep {
+			return dst, err
+		}
+		dst = append(dst, ',')
+	}
+}
+
+func comma(dst []byte, needed bool) []byte {
+	if needed {
+		return append(dst, ',')
+	}
+	return dst
+}
+
+// appendNext consumes an entry that has a value.
+func (a *assembler) appendNext(dst []byte, c *leafCursor) ([]byte, error) {
+	v, i := &c.native, c.value
+	if c.byID {
+		v, i = c.dict, int(c.ids[i])
+	}
+	c.entry++
+	c.value++
+	l := &c.leaf.logical
+	switch v.Kind() {
+	case schema.KindBool:
+		return strconv.AppendBool(dst, v.Bools[i]), nil
+	case schema.KindInt32:
+		return appendInt(dst, l, int64(v.Int32s[i]), uint64(uint32(v.Int32s[i]))), nil
+	case schema.KindInt64:
+		return appendInt(dst, l, v.Int64s[i], uint64(v.Int64s[i])), nil
+	case schema.KindFloat32:
+		return decode.AppendFloat(dst, float64(v.Float32s[i]), 32), nil
+	case schema.KindFloat64:
+		return decode.AppendFloat(dst, v.Float64s[i], 64), nil
+	}
+	b := v.Bytes(i)
+	switch {
+	case len(b) > a.limit-len(dst):
+		return dst, tooLarge("a row", a.limit)
+	case l.julian:
+		return appendTimestamp(dst, time.UnixMicro(julianMicros(b)), false), nil
+	case l.kind == logicalDecimal:
+		d, err := decode.BigEndianDecimal(b, l.scale)
+		if err != nil {
+			a.fault = err.Error()
+		}
+		return append(dst, d.String()...), nil
+	case l.kind == logicalUUID:
+		return decode.AppendQuoted(dst, formatUUID(b)), nil
+	case l.kind == logicalBinary:
+		return append(hex.AppendEncode(append(dst, `"\\x`...), b), '"'), nil
+	case !utf8.Valid(b):
+		a.fault = "text is not valid UTF-8"
+	}
+	return decode.AppendQuoted(dst, b), nil
+}
+
+func appendInt(dst []byte, l *logical, x int64, unsigned uint64) []byte {
+	switch l.kind {
+	case logicalUnsigned:
+		return strconv.AppendUint(dst, unsigned, 10)
+	case logicalDecimal:
+		return append(dst, column.DecimalFromInt64(x, l.scale).String()...)
+	case logicalDate:
+		days := min(max(x, math.MinInt32), math.MaxInt32)
+		return time.Unix(days*86400, 0).UTC().AppendFormat(dst, `"2006-01-02"`)
+	case logicalTime:
+		return time.UnixMicro(ticksToMicros(x, l.nanos)).UTC().AppendFormat(dst, `"15:04:05.999999"`)
+	case logicalTimestamp:
+		perSecond := int64(time.Second) / l.nanos
+		return appendTimestamp(dst, time.Unix(x/perSecond, x%perSecond*l.nanos), l.utc)
+	}
+	return strconv.AppendInt(dst, x, 10)
+}
+
+func appendTimestamp(dst []byte, t time.Time, zoned bool) []byte {
+	if dst = t.UTC().AppendFormat(dst, `"2006-01-02T15:04:05.999999999`); zoned {
+		dst = append(dst, "+00:00"...)
+	}
+	return append(dst, '"')
+}
+
+var logicalValueKinds = map[logicalKind]ingest.ValueKind{
+	logicalDate: ingest.DateValue, logicalTime: ingest.TimeValue, logicalTimestamp: ingest.TimestampValue, logicalText: ingest.TextValue,
+	logicalJSON: ingest.DocumentValue, logicalBinary: ingest.BinaryValue, logicalUUID: ingest.UUIDValue, logicalFloat: ingest.Float64Value,
+}
+
+// valueType describes the JSON that an assembler writes for the node.
+func (n *parquetNode) valueType() *ingest.ValueType {
+	t := &ingest.ValueType{}
+	switch {
+	case n.unsupported != nil:
+		t.Unreadable = n.unsupported
+	case n.kind == scalarNode && n.leaf.physical == parquet.Types.Float:
+		t.Kind = ingest.Float32Value
+	case n.kind == scalarNode:
+		t.Kind = logicalValueKinds[n.leaf.logical.kind]
+	case n.kind == listNode:
+		t.Elem = n.children[0].valueType()
+	case n.kind == mapNode:
+		t.Values = n.children[1].valueType()
+	default:
+		for _, child := range n.children {
+			t.Fields = append(t.Fields, ingest.FieldType{Name: child.name, Type: child.valueType()})
+		}
+	}
+	return t
+}

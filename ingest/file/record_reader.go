@@ -1,0 +1,84 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"io"
+	"iter"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/ingest/decode"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// NeedsRecords reports whether a field takes a whole row or has a path through an array ([*]).
+// Files cannot be read column by column for such a schema, because its rows are not theirs.
+func NeedsRecords(s *schema.Schema) bool {
+	return slices.ContainsFunc(s.Fields, func(f schema.Field) bool {
+		keys, err := decode.PathKeys(&f)
+		return err != nil || len(keys) == 0
+	})
+}
+
+// recordReader reads a Parquet or Avro file the way an S3 source does: it converts each row to a
+// record and decodes that. It is slower than the format's own reader but supports every path.
+type recordReader struct {
+	*jsonReader
+	nextRecord func() (ingest.Record, bool)
+	stop       func()
+	err        error // why the records ended
+	values     []byte
+}
+
+var errReaderClosed = errors.New("reader closed")
+
+func openRecords(ctx context.Context, in Input, s *schema.Schema, opt Options) (*recordReader, error) {
+	decoding, err := newJSONReader(in, s, opt)
+	if err != nil {
+		return nil, err
+	}
+	r := &recordReader{jsonReader: decoding}
+	r.refill = r.pullRecords
+	r.nextRecord, r.stop = iter.Pull(func(yield func(ingest.Record) bool) {
+		r.err = readRecords(ctx, in, opt, func(record ingest.Record) error {
+			if !yield(record) {
+				return errReaderClosed
+			}
+			return nil
+		})
+	})
+	return r, nil
+}
+
+func (r *recordReader) pullRecords() error {
+	r.records, r.values = r.records[:0], r.values[:0]
+	for len(r.records) < batchRows && len(r.values) < windowBytes {
+		record, ok := r.nextRecord()
+		if !ok {
+			break
+		}
+		start := len(r.values)
+		r.values = append(r.values, record.Value...)
+		record.Value = r.values[start:]
+		r.records = append(r.records, record)
+	}
+	if _, named := errors.AsType[*Error](r.err); named {
+		return r.err
+	} else if r.err != nil {
+		return &Error{Path: r.path, Err: r.err}
+	}
+	if r.todo = r.records; len(r.todo) == 0 {
+		return io.EOF
+	}
+	return nil
+}
+
+// BytesRead implements Reader. Progress within the file is not known.
+func (r *recordReader) BytesRead() int64 { return 0 }
+
+// Close implements Reader.
+func (r *recordReader) Close() error {
+	r.stop()
+	return nil
+}

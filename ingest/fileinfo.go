@@ -1,0 +1,47 @@
+package ingest
+
+import "github.com/alluviumdb/alluvium/internal/hive"
+
+// FileInfo accompanies records that are the rows of a file, written as JSON. It carries what JSON
+// cannot express, so that a decoder converts the values exactly as a file load does. It is immutable
+// and shared by many records.
+type FileInfo struct {
+	// Row is the type of a row, or nil if the file is JSON itself.
+	Row *ValueType
+	// Partitions override the columns of the same names.
+	Partitions []hive.Partition
+}
+
+// ValueKind is the type that a JSON string or number has in the file.
+type ValueKind uint8
+
+// The kinds of values, with their JSON form.
+const (
+	PlainValue     ValueKind = iota // no more than JSON says
+	TextValue                       // a string
+	CellValue                       // a string that is a cell of CSV
+	DocumentValue                   // a string that contains JSON
+	BinaryValue                     // a string of \x and hexadecimal digits
+	UUIDValue                       // a string in the standard form
+	DateValue                       // an ISO 8601 string
+	TimeValue                       // an ISO 8601 string
+	TimestampValue                  // an ISO 8601 string, in UTC if it has no offset
+	Float32Value                    // a number, or a string for NaN and the infinities
+	Float64Value                    // the same
+)
+
+// ValueType is the type of a value in a file. Types may be recursive.
+type ValueType struct {
+	Kind   ValueKind
+	Fields []FieldType // of a struct
+	Elem   *ValueType  // of a list
+	Values *ValueType  // of a map
+	// Unreadable is why records omit the value. They are rejected if a column needs it.
+	Unreadable error
+}
+
+// FieldType is a field of a struct.
+type FieldType struct {
+	Name string
+	Type *ValueType
+}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"reflect"
 
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -15,15 +16,21 @@ import (
 
 // findTable returns the table, created before if it was asked for.
 func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
-	def, err := in.c.table(ctx, in.opt.table)
-	var refused *apiError
+	name, err := in.targetName()
+	if err != nil {
+		return nil, err
+	}
+	def, err := in.c.table(ctx, name)
 	switch {
 	case err == nil && in.opt.create:
+		if err := in.checkDocuments(ctx, def); err != nil {
+			return nil, err
+		}
 		if in.proposed, err = in.leftBehind(ctx, def); err == nil && !in.proposed {
 			fmt.Fprintf(in.out, "table %s exists and stays as it is\n", def.NameWithType())
 		}
 		return def, err
-	case !errors.As(err, &refused) || refused.Status != http.StatusNotFound:
+	case !hasStatus(err, http.StatusNotFound):
 		return def, err
 	case !in.opt.create:
 		return nil, fmt.Errorf("%w; --create makes it", err)
@@ -31,16 +38,101 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 	switch err := in.createTable(ctx); {
 	case err == nil:
 		in.created = true
-		return in.c.table(ctx, in.opt.table)
-	case errors.As(err, &refused) && refused.Status == http.StatusConflict:
+		return in.c.table(ctx, name)
+	case hasStatus(err, http.StatusConflict):
 		// Another command was first, or the answer to an earlier attempt was lost.
-		if def, terr := in.c.table(ctx, in.opt.table); terr == nil {
-			return def, nil
+		if def, terr := in.c.table(ctx, name); terr == nil {
+			return def, in.checkDocuments(ctx, def)
 		}
 		return nil, err
 	default:
 		return nil, err
 	}
+}
+
+func hasStatus(err error, status int) bool {
+	e, ok := errors.AsType[*apiError](err)
+	return ok && e.Status == status
+}
+
+// targetName returns the name of the table to load into. A table config selects the half of a hybrid
+// table that has its type, so that an existing table of the other type is not mistaken for it.
+func (in *ingestion) targetName() (string, error) {
+	conf, err := readDocument(in.opt.tableConfig)
+	if conf == nil || err != nil {
+		return in.opt.table, err
+	}
+	_, _, typ, _, err := schema.ParsePinotTable(conf)
+	if err != nil {
+		return "", fmt.Errorf("--table-config: %w", err)
+	}
+	name, named := schema.SplitTableName(in.opt.table)
+	if named != "" && named != typ {
+		return "", fmt.Errorf("--table-config describes a table of type %s, but --table names %s", typ, in.opt.table)
+	}
+	return name + "_" + string(typ), nil
+}
+
+// checkDocuments fails if a document that was given does not describe the existing table.
+func (in *ingestion) checkDocuments(ctx context.Context, def *schema.Table) error {
+	conf, err := readDocument(in.opt.tableConfig)
+	if err != nil {
+		return err
+	}
+	if conf != nil {
+		if same, err := sameDocument(conf, def.Config.Raw, comparableConfig); err != nil {
+			return fmt.Errorf("--table-config: %w", err)
+		} else if !same {
+			return fmt.Errorf("table %s exists with a different config; change it with alluvium apply, or omit --table-config", def.NameWithType())
+		}
+	}
+	return in.checkSchema(ctx, def.Name)
+}
+
+// checkSchema fails if a schema was given and differs from that of an existing table.
+func (in *ingestion) checkSchema(ctx context.Context, table string) error {
+	given, err := readDocument(in.opt.schemaFile)
+	if given == nil || err != nil {
+		return err
+	}
+	var stored json.RawMessage
+	if err := in.c.call(ctx, http.MethodGet, "/schemas/"+url.PathEscape(table), nil, &stored); err != nil {
+		return err
+	}
+	same, err := sameDocument(given, stored, func(doc []byte) (any, error) {
+		s, _, err := schema.ParsePinotSchema(doc)
+		return s, err
+	})
+	if err != nil {
+		return fmt.Errorf("--schema: %w", err)
+	}
+	if !same {
+		return fmt.Errorf("table %s exists with a different schema; change it with alluvium apply, or omit --schema", table)
+	}
+	return nil
+}
+
+// sameDocument compares the meaning of two documents, not their spelling.
+func sameDocument(a, b []byte, parse func([]byte) (any, error)) (bool, error) {
+	x, err := parse(a)
+	if err != nil {
+		return false, err
+	}
+	y, err := parse(b)
+	return reflect.DeepEqual(x, y), err
+}
+
+// comparableConfig parses a table config without its secrets, which controllers do not return.
+func comparableConfig(doc []byte) (any, error) {
+	doc, _, err := schema.HideSecrets(doc)
+	if err != nil {
+		return nil, err
+	}
+	cfg, _, _, _, err := schema.ParsePinotTable(doc)
+	if err == nil {
+		cfg.Raw = nil
+	}
+	return cfg, err
 }
 
 // leftBehind tells whether a table holds nothing and was proposed from files by
@@ -70,6 +162,11 @@ func (in *ingestion) createTable(ctx context.Context) error {
 		return err
 	}
 	name, _ := schema.SplitTableName(in.opt.table)
+	if _, err := in.c.table(ctx, name+"_"+string(schema.Realtime)); err == nil && conf != nil {
+		return in.createOfflineHalf(ctx, name, conf)
+	} else if err != nil && !hasStatus(err, http.StatusNotFound) {
+		return err
+	}
 	if sch == nil || conf == nil {
 		inf, err := file.Infer(ctx, in.inputs, file.InferOptions{Table: name, File: in.file, All: in.readAll})
 		if err != nil {
@@ -86,6 +183,22 @@ func (in *ingestion) createTable(ctx context.Context) error {
 		return fmt.Errorf("creating table %s: %w", name, err)
 	}
 	change{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.print(in.out)
+	return nil
+}
+
+// createOfflineHalf adds an OFFLINE table to a REALTIME table, whose schema it shares.
+func (in *ingestion) createOfflineHalf(ctx context.Context, name string, conf json.RawMessage) error {
+	if _, named, _, _, _ := schema.ParsePinotTable(conf); named != name { // targetName has parsed it.
+		return fmt.Errorf("--table-config describes table %s, not %s", named, name)
+	}
+	if err := in.checkSchema(ctx, name); err != nil {
+		return err
+	}
+	var res change
+	if err := in.c.call(ctx, http.MethodPost, "/tables", conf, &res); err != nil {
+		return fmt.Errorf("creating table %s_OFFLINE: %w", name, err)
+	}
+	change{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.print(in.out)
 	return nil
 }
 
@@ -106,7 +219,9 @@ func (in *ingestion) suggested(what string, given []byte, inferred json.RawMessa
 // dropTable removes a table that only this command knows, unless another one
 // has begun to load into it.
 func (in *ingestion) dropTable(ctx context.Context) error {
-	loads, err := in.c.loads(ctx, in.half())
+	// The other half of a hybrid table is not this command's, so every request names the type.
+	name := in.table.NameWithType()
+	loads, err := in.c.loads(ctx, name)
 	if err != nil {
 		return err
 	}
@@ -117,7 +232,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 	}
 	// Old loads are forgotten, their rows are not.
 	var segments []map[string][]string
-	if err := in.c.call(ctx, http.MethodGet, "/segments/"+url.PathEscape(in.table.Name), nil, &segments); err != nil {
+	if err := in.c.call(ctx, http.MethodGet, "/segments/"+url.PathEscape(name), nil, &segments); err != nil {
 		return err
 	}
 	for _, s := range segments {
@@ -126,6 +241,11 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 				return fmt.Errorf("table %s has rows, and therefore stays", in.table.Name)
 			}
 		}
+	}
+	if _, err := in.c.table(ctx, in.table.Name+"_"+string(schema.Realtime)); err == nil {
+		return in.c.call(ctx, http.MethodDelete, "/tables/"+url.PathEscape(name), nil, nil)
+	} else if !hasStatus(err, http.StatusNotFound) {
+		return err
 	}
 	return in.c.call(ctx, http.MethodDelete, "/tableConfigs/"+url.PathEscape(in.table.Name), nil, nil)
 }

@@ -86,7 +86,7 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	in := install(t)
-	dir := in.files("f", 2, 100, 0)
+	dir, beyond, across := in.files("f", 2, 100, 0), in.files("beyond", 1, 20, 1<<31), in.files("across", 2, 50, 1<<31-70)
 	in.write("schema.json", []byte(`{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"INT","notNull":true},
 		{"name":"city","dataType":"STRING"},{"name":"price","dataType":"DOUBLE"}]}`))
 	in.write("f/a.json", []byte(`{"id":1,"city":"a\u0000"} {"id":2,"price":1e505} {"city":"x"} {"id":3}`))
@@ -94,8 +94,43 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 	in.run(in.ingest(dir), exitLeftOut, "loaded 202 rows", `left out: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
 	in.count(202)
 
-	in.run(in.ingest("--replace", in.files("beyond", 1, 20, 1<<31)), 1, "no row fits the table", "nothing was published")
+	in.run(in.ingest("--replace", beyond), 1, "no row fits the table", "nothing was published")
 	in.count(202)
-	in.run(in.ingest("--replace", "--rows-per-segment", "40", in.files("across", 2, 50, 1<<31-70)), exitLeftOut, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
+	in.run(in.ingest("--replace", "--rows-per-segment", "40", across), exitLeftOut, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
 	in.count(70)
+}
+
+// --table-config creates the OFFLINE half beside a REALTIME table, and must describe a table that exists.
+func TestIngestNeverIgnoresItsDocuments(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	in := install(t)
+	const columns = `{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"INT"}],
+		"dateTimeFieldSpecs":[{"name":"ts","dataType":"LONG","format":"1:MILLISECONDS:EPOCH","granularity":"1:MILLISECONDS"}]}`
+	const offline = `{"tableName":"orders","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"}}`
+	c := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	call := func(method, path, body string) error { return c.do(t.Context(), method, path, []byte(body), nil) }
+	if err := call("POST", "/tableConfigs?validationTypesToSkip=ALL", `{"tableName":"orders","schema":`+columns+`,"realtime":{"tableName":"orders",
+		"tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
+		"stream.kafka.topic.name":"orders","stream.kafka.broker.list":"127.0.0.1:1"}}}}`); err != nil {
+		t.Fatal(err)
+	}
+	in.write("schema.json", []byte(columns))
+	in.write("table.json", []byte(offline))
+	in.write("bad.json", []byte(`{"id":`))
+	in.write("good.json", []byte(`{"id":1,"ts":1767254400000}`))
+
+	in.run(in.ingest(filepath.Join(in.dir, "bad.json")), 1, "orders_OFFLINE created", "removed again")
+	if err := call("GET", "/tables/orders_REALTIME", ""); err != nil {
+		t.Fatalf("the failed load removed the REALTIME table: %v", err)
+	}
+	good := filepath.Join(in.dir, "good.json")
+	in.run(in.ingest(good), 0, "orders_OFFLINE created", "loaded 1 rows")
+	in.run(in.ingest(good), 0, "nothing to do")
+
+	in.write("table.json", []byte(strings.Replace(offline, `"1"`, `"2"`, 1)))
+	in.run(in.ingest(good), 1, "exists with a different config")
+	in.write("table.json", []byte(offline))
+	in.write("schema.json", []byte(strings.Replace(columns, "INT", "LONG", 1)))
+	in.run(in.ingest(good), 1, "exists with a different schema")
 }

@@ -451,10 +451,11 @@ func TestIngestOfAChangedTable(t *testing.T) {
 	in.count(96_000)
 }
 
-// putTable changes the config of the table.
+// putTable changes the config of the table, and the file that ingest passes as --table-config.
 func (in *installation) putTable(config string) {
 	in.t.Helper()
 	c := &client{base: "http://" + in.addrs["controller-addr"], user: "admin", password: testPassword}
+	in.write("table.json", []byte(config))
 	if err := c.do(in.t.Context(), "PUT", "/tables/orders", []byte(config), nil); err != nil {
 		in.t.Fatal(err)
 	}

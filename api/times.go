@@ -86,6 +86,30 @@ func DoubtfulTimes(def *schema.Table, seg *pb.Segment) string {
 	return ""
 }
 
+// Rows count as dated in the future beyond clockSlack, and as far in the future beyond farFuture.
+const (
+	clockSlack = 24 * time.Hour
+	farFuture  = 365 * 24 * time.Hour
+)
+
+// RetentionObstacle returns why retention cannot expire a sealed segment in due time although its
+// times are plausible, or "" if nothing prevents that. now is in µs. Unlike DoubtfulTimes, the
+// result is only reported and never decides whether a segment is deleted.
+func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
+	if def.Config.Retention == 0 || !Visible(seg) || seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+		return ""
+	}
+	if def.Schema.Index(def.Config.TimeColumn) < 0 {
+		return "retention cannot expire the segment because the table has no time column"
+	}
+	oldest, newest, ok := SegmentTimes(def, seg)
+	overdue := oldest < now-def.Config.Retention.Microseconds()
+	if ok && (overdue && newest > now+clockSlack.Microseconds() || newest > now+farFuture.Microseconds()) {
+		return fmt.Sprintf("retention cannot expire the segment, which has rows from %s on, because one row is dated %s", day(oldest), day(newest))
+	}
+	return ""
+}
+
 // day formats a time for people; the year alone where it has more than four
 // digits.
 func day(micros int64) string {

@@ -158,9 +158,15 @@ func (s *source) Erasures(table uint32, after uint64) []uint64 {
 // Segments implements catalog.Source.
 func (s *source) Segments() []catalog.Segment {
 	var out []catalog.Segment
-	for _, t := range sortedTables(s.b.view.State()) {
+	st := s.b.view.State()
+	for _, t := range sortedTables(st) {
+		offline := coverageOf(st, t)
 		for _, g := range t.Sorted() {
-			out = append(out, segmentOf(t, g))
+			c := segmentOf(t, g)
+			if offline.hasLateRows(g) {
+				c.Warnings = append(c.Warnings, lateRowsWarning)
+			}
+			out = append(out, c)
 		}
 	}
 	return out
@@ -192,9 +198,11 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 	}
 	if oldest, newest, ok := api.SegmentTimes(t.Def, g); ok {
 		c.MinTime, c.MaxTime = micros(oldest), micros(newest)
-		c.Doubt = api.DoubtfulTimes(t.Def, g)
 	}
 	now := time.Now().UnixMicro()
+	if why := cmp.Or(api.DoubtfulTimes(t.Def, g), api.RetentionObstacle(t.Def, g, now)); why != "" {
+		c.Warnings = append(c.Warnings, why)
+	}
 	if tier := api.TierOf(t.Def, g, now); tier != nil {
 		c.Tier, c.Remote = tier.Name, api.IsRemote(t.Def, g, now)
 	}

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -49,7 +50,7 @@ func (c *Controller) expire(ctx context.Context) error {
 		}
 	}
 	if old := c.doubts.Swap(&doubtful); doubtful.segments > 0 && (old == nil || old.segments != doubtful.segments) {
-		c.log.Warn("retention keeps segments whose times cannot be right", "segments", doubtful.segments, "first", doubtful.first)
+		c.log.Warn("retention cannot expire some segments", "segments", doubtful.segments, "first", doubtful.first)
 	}
 	return nil
 }
@@ -81,8 +82,8 @@ func (d *doubts) health() string {
 	if d.count() == 0 {
 		return "ok"
 	}
-	return fmt.Sprintf("%d segments are kept although they may be older than the retention, because their times cannot be right (%s); "+
-		"system.segments names them, the cluster setting %s says what becomes of them", d.segments, d.first, settingDoubtful)
+	return fmt.Sprintf("%d segments are kept although they may be older than the retention (%s); "+
+		"system.segments names them, and the cluster setting %s applies to those with implausible times", d.segments, d.first, settingDoubtful)
 }
 
 // expired returns the committed segments of a table that hold only rows older
@@ -92,6 +93,7 @@ func expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 	// Where rows replace others a partition loses its oldest rows first: else rows that
 	// were replaced would outlive those that took their place.
 	together, stays := def.Config.Together(), map[uint32]bool{}
+	blocked := map[uint32]bool{} // partitions that stay because of a segment that is reported
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
@@ -99,13 +101,18 @@ func expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 		if !api.Visible(seg) {
 			continue // its load decides
 		}
-		switch expires, doubt := judge(def, seg, oldest, doubtful); {
+		expires, doubt := judge(def, seg, oldest, doubtful)
+		doubt = cmp.Or(doubt, api.RetentionObstacle(def, seg, now.UnixMicro()))
+		switch {
 		case together && stays[seg.Partition]:
+			if expires && blocked[seg.Partition] {
+				kept = append(kept, "an older segment of the partition cannot be expired")
+			}
 		case expires:
 			names = append(names, seg.Name)
 		case doubt != "":
 			kept = append(kept, doubt)
-			stays[seg.Partition] = true
+			stays[seg.Partition], blocked[seg.Partition] = true, true
 		default:
 			stays[seg.Partition] = true
 		}

@@ -74,6 +74,44 @@ func testExpire(t *testing.T) {
 	}
 }
 
+// A row dated in the future keeps its segment. Retention must report that, and must not delete the
+// segment under any setting.
+func TestFutureRowsAreReported(t *testing.T) { testutil.VirtualTime(t, testFutureRowsAreReported) }
+
+func testFutureRowsAreReported(t *testing.T) {
+	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
+	n := one(t, func(c *Config) { c.Now = func() time.Time { return now } })
+	table := []byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts",
+ "retentionTimeUnit":"DAYS","retentionTimeValue":"2"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
+ "stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`)
+	if _, err := n.EnsureTable(t.Context(), []byte(testSchema), table); err != nil {
+		t.Fatal(err)
+	}
+	tab := n.State().TableByName("events")
+	register(t, n, serverInstance("Server_a_1", 1))
+	propose(t, n, tab.Id, 0)
+	for i, days := range [][2]int{{-3, 30}, {0, 9000}, {0, 30}, {-3, 0}} { // The last two are not reported.
+		seg := consuming(n, tab.Id, 0)
+		if _, err := n.EndSegment(t.Context(), &pb.EndSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, EndOffset: offset(i + 1), Rows: 1, Records: 1}); err != nil {
+			t.Fatal(err)
+		}
+		pub := &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: seg.Name, Crc: 1, HasTime: true,
+			MinTime: now.AddDate(0, 0, days[0]).UnixMicro(), MaxTime: now.AddDate(0, 0, days[1]).UnixMicro()}
+		if _, err := n.PublishSegment(t.Context(), pub); err != nil {
+			t.Fatal(err)
+		}
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, setting := range []string{doubtfulKeep, doubtfulArrival, doubtfulDelete} {
+		if names, kept := expired(n.State(), def, now, setting); len(names) > 0 || len(kept) != 2 || !strings.Contains(kept[0], "dated 2026-02-09") {
+			t.Errorf("%s: expired %v, reported %q", setting, names, kept)
+		}
+	}
+}
+
 // TestDoubtfulTimes has rows whose times are of another unit than the column's,
 // beside a backfill of old rows, which expires.
 func TestDoubtfulTimes(t *testing.T) {

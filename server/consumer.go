@@ -69,6 +69,7 @@ type consumer struct {
 	parts    []*ingest.RawBatch // of the reader's latest batch that are still to be taken, the next one last
 	out      ingest.Decoded
 	rowErrs  []segment.RowError
+	lateRows lateRows
 	next     ingest.Offset
 	records  uint64
 	rejected uint64

@@ -10,6 +10,7 @@ import (
 // step of a row's and a query's life has a counter and a histogram.
 type metrics struct {
 	records, rows, rejected, retries *prometheus.CounterVec   // by table
+	lateRows                         *prometheus.CounterVec   // by table
 	steps                            *prometheus.HistogramVec // by step
 	stepErrors                       *prometheus.CounterVec   // by step
 	freshness                        *prometheus.HistogramVec // by table
@@ -61,7 +62,7 @@ func (m *metrics) forgetPartition(table string, partition uint32) {
 func (m *metrics) forgetTable(table string) {
 	labels := prometheus.Labels{"table": table}
 	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{
-		m.records, m.rows, m.rejected, m.retries, m.freshness, m.lag, m.lossHorizon, m.memory,
+		m.records, m.rows, m.lateRows, m.rejected, m.retries, m.freshness, m.lag, m.lossHorizon, m.memory,
 	} {
 		v.DeletePartialMatch(labels)
 	}
@@ -78,6 +79,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		records:  counter("records_consumed_total", "Stream records read.", "table"),
 		rows:     counter("rows_ingested_total", "Rows made visible.", "table"),
 		rejected: counter("records_rejected_total", "Stream records refused.", "table", "partition"),
+		lateRows: counter("late_rows_total", "Rows that arrived at or before the time boundary of a hybrid table.", "table"),
 		retries:  counter("fetch_retries_total", "Fetches tried again after an error.", "table"),
 		steps: prometheus.NewHistogramVec(prometheus.HistogramOpts{Name: "alluvium_server_step_seconds",
 			Help: "Time of the steps of ingestion, sealing, loading and queries.", Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16)}, []string{"step"}),
@@ -102,7 +104,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	m.queryTime, m.queriesOK = m.steps.WithLabelValues(stepQuery), m.queries.WithLabelValues("ok")
 	if reg != nil {
-		reg.MustRegister(m.records, m.rows, m.rejected, m.retries, m.steps, m.stepErrors, m.freshness, m.lag,
+		reg.MustRegister(m.records, m.rows, m.lateRows, m.rejected, m.retries, m.steps, m.stepErrors, m.freshness, m.lag,
 			m.lossHorizon, m.memory, m.sealed, m.queries, m.quarantined, m.scrubBytes, m.scrubDamaged, m.scrubRepaired, m.diskBytes, m.pendingUploads, m.memoryHeld, m.keysHeld, m.memoryWaits, m.restarts)
 	}
 	return m

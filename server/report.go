@@ -54,6 +54,7 @@ func (c *consumer) count(b *ingest.RawBatch) {
 	m, name := c.srv.metrics, c.table.Name
 	m.records.WithLabelValues(name).Add(float64(len(b.Records)))
 	m.rows.WithLabelValues(name).Add(float64(c.out.Rows.N))
+	c.reportLateRows()
 	n := len(c.out.Rejected)
 	if n == 0 {
 		return

@@ -145,7 +145,7 @@ type Segment struct {
 	URI       string
 	// Encryption and KMSKey say how S3 encrypted it by the table's config, "" where that says nothing.
 	Encryption, KMSKey string
-	Doubt              string   // why its times cannot be right, "" when they can
+	Warnings           []string // about the times of its rows
 	Servers            []string // that should have it
 	Tier               string   // that it belongs to, "" for none
 	Remote             bool     // the tier has it read from the deep store

@@ -63,9 +63,7 @@ func systemSegments(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, erro
 	seen := c.src.Observe(ctx)
 	for _, s := range c.src.Segments() {
 		online, errs := seen.serving(&s)
-		if s.Doubt != "" {
-			errs = append(errs, s.Doubt)
-		}
+		errs = append(errs, s.Warnings...)
 		rows, bytes, known := seen.size(&s)
 		r.add(s.Table, s.Name, s.Partition, s.State, ifKnown(known, rows), ifKnown(known, bytes), s.MinTime, s.MaxTime, optional(s.Start),
 			optional(s.End), s.Created, optional(s.URI), len(s.Servers), online, append([]string{}, s.Servers...), errs,

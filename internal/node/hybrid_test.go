@@ -91,6 +91,13 @@ func TestHybridTable(t *testing.T) {
 		t.Errorf("the OFFLINE half has %d rows", got)
 	}
 	c.eventually("SELECT count(*) FROM system.tables WHERE time_boundary = '2024-01-05 00:00:00.000099'", 2)
+	produceDays(t, broker, 1) // These rows are late: no query on the hybrid table sees them.
+	c.eventually(`SELECT count(*) FROM "sales_REALTIME"`, 500)
+	c.do("POST", "/tables/sales/forceCommit", nil, nil)
+	c.eventually(`SELECT count(*) FROM system.segments WHERE min_time < '2024-01-02' AND errors::text LIKE '%late rows%'`, 2)
+	if _, metrics := get(t, "http://"+c.Addr("server-http-addr")+"/metrics"); !strings.Contains(metrics, `alluvium_server_late_rows_total{table="sales"}`) {
+		t.Error("no metric counts the late rows")
+	}
 	c.do("DELETE", "/segments/sales?type=realtime", nil, nil) // as retention would
 	c.eventually(`SELECT count(*) FROM "sales_REALTIME"`, 0)
 	stop()

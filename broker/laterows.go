@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+const lateRowsWarning = "has late rows: the segment was sealed after the OFFLINE table received data for the time of its oldest row, " +
+	"so queries on the hybrid table may not see all of its rows"
+
+// offlineCoverage records when the OFFLINE half of a hybrid table first reached each point in time.
+// The zero value, for any other table, covers nothing.
+type offlineCoverage struct {
+	boundary int64
+	steps    []coverageStep // by ascending time and commit
+}
+
+// coverageStep says that the OFFLINE half has reached a time of rows since committedMicros.
+type coverageStep struct{ time, committedMicros int64 }
+
+// coverageOf returns the coverage that hides rows of the table.
+func coverageOf(st *clusterview.State, t *clusterview.Table) offlineCoverage {
+	for _, offline := range st.Tables {
+		if t.Def.Type == schema.Realtime && offline.Name == t.Name && offline != t && offline.Boundary() != nil {
+			return newCoverage(offline.Boundary().Time, offline.Sorted())
+		}
+	}
+	return offlineCoverage{}
+}
+
+func newCoverage(boundary int64, segments []*pb.Segment) offlineCoverage {
+	c := offlineCoverage{boundary: boundary}
+	for _, g := range segments {
+		if api.Visible(g) && g.HasTime {
+			c.steps = append(c.steps, coverageStep{g.MaxTime, g.CommittedMicros})
+		}
+	}
+	slices.SortFunc(c.steps, func(a, b coverageStep) int { return cmp.Compare(a.time, b.time) })
+	for i := len(c.steps) - 2; i >= 0; i-- {
+		c.steps[i].committedMicros = min(c.steps[i].committedMicros, c.steps[i+1].committedMicros)
+	}
+	return c
+}
+
+// hasLateRows reports whether a REALTIME segment has rows behind the boundary that were sealed too
+// late to be in the OFFLINE half. Rows that were sealed earlier are its normal overlap.
+func (c offlineCoverage) hasLateRows(g *pb.Segment) bool {
+	if !g.HasTime || !api.Visible(g) || g.MinTime > c.boundary {
+		return false
+	}
+	i, _ := slices.BinarySearchFunc(c.steps, g.MinTime, func(s coverageStep, t int64) int { return cmp.Compare(s.time, t) })
+	return i < len(c.steps) && g.EndedMicros > c.steps[i].committedMicros
+}

@@ -10,7 +10,7 @@ import (
 
 // A replica that was cut off must not take the answer that reaches it at last for news.
 func TestHeardOfADelayedAnswer(t *testing.T) {
-	var r reader
+	r := reader{decompressor: &fetchDecompressor{}}
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
 	if !r.Heard().Before(before) {

@@ -323,11 +323,12 @@ func TestFaultsOfTheStore(t *testing.T) {
 	w.Intercept(func(rw http.ResponseWriter, _ *http.Request) bool {
 		return s3test.Refuse(rw, http.StatusForbidden, "AccessDenied", "")
 	})
-	w.put("p/later.json", "later")
 	go f.r.Fetch(t.Context()) // the empty batch at the end
 	const want = "s3:ListObjectsV2 on s3://in/p/: the permission s3:ListBucket is missing"
 	for !strings.Contains((<-w.faults).Error(), want) {
 	}
+	// A listing that began before the refusals must not find this file, or no further listing would fail.
+	w.put("p/later.json", "later")
 	if _, err := s.Partitions(t.Context()); err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("partitions: %v", err)
 	}

@@ -42,13 +42,13 @@ func (c *consumer) reportLateRows() {
 	if at < 0 {
 		return
 	}
-	var times *column.Vector
+	var times column.Encoded
 	if c.out.Runs != nil {
-		times = c.out.Runs[at].Values // Only texts are dictionary-encoded.
+		times = c.out.Runs[at]
 	} else {
-		times = c.out.Rows.Cols[at]
+		times = column.Encoded{N: c.out.Rows.N, Values: c.out.Rows.Cols[at]}
 	}
-	late := countUpTo(times, boundary.Time)
+	late := countUpTo(&times, boundary.Time)
 	if late == 0 {
 		return
 	}
@@ -61,13 +61,17 @@ func (c *consumer) reportLateRows() {
 }
 
 // countUpTo counts the times that are not after limit, which is in the units of Segment.MaxTime.
-func countUpTo(times *column.Vector, limit int64) (n int) {
+func countUpTo(times *column.Encoded, limit int64) (n int) {
 	scale := int64(1)
-	if times.Type.ID == schema.TypeDate {
+	if times.Values.Type.ID == schema.TypeDate {
 		scale = (24 * time.Hour).Microseconds()
 	}
 	for i := range times.N {
-		if !times.IsNull(i) && times.Value(i).I*scale <= limit {
+		id := i
+		if times.IDs != nil {
+			id = int(times.IDs[i])
+		}
+		if !times.Nulls.Get(i) && !times.Values.IsNull(id) && times.Values.Value(id).I*scale <= limit {
 			n++
 		}
 	}

@@ -55,13 +55,10 @@ type Options struct {
 	// Unknown, if set, is told of the keys of records that no field takes or looks
 	// into, at least once each. It must not keep them.
 	Unknown func(key []byte)
-	// Lenient keeps a row of which a value does not fit its field, without the value; a text ends
-	// before its first NUL.
+	// Lenient keeps a row of which a value does not fit its field, without the value.
 	Lenient bool
 	// Strict names the fields that are exempt from Lenient.
 	Strict map[string]bool
-	// CutAtNUL ends a text before its first NUL also without Lenient.
-	CutAtNUL bool
 	// Delimiter, if set, lets a field with a path also take the key that is its keys joined by this.
 	Delimiter string
 	// Format is what binary records and CSV do not tell of themselves.

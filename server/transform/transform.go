@@ -7,7 +7,6 @@
 package transform
 
 import (
-	"encoding/json"
 	"errors"
 	"slices"
 
@@ -34,7 +33,6 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 	if c := cfg.Ingestion.Complex; c != nil {
 		opt.Delimiter = c.Delimiter
 	}
-	opt.CutAtNUL = cutsAtNUL(cfg)
 	if fills := opt.FillDefault; cfg.Ingestion.Lenient {
 		strict := strictColumns(cfg, s)
 		opt.Lenient, opt.Strict = true, strict
@@ -43,18 +41,6 @@ func withRules(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options) de
 		}
 	}
 	return opt
-}
-
-// cutsAtNUL tells whether the files of a table get Pinot's treatment of a NUL in a text: if its config is one that
-// Pinot would take, and does not say continueOnError. Streams keep their rule, as records that are read again must
-// give the same rows in each release.
-func cutsAtNUL(cfg *schema.TableConfig) bool {
-	var doc struct {
-		SegmentsConfig, Tenants, TableIndexConfig *struct{}
-		IngestionConfig                           struct{ ContinueOnError any }
-	}
-	return cfg.Stream == nil && json.Unmarshal(cfg.Raw, &doc) == nil &&
-		doc.SegmentsConfig != nil && doc.Tenants != nil && doc.TableIndexConfig != nil && doc.IngestionConfig.ContinueOnError == nil
 }
 
 // needed tells whether the columns of a table are more than the values of their names.

@@ -87,7 +87,7 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 	t.Parallel()
 	in := install(t)
 	dir := in.files("f", 2, 100, 0)
-	in.write("schema.json", []byte(`{"schemaName":"orders","dimensionFieldSpecs":[{"name":"id","dataType":"INT","notNull":true},
+	in.write("schema.json", []byte(`{"schemaName":"orders","enableColumnBasedNullHandling":true,"dimensionFieldSpecs":[{"name":"id","dataType":"INT","notNull":true},
 		{"name":"city","dataType":"STRING"},{"name":"price","dataType":"DOUBLE"}]}`))
 	in.write("f/a.json", []byte(`{"id":1,"city":"a\u0000"} {"id":2,"price":1e505} {"city":"x"} {"id":3}`))
 	in.write("f/b.csv", []byte("id,price\n4,1e505\n,1\n5,1\n"))

@@ -100,7 +100,8 @@ func (t *target) setDefault(f *schema.Field) error {
 	if t.elem != nil {
 		e = t.elem
 	}
-	if reason := e.fromText([]byte(f.Default), []byte(f.Default)); reason != "" {
+	text, _ := f.NullReplacement()
+	if reason := e.fromText([]byte(text), []byte(text)); reason != "" {
 		return fmt.Errorf("defaultNullValue: %s", reason)
 	}
 	if t.elem != nil {

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"encoding/json"
+	"slices"
 	"time"
 )
 
@@ -36,8 +37,13 @@ func (t *Table) NameWithType() string { return t.Name + "_" + string(t.Type) }
 // (nullHandlingEnabled of the table, or notNull of the field where the schema says that
 // columns decide). Elsewhere the value is NULL, also in a metric that aggregates another
 // value: a record that lacks that one contributes nothing.
+//
+// A notNull field of a schema without ColumnNulls always gets a default, as in Pinot, unless it
+// identifies the row or its time. SQL sets ColumnNulls, so its NOT NULL rejects the record.
 func (t *Table) FillsDefault(f *Field) bool {
 	switch {
+	case f.NotNull && t.replacesNull(f):
+		return true
 	case !f.HasDefault:
 		return false
 	case t.Schema != nil && t.Schema.ColumnNulls:
@@ -47,6 +53,37 @@ func (t *Table) FillsDefault(f *Field) bool {
 	}
 	a := t.Config.Ingestion.Aggregation(f.Name)
 	return !t.Config.Indexing.KeepNulls && (a == nil || a.Expression == f.Name)
+}
+
+// replacesNull reports whether a notNull field stores a default instead of rejecting the record.
+func (t *Table) replacesNull(f *Field) bool {
+	if t.Schema == nil || t.Schema.ColumnNulls || t.Config == nil || t.Temporal() != nil {
+		return false
+	}
+	_, ok := f.NullReplacement()
+	return ok && f.Name != t.Config.TimeColumn && !slices.Contains(t.Schema.PrimaryKey, f.Name)
+}
+
+// NullReplacement returns the text of the value that Pinot stores for NULL: the field's
+// defaultNullValue, or else the default of its type and role. ok is false if there is neither.
+func (f *Field) NullReplacement() (text string, ok bool) {
+	id := f.Type.Elem().ID
+	switch {
+	case f.HasDefault:
+		return f.Default, true
+	case f.Role == DateTime:
+		return "", false
+	case f.Role == Metric && f.Type.IsNumeric():
+		return "0", true
+	}
+	text, ok = pinotNullValues[id]
+	return text, ok
+}
+
+var pinotNullValues = map[TypeID]string{
+	TypeInt32: "-2147483648", TypeInt64: "-9223372036854775808", TypeFloat32: "-Infinity", TypeFloat64: "-Infinity",
+	TypeNumeric: "0", TypeBool: "false", TypeTimestamp: "1970-01-01 00:00:00", TypeText: "null", TypeSymbol: "null",
+	TypeJSON: "null", TypeBytea: "",
 }
 
 // TableConfig is the typed form of Pinot's table-config JSON. Raw keeps the

@@ -39,6 +39,11 @@ func table(t testing.TB, columns, ingestion string) *schema.Table {
 	if err != nil {
 		t.Fatal(err)
 	}
+	for _, f := range s.Fields {
+		if f.NotNull { // a key gets no default, so records without it are rejected
+			s.PrimaryKey = append(s.PrimaryKey, f.Name)
+		}
+	}
 	cfg, _, _, _, err := schema.ParsePinotTable([]byte(`{"tableName":"t_REALTIME","tableIndexConfig":{"streamConfigs":{"streamType":"kafka",
 		"stream.kafka.topic.name":"t","stream.kafka.broker.list":"b","stream.kafka.metadata.populate":true}},"ingestionConfig":{` + ingestion + `}}`))
 	if err != nil {
@@ -166,6 +171,14 @@ func TestTransforms(t *testing.T) {
 	f("INT!", "a + 1", `{}`, "refused: x: missing value", `{"a":1}`, "2")
 	f("INT=7", "a + 1", `{}`, "7", `{"a":1}`, "2")
 	f("STRING", "__key || '/' || __header$from || '/' || __metadata$offset", `{}`, "k/web/0", `{}`, "k/web/1")
+}
+
+func TestNotNullFieldsGetPinotDefaults(t *testing.T) {
+	tab := table(t, "i:INT! l:LONG! d:DOUBLE! s:STRING! b:BOOLEAN! j:JSON! y:BYTES! n:BIG_DECIMAL! at:TIMESTAMP! m:STRING[]! x:INT!=7", "")
+	tab.Schema.PrimaryKey = nil
+	expect(t, tab, `{"s":null}`, `-2147483648|-9223372036854775808|-Infinity|null|f|null|\x|0|1970-01-01 00:00:00|{"null"}|7`)
+	tab.Schema.ColumnNulls = true // as for NOT NULL in SQL
+	expect(t, tab, `{}`, "refused: i: missing value")
 }
 
 func TestChains(t *testing.T) {

@@ -42,7 +42,10 @@ func New(src Source) *Catalog {
 func (c *Catalog) virtualOf(d *relDef) *plan.Virtual {
 	return &plan.Virtual{
 		Schema: d.schema, Name: d.name, OID: d.oid, Cols: d.cols,
-		Scan: func(ctx *fn.Context, _ []int) (*column.Batch, error) { return c.scan(ctx, d) },
+		Scan: func(ctx *fn.Context, need []int) (*column.Batch, error) {
+			rows, err := c.scan(ctx, d)
+			return c.withRelationSizes(ctx, d, rows, need), err
+		},
 		Find: c.findRows(d), Finds: d.keyed, Keys: c.keysOf(d), Batches: c.batchesOf(d), Rows: c.rowsOf(d), Distinct: c.distinctOf(d),
 		Where: c.auditRows(d),
 	}

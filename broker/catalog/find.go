@@ -122,9 +122,9 @@ var defsByName = sync.OnceValue(func() map[string][]*relDef {
 })
 
 // findRows is plan.Virtual's Find.
-func (c *Catalog) findRows(d *relDef) func(*fn.Context, int, *column.Vector) (*column.Batch, error) {
-	return func(_ *fn.Context, col int, keys *column.Vector) (*column.Batch, error) {
-		return c.find(d, col, keys), nil
+func (c *Catalog) findRows(d *relDef) func(*fn.Context, []int, int, *column.Vector) (*column.Batch, error) {
+	return func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error) {
+		return c.withRelationSizes(ctx, d, c.find(d, col, keys), need), nil
 	}
 }
 

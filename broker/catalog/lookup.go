@@ -11,7 +11,7 @@ import (
 // LookupRegclass finds the object id of a relation by its SQL name, which may
 // be qualified and quoted.
 func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, ok bool) {
-	parts, ok := fn.SplitName(name)
+	parts, ok := c.splitName(name)
 	if !ok {
 		return 0, false
 	}
@@ -28,6 +28,15 @@ func (c *Catalog) LookupRegclass(searchPath []string, name string) (oid uint32, 
 		return c.lookupIn(parts[0], parts[1], quoted)
 	}
 	return 0, false
+}
+
+// splitName splits a qualified name, and drops the database if it is the current one.
+func (c *Catalog) splitName(name string) (parts []string, ok bool) {
+	parts, ok = fn.SplitName(name)
+	if len(parts) == 3 && parts[0] == c.src.Database() {
+		parts = parts[1:]
+	}
+	return parts, ok && len(parts) <= 2
 }
 
 func (c *Catalog) lookupIn(schemaName, name string, quoted bool) (uint32, bool) {
@@ -120,12 +129,12 @@ func (c *Catalog) RegtypeName(oid uint32) (string, bool) {
 // parameters may stand. Without them it must be the only one of users that has the name.
 func (c *Catalog) LookupRegproc(name string) (oid uint32, ok bool) {
 	name, args, typed := strings.Cut(name, "(")
-	if oid, ok = procs().byName[strings.TrimPrefix(strings.ToLower(name), "pg_catalog.")]; ok {
-		return oid, true
-	}
-	parts, ok := fn.SplitName(name)
+	parts, ok := c.splitName(name)
 	if !ok {
 		return 0, false
+	}
+	if oid, ok = procs().byName[parts[len(parts)-1]]; ok && (len(parts) == 1 || parts[0] == "pg_catalog") {
+		return oid, true
 	}
 	var found []*object
 	for _, o := range c.snapshot().functions[strings.ToLower(parts[len(parts)-1])] {

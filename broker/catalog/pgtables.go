@@ -15,6 +15,7 @@ import (
 // alone. A relation that is neither here nor in liveRelations is empty.
 var tableRelations = map[string]func(*Catalog, *snapshot, *relDef) *column.Batch{
 	"pg_catalog.pg_type":            typeRows,
+	"pg_catalog.pg_range":           rangeRows,
 	"pg_catalog.pg_proc":            procRows,
 	"pg_catalog.pg_operator":        operatorRows,
 	"pg_catalog.pg_cast":            castRows,
@@ -44,6 +45,10 @@ var tableRelations = map[string]func(*Catalog, *snapshot, *relDef) *column.Batch
 	"pg_catalog.pg_policy":          policyRows,
 	"pg_catalog.pg_policies":        policiesRows,
 	"system.masks":                  maskRows,
+
+	"pg_catalog.pg_opclass":           operatorClassRows,
+	"pg_catalog.pg_stat_all_indexes":  statIndexRows,
+	"pg_catalog.pg_stat_user_indexes": statIndexRows,
 
 	"information_schema.information_schema_catalog_name": catalogNameRows,
 	"information_schema.schemata":                        schemataRows,
@@ -235,7 +240,7 @@ func indexRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 			for i := range order {
 				order[i] = x.order(i)
 			}
-			r.add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n), make([]uint32, n), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
+			r.add(x.oid, e.oid, n+len(x.include), n, slices.Concat(x.columns, x.include), make([]uint32, n), operatorClassesOf(e, x), order, x.primary || x.unique, x.primary, x.expressions(), x.predicate())
 		}
 	}
 	return r.done(map[string]any{

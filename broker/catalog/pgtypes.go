@@ -52,3 +52,16 @@ func rowTypes() (row, array fn.PGType) {
 	array.Collation, array.Align = 0, "d"
 	return row, array
 }
+
+// rangeRows describes the range types in pg_type. They have no values here, but drivers such as
+// Npgsql resolve the subtype of every range type when they connect.
+func rangeRows(_ *Catalog, _ *snapshot, d *relDef) *column.Batch {
+	r := newRowset(d, "rngtypid", "rngsubtype", "rngmultitypid", "rngsubopc")
+	r.add(3904, 23, 4451, 1978)   // int4range
+	r.add(3906, 1700, 4532, 3125) // numrange
+	r.add(3908, 1114, 4533, 3128) // tsrange
+	r.add(3910, 1184, 4534, 3127) // tstzrange
+	r.add(3912, 1082, 4535, 3122) // daterange
+	r.add(3926, 20, 4536, 3124)   // int8range
+	return r.done(map[string]any{"rngcollation": 0, "rngcanonical": 0, "rngsubdiff": 0})
+}

@@ -107,7 +107,7 @@ func (s *Session) tableFrom(ctx context.Context, r *Result, into *pg.IntoClause,
 // load writes the rows of a query to a new table, and returns the tag that tells how many.
 func (s *Session) load(r *Result, t *schema.Table, source *Prepared, none bool) (string, error) {
 	if none {
-		return "SELECT 0", nil
+		return "CREATE TABLE AS", nil
 	}
 	ins := &insertion{table: t, query: source, from: make([]int, len(t.Schema.Fields))}
 	for i := range ins.from {

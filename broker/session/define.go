@@ -256,6 +256,8 @@ func (s *Session) newPlace(schemaName, name string, loc int) (place, error) {
 		}
 	}
 	switch _, known := s.catalog().LookupRegnamespace(quoteIdent(schemaName)); {
+	case schemaName == "pg_temp":
+		return place{}, sqlerr.Unsupported("creating this kind of object in the schema pg_temp").At(loc)
 	case !known:
 		return place{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", schemaName).At(loc)
 	case isSystemSchema(schemaName):

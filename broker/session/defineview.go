@@ -118,6 +118,10 @@ func (s *Session) createView(ctx context.Context, r *Result, p *Prepared) (strin
 	if v.WithCheckOption > pg.ViewCheckOption_NO_CHECK_OPTION {
 		return tag, sqlerr.Unsupported("WITH CHECK OPTION")
 	}
+	// The grammar wraps the query of a recursive view in a WITH clause that the text does not have.
+	if ctes := v.Query.GetSelectStmt().GetWithClause().GetCtes(); len(ctes) > 0 && ctes[0].GetCommonTableExpr().GetLocation() < 0 {
+		return tag, sqlerr.Unsupported("CREATE RECURSIVE VIEW").WithHint("Use WITH RECURSIVE in the query of the view.")
+	}
 	inner := p.stmt.Inner(v.Query, "as")
 	defined, err := s.defineView(ctx, inner.Text[inner.Offset:inner.End], texts(v.Aliases))
 	if err != nil {

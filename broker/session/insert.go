@@ -72,7 +72,7 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 	case isMaterialized(s.catalog(), rel):
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to the tables that it reads.")
 	case rel.View != nil:
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot write to view %q", r.Relname).At(loc).WithHint("Write to the table that it reads.")
+		return nil, sqlerr.Unsupported("writing to the view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to the table that it reads.")
 	case rel.Table == nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "relation %q cannot be written to: its rows are made when they are asked for", r.Relname).At(loc)
 	}
@@ -159,11 +159,22 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 			return err
 		}
 	}
+	for _, cte := range n.WithClause.GetCtes() {
+		conflict := &pg.Node{Node: &pg.Node_OnConflictClause{OnConflictClause: n.OnConflictClause}}
+		if n.OnConflictClause != nil && plan.Mentions(conflict, cte.GetCommonTableExpr().GetCtename()) {
+			return sqlerr.Unsupported("a reference to a WITH query in ON CONFLICT").At(int(n.OnConflictClause.Location))
+		}
+	}
 	sel := n.SelectStmt.GetSelectStmt()
 	var given int
 	switch {
 	case sel == nil: // DEFAULT VALUES
 		given, ins.values = 0, &valueRows{rows: [][]cell{nil}}
+	case plainValues(sel) && valuesReturnSet(sel):
+		if len(sel.ValuesLists) > 1 {
+			return sqlerr.Unsupported("a set-returning function in VALUES with several rows")
+		}
+		given, err = ins.prepareQuery(ctx, s, p, cols, len(n.Cols) > 0, valuesAsSelect(sel.ValuesLists[0]), n.WithClause)
 	case plainValues(sel) && n.WithClause == nil:
 		given, err = ins.prepareValues(ctx, s, p, cols, len(n.Cols) > 0, sel)
 	default:

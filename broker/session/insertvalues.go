@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // valueRows are the rows of VALUES. Each value becomes one of its column by itself, as in
@@ -40,6 +41,23 @@ const (
 // plainValues tells whether a query is VALUES and nothing else.
 func plainValues(sel *pg.SelectStmt) bool {
 	return len(sel.ValuesLists) > 0 && sel.WithClause == nil && len(sel.SortClause) == 0 && sel.LimitCount == nil && sel.LimitOffset == nil
+}
+
+// valuesReturnSet reports whether VALUES calls a set-returning function, which turns one row into
+// any number of rows.
+func valuesReturnSet(sel *pg.SelectStmt) bool {
+	return slices.ContainsFunc(sel.ValuesLists, func(row *pg.Node) bool {
+		return slices.ContainsFunc(row.GetList().GetItems(), plan.ReturnsSet)
+	})
+}
+
+// valuesAsSelect returns the SELECT whose output columns are one row of VALUES.
+func valuesAsSelect(row *pg.Node) *pg.SelectStmt {
+	sel := &pg.SelectStmt{}
+	for _, n := range row.GetList().GetItems() {
+		sel.TargetList = append(sel.TargetList, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: n, Location: -1}}})
+	}
+	return sel
 }
 
 // copySelect makes a shallow copy of a statement.

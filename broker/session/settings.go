@@ -3,6 +3,7 @@ package session
 import (
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -387,8 +388,19 @@ func normaliseZone(v string, bad func(string) (string, error)) (string, error) {
 		// POSIX zones count west of Greenwich, SQL's numbers east of it.
 		return fmt.Sprintf("Etc/GMT%+d", -int(hours)), nil
 	}
-	if _, err := fn.LoadZone(z); err == nil && z != "" {
+	if hours, err := strconv.ParseFloat(z, 64); err == nil && hours > -16 && hours < 16 {
+		secs := int(math.Abs(hours) * 3600)
+		clock := strings.TrimSuffix(fmt.Sprintf("%02d:%02d:%02d", secs/3600, secs/60%60, secs%60), ":00")
+		if hours < 0 {
+			return "<-" + clock + ">+" + clock, nil
+		}
+		return "<+" + clock + ">-" + clock, nil
+	}
+	switch _, err := fn.LoadZone(z); {
+	case err == nil && z != "":
 		return z, nil // such as UTC+3
+	case err != nil && sqlerr.Code(err) == sqlerr.FeatureNotSupported:
+		return "", err
 	}
 	return bad("")
 }

@@ -231,10 +231,16 @@ func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec
 	}
 	def := byName(low)
 	if def == nil || def.pinotOnly && d != fn.Pinot {
+		if err := fn.UnsupportedName(low); err != nil && !fn.Exists(low, d) {
+			return nil, nil, err
+		}
 		return nil, nil, undefined(name, args)
 	}
 	castTo, ok := def.bind(args, d)
 	if !ok {
+		if err := fn.UnsupportedOverload(low, args); err != nil && d == fn.Postgres {
+			return nil, nil, err
+		}
 		return nil, nil, undefined(name, args)
 	}
 	if distinct && len(args) == 0 {

@@ -1,9 +1,11 @@
 package fn
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"strconv"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -298,6 +300,14 @@ func fitText(b []byte, t schema.Type) ([]byte, error) {
 	case schema.TypeName:
 		return b[:min(len(b), wholeRunes(b, 63))], nil
 	case schema.TypeInternalChar:
+		if len(b) == 4 && b[0] == '\\' {
+			if n, err := strconv.ParseUint(string(b[1:]), 8, 8); err == nil {
+				b = bytes.TrimRight([]byte{byte(n)}, "\x00")
+			}
+		}
+		if len(b) > 0 && b[0] > 0x7f {
+			return nil, sqlerr.Unsupported(`a non-ASCII value of type "char"`)
+		}
 		return b[:min(len(b), 1)], nil
 	case schema.TypeBit, schema.TypeVarbit:
 		return fitBits(b, t), nil
@@ -364,6 +374,9 @@ func runeCount(b []byte) int {
 func castLists(c *castArgs) error {
 	v := c.v
 	from, to := int(v.Offsets[0]), int(v.Offsets[v.N])
+	if v.Type.More != c.to.More && from < to {
+		return ErrMixedDimensions()
+	}
 	elems := v.Elems.Slice(from, to)
 	if err := castRows(c.ctx, elems, c.to.Elem(), nil, c.out.Elems, true); err != nil {
 		return err

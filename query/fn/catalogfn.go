@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -123,7 +124,15 @@ func registerVisible(r *registry) {
 
 func registerDefinitions(r *registry) {
 	// Expressions of the catalog are stored as their text.
-	expr := func(c *call, i int) error { return c.putBytes(c.bytes(0, i)) }
+	expr := func(c *call, i int) error {
+		// Tools recognize a serial column by comparing its default with the regclass of its
+		// sequence, which is unqualified if the search path finds it.
+		rest, serial := strings.CutPrefix(c.str(0, i), "nextval('public.")
+		if serial && c.ctx != nil && c.ctx.Session != nil && slices.Contains(c.ctx.Session.SearchPath(), "public") {
+			return c.putStr("nextval('" + rest)
+		}
+		return c.putBytes(c.bytes(0, i))
+	}
 	r.row("pg_get_expr(text,oid) text stable", expr)
 	r.row("pg_get_expr(text,oid,bool) text stable", expr)
 	index := func(c *call, i int) error {
@@ -150,17 +159,27 @@ func registerDefinitions(r *registry) {
 	}
 	r.row("pg_get_constraintdef(oid) text session", constraint)
 	r.row("pg_get_constraintdef(oid,bool) text session", constraint)
-	view := func(c *call, i int) error {
+	viewDef := func(c *call, oid uint32) error {
 		if d, ok := c.describer(); ok {
-			if s, ok := d.ViewDef(uint32(c.i64(0, i))); ok {
+			if s, ok := d.ViewDef(oid); ok {
 				return c.putStr(s)
 			}
 		}
 		return c.null()
 	}
+	view := func(c *call, i int) error { return viewDef(c, uint32(c.i64(0, i))) }
 	r.row("pg_get_viewdef(oid) text session", view)
 	r.row("pg_get_viewdef(oid,bool) text session", view)
 	r.row("pg_get_viewdef(oid,int4) text session", view)
+	viewByName := func(c *call, i int) error {
+		oid, err := lookupReg(c.ctx, c.str(0, i), schema.TypeRegclass)
+		if err != nil {
+			return err
+		}
+		return viewDef(c, oid)
+	}
+	r.row("pg_get_viewdef(text) text session", viewByName)
+	r.row("pg_get_viewdef(text,bool) text session", viewByName)
 	describe := func(sub int) rowFunc {
 		return func(c *call, i int) error {
 			n := int32(0)

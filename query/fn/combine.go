@@ -41,7 +41,11 @@ func columnsOf(f *Func, args []schema.Type) []SetCol {
 	if len(f.SetCols) > 1 {
 		return f.SetCols
 	}
-	return []SetCol{{Name: f.Name, Type: f.ResultType(args)}}
+	name := f.Name
+	if len(f.SetCols) == 1 {
+		name = f.SetCols[0].Name
+	}
+	return []SetCol{{Name: name, Type: f.ResultType(args)}}
 }
 
 // evalRows calls a function that returns rows, or one that returns a value as one row.
@@ -104,6 +108,9 @@ func Spread(name string, args []schema.Type, d Dialect) *Func {
 			out.Reset(f.Ret)
 			for i := range n {
 				last := in[len(in)-1].Value(i)
+				if last.Null && name == "format" { // which reads NULL as no arguments
+					last = column.Value{List: column.New(list.Elem(), 0)}
+				}
 				if last.Null || sel != nil && !sel.Get(i) {
 					out.AppendNull()
 					continue

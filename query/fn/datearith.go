@@ -216,9 +216,10 @@ func registerIntervalArith(r *registry) {
 		}
 		return c.scaled(c.iv(0, i), 1, c.f64(1, i))
 	})
-	r.row("justify_hours(interval) interval", func(c *call, i int) error { return c.putIv(justifyHours(c.iv(0, i))) })
-	r.row("justify_days(interval) interval", func(c *call, i int) error { return c.putIv(justifyDays(c.iv(0, i))) })
-	r.row("justify_interval(interval) interval", func(c *call, i int) error { return c.putIv(justifyInterval(c.iv(0, i))) })
+	r.row("justify_hours(interval) interval", justifyRow((*wideInterval).justifyHours))
+	r.row("justify_days(interval) interval", justifyRow((*wideInterval).justifyDays))
+	r.row("justify_interval(interval) interval", justifyRow((*wideInterval).justify))
+	r.row("interval_to_field(interval,text,int4) interval", intervalToField)
 }
 
 func negInterval(iv column.Interval) (column.Interval, error) {
@@ -252,48 +253,89 @@ func (c *call) scaled(iv column.Interval, f, d float64) error {
 		out.Days += int32(seconds / 86400)
 		seconds -= math.Trunc(seconds/86400) * 86400
 	}
-	out.Days += int32(monthDays)
+	days = float64(out.Days) + math.Trunc(monthDays)
+	if math.Abs(days) > math.MaxInt32 {
+		return errIntervalRange
+	}
+	out.Days = int32(days)
 	out.Micros = int64(math.RoundToEven(us + seconds*float64(usSecond)))
 	return c.putIv(out)
 }
 
-func justifyHours(iv column.Interval) column.Interval {
-	iv.Days += int32(iv.Micros / usDay)
-	iv.Micros %= usDay
-	switch {
-	case iv.Days > 0 && iv.Micros < 0:
-		iv.Micros += usDay
-		iv.Days--
-	case iv.Days < 0 && iv.Micros > 0:
-		iv.Micros -= usDay
-		iv.Days++
-	}
-	return iv
+// wideInterval is an interval whose months and days may exceed 32 bits during a computation.
+type wideInterval struct{ months, days, micros int64 }
+
+// narrow returns the interval, or an error if it is out of range.
+func (iv *wideInterval) narrow() (column.Interval, error) {
+	out := column.Interval{Months: int32(iv.months), Days: int32(iv.days), Micros: iv.micros}
+	return out, errIf(int64(out.Months) != iv.months || int64(out.Days) != iv.days, errIntervalRange)
 }
 
-func justifyDays(iv column.Interval) column.Interval {
-	iv.Months += iv.Days / 30
-	iv.Days %= 30
-	switch {
-	case iv.Months > 0 && iv.Days < 0:
-		iv.Days += 30
-		iv.Months--
-	case iv.Months < 0 && iv.Days > 0:
-		iv.Days -= 30
-		iv.Months++
+func justifyRow(justify func(*wideInterval)) rowFunc {
+	return func(c *call, i int) error {
+		in := c.iv(0, i)
+		iv := wideInterval{int64(in.Months), int64(in.Days), in.Micros}
+		justify(&iv)
+		out, err := iv.narrow()
+		if err != nil {
+			return err
+		}
+		return c.putIv(out)
 	}
-	return iv
 }
 
-func justifyInterval(iv column.Interval) column.Interval {
-	iv = justifyDays(justifyHours(iv))
+// carry moves whole multiples of size from low to high, and gives both the same sign.
+func carry(high, low *int64, size int64) {
+	*high += *low / size
+	*low %= size
 	switch {
-	case iv.Months > 0 && (iv.Days < 0 || iv.Days == 0 && iv.Micros < 0):
-		iv.Days += 30
-		iv.Months--
-	case iv.Months < 0 && (iv.Days > 0 || iv.Days == 0 && iv.Micros > 0):
-		iv.Days -= 30
-		iv.Months++
+	case *high > 0 && *low < 0:
+		*low += size
+		*high--
+	case *high < 0 && *low > 0:
+		*low -= size
+		*high++
 	}
-	return justifyHours(iv)
 }
+
+func (iv *wideInterval) justifyHours() { carry(&iv.days, &iv.micros, usDay) }
+
+func (iv *wideInterval) justifyDays() { carry(&iv.months, &iv.days, 30) }
+
+func (iv *wideInterval) justify() {
+	iv.days += 30 * iv.months
+	iv.months = 0
+	iv.justifyHours()
+	iv.justifyDays()
+}
+
+// intervalToField implements the cast to an interval type with fields and a precision. It drops
+// what is less significant than the field in argument 1, and rounds seconds to the number of
+// digits in argument 2.
+func intervalToField(c *call, i int) error {
+	iv := c.iv(0, i)
+	switch c.str(1, i) {
+	case "year":
+		iv = column.Interval{Months: iv.Months / 12 * 12}
+	case "month":
+		iv = column.Interval{Months: iv.Months}
+	case "day":
+		iv.Micros = 0
+	case "hour":
+		iv.Micros -= iv.Micros % usHour
+	case "minute":
+		iv.Micros -= iv.Micros % usMinute
+	default:
+		step := int64(powersOfTen[6-min(max(c.i32(2, i), 0), 6)])
+		rest := iv.Micros % step
+		away := 2 * rest / step * step
+		if iv.Micros -= rest; opAdd.overflows(iv.Micros, away) {
+			return errIntervalRange
+		}
+		iv.Micros += away
+	}
+	return c.putIv(iv)
+}
+
+// cleanFraction removes the noise of a decimal fraction times 30.
+func cleanFraction(f float64) float64 { return math.Round(f*1e9) / 1e9 }

@@ -84,6 +84,10 @@ func (c *call) makeZoned(i int, zone string) error {
 	if err != nil {
 		return err
 	}
+	// Unlike everywhere else, an offset in the argument counts east of Greenwich.
+	if east, ok := parseOffset(zone); ok && len(c.args) > 6 {
+		return c.putI64(ts - int64(east)*usSecond)
+	}
 	loc, err := LoadZone(zone)
 	if err != nil {
 		return err

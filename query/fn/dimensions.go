@@ -98,3 +98,9 @@ func bounds(l *column.Vector, first int32) string {
 	}
 	return b.String()
 }
+
+// ErrMixedDimensions rejects an array where one with another number of dimensions is expected. In
+// PostgreSQL the dimensions belong to the value, but here they belong to the type.
+func ErrMixedDimensions() error {
+	return sqlerr.Unsupported("mixing arrays with different numbers of dimensions")
+}

@@ -7,12 +7,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // registerExtract makes EXTRACT, which gives numeric, and date_part, which
 // gives float8.
 func registerExtract(r *registry) {
-	for _, t := range []string{"date", "timestamp", "timestamptz", "time", "interval"} {
+	for _, t := range []string{"date", "timestamp", "timestamptz", "time", "timetz", "interval"} {
 		flags := ""
 		if t == "timestamptz" {
 			flags = " stable"
@@ -20,8 +21,14 @@ func registerExtract(r *registry) {
 		get := fieldReader(mustType(t))
 		extract := r.row("extract(text,"+t+") numeric"+flags, func(c *call, i int) error {
 			x, scale, state, err := get(c, i)
-			if err != nil || state != 0 {
-				return firstErr(err, c.null)
+			switch {
+			case err != nil:
+				return err
+			case state == stateNull:
+				return c.null()
+			case state != 0:
+				c.out.AppendNumeric(column.Special(math.Inf(int(state))))
+				return nil
 			}
 			return c.putDec(column.DecimalFromInt64(x, scale))
 		})
@@ -123,6 +130,9 @@ const stateNull fieldState = 2
 // fieldFunc computes a field of row i as x × 10^-scale.
 type fieldFunc func(c *call, i int) (x int64, scale uint8, state fieldState, err error)
 
+// maxEpochDays is a number of days whose microseconds certainly fit into 64 bits.
+const maxEpochDays = 290_000 * 365.25
+
 // fieldReader returns the extraction for values of a type.
 func fieldReader(t schema.Type) fieldFunc {
 	return func(c *call, i int) (int64, uint8, fieldState, error) {
@@ -134,8 +144,19 @@ func fieldReader(t schema.Type) fieldFunc {
 		case schema.TypeTime:
 			x, scale := clockField(f, c.i64(1, i))
 			return x, scale, 0, nil
+		case schema.TypeTimeTZ:
+			local, east := timeTZOf(c.bytes(1, i))
+			x, scale := timestampField(f, local, east)
+			if f <= fieldHour {
+				x, scale = clockField(f, local) // which knows 24:00
+			}
+			return x, scale, 0, nil
 		case schema.TypeInterval:
-			x, scale := intervalField(f, c.iv(1, i))
+			iv := c.iv(1, i)
+			if days := 30.4375*float64(iv.Months) + float64(iv.Days) + float64(iv.Micros/usDay); f == fieldEpoch && math.Abs(days) > maxEpochDays {
+				return 0, 0, 0, sqlerr.Unsupported("the epoch of an interval of more than 290,000 years")
+			}
+			x, scale := intervalField(f, iv)
 			return x, scale, 0, nil
 		}
 		ts, offset, err := c.timeArg(i, t)
@@ -178,6 +199,8 @@ func fieldOf(name string, t schema.Type) (timeField, error) {
 	switch t.ID {
 	case schema.TypeTime:
 		ok = f >= fieldMicro && f <= fieldHour || f == fieldEpoch
+	case schema.TypeTimeTZ:
+		ok = f >= fieldMicro && f <= fieldHour || f == fieldEpoch || f >= fieldZone
 	case schema.TypeInterval:
 		ok = f >= fieldMicro && f <= fieldMillennium && f != fieldWeek || f == fieldEpoch
 	case schema.TypeDate:

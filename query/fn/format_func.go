@@ -2,6 +2,7 @@ package fn
 
 import (
 	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -81,13 +82,20 @@ func (f *formatter) spec(s string) (int, error) {
 	return pos + 1, f.pad(text, width, leftAlign)
 }
 
-// width reads a number or *.
+// width reads a number, * or *n$.
 func (f *formatter) width(s string) (n, used int, err error) {
 	if s == "" || s[0] != '*' {
 		n, used = leadingInt(s)
 		return n, used, nil
 	}
+	used = 1
 	f.next++
+	if at, digits := leadingInt(s[1:]); digits > 0 {
+		if at == 0 || !strings.HasPrefix(s[1+digits:], "$") {
+			return 0, 0, sqlerr.New(sqlerr.InvalidParameter, `width argument position must be at least 1 and be ended by "$"`)
+		}
+		f.next, used = at, digits+2
+	}
 	if f.next >= len(f.c.args) {
 		return 0, 0, sqlerr.New(sqlerr.InvalidParameter, "too few arguments for format()")
 	}
@@ -95,7 +103,7 @@ func (f *formatter) width(s string) (n, used int, err error) {
 	if err != nil {
 		n = 0
 	}
-	return n, 1, nil
+	return n, used, nil
 }
 
 func (f *formatter) argument(s string, at int) (string, error) {

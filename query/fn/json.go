@@ -195,8 +195,14 @@ func appendAsJSON(dst []byte, ctx *Context, v *column.Vector, i int) []byte {
 			return jsonb.AppendString(dst, string(text))
 		}
 		return append(dst, text...)
+	case schema.TypeDate:
+		return jsonb.AppendString(dst, string(FormatText(nil, nil, v, i)))
 	case schema.TypeTimestamp, schema.TypeTimestampTZ:
-		return appendJSONTime(dst, FormatText(nil, ctx, v, i))
+		var iso Context // JSON ignores DateStyle
+		if ctx != nil {
+			iso.Zone = ctx.Zone
+		}
+		return appendJSONTime(dst, FormatText(nil, &iso, v, i))
 	}
 	return jsonb.AppendString(dst, string(FormatText(nil, ctx, v, i)))
 }
@@ -215,9 +221,12 @@ func appendListAsJSON(dst []byte, ctx *Context, v *column.Vector, i int) []byte 
 
 // appendJSONTime writes a timestamp with T and a zone of hours and minutes.
 func appendJSONTime(dst, text []byte) []byte {
-	s := strings.Replace(string(text), " ", "T", 1)
+	s, bc := strings.CutSuffix(strings.Replace(string(text), " ", "T", 1), " BC")
 	if n := len(s); n > 3 && (s[n-3] == '+' || s[n-3] == '-') && strings.Contains(s, ":") {
 		s += ":00"
+	}
+	if bc {
+		s += " BC"
 	}
 	return jsonb.AppendString(dst, s)
 }

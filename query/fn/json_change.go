@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/jsonb"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -41,13 +42,14 @@ func registerJSONChange(r *registry) {
 				return nil, badJSON("jsonb")
 			}
 			p := pathEdit{path: c.listTexts(1, i), now: now, mode: mode, create: true}
-			if len(c.args) > 3 {
+			switch {
+			case len(c.args) <= 3:
+			case mode == pathInsert:
+				p.after = c.bool(3, i)
+			default:
 				p.create = c.bool(3, i)
 			}
-			if mode == pathInsert && len(c.args) > 3 {
-				p.after = c.bool(3, i)
-			}
-			return p.apply, nil
+			return p.apply, checkPath(c.list(1, i))
 		}
 	}
 	for _, tail := range []string{"", ",bool"} {
@@ -56,7 +58,7 @@ func registerJSONChange(r *registry) {
 	}
 	for _, name := range []string{"#-", "jsonb_delete_path"} {
 		edit(name+"(jsonb,text[]) jsonb", func(c *call, i int) (jsonEdit, error) {
-			return (&pathEdit{path: c.listTexts(1, i), mode: pathDelete}).apply, nil
+			return (&pathEdit{path: c.listTexts(1, i), mode: pathDelete}).apply, checkPath(c.list(1, i))
 		})
 	}
 	for _, name := range []string{"-", "jsonb_delete"} {
@@ -70,7 +72,9 @@ func registerJSONChange(r *registry) {
 			return func(a any) (any, error) { return concatJSON(a, b), nil }, err
 		})
 		// Columns of streams that were declared as jsonb are json. PostgreSQL joins json and a literal as texts.
-		r.also(f, schema.JSON, schema.JSON)
+		if name == "||" {
+			r.also(f, schema.JSON, schema.JSON)
+		}
 	}
 	edit("jsonb_strip_nulls(jsonb) jsonb", func(*call, int) (jsonEdit, error) {
 		return func(v any) (any, error) { return stripNulls(v), nil }, nil
@@ -97,7 +101,19 @@ func registerJSONChange(r *registry) {
 			return c.putBool(jsonHasOf(c.bytes(0, i), c.listTexts(1, i), op.all))
 		})
 	}
+	r.row("jsonb_contains(jsonb,jsonb) bool", func(c *call, i int) error { return containsRow(c, c.bytes(0, i), c.bytes(1, i)) })
+	r.row("jsonb_contained(jsonb,jsonb) bool", func(c *call, i int) error { return containsRow(c, c.bytes(1, i), c.bytes(0, i)) })
 	registerJSONObject(r)
+}
+
+// checkPath rejects a path with a NULL element.
+func checkPath(path *column.Vector) error {
+	for k := range path.N {
+		if path.IsNull(k) {
+			return sqlerr.New("22004", "path element at position %d is null", k+1)
+		}
+	}
+	return nil
 }
 
 type pathMode uint8
@@ -117,8 +133,12 @@ type pathEdit struct {
 }
 
 func (p *pathEdit) apply(v any) (any, error) {
-	switch v.(type) {
-	case jsonb.Object, []any:
+	switch v := v.(type) {
+	case jsonb.Object:
+	case []any:
+		if len(v) == 0 && p.mode == pathDelete {
+			return v, nil
+		}
 	default:
 		what := "set"
 		if p.mode == pathDelete {

@@ -4,7 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strconv"
+	"strings"
 
 	"github.com/theory/sqljson/path"
 	"github.com/theory/sqljson/path/exec"
@@ -35,7 +37,7 @@ func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
 	if err := c.work(treeBytes(c.bytes(0, i))); err != nil {
 		return nil, err
 	}
-	p, err := memoize(c, func() (*path.Path, error) { return path.Parse(c.str(1, i)) }, 1)
+	p, err := memoize(c, func() (*path.Path, error) { return path.Parse(withFloatDivision(c.str(1, i))) }, 1)
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "%w", err)
 	}
@@ -116,8 +118,53 @@ func fromPlainJSON(v any) any {
 	return v
 }
 
+var pathStringOrDivision = regexp.MustCompile(`"(?:[^"\\]|\\.)*"| / `)
+
+// withFloatDivision rewrites a / b to a * 1.0 / b in the canonical form of a path, because the
+// library would truncate the quotient of two integers.
+func withFloatDivision(canonical string) string {
+	if !strings.Contains(canonical, " / ") {
+		return canonical
+	}
+	return pathStringOrDivision.ReplaceAllStringFunc(canonical, func(match string) string {
+		if match == " / " {
+			return " * 1.0 / "
+		}
+		return match
+	})
+}
+
+// pathErrorCodes maps parts of the library's messages to SQLSTATEs. The first match applies.
+var pathErrorCodes = []struct{ part, code string }{
+	{"is not yet supported", sqlerr.FeatureNotSupported},
+	{"without time zone usage", sqlerr.FeatureNotSupported},
+	{"could not find jsonpath variable", sqlerr.UndefinedObject},
+	{"does not contain key", "2203A"},
+	{"format is not recognized", "22031"},
+	{".datetime()", "22031"},
+	{"division by zero", "22012"},
+	{"array subscript", "22033"},
+	{"wildcard member accessor", "2203C"},
+	{".keyvalue()", "2203C"},
+	{"member accessor", "2203A"},
+	{"can only be applied to an array", "22039"},
+	{"operand of unary", "2203B"},
+	{"single", "22038"},
+	{"item method", "22036"},
+}
+
+var shortZoneOffset = regexp.MustCompile(`format is not recognized: ".*:\d\d(\.\d+)? ?[+-]\d(:\d\d)?"$`)
+
 // pathError gives an error of an evaluation its SQLSTATE.
 func pathError(err error) error {
+	if shortZoneOffset.MatchString(err.Error()) {
+		return sqlerr.Unsupported("a zone offset with a one-digit hour in the jsonpath method .datetime()")
+	}
+	for _, e := range pathErrorCodes {
+		if strings.Contains(err.Error(), e.part) {
+			return sqlerr.New(e.code, "%w", err)
+		}
+	}
 	return sqlerr.New("22033", "%w", err)
 }
 

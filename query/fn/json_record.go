@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"bytes"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -25,7 +26,7 @@ func RecordSet(name string, args []schema.Type, cols []SetCol) *Func {
 	if t == "" || len(args) != 1 {
 		return nil
 	}
-	return &Func{Name: name, Args: []schema.Type{mustType(t)}, Ret: RecordType, Set: true, SetCols: cols, Volatility: Stable,
+	return &Func{Name: name, Args: []schema.Type{mustType(t)}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: Stable,
 		EvalSet: func(ctx *Context, args []column.Value) (*column.Batch, error) {
 			b := emptyRows(cols)
 			if args[0].Null {
@@ -38,7 +39,7 @@ func RecordSet(name string, args []schema.Type, cols []SetCol) *Func {
 // Populated returns json_populate_record and its like for rows of some columns. Its arguments are the document and
 // the fields of the row that gives what a document lacks.
 func Populated(name string, doc schema.Type, cols []SetCol) *Func {
-	f := &Func{Name: name, Args: []schema.Type{doc}, Ret: RecordType, Set: true, SetCols: cols, Volatility: Stable, NullCall: true}
+	f := &Func{Name: name, Args: []schema.Type{doc}, Ret: setType(cols), Set: true, SetCols: cols, Volatility: Stable, NullCall: true}
 	for _, c := range cols {
 		f.Args = append(f.Args, c.Type)
 	}
@@ -54,6 +55,14 @@ func Populated(name string, doc schema.Type, cols []SetCol) *Func {
 		return b, recordRows(ctx, b, cols, args[1:], doc, name, many)
 	}
 	return f
+}
+
+// setType is the result type of a set-returning function with these columns.
+func setType(cols []SetCol) schema.Type {
+	if len(cols) == 1 {
+		return cols[0].Type
+	}
+	return RecordType
 }
 
 func emptyRows(cols []SetCol) *column.Batch {
@@ -103,6 +112,9 @@ func jsonAs(ctx *Context, b []byte, t schema.Type) (column.Value, error) {
 	}
 	switch {
 	case t.List && jsonKind(b) == "array":
+		if t.Elem().ID != schema.TypeJSON && t.Elem().ID != schema.TypeJSONB && bytes.HasPrefix(bytes.TrimSpace(b[1:]), []byte("[")) {
+			return column.Value{}, sqlerr.Unsupported("converting nested JSON arrays to a multidimensional array")
+		}
 		list := column.New(t.Elem(), 0)
 		var failed error
 		eachItem(b, func(item []byte) bool {

@@ -43,7 +43,7 @@ func registerMath(r *registry) {
 	checked := map[string]func(float64) (float64, error){
 		"sqrt": func(x float64) (float64, error) { return math.Sqrt(x), errIf(x < 0, errSqrt) },
 		"exp":  func(x float64) (float64, error) { return checkFloat(math.Exp(x), x, x, math.IsInf(x, -1)) },
-		"ln":   logFunc(math.Log), "log": logFunc(math.Log10), "log10": logFunc(math.Log10),
+		"ln":   logFunc(math.Log), "log": logFunc(log10), "log10": logFunc(log10),
 		"sin": trig(math.Sin), "cos": trig(math.Cos), "tan": trig(math.Tan),
 		"cot":   func(x float64) (float64, error) { return 1 / math.Tan(x), errIf(math.IsInf(x, 0), errDomain) },
 		"asin":  func(x float64) (float64, error) { return math.Asin(x), errIf(x < -1 || x > 1, errDomain) },
@@ -135,6 +135,8 @@ func widthBucket(c *call, i int) error {
 		return sqlerr.New("2201G", "count must be greater than zero")
 	case math.IsNaN(x) || math.IsNaN(lo) || math.IsNaN(hi):
 		return sqlerr.New("2201G", "operand, lower bound, and upper bound cannot be NaN")
+	case math.IsInf(lo, 0) || math.IsInf(hi, 0):
+		return sqlerr.New("2201G", "lower and upper bounds must be finite")
 	case lo == hi:
 		return sqlerr.New("2201G", "lower bound cannot equal upper bound")
 	}
@@ -226,4 +228,13 @@ func gcd(x, y uint64) uint64 {
 		x, y = y, x%y
 	}
 	return x
+}
+
+// log10 is exact for powers of ten. math.Log10 is not, so floor(log(1e15)) would be 14.
+func log10(x float64) float64 {
+	y := math.Log10(x)
+	if n := math.Round(y); math.Abs(y-n) < 1e-12 && math.Pow10(int(n)) == x {
+		return n
+	}
+	return y
 }

@@ -115,10 +115,10 @@ func lnWeight(n column.Numeric) int {
 }
 
 func checkLog(n column.Numeric) error {
-	switch n.Coef.Sign() {
-	case 0:
+	switch sign := n.Sign(); {
+	case sign == 0:
 		return errLogZero
-	case -1:
+	case sign < 0:
 		return errLogNegative
 	}
 	return nil
@@ -138,11 +138,14 @@ func log10Numeric(n column.Numeric) (column.Numeric, error) {
 }
 
 func logNumeric(base, n column.Numeric) (column.Numeric, error) {
-	if base.IsSpecial() || n.IsSpecial() {
+	if base.IsNaN() || n.IsNaN() {
 		return column.Numeric{}, nil
 	}
 	if err := firstErr(checkLog(base), func() error { return checkLog(n) }); err != nil {
 		return n, err
+	}
+	if base.IsSpecial() || n.IsSpecial() {
+		return column.Special(n.Sign() / base.Sign()), nil
 	}
 	wb, wn := lnWeight(base), lnWeight(n)
 	scale := resultScale(minDigits-(wn-wb), base, n)

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -38,14 +39,17 @@ func findUnit(w string) (unit, bool) {
 	return u, ok
 }
 
+// codeIntervalOverflow is the SQLSTATE interval_field_overflow.
+const codeIntervalOverflow = "22015"
+
 // intervalParser adds up the fields of an interval literal.
 type intervalParser struct {
-	text   string
-	months float64
-	days   float64
-	micros float64
-	exact  int64 // microseconds of whole clock fields
-	seen   bool
+	text string
+	// years is separate from months because PostgreSQL limits each to 32 bits.
+	years, months, days, micros int64
+	overflow                    bool
+	// units are those that the literal has given so far. None may occur twice.
+	units []unit
 	// standard tells that a leading sign is that of all fields.
 	standard bool
 }
@@ -64,7 +68,7 @@ func parseInterval(s string, style IntervalStyle) (column.Interval, error) {
 	} else {
 		err = p.words(low)
 	}
-	if err == nil && !p.seen {
+	if err == nil && len(p.units) == 0 {
 		err = p.bad()
 	}
 	if err != nil {
@@ -79,48 +83,106 @@ func (p *intervalParser) bad() error {
 
 // result checks the bounds of the three parts.
 func (p *intervalParser) result() (column.Interval, error) {
-	us := p.micros + float64(p.exact)
-	if math.Abs(p.months) > math.MaxInt32 || math.Abs(p.days) > math.MaxInt32 || math.Abs(us) > 9.2e18 {
-		return column.Interval{}, sqlerr.New(sqlerr.DatetimeOverflow, "interval field value out of range: %q", p.text)
+	if p.overflow || slices.ContainsFunc([]int64{p.years, p.months, p.days}, func(n int64) bool { return n != int64(int32(n)) }) {
+		return column.Interval{}, sqlerr.New(codeIntervalOverflow, "interval field value out of range: %q", p.text)
 	}
-	return column.Interval{
-		Months: int32(p.months), Days: int32(p.days), Micros: int64(math.Round(p.micros)) + p.exact,
-	}, nil
+	iv := wideInterval{12*p.years + p.months, p.days, p.micros}
+	return iv.narrow()
 }
 
-// add folds n units in; fractions of months spill into days of 30 a month,
-// fractions of days into microseconds.
-func (p *intervalParser) add(n float64, u unit) {
-	p.seen = true
+// accumulate adds n × scale to a field.
+func (p *intervalParser) accumulate(field *int64, n, scale int64) {
+	product := n * scale
+	p.overflow = p.overflow || product/scale != n || opAdd.overflows(*field, product)
+	*field += product
+}
+
+// claim records the units of a field, and rejects one that was given before.
+func (p *intervalParser) claim(units ...unit) error {
+	if slices.ContainsFunc(units, func(u unit) bool { return slices.Contains(p.units, u) }) {
+		return p.bad()
+	}
+	p.units = append(p.units, units...)
+	return nil
+}
+
+// add adds a decimal number of units. A fraction of a year is rounded to months. A fraction of a
+// month spills into days, at 30 days a month, and a fraction of a day into microseconds.
+func (p *intervalParser) add(number string, u unit) error {
+	wholeText, fracText, _ := strings.Cut(number, ".")
+	if strings.TrimLeft(wholeText, "+-") == "" {
+		wholeText += "0"
+	}
+	whole, err := strconv.ParseInt(wholeText, 10, 64)
+	p.overflow = p.overflow || err != nil
+	frac, err := strconv.ParseFloat("0."+fracText, 64)
+	if err != nil {
+		return p.bad()
+	}
+	if number[0] == '-' {
+		frac = -frac
+	}
 	switch {
+	case u.months >= 12:
+		p.accumulate(&p.years, whole, u.months/12)
+		p.accumulate(&p.months, int64(math.RoundToEven(frac*float64(u.months))), 1)
 	case u.months > 0:
-		whole, frac := math.Modf(n * float64(u.months))
-		if u.months > 1 {
-			// Years and longer units carry only whole months, rounded.
-			whole = math.Round(n * float64(u.months))
-			frac = 0
-		}
-		p.months += whole
-		if frac != 0 {
-			p.add(cleanFraction(frac*30), unit{days: 1})
-		}
+		p.accumulate(&p.months, whole, u.months)
+		p.addDays(frac * float64(30*u.months))
 	case u.days > 0:
-		whole, frac := math.Modf(n * float64(u.days))
-		p.days += whole
-		p.micros += frac * float64(usDay)
+		p.accumulate(&p.days, whole, u.days)
+		p.addDays(frac * float64(u.days))
 	default:
-		whole, frac := math.Modf(n)
-		p.exact += int64(whole) * u.micros
-		p.micros += frac * float64(u.micros)
+		p.accumulate(&p.micros, whole, u.micros)
+		p.addMicros(frac * float64(u.micros))
 	}
+	if u.micros == usSecond && frac != 0 {
+		return p.claim(secondUnits...)
+	}
+	return p.claim(u)
 }
 
-// cleanFraction removes the noise of a decimal fraction times 30.
-func cleanFraction(f float64) float64 { return math.Round(f*1e9) / 1e9 }
+// secondUnits are the units that seconds with a fraction cover.
+var secondUnits = []unit{{micros: usSecond}, {micros: 1000}, {micros: 1}}
+
+func (p *intervalParser) addDays(days float64) {
+	whole, frac := math.Modf(days)
+	p.accumulate(&p.days, int64(whole), 1)
+	p.addMicros(frac * float64(usDay))
+}
+
+// addMicros rounds a half toward zero, as PostgreSQL does.
+func (p *intervalParser) addMicros(us float64) {
+	p.accumulate(&p.micros, int64(math.Copysign(math.Ceil(math.Abs(us)-0.5), us)), 1)
+}
+
+// intervalFields splits a literal into fields. A sign may stand apart from its number, and a number
+// may directly follow the unit of the previous one, as in '1h30m'.
+func intervalFields(s string) []string {
+	var fields []string
+	sign := ""
+	for w := range strings.FieldsFuncSeq(s, func(r rune) bool { return r == '@' || r == ',' || unicode.IsSpace(r) }) {
+		if sign == "" && (w == "-" || w == "+") {
+			sign = w
+			continue
+		}
+		w, sign = sign+w, ""
+		for i := 1; i < len(w); i++ {
+			if isAlpha(w[i-1]) && isDigit(w[i]) {
+				fields, w, i = append(fields, w[:i]), w[i:], 0
+			}
+		}
+		fields = append(fields, w)
+	}
+	if sign != "" {
+		fields = append(fields, sign)
+	}
+	return fields
+}
 
 // words reads "1 year 2 mons 3 days 04:05:06 ago" and its like.
 func (p *intervalParser) words(s string) error {
-	fields := strings.Fields(strings.TrimPrefix(s, "@"))
+	fields := intervalFields(s)
 	ago := false
 	if n := len(fields); n > 0 && fields[n-1] == "ago" {
 		ago, fields = true, fields[:n-1]
@@ -146,7 +208,8 @@ func (p *intervalParser) words(s string) error {
 		}
 	}
 	if ago {
-		p.months, p.days, p.micros, p.exact = -p.months, -p.days, -p.micros, -p.exact
+		p.overflow = p.overflow || p.micros == math.MinInt64
+		p.years, p.months, p.days, p.micros = -p.years, -p.months, -p.days, -p.micros
 	}
 	return nil
 }
@@ -169,12 +232,7 @@ func (p *intervalParser) field(w, next string) (usedNext bool, err error) {
 		return false, p.number(num, name)
 	}
 	if u, ok := findUnit(next); ok {
-		n, err := strconv.ParseFloat(num, 64)
-		if err != nil {
-			return false, p.bad()
-		}
-		p.add(n, u)
-		return true, nil
+		return true, p.add(num, u)
 	}
 	if strings.Contains(next, ":") {
 		return false, p.number(num, "day")
@@ -187,12 +245,10 @@ func (p *intervalParser) field(w, next string) (usedNext bool, err error) {
 
 func (p *intervalParser) number(num, name string) error {
 	u, ok := findUnit(name)
-	n, err := strconv.ParseFloat(num, 64)
-	if !ok || err != nil {
+	if !ok {
 		return p.bad()
 	}
-	p.add(n, u)
-	return nil
+	return p.add(num, u)
 }
 
 // yearMonth reads SQL's 1-2.
@@ -205,9 +261,9 @@ func (p *intervalParser) yearMonth(y, m string) error {
 	if strings.HasPrefix(y, "-") {
 		mn = -mn
 	}
-	p.months += float64(yn*12 + mn)
-	p.seen = true
-	return nil
+	p.accumulate(&p.months, int64(yn), 12)
+	p.accumulate(&p.months, int64(mn), 1)
+	return p.claim(unit{months: 1})
 }
 
 // splitNumber splits a signed decimal number from what follows it.
@@ -243,20 +299,21 @@ func (p *intervalParser) clock(w string) error {
 		scale = usMinute
 	}
 	parts[len(parts)-1] = secs
-	total := us
+	sign := int64(1)
+	if neg {
+		sign = -1
+	}
 	for i, s := range parts {
-		if !digits(s) || len(s) > 9 || i > 0 && num(s) > 59 {
+		if !digits(s) {
 			return p.bad()
 		}
-		total += int64(num(s)) * scale
+		n, err := strconv.ParseInt(s, 10, 64)
+		p.overflow = p.overflow || err != nil || scale == usMinute && n > 59 || i > 0 && n > 60
+		p.accumulate(&p.micros, sign*n, scale)
 		scale /= 60
 	}
-	if neg {
-		total = -total
-	}
-	p.exact += total
-	p.seen = true
-	return nil
+	p.accumulate(&p.micros, sign*us, 1)
+	return p.claim(append([]unit{{micros: usHour}, {micros: usMinute}}, secondUnits...)...)
 }
 
 // iso reads what follows the P of ISO 8601: 1Y2M3W4DT5H6M7.8S.
@@ -269,9 +326,13 @@ func (p *intervalParser) iso(s string) error {
 			continue
 		}
 		num, rest := splitNumber(s)
-		if num == "" || rest == "" || names[rest[0]] == "" {
+		if num != "" && (rest == "" || strings.IndexByte("-:te", rest[0]) >= 0) {
+			return sqlerr.Unsupported("an ISO 8601 interval in the alternative format or with an exponent")
+		}
+		if num == "" || names[rest[0]] == "" {
 			return p.bad()
 		}
+		p.units = p.units[:0] // ISO 8601 input may repeat a unit
 		if err := p.number(num, names[rest[0]]); err != nil {
 			return err
 		}

@@ -22,6 +22,11 @@ func parseList(ctx *Context, s string, t schema.Type) (column.Value, error) {
 	}
 	p := listParser{s: s}
 	p.skipBounds()
+	for _, bound := range strings.Split(s[:p.pos], "[")[1:] {
+		if lower, _, ok := strings.Cut(bound, ":"); ok && strings.TrimSpace(lower) != "1" {
+			return column.Value{}, sqlerr.Unsupported("an array with a lower bound other than 1")
+		}
+	}
 	p.space()
 	list, err := p.list(ctx, t)
 	if err == nil {

@@ -89,10 +89,13 @@ func NamedType(name string) (oid uint32, ok bool) {
 	if t, ok := ParseTypeName(name); ok {
 		return t.OID(), true
 	}
-	name = strings.Join(strings.Fields(strings.ToLower(name)), " ")
-	name = strings.Trim(strings.TrimPrefix(name, "pg_catalog."), `"`)
-	name, list := strings.CutSuffix(name, "[]")
-	t := pgTypeNames()[name]
+	// What remains is a name in pg_type, whose parts may be quoted.
+	name, list := strings.CutSuffix(strings.TrimSpace(name), "[]")
+	parts, ok := SplitName(name)
+	if !ok || len(parts) > 2 || len(parts) == 2 && parts[0] != "pg_catalog" {
+		return 0, false
+	}
+	t := pgTypeNames()[parts[len(parts)-1]]
 	switch {
 	case t == nil:
 		return 0, false

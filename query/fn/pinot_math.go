@@ -20,7 +20,7 @@ func registerPinotMath(r *registry) {
 	registerPinotOperators(r)
 	registerPinotBits(r)
 	for name, f := range map[string]func(float64) float64{
-		"exp": math.Exp, "log2": math.Log2, "log10": math.Log10, "sqrt": math.Sqrt, "log1p": math.Log1p, "exp2": math.Exp2,
+		"exp": math.Exp, "log2": math.Log2, "log10": log10, "sqrt": math.Sqrt, "log1p": math.Log1p, "exp2": math.Exp2,
 		"asin": math.Asin, "acos": math.Acos, "sin": math.Sin, "cos": math.Cos, "tan": math.Tan,
 		"exp10":        func(x float64) float64 { return math.Pow(10, x) },
 		"sigmoid":      func(x float64) float64 { return 1 / (1 + math.Exp(-x)) },
@@ -85,7 +85,9 @@ func registerPinotOperators(r *registry) {
 		}
 		return nil
 	})
-	r.inPinot("/", r.exactly("/", schema.Numeric, schema.Numeric))
+	for _, t := range []schema.Type{schema.Numeric, schema.Int32, schema.Int64} {
+		r.inPinot("/", r.exactly("/", t, t))
+	}
 	r.pinotRow("divide(float8,float8,float8) float8", func(c *call, i int) error {
 		if c.f64(1, i) == 0 {
 			return c.putF64(c.f64(2, i))

@@ -77,7 +77,7 @@ var std = sync.OnceValue(func() *registry {
 	r := &registry{base: map[string][]overload{}, pinot: map[string][]overload{}}
 	for _, family := range []func(*registry){
 		registerCompare, registerArith, registerNumericMath, registerMath, registerText,
-		registerTextMore, registerLike, registerRegexp, registerFormat, registerCastFuncs,
+		registerTextMore, registerHashText, registerLike, registerRegexp, registerFormat, registerCastFuncs,
 		registerDateTime, registerTimeBucket, registerDateArith, registerDateMake, registerToChar, registerConditional,
 		registerArray, registerJSON, registerJSONChange, registerJSONPath, registerJSONMatch, registerJSONOrder, registerTextMatch, registerVectors, registerGeo, registerSets, registerRecord, registerRecordText, registerNetwork, registerBitStrings, registerMoney, registerEncoding, registerBytea, registerDivisors, registerUnicode, registerTimePrecision, registerRecordCompare, registerRowID, registerAdministration, registerSession, registerHistory, registerCatalogInfo, registerPinot,
 	} {
@@ -107,6 +107,11 @@ func (r *registry) shared(name string) []overload {
 
 // Exists reports whether a dialect has a function or operator of that name.
 func Exists(name string, d Dialect) bool { return std().lookup(strings.ToLower(name), d) != nil }
+
+// ReturnsSet reports whether the function of that name, in lower case, returns a set.
+func ReturnsSet(name string) bool {
+	return slices.ContainsFunc(std().base[name], func(o overload) bool { return o.fn.Set })
+}
 
 // Names returns the names of all functions and operators, sorted.
 func Names() []string {

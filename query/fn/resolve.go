@@ -409,6 +409,11 @@ func signature(name string, args []schema.Type) string {
 }
 
 func undefined(name string, args []schema.Type, d Dialect) error {
+	if d == Postgres {
+		if err := UnsupportedOverload(name, args); err != nil {
+			return err
+		}
+	}
 	sig := signature(name, args)
 	if isOperator(name) && len(args) == 2 {
 		sig = "operator does not exist: " + plain(args[0]).String() + " " + name + " " + plain(args[1]).String()
@@ -417,8 +422,8 @@ func undefined(name string, args []schema.Type, d Dialect) error {
 	}
 	e := sqlerr.New(sqlerr.UndefinedFunction, "%s does not exist", sig)
 	if std().lookup(name, d) == nil {
-		if unsupportedNames()[name] {
-			return sqlerr.Unsupported("the function " + name)
+		if err := UnsupportedName(name); err != nil {
+			return err
 		}
 		if std().lookup(name, Pinot) != nil {
 			return e.WithHint("It is a function of Pinot: SET dialect = pinot makes it known here.")

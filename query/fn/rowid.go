@@ -80,8 +80,9 @@ func registerRowID(r *registry) {
 
 // parseTID reads (block,offset).
 func parseTID(s string, t schema.Type) (int64, error) {
-	inner, open := strings.CutPrefix(strings.TrimSpace(s), "(")
-	inner, closed := strings.CutSuffix(inner, ")")
+	// As in PostgreSQL, whatever surrounds the parentheses is ignored. DuckDB sends quotes there.
+	_, inner, open := strings.Cut(s, "(")
+	inner, _, closed := strings.Cut(inner, ")")
 	block, offset, two := strings.Cut(inner, ",")
 	b, err := strconv.ParseUint(strings.TrimSpace(block), 10, 32)
 	o, err2 := strconv.ParseUint(strings.TrimSpace(offset), 10, 16)

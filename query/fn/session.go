@@ -43,7 +43,7 @@ func registerSession(r *registry) {
 	r.row("current_schema() name session", func(c *call, i int) error {
 		return c.withSession(func(s Session) error {
 			for _, name := range s.SearchPath() {
-				if name != "pg_catalog" && name != `"$user"` {
+				if _, exists := s.LookupRegnamespace(QuoteIdent(name)); exists {
 					return c.putStr(name)
 				}
 			}

@@ -35,13 +35,14 @@ func registerSets(r *registry) {
 	r.set("_pg_expandarray(text[]) setof (x text, n int4)", expandArray)
 	r.set("pg_get_keywords() setof (word text, catcode char, barelabel bool, catdesc text, baredesc text)", keywordSet)
 	r.set("string_to_table(text,text) setof (string_to_table text)", stringToTable)
+	r.set("string_to_table(text,text,text) setof (string_to_table text)", stringToTable)
 }
 
 func oneColumn(v *column.Vector) *column.Batch {
 	return &column.Batch{N: v.N, Cols: []*column.Vector{v}}
 }
 
-var errSeriesEndless = sqlerr.New(sqlerr.InvalidParameter, "the times of a series need a finite end")
+var errSeriesEndless = sqlerr.Unsupported("a series of timestamps without a finite end")
 
 var errStepZero = sqlerr.New(sqlerr.InvalidParameter, "step size cannot equal zero")
 
@@ -253,7 +254,10 @@ func stringToTable(ctx *Context, args []column.Value) (*column.Batch, error) {
 		return oneColumn(out), nil
 	}
 	in := &column.Vector{}
-	c := call{ctx: ctx, args: []*column.Vector{column.NewConst(args[0], 1), column.NewConst(args[1], 1)}, out: in}
+	c := call{ctx: ctx, out: in}
+	for _, a := range args {
+		c.args = append(c.args, column.NewConst(a, 1))
+	}
 	defer c.rest()
 	in.Reset(schema.Text.AsList())
 	if err := stringToArray(&c, 0); err != nil {

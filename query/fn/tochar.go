@@ -305,16 +305,25 @@ func (p *timeParts) name(t tplToken) string {
 	case "DY":
 		s, width = dayNames[weekday(p.day)][:3], 3
 	default:
-		if p.m < 1 {
+		m := p.m
+		switch { // an interval can have no months, or a negative number of them
+		case m > 0:
+		case t.field != "RM" || m == 0 && p.y == 0:
 			return ""
+		case m < 0:
+			m += 13
+		case p.y > 0:
+			m = 12
+		default:
+			m = 1
 		}
 		switch t.field {
 		case "MONTH":
-			s = monthNames[p.m-1]
+			s = monthNames[m-1]
 		case "MON":
-			s, width = monthNames[p.m-1][:3], 3
+			s, width = monthNames[m-1][:3], 3
 		case "RM":
-			s, width = strings.ToLower(romanMonths[p.m-1]), 4
+			s, width = strings.ToLower(romanMonths[m-1]), 4
 			if t.written[0] < 'a' {
 				s = strings.ToUpper(s)
 			}

@@ -63,6 +63,10 @@ func parseNumFormat(s string) (*numFormat, error) {
 	f := &numFormat{zeroFrom: -1}
 	afterV := false
 	for s != "" {
+		if rest, ok := strings.CutPrefix(s, `\"`); ok {
+			f.tokens, s = append(f.tokens, `"`), rest
+			continue
+		}
 		if s[0] == '"' {
 			text, rest := quotedText(s[1:])
 			f.tokens = append(f.tokens, text)
@@ -161,17 +165,23 @@ func roundedText(c *call, i int, f *numFormat) (text string, neg bool, err error
 	if v.Kind() == schema.KindFloat32 || v.Kind() == schema.KindFloat64 {
 		x := floatAt(v, at(v, i))
 		if math.IsNaN(x) || math.IsInf(x, 0) {
-			return strings.Repeat("#", f.ints), false, nil
+			return specialText(x, f)
 		}
 		x *= math.Pow10(f.shift)
 		if f.sci {
 			return strconv.FormatFloat(math.Abs(x), 'e', f.fracs, 64), x < 0, nil
 		}
-		return strconv.FormatFloat(math.Abs(x), 'f', f.fracs, 64), x < 0, nil
+		// Fraction digits beyond the precision of the type are left out.
+		significant := 15
+		if v.Kind() == schema.KindFloat32 {
+			significant = 6
+		}
+		fracs := min(f.fracs, max(significant-len(strconv.FormatFloat(math.Abs(x), 'f', 0, 64)), 0))
+		return strconv.FormatFloat(math.Abs(x), 'f', fracs, 64), x < 0, nil
 	}
 	n := c.num(0, i)
 	if n.IsSpecial() {
-		return strings.Repeat("#", f.ints), false, nil
+		return specialText(n.Float64(), f)
 	}
 	if neg = n.Coef.Sign() < 0; neg {
 		n = negNumeric(n)
@@ -181,6 +191,17 @@ func roundedText(c *call, i int, f *numFormat) (text string, neg bool, err error
 	}
 	n = kernel.MulNumeric(n, column.Numeric{Coef: column.Pow10(f.shift)})
 	return n.Rescale(f.fracs).String(), neg, nil
+}
+
+// specialText is roundedText for NaN and the infinities.
+func specialText(x float64, f *numFormat) (text string, neg bool, err error) {
+	switch {
+	case f.sci:
+		return strings.Repeat("#", f.ints) + "." + strings.Repeat("#", f.fracs+len("e+00")), false, nil
+	case math.IsNaN(x):
+		return "NaN", false, nil
+	}
+	return "Infinity", x < 0, nil
 }
 
 // print lays a rounded number out.
@@ -196,8 +217,12 @@ func (f *numFormat) print(text string, neg bool) string {
 		neg = false
 	}
 	whole = strings.TrimLeft(whole, "0")
-	if len(whole) > f.ints || f.ints == 0 || strings.HasPrefix(text, "#") {
-		whole, frac = strings.Repeat("#", f.ints), strings.Repeat("#", f.fracs)
+	if len(whole) > f.ints || f.ints == 0 {
+		hashes := len(frac)
+		if !isDigit(text[0]) {
+			hashes = f.fracs
+		}
+		whole, frac = strings.Repeat("#", f.ints), strings.Repeat("#", hashes)
 	}
 	if whole == "" && f.zeroFrom == f.ints && (f.fracs == 0 || f.fill && strings.Trim(frac, "0") == "") && f.ints > 0 {
 		whole = "0"
@@ -262,7 +287,7 @@ func (p *numPrinter) run() string {
 			}
 		case ".":
 			p.start()
-			if p.f.fracs > 0 {
+			if p.frac != "" || p.f.fracs > 0 && strings.HasPrefix(p.whole, "#") {
 				p.out.WriteByte('.')
 			}
 			inFrac = true

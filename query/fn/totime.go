@@ -1,7 +1,10 @@
 package fn
 
 import (
+	"math"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -33,6 +36,15 @@ type templateReader struct {
 	julian int64
 	zone   zoneOffset
 	negTZ  bool
+	// exact is FX: every character of the template consumes one character of the input.
+	exact bool
+	// skipped counts the blanks and separators that were consumed beyond those of the template.
+	skipped int
+	// shortYear is true if the year had at most two digits, so that CC can complete it.
+	shortYear   bool
+	weekOfMonth int
+	// step is the number of microseconds to which FF1 to FF6 round, and 0 without them.
+	step int64
 }
 
 // readTemplate is to_timestamp and to_date: the local time that s gives.
@@ -42,14 +54,32 @@ func readTemplate(s, template string) (int64, zoneOffset, error) {
 	if err != nil {
 		return 0, zoneOffset{}, err
 	}
+	r.exact = len(template) >= 2 && strings.EqualFold(template[:2], "FX")
+	r.skipBlanks()
 	for i, t := range tokens {
-		next := i+1 < len(tokens) && tokens[i+1].field != ""
+		next := i+1 < len(tokens) && t.th == "" && startsWithDigit(tokens[i+1])
 		if err := r.token(t, next); err != nil {
 			return 0, r.zone, err
 		}
 	}
 	ts, err := r.value()
 	return ts, r.zone, err
+}
+
+// startsWithDigit reports whether the input for a token begins with a digit.
+func startsWithDigit(t tplToken) bool {
+	if t.field == "" {
+		return t.written != "" && isDigit(t.written[0])
+	}
+	return tplWidths[t.field] > 0
+}
+
+func (r *templateReader) skipBlanks() {
+	if !r.exact {
+		rest := strings.TrimLeft(r.s, " \t\n\r")
+		r.skipped += len(r.s) - len(rest)
+		r.s = rest
+	}
 }
 
 func (r *templateReader) bad(t tplToken) error {
@@ -70,10 +100,16 @@ func (r *templateReader) token(t tplToken, glued bool) error {
 		r.literal(t.written)
 		return nil
 	}
-	r.s = strings.TrimLeft(r.s, " ")
-	if r.s == "" {
+	if r.skipBlanks(); r.s == "" {
 		return nil
 	}
+	err := r.field(t, glued)
+	r.skipped = 0
+	r.skipBlanks()
+	return err
+}
+
+func (r *templateReader) field(t tplToken, glued bool) error {
 	switch t.field {
 	case "MONTH", "MON":
 		return r.monthName(t)
@@ -96,22 +132,17 @@ func (r *templateReader) token(t tplToken, glued bool) error {
 	return r.number(t, glued)
 }
 
-// literal skips the template's text: a separator matches any separators.
+// literal skips the input for literal text of the template. A blank or separator matches any one
+// blank or separator, or nothing. Another character matches any one character.
 func (r *templateReader) literal(text string) {
+	isSeparator := func(c rune) bool { return c < utf8.RuneSelf && !isAlpha(byte(c)) && !isDigit(byte(c)) }
 	for _, c := range text {
-		if r.s == "" {
-			return
-		}
-		if c == ' ' {
-			r.s = strings.TrimLeft(r.s, " ")
-			continue
-		}
-		first := rune(r.s[0])
-		isSep := !isIdentByte(r.s[0], true) && (first < '0' || first > '9')
-		if first == c || isSep && strings.ContainsRune("-/.,:;'", c) {
-			r.s = r.s[1:]
-		} else if c == 'T' || c == 'Z' || isIdentByte(byte(c), true) {
-			r.s = r.s[1:]
+		first, size := utf8.DecodeRuneInString(r.s)
+		switch {
+		case r.exact, isSeparator(c) && isSeparator(first), !isSeparator(c) && r.skipped <= 0:
+			r.s = r.s[size:]
+		default:
+			r.skipped--
 		}
 	}
 }
@@ -175,11 +206,23 @@ func (r *templateReader) offset(t tplToken) error {
 		if r.negTZ {
 			n = -n
 		}
-		r.zone.secs += n * 60
+		r.zone = zoneOffset{true, r.zone.secs + n*60}
+		return err
+	}
+	if t.field == "TZH" {
+		// A separator of the template may have consumed the minus sign.
+		read := len(r.full) - len(r.s)
+		r.negTZ = r.s[0] == '-' || r.s[0] != '+' && r.skipped > 0 && r.full[read-1] == '-'
+		r.s = strings.TrimLeft(r.s, "+- ")
+		n, err := r.digits(t, 2)
+		if r.negTZ {
+			n = -n
+		}
+		r.zone = zoneOffset{true, n * 3600}
 		return err
 	}
 	end := 0
-	for end < len(r.s) && strings.IndexByte("+-:0123456789", r.s[end]) >= 0 && (end < 3 || t.field != "TZH") {
+	for end < len(r.s) && strings.IndexByte("+-:0123456789", r.s[end]) >= 0 {
 		end++
 	}
 	if end > 0 {
@@ -225,20 +268,37 @@ func (r *templateReader) number(t tplToken, glued bool) error {
 	if t.field == "Y,YYY" {
 		return r.commaYear(t)
 	}
-	width := tplWidths[t.field]
-	if !glued && (t.field == "YYYY" || t.field == "J") {
-		width = 9
+	r.s = strings.TrimLeft(r.s, " ")
+	width := len(r.s)
+	if glued && !t.fill {
+		if width = tplWidths[t.field]; len(r.s) < width {
+			return sqlerr.New(sqlerr.InvalidDatetime, "source string too short for %q formatting field", t.written)
+		}
 	}
-	before := len(r.s)
-	n, err := r.digits(t, width)
-	if err != nil {
-		return err
+	end := 0
+	if width > 0 && isSigned(r.s) {
+		end++
 	}
-	if t.th != "" && len(r.s) >= 2 {
-		r.s = r.s[2:]
+	end = span(r.s[:width], end, isDigit)
+	n, err := strconv.ParseInt(r.s[:end], 10, 64)
+	switch {
+	case n > math.MaxInt32 || n < math.MinInt32:
+		return sqlerr.New(sqlerr.DatetimeOverflow, "value for %q in source string is out of range", t.written)
+	case err != nil, glued && !t.fill && end < width:
+		return r.bad(t)
+	case n < 0 && t.field != "CC" && !strings.HasSuffix(t.field, "Y"):
+		return r.outOfRange()
 	}
-	r.store(t.field, n, before-len(r.s))
+	r.s = r.s[end:]
+	r.skipOrdinal(t)
+	r.store(t.field, n, end)
 	return nil
+}
+
+func (r *templateReader) skipOrdinal(t tplToken) {
+	if t.th != "" {
+		r.s = r.s[min(2, len(r.s)):]
+	}
 }
 
 func (r *templateReader) commaYear(t tplToken) error {
@@ -249,6 +309,7 @@ func (r *templateReader) commaYear(t tplToken) error {
 	r.s = r.s[1:]
 	n, err := r.digits(t, 3)
 	r.y, r.hasY = k*1000+n, true
+	r.skipOrdinal(t)
 	return err
 }
 
@@ -257,13 +318,15 @@ func (r *templateReader) store(field string, n int64, used int) {
 	case "YYYY", "IYYY":
 		r.y, r.hasY, r.iso = n, true, field[0] == 'I'
 	case "YYY", "YY", "Y", "IYY", "IY", "I":
-		r.y, r.hasY, r.iso = nearYear(n, used), true, field[0] == 'I'
+		r.y, r.hasY, r.iso, r.shortYear = nearYear(n, used), true, field[0] == 'I', len(field) <= 2
 	case "MM":
 		r.m = int(n)
 	case "DD":
 		r.d = int(n)
 	case "DDD", "IDDD":
-		r.doy = int(n)
+		r.doy, r.iso = int(n), field == "IDDD"
+	case "W":
+		r.weekOfMonth = int(n)
 	case "WW", "IW":
 		r.week, r.iso = int(n), r.iso || field == "IW"
 	case "D":
@@ -282,6 +345,12 @@ func (r *templateReader) store(field string, n int64, used int) {
 		for ; used < 6; used++ {
 			n *= 10
 		}
+		if field[0] == 'F' {
+			r.step = int64(powersOfTen['6'-field[2]])
+		}
+		if used > 6 {
+			n = usSecond // out of range
+		}
 		if field == "MS" {
 			r.ms = n
 		} else {
@@ -299,6 +368,8 @@ func (r *templateReader) store(field string, n int64, used int) {
 // nearYear completes a short year to the one nearest to 2020.
 func nearYear(n int64, used int) int64 {
 	switch {
+	case used > 3:
+		return n
 	case used <= 2 && n < 70:
 		return 2000 + n
 	case used <= 2:
@@ -327,7 +398,7 @@ func (r *templateReader) value() (int64, error) {
 	if r.pm == 2 {
 		r.h += 12
 	}
-	if r.h > 24 || r.mi > 59 || r.ss > 59 && !(r.ss == 60) {
+	if r.h > 23 || r.mi > 59 || r.ss > 59 || r.ms+r.us >= usSecond {
 		return 0, r.outOfRange()
 	}
 	day, err := r.dayValue()
@@ -335,6 +406,12 @@ func (r *templateReader) value() (int64, error) {
 		return 0, err
 	}
 	us := int64(r.h)*usHour + int64(r.mi)*usMinute + int64(r.ss)*usSecond + r.ms + r.us
+	if r.step > 0 {
+		us = (us + r.step/2) / r.step * r.step
+	}
+	if day < minDay || day > maxTSus/usDay {
+		return 0, errTSRange
+	}
 	return checkTS(day*usDay + us)
 }
 
@@ -342,22 +419,16 @@ func (r *templateReader) dayValue() (int64, error) {
 	if r.julian >= 0 {
 		return r.julian - 2440588, nil
 	}
-	y := r.y
-	if !r.hasY && r.cc > 0 {
-		y = int64(r.cc-1)*100 + 1
-	}
-	if r.bc {
-		y = 1 - y
-	} else if !r.hasY && r.cc == 0 {
-		y = 0 // PostgreSQL's year without one: 1 BC
-	}
+	y := r.year()
+	jan4 := dayNumber(y, 1, 4)
+	isoStart := jan4 - int64(weekday(jan4)+6)%7
 	switch {
 	case r.iso && r.week > 0:
-		jan4 := dayNumber(y, 1, 4)
-		monday := jan4 - int64(weekday(jan4)+6)%7
-		return monday + int64(r.week-1)*7 + int64(max(r.wd, 1)-1), nil
+		return isoStart + int64(r.week-1)*7 + int64(max(r.wd, 1)-1), nil
+	case r.iso && r.doy > 0:
+		return isoStart + int64(r.doy-1), nil
 	case r.doy > 0:
-		if r.doy > 366 {
+		if int64(r.doy) > dayNumber(y+1, 1, 1)-dayNumber(y, 1, 1) {
 			return 0, r.outOfRange()
 		}
 		return dayNumber(y, 1, 1) + int64(r.doy-1), nil
@@ -365,8 +436,33 @@ func (r *templateReader) dayValue() (int64, error) {
 		return dayNumber(y, 1, 1) + int64(r.week-1)*7, nil
 	}
 	m, d := max(r.m, 1), max(r.d, 1)
+	if r.d == 0 && r.weekOfMonth > 0 {
+		d = (r.weekOfMonth-1)*7 + 1
+	}
 	if m > 12 || d > daysIn(y, m) {
 		return 0, r.outOfRange()
 	}
 	return dayNumber(y, m, d), nil
+}
+
+// year returns the astronomical year, in which 0 is 1 BC. That is also the year of a template
+// without one.
+func (r *templateReader) year() int64 {
+	y, century := r.y, int64(max(r.cc, -r.cc))
+	bc := r.bc != (r.cc < 0)
+	switch {
+	case century != 0 && r.shortYear:
+		y = (century-1)*100 + (y+99)%100 + 1
+	case century != 0 && !r.hasY && bc:
+		y = century * 100
+	case century != 0 && !r.hasY:
+		y = (century-1)*100 + 1
+	}
+	if bc {
+		y = -y
+	}
+	if y < 0 {
+		y++
+	}
+	return y
 }

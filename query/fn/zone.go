@@ -1,6 +1,8 @@
 package fn
 
 import (
+	"encoding/binary"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,6 +28,32 @@ var abbreviations = map[string]int{
 	"AST": -14400, "ADT": -10800, "NST": -12600, "NDT": -9000, "BRT": -10800, "ART": -10800, "CLT": -10800,
 }
 
+// changingAbbreviations are the abbreviations whose offset depends on the date.
+var changingAbbreviations = map[string]func() (*time.Location, error){
+	"ART": func() (*time.Location, error) { return time.LoadLocation("America/Argentina/Buenos_Aires") },
+	"CLT": func() (*time.Location, error) { return time.LoadLocation("America/Santiago") },
+	"SGT": func() (*time.Location, error) { return time.LoadLocation("Asia/Singapore") },
+	"MSK": moscowStandardTime,
+}
+
+// moscowStandardTime is UTC+3, except from March 2011 to October 2014, when it was UTC+4. Unlike
+// Europe/Moscow it never has daylight saving time. The time package builds such a zone only from
+// the TZif format of RFC 8536.
+func moscowStandardTime() (*time.Location, error) {
+	const transitions, types, nameBytes, march2011, october2014 = 2, 2, 4, 1301180400, 1414274400
+	data := append([]byte("TZif"), make([]byte, 28)...)
+	for _, n := range []uint32{transitions, types, nameBytes, march2011, october2014} {
+		data = binary.BigEndian.AppendUint32(data, n)
+	}
+	data = append(data, 1, 0) // the type after each transition
+	for _, east := range []uint32{3 * 3600, 4 * 3600} {
+		data = append(binary.BigEndian.AppendUint32(data, east), 0, 0)
+	}
+	return time.LoadLocationFromTZData("MSK", append(data, "MSK\x00"...))
+}
+
+var posixDaylightZone = regexp.MustCompile(`^[a-z]{3,}[+-]?\d[\d:]*[a-z]{3,}`)
+
 // LoadZone returns the location of a time zone name: an IANA name in any
 // case, an abbreviation, or a POSIX-style offset such as '+05' (which counts
 // west of Greenwich).
@@ -41,6 +69,9 @@ func LoadZone(name string) (*time.Location, error) {
 		return l.(*time.Location), nil
 	}
 	l, ok := findZone(strings.TrimSpace(name))
+	if !ok && posixDaylightZone.MatchString(key) {
+		return nil, sqlerr.Unsupported("a POSIX time zone with daylight saving time").WithHint("Use a zone name such as America/Chicago.")
+	}
 	if !ok {
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "time zone %q not recognized", name)
 	}
@@ -58,6 +89,13 @@ func findZone(name string) (*time.Location, bool) {
 	if secs, ok := parseOffset(name); ok {
 		return time.FixedZone(name, -secs), true
 	}
+	if secs, ok := parseOffset("+" + name); ok && strings.Contains(name, ":") {
+		return time.FixedZone(name, -secs), true
+	}
+	if load := changingAbbreviations[strings.ToUpper(name)]; load != nil {
+		l, err := load()
+		return l, err == nil
+	}
 	if off, ok := abbreviations[strings.ToUpper(name)]; ok {
 		if off == 0 {
 			return time.UTC, true
@@ -73,8 +111,12 @@ func findZone(name string) (*time.Location, bool) {
 	return posixZone(name)
 }
 
-// posixZone reads a name with an offset that counts west of Greenwich: UTC+3.
+// posixZone reads a name with an offset that counts west of Greenwich: UTC+3 or <-03>+3.
 func posixZone(name string) (*time.Location, bool) {
+	if label, offset, ok := strings.Cut(name, ">"); ok && name[0] == '<' {
+		secs, ok := parseOffset(offset)
+		return time.FixedZone(label[1:], -secs), ok
+	}
 	end := span(name, 0, isAlpha)
 	if end < 3 || end == len(name) {
 		return nil, false
@@ -162,7 +204,12 @@ func fromLocal(loc *time.Location, local int64) int64 {
 	if !finite(local) || loc == time.UTC {
 		return local
 	}
-	return local - timetext.OffsetAtLocal(loc, floorDiv(local, usSecond))*usSecond
+	ts := local - timetext.OffsetAtLocal(loc, floorDiv(local, usSecond))*usSecond
+	if loc.String() == "MSK" {
+		// An abbreviation stands for its offset at that instant, even if the clocks skipped the time.
+		return local - offsetAt(loc, ts)*usSecond
+	}
+	return ts
 }
 
 // zoneCursor finds offsets of instants that follow each other: it keeps the

@@ -42,7 +42,8 @@ func (x *exprBinder) array(a *pg.A_ArrayExpr, t schema.Type) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Array{Elems: elems, Typ: et.AsList()}, nil
+	t, err = arrayOf(et, int(a.Location))
+	return &Array{Elems: elems, Typ: t}, err
 }
 
 // indirection is (record).field or array[i].
@@ -92,6 +93,15 @@ func (x *exprBinder) subscript(e Expr, s *pg.A_Indices, loc int) (Expr, error) {
 		key, err := x.expr(s.Uidx)
 		if err != nil {
 			return nil, err
+		}
+		// A string subscript that is an integer also selects an element of an array.
+		text, literal := literalText(key)
+		if _, err := strconv.Atoi(text); literal && err == nil || !literal && isText(key.Type()) {
+			path, err := x.coerce(key, schema.Text, false, loc)
+			if err != nil {
+				return nil, err
+			}
+			return x.call("#>", []Expr{e, &Array{Elems: []Expr{path}, Typ: schema.Text.AsList()}}, loc)
 		}
 		return x.call("->", []Expr{e, key}, loc)
 	}

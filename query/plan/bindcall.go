@@ -18,6 +18,9 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]Expr, error) {
 		return x.exprs(f.Args)
 	}
 	names, defaults := fn.Params(name)
+	if names == nil && fn.UnsupportedName(name) != nil {
+		return nil, sqlerr.Unsupported("calling " + name + " with named arguments").At(int(f.Location))
+	}
 	out := make([]Expr, len(names))
 	last := -1
 	for i, n := range f.Args {
@@ -74,6 +77,7 @@ func (x *exprBinder) variadic(name string, args []Expr, loc int) (Expr, error) {
 		}
 		args[i] = a
 	}
+	args[len(args)-1] = oneDimension(args[len(args)-1])
 	f := builtin(variadicPrefix+name, exprTypes(args), x.opt.Dialect)
 	if f == nil {
 		if args[len(args)-1].Type().Kind() != schema.KindList {
@@ -101,9 +105,7 @@ func (x *exprBinder) overlaps(args []Expr, loc int) (Expr, error) {
 
 // rowsFrom binds ROWS FROM (f(…), g(…)).
 func (x *exprBinder) rowsFrom(functions []*pg.Node) (*Call, string, error) {
-	var fns []*fn.Func
-	var types [][]schema.Type
-	var args []Expr
+	var calls []*Call
 	for _, n := range functions {
 		items := n.GetList().GetItems()
 		if len(items) > 1 && len(items[1].GetList().GetItems()) > 0 {
@@ -113,8 +115,19 @@ func (x *exprBinder) rowsFrom(functions []*pg.Node) (*Call, string, error) {
 		if err != nil {
 			return nil, "", err
 		}
+		calls = append(calls, c)
+	}
+	return lockstep(calls), calls[0].Fn.Name, nil
+}
+
+// lockstep returns a call that yields the rows of several calls side by side.
+func lockstep(calls []*Call) *Call {
+	var fns []*fn.Func
+	var types [][]schema.Type
+	var args []Expr
+	for _, c := range calls {
 		fns, types, args = append(fns, c.Fn), append(types, exprTypes(c.Args)), append(args, c.Args...)
 	}
 	f := fn.RowsFrom(fns, types)
-	return &Call{Fn: f, Args: args, Typ: f.Ret}, fns[0].Name, nil
+	return &Call{Fn: f, Args: args, Typ: f.Ret}
 }

@@ -1,10 +1,13 @@
 package plan
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -133,4 +136,58 @@ func oneDimension(e Expr) Expr {
 	}
 	f := flatFunc(e.Type())
 	return &Call{Fn: f, Args: []Expr{e}, Typ: f.Ret}
+}
+
+// hasAnyDimensions reports whether e is a constant that suits an array type of any number of
+// dimensions: NULL or an empty array.
+func hasAnyDimensions(e Expr) bool {
+	switch e := e.(type) {
+	case *Const:
+		return e.Value.Null || e.Value.List != nil && e.Value.List.N == 0
+	case *Array:
+		return len(e.Elems) == 0
+	}
+	return false
+}
+
+// differInDimensions reports whether there are arrays with different numbers of dimensions.
+func differInDimensions(types []schema.Type) bool {
+	first := slices.IndexFunc(types, func(t schema.Type) bool { return t.List })
+	return slices.ContainsFunc(types, func(t schema.Type) bool { return t.List && t.More != types[first].More })
+}
+
+// commonDimensions returns the greatest Type.More among arrays and array literals.
+func commonDimensions(list []Expr) (more uint8) {
+	for _, e := range list {
+		t := e.Type()
+		if text, ok := literalText(e); ok {
+			t = fn.LiteralType([]byte(text), schema.Text.AsList())
+		}
+		more = max(more, t.More)
+	}
+	return more
+}
+
+// coerceExactly is coerce for a value that shares a column with others. A cast keeps the dimensions
+// of an array, but all arrays of a column must have those of its type.
+func (b *binder) coerceExactly(e Expr, t schema.Type, explicit bool, loc int) (Expr, error) {
+	if from := e.Type(); t.List && from.List && from.More != t.More {
+		if !hasAnyDimensions(e) {
+			return nil, at(fn.ErrMixedDimensions(), loc)
+		}
+		return &Cast{Arg: e, Typ: t}, nil
+	}
+	x, err := b.coerce(e, t, explicit, loc)
+	if err == nil && t.List && x.Type().More != t.More {
+		return nil, at(fn.ErrMixedDimensions(), loc)
+	}
+	return x, err
+}
+
+// arrayOf returns the type of an array of elem.
+func arrayOf(elem schema.Type, loc int) (schema.Type, error) {
+	if elem.Kind() == schema.KindList && !elem.List {
+		return elem, sqlerr.Unsupported("an array of " + elem.String()).At(loc)
+	}
+	return elem.AsList(), nil
 }

@@ -217,8 +217,14 @@ func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Exp
 		list = b.pinotCommon(list)
 		t, ok = fn.CommonType(exprTypes(list))
 	}
+	if !ok && differInDimensions(exprTypes(list)) {
+		return nil, t, at(fn.ErrMixedDimensions(), locs(0))
+	}
 	if !ok {
 		return nil, t, mismatch(list, what, locs)
+	}
+	if t.List {
+		t.More = commonDimensions(list)
 	}
 	out := make([]Expr, len(list))
 	for i, e := range list {
@@ -226,7 +232,7 @@ func (b *binder) commonType(list []Expr, what string, locs func(int) int) ([]Exp
 			out[i] = e // stored alike
 			continue
 		}
-		x, err := b.coerce(e, t, false, locs(i))
+		x, err := b.coerceExactly(e, t, false, locs(i))
 		if err != nil {
 			return nil, t, err
 		}
@@ -272,6 +278,9 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 		x, err := b.convertArg(a, castTo[i], loc)
 		if err != nil {
 			return nil, err
+		}
+		if x.Type().More != castTo[i].More && name != "=" && name != "<>" {
+			return nil, sqlerr.Unsupported("a multidimensional array as an argument of " + name).At(loc)
 		}
 		out[i], types[i] = x, x.Type()
 	}

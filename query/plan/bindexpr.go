@@ -337,6 +337,9 @@ func (x *exprBinder) booleanTest(t *pg.BooleanTest) (Expr, error) {
 }
 
 func (x *exprBinder) typeCast(c *pg.TypeCast) (Expr, error) {
+	if q := intervalQualifierOf(c.TypeName); q.fields != 0 && len(c.TypeName.ArrayBounds) == 0 {
+		return x.qualifiedInterval(c, q)
+	}
 	if digits, name := timePrecision(c.TypeName); name != "" {
 		whole := proto.Clone(c).(*pg.TypeCast)
 		whole.TypeName.Typmods = nil
@@ -358,11 +361,7 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (Expr, error) {
 		return x.array(a, t)
 	}
 	if s := c.Arg.GetAConst().GetSval(); s != nil && t == schema.Interval {
-		text, err := intervalText(c.TypeName, s.Sval)
-		if err != nil {
-			return nil, err
-		}
-		return x.readLiteral(&Const{Value: column.BytesValue(schema.Unknown, []byte(text))}, t, nodeLoc(c.Arg))
+		return x.readLiteral(&Const{Value: column.BytesValue(schema.Unknown, []byte(s.Sval))}, t, nodeLoc(c.Arg))
 	}
 	a, err := x.expr(c.Arg)
 	if err != nil {

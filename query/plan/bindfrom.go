@@ -243,8 +243,8 @@ func (b *binder) rangeSubselect(r *pg.RangeSubselect, sc *scope) (fromItem, []*n
 	return single(rel, "")
 }
 
-// newFunctionRelation makes a function a relation. One that returns a single
-// column names it after itself, as its alias does.
+// newFunctionRelation makes a function a relation. A single result column is named after the
+// relation, unless the function names it, as jsonb_array_elements does.
 func newFunctionRelation(name string, c *Call, ordinality bool) *relation {
 	rel := &relation{name: name, call: c, ordinal: ordinality, scalar: !c.Fn.Set}
 	switch {
@@ -252,6 +252,8 @@ func newFunctionRelation(name string, c *Call, ordinality bool) *relation {
 		for _, s := range c.Fn.SetCols {
 			rel.cols = append(rel.cols, relCol{name: s.Name, typ: s.Type})
 		}
+	case len(c.Fn.SetCols) == 1 && c.Fn.SetCols[0].Name != c.Fn.Name:
+		rel.cols = append(rel.cols, relCol{name: c.Fn.SetCols[0].Name, typ: c.Typ})
 	default:
 		rel.cols = append(rel.cols, relCol{name: name, typ: c.Typ})
 	}
@@ -415,6 +417,9 @@ func (x *exprBinder) recordSet(n *pg.Node, defs []*pg.Node) (*Call, string, erro
 		cols[i] = fn.SetCol{Name: d.GetColumnDef().Colname, Type: t}
 	}
 	fun := fn.RecordSet(name, exprTypes(args), cols)
+	if fun == nil && len(args) > 0 && args[0].Type().ID == schema.TypeRecord {
+		return nil, "", sqlerr.Unsupported("a column definition list for " + name).At(int(f.Location))
+	}
 	if fun == nil {
 		return nil, "", sqlerr.New(sqlerr.SyntaxError, "a column definition list is only allowed for functions returning \"record\"").At(int(f.Location))
 	}
@@ -488,6 +493,14 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 		}
 		item.on = Conjuncts(cond)
 	}
+	if n := b.joinWord(j).Match; n != nil {
+		x := exprBinder{binder: b, sc: &scope{parent: sc.parent, ctes: sc.ctes, items: all, pending: sc.items}, clause: "JOIN conditions"}
+		cond, err := x.condition(n.Node, "MATCH_CONDITION")
+		if err != nil {
+			return nil, nil, err
+		}
+		item.on = append(Conjuncts(cond), item.on...) // the first inequality selects the nearest row
+	}
 	if item.asof {
 		if err := b.nearestWithin(item); err != nil {
 			return nil, nil, err
@@ -554,15 +567,22 @@ func visibleColumns(items []*nsItem) []nsCol {
 // merged ones first, then the rest of both sides.
 func (b *binder) joinUsing(item *joinItem, using []string, left, right []*nsItem, j *pg.JoinExpr) ([]*nsItem, error) {
 	merged := &nsItem{colsVisible: true}
-	for i, name := range using {
-		l, err := usingColumn(left, name, "left")
+	var leftUsed, rightUsed []string
+	for i, written := range using {
+		// The tree does not say whether the name was quoted, but only a quoted one has capitals.
+		id := identifier{Name: written, Quoted: !b.pinot() && written != lower(written)}
+		if j.IsNatural {
+			id.Quoted = true
+		}
+		l, name, err := usingColumn(left, id, "left")
 		if err != nil {
 			return nil, err
 		}
-		r, err := usingColumn(right, name, "right")
+		r, rightName, err := usingColumn(right, id, "right")
 		if err != nil {
 			return nil, err
 		}
+		leftUsed, rightUsed = append(leftUsed, name), append(rightUsed, rightName)
 		op := "="
 		if item.asof && i == len(using)-1 {
 			op = ">="
@@ -579,14 +599,18 @@ func (b *binder) joinUsing(item *joinItem, using []string, left, right []*nsItem
 		merged.cols = append(merged.cols, nsCol{name, e})
 	}
 	all := append(slices.Clone(left), right...)
-	for _, c := range visibleColumns(all) {
-		if !slices.Contains(using, c.name) {
-			merged.cols = append(merged.cols, c)
+	if j.JoinUsingAlias != nil { // it names only the merged columns
+		all = append(all, &nsItem{name: j.JoinUsingAlias.Aliasname, relVisible: true, cols: slices.Clone(merged.cols)})
+	}
+	addRest := func(items []*nsItem, used []string) {
+		for _, c := range visibleColumns(items) {
+			if !slices.Contains(used, c.name) {
+				merged.cols = append(merged.cols, c)
+			}
 		}
 	}
-	if j.JoinUsingAlias != nil {
-		merged.name, merged.relVisible = j.JoinUsingAlias.Aliasname, true
-	}
+	addRest(left, leftUsed)
+	addRest(right, rightUsed)
 	for i, it := range all {
 		hidden := *it
 		hidden.colsVisible = false
@@ -595,15 +619,20 @@ func (b *binder) joinUsing(item *joinItem, using []string, left, right []*nsItem
 	return append(all, merged), nil
 }
 
-func usingColumn(items []*nsItem, name, side string) (Expr, error) {
-	e, m := (&scope{items: items}).column(identifier{Name: name, Quoted: true}, -1)
+// usingColumn finds a column of USING in one side of a join, and returns its declared name too.
+func usingColumn(items []*nsItem, id identifier, side string) (Expr, string, error) {
+	e, m := (&scope{items: items}).column(id, -1)
 	switch m {
 	case noMatch:
-		return nil, sqlerr.New(sqlerr.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", name, side)
+		return nil, "", sqlerr.New(sqlerr.UndefinedColumn, "column %q specified in USING clause does not exist in %s table", id.Name, side)
 	case doubleMatch:
-		return nil, sqlerr.New(sqlerr.AmbiguousColumn, "common column name %q appears more than once in %s table", name, side)
+		return nil, "", sqlerr.New(sqlerr.AmbiguousColumn, "common column name %q appears more than once in %s table", id.Name, side)
 	}
-	return e, nil
+	cols := visibleColumns(items)
+	if i, m := findName(len(cols), func(i int) (string, bool) { return cols[i].name, true }, id); m != noMatch {
+		return e, cols[i].name, nil
+	}
+	return e, id.Name, nil // a hidden column
 }
 
 // mergedColumn is the value of a USING column: that of the side that is always

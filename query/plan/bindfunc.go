@@ -76,6 +76,9 @@ func (x *exprBinder) funcCall(f *pg.FuncCall) (Expr, error) {
 		return x.overlaps(args, loc)
 	}
 	if name == "pg_typeof" && len(args) == 1 {
+		if contains(args[0], isSetCall) {
+			return nil, sqlerr.Unsupported("a set-returning function in pg_typeof").At(loc)
+		}
 		v := column.IntValue(schema.Type{ID: schema.TypeRegtype}, int64(args[0].Type().OID()))
 		return &Const{Value: v}, nil
 	}
@@ -113,6 +116,9 @@ func (x *exprBinder) notAggregate(f *pg.FuncCall, name string) error {
 		what = "ORDER BY specified"
 	}
 	if !fn.Exists(name, x.opt.Dialect) {
+		if err := fn.UnsupportedName(name); err != nil {
+			return at(err, int(f.Location))
+		}
 		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist", name).At(int(f.Location))
 		if near, ok := sqlerr.Nearest(name, agg.Names()); ok {
 			return e.WithHint("Did you mean %q?", near)

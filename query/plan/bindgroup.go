@@ -17,6 +17,9 @@ func (sb *selectBinder) group() error {
 		return nil
 	}
 	sb.body.grouped = true
+	if sb.hasGroupingSets() {
+		sb.groupTargets = map[int]int{}
+	}
 	sets := [][]int{{}}
 	plain := true
 	for _, n := range sb.stmt.GroupClause {
@@ -32,7 +35,45 @@ func (sb *selectBinder) group() error {
 	if !plain {
 		sb.body.sets = sets
 	}
+	for i, target := range sb.groupTargets {
+		e := sb.body.groupBy[i]
+		if slices.ContainsFunc(sb.body.groupBy, func(other Expr) bool { return other != e && equal(other, e) }) {
+			sb.body.targets[target].expr = &groupRef{body: sb.body, index: i, typ: e.Type()}
+		}
+	}
 	return nil
+}
+
+func (sb *selectBinder) hasGroupingSets() bool {
+	return slices.ContainsFunc(sb.stmt.GroupClause, func(n *pg.Node) bool { return n.GetGroupingSet() != nil })
+}
+
+// targetGroupColumn is groupColumn for queries with grouping sets. Two output columns with equal
+// expressions are separate group columns there: in SELECT n, n AS m ... GROUP BY ROLLUP (n, m), one
+// grouping set has n but not m.
+func (sb *selectBinder) targetGroupColumn(e Expr, loc int) (int, error) {
+	if _, isConst := e.(*Const); sb.groupTargets == nil || isConst || contains(e, isSetCall) {
+		return sb.groupColumn(e, loc)
+	}
+	output := slices.IndexFunc(sb.body.targets, func(t target) bool { return t.expr == e })
+	if output < 0 {
+		output = slices.IndexFunc(sb.body.targets, func(t target) bool { return equal(t.expr, e) })
+	}
+	if output < 0 {
+		return sb.groupColumn(e, loc)
+	}
+	for i, t := range sb.groupTargets {
+		if t == output {
+			return i, nil
+		}
+	}
+	i, err := sb.groupColumn(e, loc)
+	if _, taken := sb.groupTargets[i]; taken {
+		i = len(sb.body.groupBy)
+		sb.body.groupBy = append(sb.body.groupBy, e)
+	}
+	sb.groupTargets[i] = output
+	return i, err
 }
 
 // crossSets combines the grouping sets of two items.
@@ -133,7 +174,7 @@ func (sb *selectBinder) groupExprs(n *pg.Node) ([]int, error) {
 			return nil, err
 		}
 		for _, f := range recordFields(e) {
-			i, err := sb.groupColumn(f, nodeLoc(n))
+			i, err := sb.targetGroupColumn(f, nodeLoc(n))
 			if err != nil {
 				return nil, err
 			}

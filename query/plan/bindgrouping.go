@@ -45,6 +45,9 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(args, func(a Expr) bool { return x.home(a) == x.sel }) {
+		return nil, sqlerr.Unsupported("GROUPING of an outer query's columns in a subquery").At(loc)
+	}
 	x.sel.hasGrouping = true
 	return &groupingExpr{args: args, loc: loc}, nil
 }
@@ -130,6 +133,9 @@ func (sb *selectBinder) groupRefs() error {
 	b := sb.body
 	if b.sets == nil {
 		return nil
+	}
+	if b.lends != nil {
+		return sqlerr.Unsupported("an aggregate of a query with grouping sets inside its subquery")
 	}
 	for i := range b.targets {
 		b.targets[i].expr = b.overGroups(b.targets[i].expr)

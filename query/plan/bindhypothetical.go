@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -21,6 +23,9 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if len(f.Args) != len(f.AggOrder) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s needs as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
+	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, func(n *pg.Node) bool { return n.GetAConst() == nil }) {
+		return nil, sqlerr.Unsupported(name + " WITHIN GROUP of a non-constant argument with grouping sets").At(int(f.Location))
+	}
 	s := syntax{f.Location}
 	before, equal := s.places(f)
 	if f.AggFilter != nil {
@@ -31,7 +36,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 		switch {
 		case !distinct:
 			c.AggStar = true
-		case len(f.AggOrder) == 1:
+		case len(f.AggOrder) == 1 && !nullsFirst(f.AggOrder[0].GetSortBy()): // count skips NULL
 			c.AggDistinct, c.Args = true, []*pg.Node{f.AggOrder[0].GetSortBy().Node}
 		default:
 			row := &pg.RowExpr{Location: f.Location}
@@ -86,6 +91,10 @@ func (s syntax) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
 func (s syntax) and(args ...*pg.Node) *pg.Node { return s.logic(pg.BoolExprType_AND_EXPR, args...) }
 func (s syntax) or(args ...*pg.Node) *pg.Node  { return s.logic(pg.BoolExprType_OR_EXPR, args...) }
 
+func (s syntax) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
+	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}
+}
+
 // places returns the conditions that a row stands before the arguments of f, and beside
 // them.
 func (s syntax) places(f *pg.FuncCall) (before, equal *pg.Node) {
@@ -96,12 +105,14 @@ func (s syntax) places(f *pg.FuncCall) (before, equal *pg.Node) {
 		if isDesc(k) {
 			op = ">"
 		}
-		first := s.op(op, k.Node, f.Args[i])
+		null, value := f.Args[i], k.Node
 		if nullsFirst(k) {
-			first = s.or(first, &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: k.Node, Nulltesttype: pg.NullTestType_IS_NULL}}})
+			null, value = value, null
 		}
+		// With NULLS LAST, a value precedes a NULL argument. With NULLS FIRST, NULL precedes a value.
+		first := s.or(s.op(op, k.Node, f.Args[i]), s.and(s.nullTest(null, pg.NullTestType_IS_NULL), s.nullTest(value, pg.NullTestType_IS_NOT_NULL)))
 		alternatives = append(alternatives, s.and(append(same[:len(same):len(same)], first)...))
-		same = append(same, s.op("=", k.Node, f.Args[i]))
+		same = append(same, operatorNode(pg.A_Expr_Kind_AEXPR_NOT_DISTINCT, "=", k.Node, f.Args[i], s.loc))
 	}
 	return s.or(alternatives...), s.and(same...)
 }

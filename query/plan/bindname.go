@@ -102,6 +102,9 @@ func (b *binder) subLinkName(s *pg.SubLink) (string, int) {
 		for sel.GetLarg() != nil {
 			sel = sel.Larg
 		}
+		if len(sel.GetValuesLists()) > 0 {
+			return "column1", 2
+		}
 		if len(sel.GetTargetList()) > 0 {
 			t := sel.TargetList[0].GetResTarget()
 			if t.Name != "" {

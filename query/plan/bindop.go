@@ -513,7 +513,8 @@ func (x *exprBinder) subLink(s *pg.SubLink, direct bool) (Expr, error) {
 		q.valueColumns()
 		cols = q.visibleCols()
 		if s.SubLinkType == pg.SubLinkType_ARRAY_SUBLINK {
-			return &subExpr{kind: SubqueryArray, query: q, typ: cols[0].typ.AsList(), syntax: x.wholeSyntax(s), scope: x.sc}, nil
+			t, err := arrayOf(cols[0].typ, loc)
+			return &subExpr{kind: SubqueryArray, query: q, typ: t, syntax: x.wholeSyntax(s), scope: x.sc}, err
 		}
 		return &subExpr{kind: SubqueryScalar, query: q, typ: cols[0].typ, syntax: x.wholeSyntax(s), scope: x.sc}, nil
 	case pg.SubLinkType_ANY_SUBLINK, pg.SubLinkType_ALL_SUBLINK:

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -79,6 +81,9 @@ func (x *exprBinder) rowCompared(left *pg.Node, name string, s *pg.SubLink) (Exp
 // NULL from FALSE.
 func (x *exprBinder) rowQuantified(s *pg.SubLink, r *recordExpr, name string, q *query, direct bool) (Expr, error) {
 	loc := int(s.Location)
+	if slices.ContainsFunc(r.fields, func(e Expr) bool { _, nested := e.(*recordExpr); return nested }) {
+		return nil, sqlerr.Unsupported("comparing nested rows with the rows of a subquery").At(loc)
+	}
 	all := s.SubLinkType == pg.SubLinkType_ALL_SUBLINK
 	if all {
 		if negated[name] == "" {

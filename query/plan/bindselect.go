@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -105,7 +106,7 @@ func (x *exprBinder) rowCount(n *pg.Node) (Expr, error) {
 		return nil, err
 	}
 	if contains(e, func(e Expr) bool { _, ok := e.(*colVar); return ok }) {
-		return nil, sqlerr.New(sqlerr.InvalidColumnReference, "argument of %s must not contain variables", x.clause).At(nodeLoc(n))
+		return nil, sqlerr.Unsupported("a column of an outer query in " + x.clause).At(nodeLoc(n))
 	}
 	if e.Type() == schema.Int64 {
 		return e, nil
@@ -140,8 +141,12 @@ type selectBinder struct {
 	windows map[string]*windowDef
 	setRels []*relation // functions of the select list that return rows
 	groups  exprIndex   // of body.groupBy
-	fills   []fillCall  // that wait for their windows
-	around  *exprBinder // of the subquery that is being bound
+	// groupTargets maps a position in body.groupBy to the output column that GROUP BY named there.
+	// It is nil unless the query has grouping sets.
+	groupTargets map[int]int
+
+	fills  []fillCall  // that wait for their windows
+	around *exprBinder // of the subquery that is being bound
 	// elements are the lists whose elements are grouped by, multiValues the arguments of ARRAYTOMV.
 	elements, multiValues []Expr
 
@@ -236,7 +241,11 @@ func (sb *selectBinder) headerName(rt *pg.ResTarget, e Expr) string {
 		e = e.(*Call).Args[0]
 	}
 	if v, ok := e.(*colVar); ok && rt.Val.GetColumnRef() != nil && sb.virtualName(rt.Val.GetColumnRef()) == "" {
-		return v.rel.cols[v.col].name
+		// The alias of a join or of a function can refer to a column by another name.
+		written, _ := sb.figureName(rt.Val)
+		if name := v.rel.cols[v.col].name; strings.EqualFold(name, written) {
+			return name
+		}
 	}
 	return sb.targetName(rt.Val)
 }

@@ -37,6 +37,9 @@ func (b *binder) setOperation(s *pg.SelectStmt, sc *scope) (*query, error) {
 	cols := make([]queryCol, len(l))
 	for i := range l {
 		t, ok := fn.CommonType([]schema.Type{l[i].typ, r[i].typ})
+		if differInDimensions([]schema.Type{l[i].typ, r[i].typ}) {
+			return nil, at(fn.ErrMixedDimensions(), targetLoc(s.Rarg, i))
+		}
 		if !ok {
 			return nil, sqlerr.New(sqlerr.DatatypeMismatch, "%s types %s and %s cannot be matched", name, plainType(l[i].typ), plainType(r[i].typ)).
 				At(targetLoc(s.Rarg, i))
@@ -181,7 +184,7 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 	case *valuesBody:
 		for _, row := range body.rows {
 			for i, t := range types {
-				e, err := b.coerce(row[i], t, true, loc)
+				e, err := b.coerceExactly(row[i], t, true, loc)
 				if err != nil {
 					return err
 				}
@@ -210,7 +213,7 @@ func (b *binder) castTargets(q *query, body *selectBody, types []schema.Type, lo
 		if q.cols[i].record != nil || old.Type() == t {
 			continue
 		}
-		e, err := b.coerce(old, t, true, loc)
+		e, err := b.coerceExactly(old, t, true, loc)
 		if err != nil {
 			return err
 		}
@@ -229,8 +232,13 @@ func (b *binder) castTargets(q *query, body *selectBody, types []schema.Type, lo
 
 // with binds the common table expressions of WITH.
 func (b *binder) with(w *pg.WithClause, sc *scope) error {
-	for _, n := range w.Ctes {
+	for i, n := range w.Ctes {
 		c := n.GetCommonTableExpr()
+		for _, later := range w.Ctes[i+1:] {
+			if w.Recursive && Mentions(c.Ctequery, later.GetCommonTableExpr().GetCtename()) {
+				return sqlerr.Unsupported("a reference to a later query of WITH RECURSIVE").At(int(c.Location))
+			}
+		}
 		for _, o := range sc.ctes {
 			if o.name == c.Ctename {
 				return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", c.Ctename).At(int(c.Location))

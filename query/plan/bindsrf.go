@@ -3,7 +3,11 @@ package plan
 import (
 	"slices"
 
+	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
 )
 
 // setRelation makes a function of the select list a relation of FROM; equal
@@ -19,9 +23,9 @@ func (sb *selectBinder) setRelation(c *Call) *relation {
 	return rel
 }
 
-// settleSets decides how the set-returning functions of the select list run.
-// A single one is joined laterally, so that it may stand anywhere in an
-// expression; several run in step, which only whole columns can.
+// settleSets decides how the set-returning functions of the select list run. Several that are
+// whole output columns run in lockstep in the projection. In all other cases the functions are
+// joined laterally, which lets them stand anywhere in an expression.
 func (sb *selectBinder) settleSets() error {
 	if !sb.hasSets && len(sb.setRels) == 0 {
 		return nil
@@ -30,27 +34,80 @@ func (sb *selectBinder) settleSets() error {
 		return err
 	}
 	grouped := sb.hasAggs || sb.body.grouped || sb.hasWindows
-	var calls []*Call
-	for _, t := range sb.body.targets {
-		walk(t.expr, func(e Expr) bool {
-			c, ok := e.(*Call)
-			if ok && c.Fn.Set && !slices.ContainsFunc(calls, func(o *Call) bool { return equal(o, c) }) {
-				calls = append(calls, c)
-			}
-			return true
-		})
-	}
+	calls := sb.innermostSets()
 	if n := len(calls) + len(sb.setRels); n > 1 && len(sb.setRels) > 0 || grouped && len(sb.setRels) > 0 {
 		return sqlerr.Unsupported("several set-returning functions in a select list, or one beside aggregates,")
 	}
-	if len(calls) == 1 && !grouped {
-		rel := sb.setRelation(calls[0])
-		sb.replace(calls[0], rel.ref(0, -1))
+	if len(sb.body.on) > 0 && len(calls)+len(sb.setRels) > 0 && !sb.sortsBySet() {
+		// PostgreSQL would expand the functions after DISTINCT ON.
+		return sqlerr.Unsupported("a set-returning function in the select list of DISTINCT ON")
+	}
+	if !grouped && (len(calls) == 1 || sb.checkSets() != nil) {
+		for ; len(calls) > 0; calls = sb.innermostSets() {
+			sb.joinSets(calls)
+		}
 	}
 	for _, r := range sb.setRels {
 		sb.body.from.items = append(sb.body.from.items, &relItem{r})
 	}
 	return sb.checkSets()
+}
+
+// hasInnerSet reports whether a set-returning function occurs below the root of e.
+func hasInnerSet(e Expr) bool {
+	found := false
+	eachChild(e, func(child Expr) { found = found || contains(child, isSetCall) })
+	return found
+}
+
+// sortKeyExprs returns the expressions of DISTINCT ON and ORDER BY.
+func (sb *selectBinder) sortKeyExprs() []Expr {
+	out := slices.Clone(sb.body.on)
+	for _, k := range sb.body.order {
+		out = append(out, k.Expr)
+	}
+	return out
+}
+
+// sortsBySet reports whether DISTINCT ON or ORDER BY needs the rows of a set-returning function.
+func (sb *selectBinder) sortsBySet() bool {
+	return slices.ContainsFunc(sb.sortKeyExprs(), func(key Expr) bool {
+		return contains(key, func(e Expr) bool {
+			v, ok := e.(*colVar)
+			return isSetCall(e) || ok && slices.Contains(sb.setRels, v.rel)
+		})
+	})
+}
+
+// innermostSets returns the distinct set-returning calls whose arguments contain no other.
+func (sb *selectBinder) innermostSets() []*Call {
+	var calls []*Call
+	collect := func(e Expr) bool {
+		if isSetCall(e) && !hasInnerSet(e) && !slices.ContainsFunc(calls, func(c *Call) bool { return equal(c, e) }) {
+			calls = append(calls, e.(*Call))
+		}
+		return true
+	}
+	for _, t := range sb.body.targets {
+		walk(t.expr, collect)
+	}
+	for _, e := range sb.sortKeyExprs() {
+		walk(e, collect)
+	}
+	return calls
+}
+
+// joinSets replaces calls with the columns of one relation that runs them in lockstep, as ROWS
+// FROM does.
+func (sb *selectBinder) joinSets(calls []*Call) {
+	call := calls[0]
+	if len(calls) > 1 {
+		call = lockstep(calls)
+	}
+	rel := sb.setRelation(call)
+	for i, c := range calls {
+		sb.replace(c, rel.ref(i, -1))
+	}
 }
 
 // groupedSets joins a set-returning function that is grouped by: its rows are made
@@ -106,13 +163,44 @@ func (sb *selectBinder) replace(old, now Expr) {
 // checkSets refuses set-returning functions that are only part of an output
 // expression.
 func (sb *selectBinder) checkSets() error {
-	isSet := func(e Expr) bool { c, ok := e.(*Call); return ok && c.Fn.Set }
 	for _, t := range sb.body.targets {
-		inner := false
-		eachChild(t.expr, func(e Expr) { inner = inner || contains(e, isSet) })
-		if inner {
+		if hasInnerSet(t.expr) {
 			return sqlerr.Unsupported("a set-returning function within an expression beside others")
 		}
 	}
 	return nil
+}
+
+// ReturnsSet reports whether an expression calls a built-in set-returning function outside of its
+// subqueries.
+func ReturnsSet(n *pg.Node) bool {
+	if n.GetAConst() != nil || n.GetParamRef() != nil { // most values of an INSERT
+		return false
+	}
+	return callsSet(n.ProtoReflect())
+}
+
+func callsSet(m protoreflect.Message) (found bool) {
+	switch n := m.Interface().(type) {
+	case *pg.SelectStmt, *pg.A_Const, *pg.TypeName:
+		return false
+	case *pg.FuncCall:
+		parts := names(n.Funcname)
+		if fn.ReturnsSet(parts[len(parts)-1]) {
+			return true
+		}
+	}
+	m.Range(func(fd protoreflect.FieldDescriptor, v protoreflect.Value) bool {
+		switch {
+		case fd.Message() == nil:
+		case fd.IsList():
+			for i := 0; i < v.List().Len() && !found; i++ {
+				found = callsSet(v.List().Get(i).Message())
+			}
+		default:
+			found = callsSet(v.Message())
+		}
+		return !found
+	})
+	return found
 }

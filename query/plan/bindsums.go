@@ -12,8 +12,11 @@ import (
 // added up as numeric.
 func (x *exprBinder) summed(f *pg.FuncCall, name string, bind func(*pg.FuncCall, string) (Expr, error)) (Expr, error) {
 	e, err := bind(f, name)
-	if err == nil || name != "avg" && name != "sum" || len(f.Args) != 1 || sqlerr.Code(err) != sqlerr.UndefinedFunction {
+	if err == nil || name != "avg" && name != "sum" || len(f.Args) != 1 {
 		return e, err
+	}
+	if code := sqlerr.Code(err); code != sqlerr.UndefinedFunction && code != sqlerr.FeatureNotSupported {
+		return nil, err
 	}
 	in := *x
 	in.inAgg, in.sets, in.windows, in.outputs = f.Over == nil, false, false, false

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -23,6 +24,9 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	if len(parts) > 1 && parts[0] != "pg_catalog" && parts[0] != "information_schema" {
 		return schema.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", strings.Join(parts, ".")).At(loc)
 	}
+	if q := intervalQualifierOf(tn); q.changesValues() {
+		return schema.Type{}, sqlerr.Unsupported("an interval type with fields or a precision outside of a cast").At(loc)
+	}
 	if name == "char" {
 		name = `"char"`
 	}
@@ -40,6 +44,9 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	if _, named := fn.NamedType(name); !ok && named {
 		return t, sqlerr.Unsupported("a value of type " + name).At(loc)
 	}
+	if !ok && parts[0] == "information_schema" && slices.Contains(informationSchemaDomains, name) {
+		return t, sqlerr.Unsupported("the domain information_schema." + name).At(loc)
+	}
 	if !ok {
 		e := sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", strings.Join(parts, ".")).At(loc)
 		if near, ok := sqlerr.Nearest(name, typeNames); ok {
@@ -52,6 +59,8 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	}
 	return t, nil
 }
+
+var informationSchemaDomains = []string{"cardinal_number", "character_data", "sql_identifier", "time_stamp", "yes_or_no"}
 
 // typeNames are what a misspelt type may have meant.
 var typeNames = []string{
@@ -103,36 +112,6 @@ func checkNumericModifiers(name, mods string, loc int) error {
 		return sqlerr.New(sqlerr.InvalidParameter, "NUMERIC scale %d must be between %d and %d", s, -schema.MostScale, schema.MostScale).At(loc)
 	}
 	return nil
-}
-
-// intervalUnits names the single fields that INTERVAL '…' FIELD may have, by
-// PostgreSQL's bit masks.
-var intervalUnits = map[int32]string{4: "years", 2: "months", 8: "days", 1024: "hours", 2048: "minutes", 4096: "seconds"}
-
-// minuteToSecond is the mask of INTERVAL '…' MINUTE TO SECOND, where 1:30 has no hours.
-const minuteToSecond = 2048 | 4096
-
-// intervalText gives the text of INTERVAL '1' DAY its unit.
-func intervalText(tn *pg.TypeName, text string) (string, error) {
-	const full = 0x7fff
-	if len(tn.Typmods) == 0 {
-		return text, nil
-	}
-	mask := tn.Typmods[0].GetAConst().GetIval().GetIval()
-	if mask == full {
-		return text, nil
-	}
-	unit, ok := intervalUnits[mask]
-	if !ok {
-		if mask == minuteToSecond && strings.Count(text, ":") == 1 {
-			return "00:" + strings.TrimSpace(text), nil
-		}
-		return text, nil
-	}
-	if _, err := strconv.ParseFloat(strings.TrimSpace(text), 64); err == nil {
-		return text + " " + unit, nil
-	}
-	return text, nil
 }
 
 // timePrecision returns the digits of the seconds that a type such as timestamp(3) keeps

@@ -302,8 +302,8 @@ type Virtual struct {
 	// Replacing tells that rows have xmax behind Cols, which * leaves out.
 	Replacing bool
 	// Find returns the rows that have one of the keys in a column, where it can find them,
-	// perhaps with others; nil means that it cannot. Find itself may be nil.
-	Find func(ctx *fn.Context, col int, keys *column.Vector) (*column.Batch, error)
+	// perhaps with others; nil means that it cannot. Find itself may be nil. need is as for Scan.
+	Find func(ctx *fn.Context, need []int, col int, keys *column.Vector) (*column.Batch, error)
 	// Keys lists the texts by which Find finds rows in a column, so that conditions can pick
 	// some of them; nil where there is no such list. It goes with Find.
 	Keys func(col int) *column.Vector

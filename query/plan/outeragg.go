@@ -40,7 +40,7 @@ func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
 	switch {
 	case at == nil:
 		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate functions are not allowed in FROM clause of their own query level").At(a.loc)
-	case at.inAgg:
+	case at.inAgg, home != nil && contains(a, func(e Expr) bool { o, ok := e.(*outerAgg); return ok && o.of == home.body.lends }):
 		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate function calls cannot be nested").At(a.loc)
 	case !at.aggs:
 		return nil, sqlerr.New(sqlerr.GroupingError, "aggregate functions are not allowed in %s", at.clause).At(a.loc)
@@ -58,8 +58,8 @@ func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
 	return &outerAgg{of: home.body.lends, agg: a}, nil
 }
 
-// home finds the SELECT of an aggregation.
-func (x *exprBinder) home(a *aggExpr) *selectBinder {
+// home finds the SELECT of an aggregation, or of an argument of GROUPING.
+func (x *exprBinder) home(a Expr) *selectBinder {
 	read := relSet{}
 	walkDeep(a, func(e Expr) {
 		if v, ok := e.(*colVar); ok {

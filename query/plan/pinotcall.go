@@ -101,6 +101,9 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", maxChained).At(loc)
 			}
 		}
+		if pinotOperators[name] == "/" {
+			return x.divide(f)
+		}
 		return x.expr(n)
 	}
 	switch {
@@ -171,4 +174,20 @@ func (x *exprBinder) pinotFunction(name string, args []Expr, loc int) (Expr, err
 		return nil, err
 	}
 	return x.call(name, args, loc)
+}
+
+// divide binds DIVIDE(a, b), which unlike the operator never truncates integers.
+func (x *exprBinder) divide(f *pg.FuncCall) (Expr, error) {
+	loc := int(f.Location)
+	args, err := x.exprs(f.Args)
+	if err != nil {
+		return nil, err
+	}
+	types := []schema.Type{x.computedAs(args[0], args[1]), x.computedAs(args[1], args[0])}
+	for i := range args {
+		if args[i], err = x.pinotOperand(args[i], dividedAs(types[i], types[1-i]), loc); err != nil {
+			return nil, err
+		}
+	}
+	return x.binary("/", args[0], args[1], loc)
 }

@@ -110,6 +110,9 @@ func (b *binder) pinotOperands(op string, left, right Expr, loc int) (l, r Expr,
 		lt, rt = comparedAs(left, right), comparedAs(right, left)
 	case len(op) == 1 && strings.Contains("+-*/%", op):
 		lt, rt = b.computedAs(left, right), b.computedAs(right, left)
+		if op == "/" && b.singleStage() {
+			lt, rt = dividedAs(lt, rt), dividedAs(rt, lt)
+		}
 	case strings.Contains(op, "~") && isNumber(left.Type()):
 		lt, rt = schema.Text, right.Type()
 	default:
@@ -229,4 +232,13 @@ func (b *binder) pinotCommon(list []Expr) []Expr {
 		}
 	}
 	return out
+}
+
+// dividedAs returns the type of an operand of a division that must not truncate: that of the
+// single-stage engine, and the function DIVIDE.
+func dividedAs(t, other schema.Type) schema.Type {
+	if isNumber(t) && t.IsInteger() && (isNumber(other) && other.IsInteger() || other == schema.Unknown) {
+		return schema.Float64
+	}
+	return t
 }

@@ -319,7 +319,7 @@ func (v *virtualScan) begin() (err error) {
 			return err
 		}
 		for _, l := range limits {
-			if b, err := v.rel.Find(v.q.ctx, l.col, l.keys); b != nil || err != nil {
+			if b, err := v.rel.Find(v.q.ctx, v.need, l.col, l.keys); b != nil || err != nil {
 				v.scan = scan{batch: b}
 				return err
 			}

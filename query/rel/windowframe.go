@@ -88,6 +88,8 @@ func (e *frameEnd) value(q *query, rows int, isRange bool) (column.Value, error)
 		return v, sqlerr.New("22004", "frame %s offset must not be null", e.name)
 	case !isNegative(v), isRange && rows == 0:
 		return v, nil
+	case isRange && v.Type.Kind() == schema.KindDecimal && v.Numeric().Infinity > 0:
+		return v, sqlerr.Unsupported("an infinite numeric offset in a RANGE frame")
 	case isRange:
 		return v, sqlerr.New("22013", "invalid preceding or following size in window function")
 	}

@@ -18,6 +18,7 @@ var rules = map[string][]rule{
 	"count":      {pinotCount},
 	"or":         {pinotJunction},
 	"user":       {pinotUser},
+	"minus":      {pinotMinus},
 	"asof":       {joinKind},
 	"sequenced":  {joinKind},
 	"semi":       {joinKind},
@@ -49,6 +50,8 @@ var rules = map[string][]rule{
 	"ignore":     {nullTreatment},
 	"qualify":    {qualify},
 	"respect":    {nullTreatment},
+
+	"match_condition": {matchCondition},
 }
 
 // isExtensionWord reports whether a word in lower case may begin an extension. "as", "for",

@@ -66,3 +66,22 @@ func tolerance(s *source, toks []token, i int) (int, error) {
 	s.blank(toks[i].start, toks[end-1].end)
 	return end - i, nil
 }
+
+// matchCondition is MATCH_CONDITION (inequality) before the ON of an ASOF JOIN, which is
+// how Pinot writes the inequality.
+func matchCondition(s *source, toks []token, i int) (int, error) {
+	join := s.nearestJoin(toks, i)
+	if join < 0 || i+1 >= len(toks) || toks[i+1].kind != '(' {
+		return 0, nil
+	}
+	end, at := s.closed(toks, i+1), toks[join].start
+	if !s.is(toks, end, "on") {
+		return 0, nil
+	}
+	e := s.exts[at]
+	e.Match = &TimePoint{}
+	s.exts[at] = e
+	s.points = append(s.points, pointText{toks[i+1].start, toks[end-1].end, e.Match})
+	s.blank(toks[i].start, toks[end-1].end)
+	return end - i, nil
+}

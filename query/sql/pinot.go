@@ -2,6 +2,7 @@ package sql
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -22,7 +23,7 @@ func mayBePinots(text string, a, b token) bool {
 	case tokQuoted:
 		return text[b.start:b.end] == quotedStar
 	case tokWord:
-		return isWord(text, b, "user")
+		return isWord(text, b, "user") || isWord(text, b, "minus")
 	}
 	return b.kind == '(' && b.start == a.end && (isWord(text, a, "and") || isWord(text, a, "or"))
 }
@@ -131,6 +132,60 @@ func (s *source) expandUsers(m protoreflect.Message) {
 		name := &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: "user"}}}
 		n.Node = &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{name}, Location: f.Location}}
 	}
+}
+
+// pinotMinus is the set operator MINUS, which means EXCEPT. That word is one byte too long to
+// replace it, so the grammar reads UNION, which has the same precedence, and expandMinuses
+// corrects the tree.
+func pinotMinus(s *source, toks []token, i int) (int, error) {
+	if !s.pinot || i == 0 {
+		return 0, nil
+	}
+	next := i + 1
+	for next < len(toks) && toks[next].kind == '(' {
+		next++
+	}
+	startsQuery := slices.ContainsFunc([]string{"select", "values", "with", "all", "distinct"}, func(w string) bool { return s.is(toks, next, w) })
+	before := toks[i-1]
+	isCall := next > i+1 && (s.precedesExpression(before) || before.kind == tokOp || isWord(s.text, before, "by"))
+	if !startsQuery || isCall {
+		return 0, nil
+	}
+	copy(s.parse[toks[i].start:], "union")
+	s.minuses = append(s.minuses, toks[i].start)
+	return 1, nil
+}
+
+// expandMinuses turns the unions that pinotMinus wrote into EXCEPT. A set operation has no
+// location, but its operator lies between the locations of its two operands.
+func (s *source) expandMinuses(m protoreflect.Message) {
+	if len(s.minuses) == 0 {
+		return
+	}
+	eachChild(m, s.expandMinuses)
+	sel, _ := m.Interface().(*pg.SelectStmt)
+	if sel.GetOp() != pg.SetOperation_SETOP_UNION {
+		return
+	}
+	_, after := locationRange(sel.Larg.ProtoReflect())
+	before, _ := locationRange(sel.Rarg.ProtoReflect())
+	if slices.ContainsFunc(s.minuses, func(at int) bool { return after < at && at < before }) {
+		sel.Op = pg.SetOperation_SETOP_EXCEPT
+	}
+}
+
+// locationRange returns the first and the last location in a syntax tree.
+func locationRange(m protoreflect.Message) (first, last int) {
+	first = math.MaxInt
+	if fd := m.Descriptor().Fields().ByName("location"); fd != nil && m.Get(fd).Int() > 0 {
+		first = int(m.Get(fd).Int())
+		last = first
+	}
+	eachChild(m, func(child protoreflect.Message) {
+		a, b := locationRange(child)
+		first, last = min(first, a), max(last, b)
+	})
+	return first, last
 }
 
 // WithOptionsBehind returns statements of Pinot's dialect, in which SET behind the last query has become its options. That

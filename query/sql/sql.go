@@ -131,6 +131,8 @@ type Extension struct {
 	Diff       *Diff
 	// Tolerance is that of an ASOF JOIN, nil without one.
 	Tolerance *TimePoint
+	// Match is the MATCH_CONDITION of an ASOF JOIN, nil without one.
+	Match *TimePoint
 }
 
 // Parse splits a text into statements and parses them. With pinot set it also
@@ -178,6 +180,7 @@ func Parse(text string, pinot bool) ([]Statement, error) {
 	}
 	src.expandJunctions(tree.ProtoReflect())
 	src.expandUsers(tree.ProtoReflect())
+	src.expandMinuses(tree.ProtoReflect())
 	if err := src.expandEverys(tree); err != nil {
 		return nil, err
 	}
@@ -193,6 +196,8 @@ type source struct {
 	opts  []optionClause
 	// junctions are Pinot's AND(…) and OR(…), by offset.
 	junctions map[int]pg.BoolExprType
+	// minuses are the offsets of Pinot's MINUS operators.
+	minuses []int
 	// users tells that the text is Pinot's and has the word user.
 	users bool
 	// qualifies are in the order of the text.

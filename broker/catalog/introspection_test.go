@@ -1,0 +1,39 @@
+package catalog
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestRelationSizes(t *testing.T) {
+	src := newFakeSource()
+	c := New(src)
+	check := func(where, want string) {
+		t.Helper()
+		if got := strings.Join(mustQuery(t, c, "SELECT reltuples, relpages FROM pg_class WHERE "+where), " "); got != want {
+			t.Errorf("%s: got %q, want %q", where, got, want)
+		}
+	}
+	check("relname = 'events'", "1012|16")
+	check("reltuples > 0", "1012|16")
+	check("relname = 'WebLog'", "0|0")
+	check("relname = 'events_pkey'", "-1|0")
+	src.silent = true // no heartbeats, but the server itself reports 10 consuming rows
+	check("relname = 'events'", "1010|16")
+}
+
+func TestEveryRangeTypeHasSubtype(t *testing.T) {
+	got := mustQuery(t, New(newFakeSource()), `SELECT s.typname FROM pg_type t LEFT JOIN pg_range r ON r.rngtypid = t.oid
+		LEFT JOIN pg_type s ON s.oid = r.rngsubtype WHERE t.typtype = 'r' ORDER BY t.typname`)
+	if want := "date int4 int8 numeric timestamp timestamptz"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestIndexesHaveOperatorClassAndStatistics(t *testing.T) {
+	got := mustQuery(t, New(newFakeSource()), `SELECT s.indexrelname, c.opcname FROM pg_index i
+		JOIN pg_opclass c ON c.oid = ANY (i.indclass) JOIN pg_stat_user_indexes s USING (indexrelid)`)
+	if want := "events_pkey|int8_ops"; strings.Join(got, " ") != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -1,0 +1,73 @@
+package catalog
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// pageBytes is PostgreSQL's block size, the unit of relpages.
+const pageBytes = 8192
+
+// withRelationSizes fills in reltuples and relpages if rows are those of pg_class and the query
+// reads either column. The other columns change only with DDL and are cached, so rows is not
+// modified. A relation whose size is unknown or hidden from the user keeps reltuples = -1.
+func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Batch, need []int) *column.Batch {
+	if rows == nil || d.oid != oidPgClass {
+		return rows
+	}
+	tuplesAt, pagesAt := d.index["reltuples"], d.index["relpages"]
+	if !slices.Contains(need, tuplesAt) && !slices.Contains(need, pagesAt) {
+		return rows
+	}
+	s, sizes, rights := c.snapshot(), c.tableSizes(ctx), rightsOf(ctx)
+	tuples, pages := column.New(d.cols[tuplesAt].Type, rows.N), column.New(d.cols[pagesAt].Type, rows.N)
+	for i := range rows.N {
+		oid := uint32(rows.Cols[d.index["oid"]].Value(i).I)
+		size := tableStats{partial: true}
+		if e := s.byOID[oid]; e != nil && e.oid == oid && e.holder() != "" && c.SeesFigures(rights, oid) {
+			size = sizes[e.holder()]
+		}
+		if size.partial {
+			size = tableStats{rows: -1}
+		}
+		tuples.Append(number(tuples.Type, size.rows))
+		pages.Append(number(pages.Type, min((size.bytes+pageBytes-1)/pageBytes, math.MaxInt32)))
+	}
+	out := &column.Batch{N: rows.N, Cols: slices.Clone(rows.Cols)}
+	out.Cols[tuplesAt], out.Cols[pagesAt] = tuples, pages
+	return out
+}
+
+// tableSizes returns the rows and bytes of each table by its name without type. The rows of
+// consuming segments come from the servers, because their heartbeats lag behind a recent INSERT.
+func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
+	type segmentKey struct{ table, name string }
+	current := map[segmentKey]int64{}
+	consumers, _ := c.src.Consumers(ctx) // the heartbeats stand in for servers that do not respond
+	for _, k := range consumers {
+		if key := (segmentKey{rawName(k.Table), k.Segment}); k.Rows >= 0 {
+			current[key] = max(current[key], k.Rows)
+		}
+	}
+	seen, sizes := c.src.Observe(ctx), map[string]tableStats{}
+	for _, s := range c.src.Segments() {
+		if !s.visible() {
+			continue
+		}
+		name := rawName(s.Table)
+		rows, bytes, known := seen.size(&s)
+		if n, ok := current[segmentKey{name, s.Name}]; ok && s.State == "CONSUMING" {
+			rows, known = max(rows, n), true
+		}
+		size := sizes[name]
+		size.rows += rows
+		size.bytes += max(bytes, min(rows, 1))
+		size.partial = size.partial || !known
+		sizes[name] = size
+	}
+	return sizes
+}

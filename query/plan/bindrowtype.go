@@ -104,13 +104,16 @@ func (x *exprBinder) populated(name string, args []Expr, inFrom bool, loc int) (
 	if !one {
 		kind, _ = strings.CutSuffix(name, "_populate_recordset")
 	}
-	if kind != "json" && kind != "jsonb" || len(args) != 2 {
+	if kind != "json" && kind != "jsonb" || len(args) < 2 {
 		return nil, nil
 	}
 	base, ok := args[0].(*recordExpr)
 	if !ok {
 		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "could not determine row type for result of %s", name).At(loc).
 			WithHint("Provide a non-null record argument, or call the function in the FROM clause using a column definition list.")
+	}
+	if len(args) > 2 {
+		return nil, sqlerr.Unsupported(name + " with more than two arguments").At(loc)
 	}
 	doc, err := x.coerce(args[1], map[string]schema.Type{"json": schema.JSON, "jsonb": schema.JSONB}[kind], false, loc)
 	if err != nil {

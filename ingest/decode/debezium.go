@@ -263,6 +263,9 @@ func (c *debezium) read(b []byte) (reason string) {
 	default:
 		reason = c.envelope(&e, typ)
 	}
+	if reason == "" && len(c.d.file.partitions) > 0 && !c.d.fillPartitions() {
+		reason = c.d.reason()
+	}
 	if reason == "" {
 		reason = c.d.endRow()
 	}

@@ -45,6 +45,9 @@ func (x *exprBinder) grouping(g *pg.GroupingFunc) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !slices.ContainsFunc(args, func(a Expr) bool { return x.home(a) == x.sel }) {
+		return nil, sqlerr.Unsupported("GROUPING of an outer query's columns in a subquery").At(loc)
+	}
 	x.sel.hasGrouping = true
 	return &groupingExpr{args: args, loc: loc}, nil
 }
@@ -131,6 +134,9 @@ func (sb *selectBinder) groupRefs() error {
 	if b.sets == nil {
 		return nil
 	}
+	if b.subqueryAggregatesGroupColumn() {
+		return sqlerr.Unsupported("an aggregate of a column of grouping sets inside a subquery")
+	}
 	for i := range b.targets {
 		b.targets[i].expr = b.overGroups(b.targets[i].expr)
 	}
@@ -142,6 +148,28 @@ func (sb *selectBinder) groupRefs() error {
 		b.having = b.overGroups(b.having)
 	}
 	return nil
+}
+
+// subqueryAggregatesGroupColumn reports whether a subquery has an aggregate of this query over a
+// grouped column. overGroups would replace the argument with the value after grouping.
+func (b *selectBody) subqueryAggregatesGroupColumn() (found bool) {
+	isGrouped := func(e Expr) bool {
+		_, isVar := e.(*colVar)
+		return isVar && slices.ContainsFunc(b.groupBy, func(g Expr) bool { return equal(g, e) })
+	}
+	check := func(output Expr) {
+		walk(output, func(e Expr) bool {
+			if s, ok := e.(*subExpr); ok {
+				b.lent(s, func(a *aggExpr) { found = found || contains(a, isGrouped) })
+			}
+			return true
+		})
+	}
+	b.eachOutput(check)
+	if b.having != nil {
+		check(b.having)
+	}
+	return found
 }
 
 // overGroups rewrites an expression over the input to one over the groups. A

@@ -21,6 +21,7 @@ type known struct {
 	allowPartial, leafJoins       bool
 	readOnly                      bool // transaction_read_only
 	keepSubqueries                bool
+	disabledRules                 plan.Rules
 	exchange                      string           // auto, on or off
 	consistency                   string           // read_consistency
 	snapshot, past                string           // past is that of systemTime
@@ -46,6 +47,8 @@ func (s *settings) known() *known {
 			styles: s.styles(), servers: s.forServers(), readOnly: s.bool("transaction_read_only"), allRows: !s.bool("row_security"),
 		}
 		k.application, _ = s.get("application_name")
+		rules, _ := s.get("disabled_planner_rules")
+		k.disabledRules, _ = plan.ParseRules(rules) // validated when it was set
 		k.zone, _ = s.get("timezone")
 		k.exchange, _ = s.get("exchange")
 		k.consistency, _ = s.get("read_consistency")

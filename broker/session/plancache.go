@@ -26,6 +26,7 @@ type planKey struct {
 	explaining explaining
 	// keepSubqueries is plan.Options.KeepSubqueries.
 	keepSubqueries bool
+	disabledRules  plan.Rules
 	past           string // the setting system_time: the columns of temporal tables are those of then
 }
 

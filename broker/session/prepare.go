@@ -244,7 +244,7 @@ func (s *Session) planKey(stmt *Statement, types []schema.Type) planKey {
 	return planKey{
 		text: stmt.Text[stmt.Offset:stmt.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
 		limit: s.opt.DefaultLimit, catalog: version, rights: rights, explaining: s.explaining, keepSubqueries: k.keepSubqueries,
-		past: k.past, pinot: s.pinot,
+		past: k.past, pinot: s.pinot, disabledRules: k.disabledRules,
 	}
 }
 
@@ -264,6 +264,7 @@ func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Ty
 		Catalog: names, Dialect: s.dialect(), SearchPath: s.searchPath(),
 		ParamTypes: types, DefaultLimit: s.opt.DefaultLimit, Statistics: s.eng.cfg.Statistics, KeepSubqueries: keepSubqueries,
 		SystemTime: s.settings.known().systemTime, TableAt: s.eng.cfg.TableAt, Pinot: s.pinot, Guard: s.guardOf(ctx, stmt),
+		DisabledRules: s.settings.known().disabledRules,
 	})
 	s.eng.metrics.plan.Observe(s.eng.now().Sub(start).Seconds())
 	return q, err

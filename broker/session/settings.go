@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
 )
 
 // settingKind says how the text of a setting is read.
@@ -32,6 +33,7 @@ const (
 	settingReal
 	settingSnapshot // the name of a snapshot, or nothing
 	settingMoment   // see readMoment
+	settingRules    // a list of planner rules
 )
 
 // String returns the type as pg_settings names it.
@@ -99,6 +101,7 @@ var ownSettings = []setting{
 	{name: "commit_message", doc: "What commits of temporal tables say of themselves."},
 	{name: "commit_token", doc: "A text by which a commit of temporal tables is made once, however often it is sent."},
 	{name: "dialect", kind: settingEnum, enum: []string{"postgres", "pinot"}, def: "postgres", doc: "Function overloads and result types."},
+	{name: "disabled_planner_rules", kind: settingRules, doc: "Comma-separated optimizer rules that the planner must not apply, or all."},
 	{name: "exchange", kind: settingEnum, enum: []string{"auto", "on", "off"}, def: "auto", doc: "Whether servers send each other rows to join and group them: where that is expected to pay, wherever it is possible, or never."},
 	{name: "enforce_constraints", kind: settingBool, def: "on", doc: "Whether constraints that nobody would enforce, such as those of a table with a stream, are refused; off leaves them out, and foreign keys as well."},
 	{name: "extra_float_digits", kind: settingStyle, def: "1", doc: "Digits of printed floats: above 0 the shortest exact text, else so many fewer than the type guarantees."},
@@ -343,6 +346,9 @@ func (d *setting) read(v string) (string, error) {
 		return normaliseZone(v, bad)
 	case settingFixed:
 		return d.normaliseFixed(v, bad)
+	case settingRules:
+		rules, err := plan.ParseRules(v)
+		return rules.String(), err
 	case settingMoment:
 		_, err := readMoment(v)
 		return v, err

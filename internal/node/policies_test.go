@@ -212,6 +212,10 @@ var ways = []struct {
 		defer answer(conn, "RESET ALL")
 		return answer(conn, "SET leaf_joins = off; SET subquery_joins = off; SET star_tree = off; "+sql)
 	}},
+	{"without optimizer rules", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
+		defer answer(conn, "RESET ALL")
+		return answer(conn, "SET disabled_planner_rules = 'all'; "+sql)
+	}},
 	{"into a table", func(_ *testing.T, _ *Node, conn *pgx.Conn, sql string) string {
 		defer answer(conn, "DISCARD TEMP")
 		return answer(conn, "CREATE TEMP TABLE mine AS SELECT x::text AS line FROM ("+sql+") x; SELECT * FROM mine ORDER BY 1")

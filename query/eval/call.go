@@ -21,7 +21,7 @@ type call struct {
 	held resource.Share // by out, if it is large
 }
 
-func compileCall(e *plan.Call, h Hooks) (node, error) {
+func compileCall(e *plan.Call, h scope) (node, error) {
 	if e.Fn.Set {
 		return nil, sqlerr.Unsupported("set-returning function " + e.Fn.Name + " here")
 	}

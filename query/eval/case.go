@@ -25,7 +25,7 @@ type caseWhen struct {
 	plain           column.Vector
 }
 
-func compileCase(e *plan.Case, h Hooks) (node, error) {
+func compileCase(e *plan.Case, h scope) (node, error) {
 	x := &caseWhen{typ: e.Typ}
 	for _, w := range e.Whens {
 		c, err := compile(w.Cond, h)

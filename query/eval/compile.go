@@ -10,8 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
+// scope is what an expression can refer to besides its input columns.
+type scope struct {
+	hooks     Hooks     // nil if there are no subqueries or outer rows
+	variables *variable // of the innermost Let, nil outside of one
+}
+
 // compile makes the node of an expression.
-func compile(e plan.Expr, h Hooks) (node, error) {
+func compile(e plan.Expr, h scope) (node, error) {
 	switch e := e.(type) {
 	case *plan.ColRef:
 		return &colRef{index: e.Index}, nil
@@ -46,6 +52,10 @@ func compile(e plan.Expr, h Hooks) (node, error) {
 	case *plan.Array:
 		elems, err := compileAll(e.Elems, h)
 		return &array{elems: elems, typ: e.Typ}, err
+	case *plan.Let:
+		return compileLet(e, h)
+	case *plan.Variable:
+		return compileVariable(e, h)
 	case *plan.OuterRef:
 		return compileOuter(e, h)
 	case *plan.Subquery:
@@ -54,7 +64,7 @@ func compile(e plan.Expr, h Hooks) (node, error) {
 	return nil, fmt.Errorf("eval: unknown expression %T", e)
 }
 
-func compileAll(exprs []plan.Expr, h Hooks) ([]node, error) {
+func compileAll(exprs []plan.Expr, h scope) ([]node, error) {
 	out := make([]node, len(exprs))
 	for i, e := range exprs {
 		x, err := compile(e, h)
@@ -160,11 +170,11 @@ type outer struct {
 	h   Hooks
 }
 
-func compileOuter(e *plan.OuterRef, h Hooks) (node, error) {
-	if h == nil {
+func compileOuter(e *plan.OuterRef, h scope) (node, error) {
+	if h.hooks == nil {
 		return nil, sqlerr.Unsupported("a reference to an outer query here")
 	}
-	return &outer{ref: e, h: h}, nil
+	return &outer{ref: e, h: h.hooks}, nil
 }
 
 func (x *outer) eval(fr *frame) (*column.Vector, error) {
@@ -182,11 +192,11 @@ type subquery struct {
 	h   Hooks
 }
 
-func compileSubquery(e *plan.Subquery, h Hooks) (node, error) {
-	if h == nil {
+func compileSubquery(e *plan.Subquery, h scope) (node, error) {
+	if h.hooks == nil {
 		return nil, sqlerr.Unsupported("a subquery here")
 	}
-	x := &subquery{sq: e, h: h}
+	x := &subquery{sq: e, h: h.hooks}
 	if e.Arg == nil {
 		return x, nil
 	}

@@ -63,7 +63,7 @@ type truther interface {
 // Compile makes a program of e. h may be nil when e holds neither subqueries
 // nor outer references; if it does, Compile fails.
 func Compile(e plan.Expr, h Hooks) (*Program, error) {
-	root, err := compile(e, h)
+	root, err := compile(e, scope{hooks: h})
 	if err != nil {
 		return nil, err
 	}

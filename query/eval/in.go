@@ -16,7 +16,7 @@ type in struct {
 	buf     []byte
 }
 
-func compileIn(e *plan.In, h Hooks) (node, error) {
+func compileIn(e *plan.In, h scope) (node, error) {
 	arg, err := compile(e.Arg, h)
 	if err != nil {
 		return nil, err

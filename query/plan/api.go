@@ -29,6 +29,8 @@ type Options struct {
 	// KeepSubqueries leaves subqueries as they are written, to be run for the rows that
 	// ask for them; else those that can become joins do.
 	KeepSubqueries bool
+	// DisabledRules are the optimizer rules that must not run.
+	DisabledRules Rules
 	// SystemTime is that of temporal tables of which the statement says nothing; nil for the
 	// present. TableAt returns a temporal table with the columns that it had at a moment, whose
 	// expression is constant; nil: columns are always those of today.
@@ -71,6 +73,7 @@ type Query struct {
 	dynamic bool     // Bind has something to substitute or fold
 	joins   []uint32 // tables whose leaves join
 	sizes   sizes
+	rules   ruleConfig
 }
 
 // JoinsInLeaves returns the ids of the tables whose leaves join.

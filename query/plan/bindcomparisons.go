@@ -98,8 +98,33 @@ func (x *exprBinder) eachComparison(op string, left Expr, c *sql.Constants, loc 
 // wholeSyntax returns the syntax of a subquery by which it is known again, nil where
 // constants of the statement are kept beside the tree and it does not say all.
 func (b *binder) wholeSyntax(s *pg.SubLink) *pg.SubLink {
-	if len(b.stmt.Extensions) > 0 {
+	if !b.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil
 	}
 	return s
+}
+
+// isComplete reports whether a syntax tree says all about its part of the statement, which it may not
+// if extensions are recorded beside the tree. Only QUALIFY is known to lie within the tree's extent.
+func (b *binder) isComplete(n *pg.Node) bool {
+	if len(b.stmt.Extensions) == 0 {
+		return true
+	}
+	for _, e := range b.stmt.Extensions {
+		if e.Kind != sql.ExtQualify {
+			return false
+		}
+	}
+	first, last := extent(n)
+	for at := range b.stmt.Extensions {
+		if first <= at && at <= last {
+			return false
+		}
+	}
+	return true
+}
+
+// sameExpr reports whether two expressions are written alike.
+func (b *binder) sameExpr(x, y *pg.Node) bool {
+	return x == y || sameSyntax(x, y) && b.isComplete(x) && b.isComplete(y)
 }

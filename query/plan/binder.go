@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -15,6 +16,7 @@ import (
 
 // SQLSTATEs that only the planner uses.
 const (
+	codeArraySubscript     = "2202E"
 	codeWindowing          = "42P20"
 	codeCannotCoerce       = "42846"
 	codeInvalidRecursion   = "42P19"
@@ -272,6 +274,15 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 		x, err := b.convertArg(a, castTo[i], loc)
 		if err != nil {
 			return nil, err
+		}
+		if a.Type().ID == schema.TypeUnknown && x.Type().More != castTo[i].More {
+			// The literal has more dimensions than the overload was chosen for.
+			if len(args) > 1 && i < len(f.Args) && f.Args[i] == castTo[i] {
+				return nil, sqlerr.New(codeArraySubscript, "wrong number of array subscripts").At(loc)
+			}
+			typed := slices.Clone(args)
+			typed[i] = x
+			return b.call(name, typed, loc)
 		}
 		out[i], types[i] = x, x.Type()
 	}

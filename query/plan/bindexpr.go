@@ -34,11 +34,18 @@ type exprBinder struct {
 
 // expr binds an expression.
 func (x *exprBinder) expr(n *pg.Node) (Expr, error) {
+	key := x.volatileKey(n)
+	if key != nil && key.expr != nil {
+		return key.expr, nil
+	}
 	e, err := x.plainExpr(n)
 	if err != nil {
 		return nil, err
 	}
-	return x.asGrouped(e), nil
+	if e = x.asGrouped(e); key != nil {
+		key.expr = e
+	}
+	return e, nil
 }
 
 // plainExpr is expr where a list stays one, though its elements are grouped by.
@@ -379,11 +386,13 @@ func (x *exprBinder) typeCast(c *pg.TypeCast) (Expr, error) {
 
 func (x *exprBinder) caseExpr(c *pg.CaseExpr) (Expr, error) {
 	var arg Expr
+	var operands sharedOperands
 	if c.Arg != nil {
 		var err error
 		if arg, err = x.expr(c.Arg); err != nil {
 			return nil, err
 		}
+		arg = operands.share(arg)
 		if err := x.repeat(arg, len(c.Args), nodeLoc(c.Arg)); err != nil {
 			return nil, err
 		}
@@ -420,7 +429,7 @@ func (x *exprBinder) caseExpr(c *pg.CaseExpr) (Expr, error) {
 	if len(results) > len(conds) {
 		out.Else = results[len(conds)]
 	}
-	return out, nil
+	return operands.bind(out), nil
 }
 
 // when binds the condition of a branch: of the searched form, or of the simple
@@ -466,7 +475,16 @@ func coalesceOf(args []Expr, t schema.Type) Expr {
 		return args[0]
 	}
 	out := &Case{Typ: t, Else: args[len(args)-1]}
-	for _, a := range args[:len(args)-1] {
+	for i, a := range args[:len(args)-1] {
+		var operand sharedOperands
+		if v := operand.share(a); len(operand.lets) > 0 {
+			rest := operand.bind(coalesceOf(append([]Expr{v}, args[i+1:]...), t))
+			if i == 0 {
+				return rest
+			}
+			out.Else = rest
+			break
+		}
 		out.Whens = append(out.Whens, When{Cond: &IsNull{Arg: a, Negated: true}, Then: a})
 	}
 	return out

@@ -157,8 +157,11 @@ func (b *selectBody) overGroups(e Expr) Expr {
 	}
 	if s, ok := e.(*subExpr); ok {
 		substitute(s.query, func(x Expr) Expr {
-			if _, isVar := x.(*colVar); isVar {
+			switch x := x.(type) {
+			case *colVar:
 				return b.overGroups(x)
+			case *outerAgg: // reads the input rows; returning a copy keeps substitute out of it
+				return &outerAgg{of: x.of, agg: x.agg}
 			}
 			return x
 		})

@@ -49,17 +49,19 @@ func (x *exprBinder) operator(e *pg.A_Expr) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
+	var operands sharedOperands
 	switch e.Kind {
 	case pg.A_Expr_Kind_AEXPR_OP_ANY:
 		return x.quantified(AnyPrefix, name, left, right, loc)
 	case pg.A_Expr_Kind_AEXPR_OP_ALL:
 		return x.quantified(AllPrefix, name, left, right, loc)
-	case pg.A_Expr_Kind_AEXPR_DISTINCT:
-		return x.distinct(x.asStored(left), x.asStored(right), true, loc)
-	case pg.A_Expr_Kind_AEXPR_NOT_DISTINCT:
-		return x.distinct(x.asStored(left), x.asStored(right), false, loc)
+	case pg.A_Expr_Kind_AEXPR_DISTINCT, pg.A_Expr_Kind_AEXPR_NOT_DISTINCT:
+		left, right = operands.share(x.asStored(left)), operands.share(x.asStored(right))
+		out, err := x.distinct(left, right, e.Kind == pg.A_Expr_Kind_AEXPR_DISTINCT, loc)
+		return operands.bind(out), err
 	case pg.A_Expr_Kind_AEXPR_NULLIF:
-		return x.nullIf(left, right, loc)
+		out, err := x.nullIf(operands.share(left), right, loc)
+		return operands.bind(out), err
 	}
 	if c := x.constantsAt(e.Rexpr); c != nil {
 		return x.comparisons(name, left, c, loc)
@@ -158,7 +160,10 @@ func (x *exprBinder) compareRows(name string, l, r *recordExpr, loc int) (Expr, 
 		}
 		return foldLogic(parts, name == "<>"), nil
 	case "<", "<=", ">", ">=":
-		return x.orderRows(name, l.fields, r.fields, loc)
+		var operands sharedOperands
+		l, r = operands.share(l).(*recordExpr), operands.share(r).(*recordExpr)
+		out, err := x.orderRows(name, l.fields, r.fields, loc)
+		return operands.bind(out), err
 	}
 	return nil, sqlerr.Unsupported("operator " + name + " between rows").At(loc)
 }

@@ -27,15 +27,37 @@ func (x *exprBinder) comparedRows(r *recordExpr, name string, q *query, loc int)
 	case n < len(r.fields):
 		return nil, sqlerr.New(sqlerr.SyntaxError, "subquery has too few columns").At(loc)
 	}
+	fields, err := x.asOuterValues(r.fields, loc)
+	if err != nil {
+		return nil, err
+	}
 	rel := newQueryRelation("", q)
 	c := &comparedRows{body: &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel}}}}, r: r, row: &recordExpr{}}
 	for i := range r.fields {
 		c.row.fields = append(c.row.fields, rel.ref(i, loc))
 	}
 	c.query = &query{body: c.body}
-	var err error
-	c.cmp, err = x.compareRows(name, r, c.row, loc)
+	c.cmp, err = x.compareRows(name, &recordExpr{fields: fields}, c.row, loc)
 	return c, err
+}
+
+// asOuterValues prepares the fields of a row for evaluation inside the subquery that they are compared
+// with. Aggregates must still be computed by the query in which they are written.
+func (x *exprBinder) asOuterValues(fields []Expr, loc int) ([]Expr, error) {
+	immovable := func(e Expr) bool { _, isAgg := e.(*aggExpr); return !isAgg && unmergeable(e) && !isElement(e) }
+	out := make([]Expr, len(fields))
+	for i, f := range fields {
+		if contains(f, immovable) || hasVolatile(f) {
+			return nil, sqlerr.Unsupported("a volatile, set-returning, grouping or window function in a row that is compared with a subquery").At(loc)
+		}
+		out[i] = rewrite(f, func(e Expr) Expr {
+			if a, ok := e.(*aggExpr); ok {
+				return x.sel.body.lend(a)
+			}
+			return e
+		})
+	}
+	return out, nil
 }
 
 // output makes e the only column.
@@ -86,38 +108,71 @@ func (x *exprBinder) rowQuantified(s *pg.SubLink, r *recordExpr, name string, q 
 		}
 		name = negated[name]
 	}
+	another := func() (*query, error) {
+		q, err := x.inner(s)
+		if err != nil {
+			return nil, err
+		}
+		return q, x.settleQuery(q, loc)
+	}
+	var shared *cteDef
+	if isVolatile(q) { // every comparison must see the same rows
+		shared = &cteDef{name: "subquery", cols: q.cols, query: q, materialized: true}
+		another = func() (*query, error) { return shared.selectAll(), nil }
+		q = shared.selectAll()
+		fields, err := x.asOuterValues(r.fields, loc) // withCTE moves the whole test into a subquery
+		if err != nil {
+			return nil, err
+		}
+		r = &recordExpr{fields: fields}
+	}
 	c, err := x.comparedRows(r, name, q, loc)
 	if err != nil {
 		return nil, err
 	}
 	found := c.exist(c.cmp)
 	if direct && !all {
-		return found, nil
+		return withCTE(shared, found), nil
 	}
-	unknown, err := x.rowUnknown(s, r, name)
+	unknown, err := x.rowUnknown(r, name, another, loc)
 	if err != nil {
 		return nil, err
 	}
 	some := &Case{Typ: schema.Bool, Else: boolConst(false), Whens: []When{
 		{Cond: found, Then: boolConst(true)}, {Cond: unknown, Then: &Const{Value: column.NullValue(schema.Bool)}}}}
 	if all {
-		return &Not{Arg: some}, nil
+		return withCTE(shared, &Not{Arg: some}), nil
 	}
-	return some, nil
+	return withCTE(shared, some), nil
+}
+
+// selectAll returns a query that reads all columns of the CTE.
+func (c *cteDef) selectAll() *query {
+	c.refs++
+	rel := &relation{name: c.name, cte: c}
+	rel.addColumns(c.cols)
+	return selectFrom(rel, c.cols)
+}
+
+// withCTE returns (WITH c SELECT e), or e if c is nil.
+func withCTE(c *cteDef, e Expr) Expr {
+	if c == nil {
+		return e
+	}
+	body := &selectBody{from: &fromGroup{}, targets: []target{{name: noName, expr: e}}}
+	q := &query{body: body, cols: []queryCol{{name: noName, typ: e.Type()}}, ctes: []*cteDef{c}}
+	return &subExpr{kind: SubqueryScalar, query: q, typ: e.Type()}
 }
 
 // rowUnknown tells whether the comparison with some row is NULL. That takes a NULL on one
 // side: few rows of a query have one, and rows that have one themselves are few, so that
 // hardly ever many are compared with many.
-func (x *exprBinder) rowUnknown(s *pg.SubLink, r *recordExpr, name string) (Expr, error) {
+func (x *exprBinder) rowUnknown(r *recordExpr, name string, another func() (*query, error), loc int) (Expr, error) {
 	var c [3]*comparedRows
 	for i := range c {
-		q, err := x.inner(s)
+		q, err := another()
 		if err == nil {
-			err = x.settleQuery(q, int(s.Location))
-		}
-		if err == nil {
-			c[i], err = x.comparedRows(r, name, q, int(s.Location))
+			c[i], err = x.comparedRows(r, name, q, loc)
 		}
 		if err != nil {
 			return nil, err

@@ -132,16 +132,17 @@ func (x *exprBinder) limitOffset(e sql.Extension) (Expr, error) {
 // selectBinder binds one SELECT.
 type selectBinder struct {
 	*binder
-	sc      *scope
-	stmt    *pg.SelectStmt
-	body    *selectBody
-	cols    []queryCol
-	nodes   []*pg.Node // syntax of the targets that are no expansion of *
-	windows map[string]*windowDef
-	setRels []*relation // functions of the select list that return rows
-	groups  exprIndex   // of body.groupBy
-	fills   []fillCall  // that wait for their windows
-	around  *exprBinder // of the subquery that is being bound
+	sc           *scope
+	stmt         *pg.SelectStmt
+	body         *selectBody
+	cols         []queryCol
+	nodes        []*pg.Node // syntax of the targets that are no expansion of *
+	windows      map[string]*windowDef
+	setRels      []*relation // functions of the select list that return rows
+	volatileKeys []volatileKey
+	groups       exprIndex   // of body.groupBy
+	fills        []fillCall  // that wait for their windows
+	around       *exprBinder // of the subquery that is being bound
 	// elements are the lists whose elements are grouped by, multiValues the arguments of ARRAYTOMV.
 	elements, multiValues []Expr
 
@@ -154,6 +155,7 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*query, error) {
 		body: &selectBody{from: &fromGroup{}}, windows: map[string]*windowDef{},
 	}
 	sb.sc.sel = sb
+	sb.findVolatileKeys(s.GroupClause)
 	for _, step := range []func() error{
 		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.settleSets, sb.settleGrouping, sb.checkGrouping, sb.groupRefs,
 	} {
@@ -379,7 +381,17 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (Expr, error) {
 	}
 	x := sb.exprs(clause)
 	x.aggs, x.windows, x.sets, x.outputs = true, true, true, sb.pinot()
-	return x.expr(n)
+	e, err := x.expr(n)
+	if err != nil || !hasVolatile(e) {
+		return e, err
+	}
+	// A key that repeats an output means that output, not another call.
+	for i, output := range sb.nodes {
+		if output != nil && sb.sameExpr(output, n) {
+			return sb.settledTarget(i)
+		}
+	}
+	return e, nil
 }
 
 // ordinal is an output column by number; nil if n is no number.

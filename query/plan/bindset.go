@@ -175,6 +175,10 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 	if slices.EqualFunc(q.cols[:len(types)], types, func(c queryCol, t schema.Type) bool { return c.typ == t }) {
 		return nil
 	}
+	if q.comparesOutputs() && mergesValues(q.cols, types) {
+		inner := *q
+		*q = *selectFrom(newQueryRelation("", &inner), inner.cols)
+	}
 	switch body := q.body.(type) {
 	case *selectBody:
 		return b.castTargets(q, body, types, loc)
@@ -202,8 +206,41 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 	return nil
 }
 
-// castTargets converts the targets of a SELECT. Where they are sorted or
-// deduplicated as they are, the conversion happens outside.
+// comparesOutputs reports whether the query deduplicates, matches or sorts rows by its output columns.
+func (q *query) comparesOutputs() bool {
+	switch b := q.body.(type) {
+	case *selectBody:
+		return b.unique
+	case *setBody:
+		return b.kind != SetUnion || !b.all || len(q.order) > 0
+	}
+	return len(q.order) > 0
+}
+
+// mergesValues reports whether converting the columns can make different values equal. Among the
+// implicit casts, those to a float can. Untyped literals must be converted where they stand.
+func mergesValues(cols []queryCol, types []schema.Type) bool {
+	merges := false
+	for i, t := range types {
+		if cols[i].typ.ID == schema.TypeUnknown {
+			return false
+		}
+		merges = merges || t != cols[i].typ && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64)
+	}
+	return merges
+}
+
+// selectFrom returns SELECT * FROM rel, where rel has the given columns.
+func selectFrom(rel *relation, cols []queryCol) *query {
+	body := &selectBody{from: &fromGroup{items: []fromItem{&relItem{rel}}}}
+	for i, c := range cols {
+		v := &colVar{rel: rel, col: i, typ: c.typ, loc: -1}
+		body.targets = append(body.targets, target{name: c.name, expr: v, hidden: c.hidden})
+	}
+	return &query{body: body, cols: slices.Clone(cols)}
+}
+
+// castTargets converts the targets of a SELECT.
 func (b *binder) castTargets(q *query, body *selectBody, types []schema.Type, loc int) error {
 	for i, t := range types {
 		old := body.targets[i].expr

@@ -19,6 +19,12 @@ func (b *binder) withTies(q *query) error {
 		return sqlerr.Unsupported("WITH TIES behind DISTINCT, grouping sets, VALUES and set operations").WithHint("Put the query into a subquery of FROM.")
 	case q.limit == nil:
 		return nil
+	case body.qualify != nil || body.clauses()&clauseSetFunction != 0 || slices.ContainsFunc(body.order, sortsByWindow):
+		// The rank would be computed before these, and must be computed after them.
+		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
+			WithHint("Put the query into a subquery of FROM.")
+	case hasVolatile(q.limit) || hasVolatile(q.offset):
+		return sqlerr.Unsupported("WITH TIES with a volatile row count")
 	}
 	last := q.limit
 	if q.offset != nil {
@@ -32,6 +38,10 @@ func (b *binder) withTies(q *query) error {
 	if err != nil {
 		return err
 	}
-	body.qualify, q.limit = conjoin(append(Conjuncts(body.qualify), within)), nil
+	body.qualify, q.limit = within, nil
 	return nil
+}
+
+func sortsByWindow(k SortKey) bool {
+	return contains(k.Expr, func(e Expr) bool { _, ok := e.(*windowExpr); return ok })
 }

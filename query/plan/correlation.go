@@ -29,9 +29,9 @@ func (k keyPair) with(in Expr) Expr {
 
 // correlate takes the FROM and WHERE of a subquery apart; ok is false if more than
 // its conditions refers to the queries around.
-func correlate(q *query, b *selectBody) (c correlation, ok bool) {
+func (u *unnester) correlate(q *query, b *selectBody) (c correlation, ok bool) {
 	c.inside = definedIn(q)
-	items, where := flatten(b.from.items, b.from.where)
+	items, where := flatten(b.from.items, b.from.where, u.rules)
 	for _, it := range items {
 		if !c.inside.holdsItem(it) {
 			return c, false

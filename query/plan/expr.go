@@ -86,6 +86,16 @@ type Array struct {
 	Typ   schema.Type // list type
 }
 
+// Let evaluates Value once for each row, and then Body, in which Var stands for the result. It lets
+// Body use a volatile value more than once. Only brokers evaluate it.
+type Let struct {
+	Var         *Variable
+	Value, Body Expr
+}
+
+// Variable is the value of the enclosing Let that has the same pointer as its Var.
+type Variable struct{ Typ schema.Type }
+
 // OuterRef is column Index of the row of the enclosing query Depth levels up
 // (1 = the next one). It occurs only inside the plan of a Subquery or a
 // lateral join.
@@ -180,6 +190,14 @@ func (e *OuterRef) Type() schema.Type { return e.Typ }
 // Type implements Expr.
 func (e *Subquery) Type() schema.Type { return e.Typ }
 
+// Type implements Expr.
+func (e *Let) Type() schema.Type { return e.Body.Type() }
+
+// Type implements Expr.
+func (e *Variable) Type() schema.Type { return e.Typ }
+
+func (*Let) expr()      {}
+func (*Variable) expr() {}
 func (*ColRef) expr()   {}
 func (*Const) expr()    {}
 func (*Param) expr()    {}

@@ -60,6 +60,14 @@ func printExpr(b *strings.Builder, e Expr) {
 		b.WriteString("ARRAY[")
 		printList(b, e.Elems)
 		b.WriteByte(']')
+	case *Let:
+		b.WriteString("(LET value = ")
+		printExpr(b, e.Value)
+		b.WriteString(" IN ")
+		printExpr(b, e.Body)
+		b.WriteByte(')')
+	case *Variable:
+		b.WriteString("value")
 	case *Subquery:
 		printSubquery(b, e)
 	default:

@@ -85,7 +85,7 @@ func (p *planner) extendedJoin(j *joinItem, where []Expr, outer *outerLink) (Nod
 	keepsAll := j.kind == JoinLeft || j.kind == JoinAnti // left rows that ON refuses stay
 	var lown, rown, on, above []Expr
 	for _, c := range where {
-		if lrels.containsAll(all.used(c)) {
+		if lrels.containsAll(all.used(c)) && p.pushesPastJoin(c) {
 			lown = append(lown, c)
 		} else {
 			above = append(above, c)

@@ -34,7 +34,7 @@ func (q *Query) bind(ctx *fn.Context, params []column.Value) (Node, error) {
 	if !q.dynamic {
 		return q.Root, nil
 	}
-	f := finisher{z: normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true}, params: params, bound: true}
+	f := finisher{z: normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: q.rules}, params: params, bound: true}
 	if err := f.computeAhead(q.ahead); err != nil {
 		return nil, err
 	}
@@ -128,15 +128,19 @@ func (f *finisher) node(n Node) (Node, error) {
 		if x.Cond == nil {
 			return x.Input, nil
 		}
-		wantHaving(x, f.z.dialect)
-		wantRanks(x, f.z.dialect)
+		if f.z.rules.enabled(rulePushHaving) {
+			wantHaving(x, f.z.dialect)
+		}
+		if f.z.rules.enabled(ruleWindowTopN) {
+			wantRanks(x, f.z.dialect)
+		}
 	case *MergeAgg:
 		x.Aggs = partialAggs(x.Input, x.Aggs)
 	case *Limit:
 		if err := checkLimit(x); err != nil {
 			return nil, err
 		}
-		pushLimit(x, f.z.dialect)
+		pushLimit(x, f.z.dialect, f.z.rules)
 	}
 	return out, nil
 }
@@ -330,9 +334,9 @@ func copyAggs(aggs []AggCall) []AggCall {
 }
 
 // pushLimit tells the operators below a LIMIT how many rows are wanted.
-func pushLimit(l *Limit, d fn.Dialect) {
+func pushLimit(l *Limit, d fn.Dialect, rules ruleConfig) {
 	n, ok := wanted(l)
-	if !ok {
+	if !ok || !rules.enabled(rulePushLimit) {
 		return
 	}
 	below := l.Input
@@ -350,7 +354,7 @@ func pushLimit(l *Limit, d fn.Dialect) {
 			leaf.keepFirst(x.Keys, n)
 			return
 		}
-		for _, leaf := range unionLeaves(x.Input) {
+		for _, leaf := range unionLeaves(x.Input, rules) {
 			leaf.keepFirst(x.Keys, n)
 		}
 		wantFirst(x.Input, x.Keys, n, d)
@@ -359,7 +363,7 @@ func pushLimit(l *Limit, d fn.Dialect) {
 			x.Limit = n
 		}
 	case *SetOp:
-		for _, leaf := range unionLeaves(x) {
+		for _, leaf := range unionLeaves(x, rules) {
 			leaf.Limit = n
 		}
 	case *Filter, *MergeAgg:

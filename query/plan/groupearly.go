@@ -16,11 +16,11 @@ import (
 // The right side of such a join cannot be scanned past the left one, however large it is;
 // its groups are fewer, and each row then finds one at most.
 func (u *unnester) groupEarly(b *selectBody) {
-	if !b.grouped || b.sets != nil || len(b.from.items) != 1 {
+	if len(b.from.items) != 1 {
 		return
 	}
 	j, ok := b.from.items[0].(*joinItem)
-	if !ok || j.kind != JoinLeft || j.whole || len(dependsOn(j.right, relsOf(j.left))) > 0 {
+	if !ok || j.kind != JoinLeft || !j.plain() || slices.ContainsFunc(j.on, hasVolatile) || len(dependsOn(j.right, relsOf(j.left))) > 0 {
 		return
 	}
 	c := correlation{inside: relsOf(j.right), items: []fromItem{j.right}}
@@ -39,7 +39,9 @@ func (u *unnester) groupEarly(b *selectBody) {
 		return
 	}
 	parts, ok := u.partial(b, c.inside)
-	if !ok {
+	// A left row without a match joins no group, so it must not contribute to any aggregate.
+	countsUnmatched := func(p partialAgg) bool { return !nullFrom(p.agg.call.Args[0], c.inside) }
+	if !ok || slices.ContainsFunc(parts, countsUnmatched) {
 		return
 	}
 	rel, on := u.grouped(b, &c, parts)
@@ -77,10 +79,10 @@ func (u *unnester) grouped(b *selectBody, c *correlation, parts []partialAgg) (*
 // There are about as many groups by the key alone, and texts are read, and sent to other servers,
 // once for each instead of once for each row.
 func (u *unnester) groupNarrow(b *selectBody) {
-	if !b.grouped || b.sets != nil || texts(b.groupBy) < narrowTexts {
+	if texts(b.groupBy) < narrowTexts {
 		return
 	}
-	items, where := flatten(b.from.items, b.from.where)
+	items, where := flatten(b.from.items, b.from.where, u.rules)
 	around := relSet{} // what is grouped by
 	for _, g := range b.groupBy {
 		walk(g, func(x Expr) bool {
@@ -156,9 +158,6 @@ type partialAgg struct {
 // only the relations of right, which nothing else does.
 func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
 	var out []partialAgg
-	if b.lends != nil {
-		return nil, false
-	}
 	for _, a := range b.aggregates() {
 		s := a.call.Spec
 		name := s.Name
@@ -166,7 +165,7 @@ func (u *unnester) partial(b *selectBody, right relSet) ([]partialAgg, bool) {
 			name = "sum"
 		}
 		if s.Distinct || a.call.Filter != nil || len(a.call.OrderBy) > 0 || len(a.call.Args) != 1 || s.FloatSum() ||
-			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.holds(a) || !hasColumns(a) || a.holdsSubquery() {
+			!slices.Contains([]string{"count", "sum", "min", "max"}, s.Name) || !right.holds(a) || !hasColumns(a) || hasSubExpr(a) || hasVolatile(a) {
 			return nil, false
 		}
 		if _, err := aggregateOf(name, &Const{Value: column.NullValue(a.typ)}, -1, u.dialect); err != nil {

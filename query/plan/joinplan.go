@@ -14,8 +14,12 @@ type planned struct {
 
 // byCost plans the items and joins them in the order that costs least.
 func (j *joiner) byCost() (Node, *layout, error) {
-	j.implied()
-	j.equalities()
+	if j.p.rules.enabled(ruleFactorOr) {
+		j.implied()
+	}
+	if j.p.rules.enabled(rulePropagateEqualities) {
+		j.equalities()
+	}
 	parts := make([]planned, len(j.items))
 	for i, it := range j.items {
 		n, l, err := j.p.item(it, j.own[i], j.outer)

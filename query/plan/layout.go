@@ -152,7 +152,7 @@ func (p *planner) subquery(s *subExpr, l *layout) (Expr, error) {
 	if err != nil {
 		return nil, err
 	}
-	if leaf, ok := n.(*Leaf); ok && s.kind == SubqueryExists && fusable(n) {
+	if leaf, ok := n.(*Leaf); ok && s.kind == SubqueryExists && fusable(n) && p.rules.enabled(rulePushLimit) {
 		one := *leaf
 		one.Limit = 1
 		n = &one

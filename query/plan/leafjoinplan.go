@@ -9,9 +9,13 @@ import "slices"
 // A side that is made anew for each row of a query around stays out: the other one is
 // then read once only.
 func (p *planner) fuse(j *Join, l *layout) (Node, *layout) {
-	p.narrow(j)
-	p.distinctKeys(j)
-	if !fusable(j.Left) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || p.est.profile(j.Right).rows > maxBuildRows || refersOut(j.Left) || refersOut(j.Right) {
+	if p.rules.enabled(ruleSemiJoinReduction) {
+		p.narrow(j)
+	}
+	if p.rules.enabled(ruleDistinctSemiKeys) {
+		p.distinctKeys(j)
+	}
+	if !p.rules.enabled(ruleLeafJoin) || !fusable(j.Left) || len(j.LeftKeys) == 0 || j.NullAware && (len(j.LeftKeys) > 1 || j.Residual != nil) || !leafKind(j) || p.est.profile(j.Right).rows > maxBuildRows || refersOut(j.Left) || refersOut(j.Right) {
 		return p.sided(j), l
 	}
 	leaf := *j.Left.(*Leaf)

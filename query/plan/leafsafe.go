@@ -12,7 +12,7 @@ func leafSafe(e Expr, d fn.Dialect) bool {
 	switch e := e.(type) {
 	case *ColRef, *colVar, *Const, *Param:
 		return true
-	case *OuterRef, *Subquery, *subExpr, *aggExpr, *outerAgg, *windowExpr, *recordExpr, *groupingExpr, *groupRef, setNumber:
+	case *OuterRef, *Let, *Variable, *Subquery, *subExpr, *aggExpr, *outerAgg, *windowExpr, *recordExpr, *groupingExpr, *groupRef, setNumber:
 		return false
 	case *Call:
 		if foldsAtBind(e) {

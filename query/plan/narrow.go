@@ -39,7 +39,7 @@ func (p *planner) narrow(j *Join) {
 			continue
 		}
 		for _, s := range p.sources(j.Left, j.LeftKeys[i]) {
-			if n := p.weigh(s, t, c.Index); n != nil && (best == nil || n.gain > best.gain) {
+			if n := p.weigh(s, t, c.Index); n != nil && (best == nil || n.gain > best.gain) && repeatable(s) {
 				best = n
 			}
 		}
@@ -64,6 +64,35 @@ func holdsStill(n Node) bool {
 		return false
 	}
 	return !slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !holdsStill(in) })
+}
+
+// repeatable reports whether a plan returns the same rows each time it runs over the same data. A
+// sample, a volatile function, and a choice among tied rows (LIMIT, DISTINCT ON, window functions)
+// may not.
+func repeatable(n Node) bool {
+	switch n := n.(type) {
+	case *Leaf:
+		if n.Sample != nil {
+			return false
+		}
+	case *Distinct:
+		if n.On != nil {
+			return false
+		}
+	case *Limit:
+		if n.Count != nil || n.Offset != fence {
+			return false
+		}
+	case *CTEScan, *Values, *FunctionScan, *Filter, *Project, *Sort, *Join, *SetOp, *Aggregate, *MergeAgg:
+	default:
+		return false
+	}
+	varies := func(e Expr) bool {
+		s, ok := e.(*Subquery)
+		return ok && !repeatable(s.Plan) || isVolatileCall(e)
+	}
+	return !slices.ContainsFunc(nodeExprs(n), func(e Expr) bool { return contains(e, varies) }) &&
+		!slices.ContainsFunc(n.Inputs(), func(in Node) bool { return !repeatable(in) })
 }
 
 // narrowing is a way to narrow column col of a plan: by the keys that a leaf gives.
@@ -264,7 +293,8 @@ func (p *planner) shared(keys Node) Node {
 
 // sameKeys reports whether two leaves that return rows do the same.
 func sameKeys(a, b *Leaf) bool {
-	return a.Table == b.Table && slices.Equal(a.Cols, b.Cols) && equal(a.Filter, b.Filter) && equal(a.After, b.After) && equalLists(a.Output, b.Output) &&
+	return a.Table == b.Table && a.Offline == b.Offline && a.AsOf == b.AsOf && a.Temporal == b.Temporal && a.shielded == b.shielded &&
+		slices.Equal(a.Cols, b.Cols) && equal(a.Filter, b.Filter) && equal(a.After, b.After) && equalLists(a.Output, b.Output) &&
 		slices.EqualFunc(a.Joins, b.Joins, func(x, y LeafJoin) bool {
 			return x.Kind == y.Kind && x.Build == y.Build && slices.Equal(x.BuildKeys, y.BuildKeys) && equalLists(x.Keys, y.Keys) && equal(x.Residual, y.Residual) && x.NullAware == y.NullAware
 		})

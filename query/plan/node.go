@@ -65,6 +65,8 @@ type Leaf struct {
 	Filter Expr // nil: all rows; over the table's own columns
 	// shielded tells that a policy leaves rows out, which errors of the filter must not tell of.
 	shielded bool
+	// rules are those of the statement, for NormalizeFilter.
+	rules ruleConfig
 	// Joins and After, a condition over all columns, apply to what passes Filter.
 	Joins     []LeafJoin
 	After     Expr
@@ -280,7 +282,9 @@ type CTE struct {
 type CTEScan struct {
 	CTE *CTE
 	Up  int
-	Out []OutCol
+	// WorkTable is true for a scan inside the CTE's own Step.
+	WorkTable bool
+	Out       []OutCol
 }
 
 // Virtual is a table whose rows are made on request by the broker.

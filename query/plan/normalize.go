@@ -12,6 +12,7 @@ type normalizer struct {
 	ctx     *fn.Context
 	dialect fn.Dialect
 	stable  bool
+	rules   ruleConfig
 }
 
 // expr folds an expression and normalises the conditions in it.
@@ -19,11 +20,11 @@ func (z *normalizer) expr(e Expr) Expr {
 	return rewriteUp(e, func(x Expr) Expr { return z.one(foldOne(z.ctx, x, z.stable)) })
 }
 
-// Settled brings a condition in whose place values have been put since the plan was made
-// into the form that executors and pruning know; nil stands for true.
-func Settled(ctx *fn.Context, cond Expr) Expr {
-	z := normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true}
-	return z.onlyTrueOrNil(z.expr(cond))
+// NormalizeFilter brings the filter into the form that executors and pruning know, after constants
+// have replaced its subqueries and outer references.
+func (l *Leaf) NormalizeFilter(ctx *fn.Context) {
+	z := normalizer{ctx: foldContext(ctx), dialect: ctx.Dialect, stable: true, rules: l.rules}
+	l.Filter = z.onlyTrueOrNil(z.expr(l.Filter))
 }
 
 // onlyTrue simplifies a condition of which false and NULL mean the same: x IS
@@ -82,6 +83,9 @@ var negated = map[string]string{
 
 // not moves a negation inwards.
 func (z *normalizer) not(e *Not) Expr {
+	if !z.rules.enabled(rulePushNot) {
+		return e
+	}
 	switch x := e.Arg.(type) {
 	case *Not:
 		return x.Arg
@@ -193,6 +197,9 @@ func (z *normalizer) in(e *In) Expr {
 // mergeEquals merges comparisons of one expression with constants into a
 // list: = joined by OR, <> joined by AND.
 func (z *normalizer) mergeEquals(args []Expr, op string, neg bool, whole Expr) Expr {
+	if !z.rules.enabled(ruleMergeComparisons) {
+		return whole
+	}
 	type entry struct {
 		arg    Expr
 		values []column.Value

@@ -52,10 +52,15 @@ func (x *exprBinder) settleAggregate(a *aggExpr) (Expr, error) {
 	if home == x.sel {
 		return a, nil
 	}
-	if home.body.lends == nil {
-		home.body.lends = &lender{}
+	return home.body.lend(a), nil
+}
+
+// lend returns a reference by which a subquery reads an aggregate of the SELECT.
+func (b *selectBody) lend(a *aggExpr) Expr {
+	if b.lends == nil {
+		b.lends = &lender{}
 	}
-	return &outerAgg{of: home.body.lends, agg: a}, nil
+	return &outerAgg{of: b.lends, agg: a}
 }
 
 // home finds the SELECT of an aggregation.

@@ -20,8 +20,10 @@ type joiner struct {
 
 // group plans items of FROM and the conditions on them.
 func (p *planner) group(items []fromItem, where []Expr, outer *outerLink) (Node, *layout, error) {
-	items, where = flatten(items, where)
-	where = alternatives(where, p.uses)
+	items, where = flatten(items, where, p.rules)
+	if p.rules.enabled(ruleFactorOr) {
+		where = alternatives(where, p.uses)
+	}
 	j := joiner{p: p, outer: outer, items: items, local: relSet{}}
 	for _, it := range items {
 		r := relsOf(it)
@@ -41,7 +43,7 @@ func (p *planner) group(items []fromItem, where []Expr, outer *outerLink) (Node,
 // flatten merges inner joins and nested groups into one list of items and one
 // of conditions, turning outer joins into inner ones where a condition refuses
 // the rows that they would add.
-func flatten(items []fromItem, where []Expr) ([]fromItem, []Expr) {
+func flatten(items []fromItem, where []Expr, rules ruleConfig) ([]fromItem, []Expr) {
 	var out []fromItem
 	conds := slices.Clone(where)
 	for i := 0; i < len(items); i++ {
@@ -51,19 +53,28 @@ func flatten(items []fromItem, where []Expr) ([]fromItem, []Expr) {
 			conds = append(conds, it.where...)
 			i--
 		case *joinItem:
-			kind := reduceJoin(it, conds)
-			if kind == JoinInner && !it.asof {
+			join := *it
+			if rules.enabled(ruleReduceOuterJoin) {
+				join.kind = reduceJoin(it, conds)
+			}
+			if join.flattens() && rules.enabled(ruleFlattenJoins) {
 				items = slices.Concat(items[:i], []fromItem{it.left, it.right}, items[i+1:])
 				conds = append(conds, it.on...)
 				i--
 				continue
 			}
-			out = append(out, &joinItem{kind: kind, left: it.left, right: it.right, on: it.on, asof: it.asof, whole: it.whole})
+			out = append(out, &join)
 		default:
 			out = append(out, it)
 		}
 	}
 	return out, conds
+}
+
+// flattens reports whether the join is no more than a product with a filter.
+func (j joinItem) flattens() bool {
+	j.whole = false // it only keeps an outer join from being reduced
+	return j.kind == JoinInner && j.plain() && !slices.ContainsFunc(j.on, hasVolatile)
 }
 
 // reduceJoin returns the kind that a join has under conditions.
@@ -127,7 +138,7 @@ func nullFrom(e Expr, rels relSet) bool {
 
 // place puts a condition where it belongs.
 func (j *joiner) place(c Expr) {
-	if s, ok := semiJoin(c, j.local); ok && !(s.nullAware && j.p.keepSubqueries) {
+	if s, ok := semiJoin(c, j.local, j.p.rules); ok {
 		j.semis = append(j.semis, &s)
 		return
 	}
@@ -169,7 +180,7 @@ func (j *joiner) plan() (Node, *layout, error) {
 // ordered tells that items are joined as they are written: there is nothing to choose,
 // one refers to others, or none is a table or a relation that finds rows.
 func (j *joiner) ordered() bool {
-	if len(j.items) < 2 || len(j.items) > maxOrdered {
+	if len(j.items) < 2 || len(j.items) > maxOrdered || !j.p.rules.enabled(ruleReorderJoins) {
 		return true
 	}
 	choice := false
@@ -352,8 +363,13 @@ func (p *planner) item(it fromItem, where []Expr, outer *outerLink) (Node, *layo
 	return p.group(g.items, append(slices.Clone(g.where), where...), outer)
 }
 
-// outerJoin plans LEFT, RIGHT and FULL JOIN. Conditions of WHERE move to the
-// side whose rows are kept, those of ON to the side whose rows are not.
+// pushesPastJoin reports whether a predicate may be evaluated on an input of a join.
+func (p *planner) pushesPastJoin(c Expr) bool {
+	return p.rules.enabled(rulePushJoinPredicate) && !hasVolatile(c)
+}
+
+// outerJoin plans LEFT, RIGHT and FULL JOIN, and an inner join that was not flattened. Conditions of
+// WHERE move to the side whose rows are kept, those of ON to the side whose rows are not.
 func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, *layout, error) {
 	lrels, rrels := relsOf(j.left), relsOf(j.right)
 	all := lrels.union(rrels)
@@ -361,6 +377,8 @@ func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, 
 	for _, c := range where {
 		used := all.used(c)
 		switch {
+		case !p.pushesPastJoin(c):
+			above = append(above, c)
 		case j.kind == JoinLeft && lrels.containsAll(used):
 			lown = append(lown, c)
 		case j.kind == JoinRight && rrels.containsAll(used):
@@ -372,7 +390,7 @@ func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, 
 	for _, c := range j.on {
 		used := all.used(c)
 		switch {
-		case len(used) == 0:
+		case len(used) == 0 || !p.pushesPastJoin(c):
 			on = append(on, c)
 		case j.kind == JoinLeft && rrels.containsAll(used):
 			rown = append(rown, c)
@@ -395,7 +413,7 @@ func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if j.kind == JoinRight && !lateral && fusable(rn) {
+	if j.kind == JoinRight && !lateral && fusable(rn) && p.rules.enabled(ruleLeafJoin) {
 		j = &joinItem{kind: JoinLeft, left: j.right, right: j.left, on: j.on}
 		ln, ll, lrels, rn, rl, rrels = rn, rl, rrels, ln, ll, lrels
 	}

@@ -19,9 +19,9 @@ type planner struct {
 	ctes       map[*cteDef]*outerLink
 	subqueries map[subqueryKey]*Subquery
 	keys       []*CTE // by which sides of joins are narrowed
-	// keepSubqueries is that of Options. eager tells that a subquery runs though its
-	// value may not be asked for.
-	keepSubqueries, eager bool
+	rules      ruleConfig
+	// eager tells that a subquery runs though its value may not be asked for.
+	eager bool
 }
 
 // query plans a query whose surroundings are outer (nil for none).
@@ -125,25 +125,36 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 	if err != nil {
 		return nil, err
 	}
-	distinctAsGroups(n, b)
+	p.distinctAsGroups(n, q, b)
 	if b.grouped {
+		if p.rules.enabled(ruleShareSums) && q.only(shareSumsClauses) {
+			if err := b.shareSums(p.dialect); err != nil {
+				return nil, err
+			}
+		}
 		if n, l, err = p.aggregate(n, l, b); err != nil {
 			return nil, err
 		}
 	}
-	if b.having != nil {
-		if n, err = p.filter(n, l, Conjuncts(b.having)); err != nil {
+	if b.having != nil { // not split into conjuncts: an AND may itself be a group key
+		if n, err = p.filter(n, l, []Expr{b.having}); err != nil {
 			return nil, err
 		}
 	}
 	if n, err = p.gaps(n, l, b); err != nil {
 		return nil, err
 	}
+	if n, l, err = p.computeQualified(n, l, b); err != nil {
+		return nil, err
+	}
 	if n, l, err = p.windows(n, l, b); err != nil {
 		return nil, err
 	}
+	if n, l, err = p.computeQualified(n, l, b); err != nil {
+		return nil, err
+	}
 	if b.qualify != nil {
-		if n, err = p.filter(n, l, Conjuncts(b.qualify)); err != nil {
+		if n, err = p.filter(n, l, []Expr{b.qualify}); err != nil {
 			return nil, err
 		}
 	}
@@ -152,8 +163,9 @@ func (p *planner) selectPlan(q *query, b *selectBody, outer *outerLink) (Node, e
 
 // distinctAsGroups makes SELECT DISTINCT over one table a grouping, which
 // servers do.
-func distinctAsGroups(n Node, b *selectBody) {
-	if !b.unique || b.grouped || b.filled != nil || b.qualify != nil || !fusable(n) && unionLeaves(n) == nil {
+func (p *planner) distinctAsGroups(n Node, q *query, b *selectBody) {
+	const allowed = clauseDistinct | clauseWith | clauseOrderBy | clauseLimit | clauseOffset | clauseBarrier
+	if !b.unique || !p.rules.enabled(ruleDistinctToGroup) || !q.only(allowed) || !fusable(n) && unionLeaves(n, p.rules) == nil {
 		return
 	}
 	for _, t := range b.targets {
@@ -230,9 +242,6 @@ func (b *selectBody) eachOutput(f func(Expr)) {
 
 // aggregate groups: on the servers where everything can be computed there.
 func (p *planner) aggregate(n Node, l *layout, b *selectBody) (Node, *layout, error) {
-	if err := b.shareSums(p.dialect); err != nil {
-		return nil, nil, err
-	}
 	aggs := b.aggregates()
 	exprs := slices.Clone(b.groupBy)
 	if b.sets != nil {
@@ -266,8 +275,10 @@ func (p *planner) aggregate(n Node, l *layout, b *selectBody) (Node, *layout, er
 		n, err := p.aggregateElements(n, groups, calls, out)
 		return n, after, err
 	}
-	if partial := inLeaves(n, func(l *Leaf) *Leaf { return p.leafAggregate(l, groups, calls, out) }); partial != nil {
-		return &MergeAgg{Input: partial, Groups: len(groups), Aggs: partialAggs(partial, calls), GroupingSets: b.sets, NumberSets: number, Wanted: wantAll(), Out: out}, after, nil
+	if p.rules.enabled(rulePartialAggregation) {
+		if partial := p.inLeaves(n, func(l *Leaf) *Leaf { return p.leafAggregate(l, groups, calls, out) }); partial != nil {
+			return &MergeAgg{Input: partial, Groups: len(groups), Aggs: partialAggs(partial, calls), GroupingSets: b.sets, NumberSets: number, Wanted: wantAll(), Out: out}, after, nil
+		}
 	}
 	return &Aggregate{Input: n, GroupBy: groups, Aggs: calls, GroupingSets: b.sets, NumberSets: number, Out: out}, after, nil
 }
@@ -461,7 +472,7 @@ func (o *outputs) origins() {
 // project computes expressions: in the leaf where it can, not at all where
 // they are the columns as they are.
 func (p *planner) project(n Node, exprs []Expr, out []OutCol) Node {
-	if fused := inLeaves(n, func(l *Leaf) *Leaf { return p.leafProject(l, exprs, out) }); fused != nil {
+	if fused := p.inLeaves(n, func(l *Leaf) *Leaf { return p.leafProject(l, exprs, out) }); fused != nil {
 		return fused
 	}
 	if isIdentity(exprs, n.Columns()) && renameColumns(n, out) {

@@ -49,7 +49,7 @@ func (r *relation) layout(outer *outerLink) *layout {
 // servers can check become its filter; a column that only they use is not
 // returned.
 func (p *planner) scanTable(r *relation, where []Expr, outer *outerLink) (Node, *layout, error) {
-	leaf := &Leaf{Table: r.table.Table, Offline: r.table.Offline, TableOID: r.table.OID, AsOf: r.asOf, Sample: r.sample, Limit: -1, Temporal: r.temporal.clone(), shielded: r.shielded}
+	leaf := &Leaf{Table: r.table.Table, Offline: r.table.Offline, TableOID: r.table.OID, AsOf: r.asOf, Sample: r.sample, Limit: -1, Temporal: r.temporal.clone(), shielded: r.shielded, rules: p.rules}
 	if err := p.lowerTimes(leaf.Temporal, outer); err != nil {
 		return nil, nil, err
 	}
@@ -179,31 +179,23 @@ func (p *planner) scanCTE(r *relation, outer *outerLink) (Node, error) {
 	for i, col := range r.cols {
 		out[i] = OutCol{Name: col.name, Type: col.typ}
 	}
-	s := &CTEScan{CTE: c.node, Out: out, Up: levels(outer, p.ctes[c])}
-	if c.node.Correlated || c.link != nil && c.link.used {
-		markUsed(outer, p.ctes[c])
+	s := &CTEScan{CTE: c.node, Out: out, Up: outer.depth() - p.ctes[c].depth(), WorkTable: c.inStep}
+	if c.link != nil && c.link.used {
+		// The scan depends on the row that the CTE reads, through every subquery in between.
+		for o, i := outer, 0; i <= s.Up; o, i = o.layout.outer, i+1 {
+			o.used = true
+		}
 	}
 	return s, nil
 }
 
-// levels counts the subqueries between a place and an enclosing one.
-func levels(from, to *outerLink) int {
+// depth counts the enclosing subqueries and lateral joins; o is nil for the statement itself.
+func (o *outerLink) depth() int {
 	n := 0
-	for o := from; o != nil && o != to; o = o.layout.outer {
+	for ; o != nil; o = o.layout.outer {
 		n++
 	}
 	return n
-}
-
-// markUsed marks the links between a place and an enclosing one as correlated:
-// what they lead to decides what the place reads.
-func markUsed(from, to *outerLink) {
-	for o := from; o != nil; o = o.layout.outer {
-		o.used = true
-		if o == to {
-			return
-		}
-	}
 }
 
 func (p *planner) planCTE(c *cteDef) error {
@@ -223,8 +215,9 @@ func (p *planner) planCTE(c *cteDef) error {
 	if !c.recursive {
 		c.node.Plan = n
 	} else {
-		c.node.Base = n
-		if c.node.Step, err = p.query(c.step, probe); err != nil {
+		c.node.Base, c.inStep = n, true
+		c.node.Step, err = p.query(c.step, probe)
+		if c.inStep = false; err != nil {
 			return err
 		}
 	}

@@ -10,9 +10,9 @@ import (
 // join: the subquery's own items, the conditions that connect it with the
 // query around it, and the rest.
 type semi struct {
-	kind  JoinKind // JoinSemi or JoinAnti
-	body  *selectBody
-	rels  relSet // of the subquery
+	kind  JoinKind   // JoinSemi or JoinAnti
+	items []fromItem // of the subquery, flattened
+	rels  relSet     // of the subquery
 	conds []Expr
 	inner []Expr
 	// nullAware tells that the condition is NOT IN.
@@ -24,24 +24,24 @@ type semi struct {
 
 // semiJoin recognises a condition that is a semi join with the relations of
 // local.
-func semiJoin(c Expr, local relSet) (semi, bool) {
+func semiJoin(c Expr, local relSet, rules ruleConfig) (semi, bool) {
 	s := semi{kind: JoinSemi}
 	if n, ok := c.(*Not); ok {
 		s.kind, c = JoinAnti, n.Arg
 	}
 	sub, ok := c.(*subExpr)
-	if !ok || !s.keeps(sub) {
+	if !ok || !s.keeps(sub) || !rules.enabled(ruleSemiJoin) || s.nullAware && !rules.enabled(ruleNotInJoin) || hasVolatile(sub.arg) {
 		return s, false
 	}
 	b := plainBody(sub.query)
 	if b == nil {
 		return s, false
 	}
-	s.body, s.rels = b, relsOf(b.from)
-	if !s.split(local) {
+	s.rels = relsOf(b.from)
+	if !s.split(b, local, rules) {
 		return s, false
 	}
-	if s.nullAware && len(s.conds) > 0 {
+	if len(s.conds) > 0 && (s.nullAware || slices.ContainsFunc(slices.Concat(s.conds, s.inner), hasVolatile)) {
 		return s, false
 	}
 	if sub.arg != nil {
@@ -72,14 +72,15 @@ func (s *semi) keeps(sub *subExpr) bool {
 	return false
 }
 
-// plainBody returns the body of a query that only filters a product.
+// plainBody returns the body of a query that only filters a product, apart from the order and the
+// duplicates of its rows. It returns nil for any other query.
 func plainBody(q *query) *selectBody {
-	b, ok := q.body.(*selectBody)
-	if !ok || b.grouped || len(b.on) > 0 || q.limit != nil || q.offset != nil || len(q.ctes) > 0 || len(b.from.items) == 0 {
+	b := q.selectWith(clauseOrderBy | clauseDistinct)
+	if b == nil || len(b.from.items) == 0 {
 		return nil
 	}
 	for _, t := range b.targets {
-		if contains(t.expr, unmergeable) {
+		if hasVolatile(t.expr) {
 			return nil
 		}
 	}
@@ -88,8 +89,9 @@ func plainBody(q *query) *selectBody {
 
 // split separates the conditions that refer to the query around; false if
 // something else does.
-func (s *semi) split(local relSet) bool {
-	items, where := flatten(s.body.from.items, s.body.from.where)
+func (s *semi) split(b *selectBody, local relSet, rules ruleConfig) bool {
+	items, where := flatten(b.from.items, b.from.where, rules)
+	s.items = items
 	for _, it := range items {
 		if len(dependsOn(it, local)) > 0 {
 			return false
@@ -121,8 +123,7 @@ func (s *semi) keyed(local relSet) bool {
 // planSemi plans the subquery of a condition.
 func (j *joiner) planSemi(s *semi) (err error) {
 	if s.node == nil {
-		items, _ := flatten(s.body.from.items, s.body.from.where)
-		s.node, s.layout, err = j.p.group(items, s.inner, j.outer)
+		s.node, s.layout, err = j.p.group(s.items, s.inner, j.outer)
 	}
 	return err
 }

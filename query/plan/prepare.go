@@ -62,20 +62,17 @@ func (b *binder) finish(q *query) error {
 }
 
 func (b *binder) plan(q *query) (*Query, error) {
-	simplify(b.ctx, q)
-	unnested := false
-	if !b.opt.KeepSubqueries {
-		unnested = unnest(q, b.opt.Dialect, b.opt.Statistics)
-	}
+	rules := b.opt.rules()
+	simplify(b.ctx, q, rules)
+	unnested := unnest(q, b.opt.Dialect, b.opt.Statistics, rules)
 	if err := b.ctx.Canceled(); err != nil {
 		return nil, err
 	}
 	p := &planner{
 		ctx: b.ctx, dialect: b.opt.Dialect, uses: countUses(q), ctes: map[*cteDef]*outerLink{}, subqueries: map[subqueryKey]*Subquery{},
-		keepSubqueries: b.opt.KeepSubqueries,
-		est:            newEstimator(b.opt.Statistics, &normalizer{ctx: b.ctx, dialect: b.opt.Dialect}),
+		rules: rules,
+		est:   newEstimator(b.opt.Statistics, &normalizer{ctx: b.ctx, dialect: b.opt.Dialect}),
 	}
-	p.keepSubqueries = b.opt.KeepSubqueries
 	root, err := p.query(q, nil)
 	if err != nil {
 		return nil, err
@@ -83,7 +80,7 @@ func (b *binder) plan(q *query) (*Query, error) {
 	if err := b.ctx.Canceled(); err != nil {
 		return nil, err
 	}
-	f := finisher{z: normalizer{ctx: b.ctx, dialect: b.opt.Dialect}}
+	f := finisher{z: normalizer{ctx: b.ctx, dialect: b.opt.Dialect, rules: rules}}
 	if root, err = f.node(root); err != nil {
 		return nil, err
 	}
@@ -92,7 +89,7 @@ func (b *binder) plan(q *query) (*Query, error) {
 	return &Query{
 		Root: root, Columns: root.Columns(), ParamTypes: b.params,
 		Reads: b.reads, Hides: b.hides, PolicyReads: b.policyReads, ahead: b.ahead,
-		dynamic: b.hides || isDynamic(root, map[*CTE]bool{}), joins: p.joinTables(root), sizes: p.est.sizes,
+		dynamic: b.hides || isDynamic(root, map[*CTE]bool{}), joins: p.joinTables(root), sizes: p.est.sizes, rules: rules,
 		Unnested: unnested || p.eager, Exchanges: exchanges, Repeated: repeated(root), Moving: b.moving, Written: readsWritten(root),
 	}, nil
 }

@@ -86,6 +86,7 @@ type cteDef struct {
 	refs         int
 	node         *CTE       // once planned
 	link         *outerLink // the surroundings in which it was planned
+	inStep       bool       // step is being planned
 }
 
 // fromItem is a part of FROM.

@@ -14,7 +14,7 @@ func (p *planner) settles(c Expr) bool {
 		if !ok {
 			return x
 		}
-		found, constant = true, constant && (s.fetched || !p.keepSubqueries && s.arg == nil && isClosed(s.query) && !isVolatile(s.query))
+		found, constant = true, constant && (s.fetched || p.rules.enabled(rulePrecomputeSubquery) && s.arg == nil && isClosed(s.query) && !isVolatile(s.query))
 		return &Const{Value: column.NullValue(s.typ)}
 	})
 	return found && constant && leafSafe(e, p.dialect)
@@ -27,7 +27,7 @@ const replayedRows = 65_536
 // scansAnew tells that a table is better read again for each row around, with what that
 // row says as a constant, than once as a whole.
 func (p *planner) scansAnew(l *Leaf) bool {
-	return !p.keepSubqueries && p.est.table(l).rows > replayedRows
+	return p.rules.enabled(ruleParameterizeScan) && p.est.table(l).rows > replayedRows
 }
 
 // isClosed reports whether a query refers to no row around it, also not by the common
@@ -43,4 +43,9 @@ func isClosed(q *query) bool {
 		}
 	}
 	return true
+}
+
+// isClosed reports whether the CTE refers to no row outside of its own definition.
+func (c *cteDef) isClosed() bool {
+	return isClosed(c.query) && (c.step == nil || definedIn(c.step).holdsQuery(c.step))
 }

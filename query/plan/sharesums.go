@@ -19,6 +19,15 @@ import (
 // maxShift bounds the constants.
 const maxShift = 1 << 20
 
+// shareSumsClauses are the clauses of a query whose sums can be shared.
+const shareSumsClauses = rewritableOutput | clauseGroupingSets | clauseGapFill | clauseOuterAggregate
+
+// rewritableOutput are the clauses that stay correct when rewriteOutput replaces expressions by
+// others with the same values.
+const rewritableOutput = clauseWith | clauseOrderBy | clauseLimit | clauseOffset | clauseBarrier |
+	clauseGrouping | clauseHaving | clauseWindow | clauseQualify | clauseSetFunction | clauseDistinct |
+	clauseDistinctOn
+
 // shiftedSum is a sum of a column plus a constant.
 type shiftedSum struct {
 	col *colVar
@@ -72,7 +81,7 @@ func (b *selectBody) rewriteOutput(f func(Expr) Expr) {
 		b.order[i].Expr = f(b.order[i].Expr)
 	}
 	b.on, _ = rewriteList(b.on, f)
-	b.having = f(b.having)
+	b.having, b.qualify = f(b.having), f(b.qualify)
 }
 
 // shiftedSum recognises sum(a) and sum(a + c) of a smallint column a.

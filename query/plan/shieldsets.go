@@ -36,7 +36,7 @@ func withSets(cond Expr, rel *relation) Expr {
 // asSet returns a condition that is true where a semi join by one column of rel finds a partner, nil for any other.
 func asSet(cond Expr, rel *relation) Expr {
 	local := relSet{rel: true}
-	s, ok := semiJoin(cond, local)
+	s, ok := semiJoin(cond, local, ruleConfig{}) // policies do not depend on the enabled rules
 	if !ok || s.kind != JoinSemi || len(s.conds) != 1 {
 		return nil
 	}
@@ -50,9 +50,8 @@ func asSet(cond Expr, rel *relation) Expr {
 		own = widened(own, theirs.Type())
 		theirs = widened(theirs, own.Type())
 	}
-	items, _ := flatten(s.body.from.items, s.body.from.where)
 	values := &query{
-		body: &selectBody{from: &fromGroup{items: items, where: s.inner}, targets: []target{{name: noName, expr: theirs}}},
+		body: &selectBody{from: &fromGroup{items: s.items, where: s.inner}, targets: []target{{name: noName, expr: theirs}}},
 		cols: []queryCol{{name: noName, typ: theirs.Type()}},
 	}
 	args := []Expr{own, &subExpr{kind: SubqueryArray, query: values, typ: theirs.Type().AsList(), fetched: true}}

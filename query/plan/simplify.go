@@ -12,26 +12,34 @@ import (
 // only rename, compute and filter are merged into the query around them,
 // conditions move into those that remain, and outputs that nothing reads are
 // dropped.
-func simplify(ctx *fn.Context, q *query) {
+func simplify(ctx *fn.Context, q *query, rules ruleConfig) {
 	if b, ok := q.body.(*selectBody); ok {
 		b.from.where = slices.DeleteFunc(b.from.where, func(e Expr) bool { return isTrue(fold(ctx, e, false)) })
-		inlineCTEs(b.from)
-		pullUp(q, b)
-		pushConditions(b)
-		pruneTargets(q, b)
+		for merged := true; merged; {
+			if rules.enabled(ruleInlineCTE) {
+				inlineCTEs(b.from)
+			}
+			merged = rules.enabled(rulePullUpSubquery) && pullUp(q, b)
+		}
+		if rules.enabled(rulePushPredicate) {
+			pushConditions(b)
+		}
+		if rules.enabled(rulePruneColumns) {
+			pruneTargets(q, b)
+		}
 	}
 	q.slots(func(e *Expr) {
 		walk(*e, func(x Expr) bool {
 			if s, ok := x.(*subExpr); ok {
-				if s.kind == SubqueryExists {
+				if s.kind == SubqueryExists && rules.enabled(ruleSimplifyExists) {
 					dropTargets(s.query)
 				}
-				simplify(ctx, s.query)
+				simplify(ctx, s.query, rules)
 			}
 			return true
 		})
 	})
-	q.inner(func(c *query) { simplify(ctx, c) })
+	q.inner(func(c *query) { simplify(ctx, c, rules) })
 }
 
 // inlineCTEs makes subqueries of common table expressions that are used once.
@@ -47,34 +55,24 @@ func inlineCTEs(it fromItem) {
 // emptyQuery stands in for a CTE that was inlined.
 func emptyQuery() *query { return &query{body: &valuesBody{}} }
 
-func isVolatile(q *query) bool {
-	found := false
-	eachQueryExpr(q, func(e Expr) {
-		if c, ok := e.(*Call); ok && c.Fn.Volatility == fn.Volatile {
-			found = true
-		}
-	})
-	return found
-}
-
-// pullUp merges subqueries of FROM into the query.
-func pullUp(q *query, b *selectBody) {
-	for {
-		p := puller{subst: map[*relation]*selectBody{}}
-		b.from = p.item(b.from, false).(*fromGroup)
-		if len(p.subst) == 0 {
-			return
-		}
-		q.ctes = append(q.ctes, p.ctes...)
-		substitute(q, p.replace)
-		inlineCTEs(b.from)
+// pullUp merges one level of the subqueries in FROM into the query, and reports whether it merged any.
+func pullUp(q *query, b *selectBody) bool {
+	p := puller{parent: q, body: b, subst: map[*relation]*selectBody{}}
+	p.item(b.from, false)
+	if len(p.subst) == 0 {
+		return false
 	}
+	q.ctes = append(q.ctes, p.ctes...)
+	substitute(q, p.replace)
+	return true
 }
 
 // puller finds subqueries to merge.
 type puller struct {
-	subst map[*relation]*selectBody
-	ctes  []*cteDef
+	parent *query
+	body   *selectBody // of parent
+	subst  map[*relation]*selectBody
+	ctes   []*cteDef
 }
 
 // item returns what stands in the place of a part of FROM; nullable tells that
@@ -82,7 +80,7 @@ type puller struct {
 func (p *puller) item(it fromItem, nullable bool) fromItem {
 	switch it := it.(type) {
 	case *relItem:
-		b := mergeable(it.rel.query, nullable)
+		b := p.mergeable(it.rel, nullable)
 		if b == nil {
 			return it
 		}
@@ -114,26 +112,78 @@ func (p *puller) replace(e Expr) Expr {
 }
 
 // mergeable returns the body of a subquery that can be merged, else nil.
-func mergeable(q *query, nullable bool) *selectBody {
-	if q == nil || q.barrier || q.limit != nil || q.offset != nil {
+func (p *puller) mergeable(rel *relation, nullable bool) *selectBody {
+	q := rel.query
+	if q == nil {
 		return nil
 	}
-	b, ok := q.body.(*selectBody)
-	if !ok || b.grouped || b.unique || len(b.on) > 0 || len(b.order) > 0 || b.filled != nil || b.qualify != nil {
+	b := q.selectWith(clauseWith)
+	if b == nil || nullable && len(b.from.items) == 0 || isVolatile(q) {
 		return nil
 	}
-	if nullable && len(b.from.items) == 0 {
+	// A correlated CTE may read a relation of the parent, which the parent's WITH cannot see.
+	if slices.ContainsFunc(q.ctes, func(c *cteDef) bool { return !c.isClosed() }) {
 		return nil
 	}
-	for _, t := range b.targets {
-		if _, isVar := t.expr.(*colVar); nullable && !isVar {
+	own, pinned := relsOf(b.from), p.pinnedColumns(rel)
+	for i, t := range b.targets {
+		v, isVar := t.expr.(*colVar)
+		switch {
+		case nullable && !(isVar && own[v.rel]): // the join NULL-extends nothing else
+			return nil
+		case !isVar && pinned[i]:
+			return nil
+		case hasSubExpr(t.expr) && (len(p.subst) > 0 || countUses(p.parent).count(rel, i) > 1):
+			// Rules change a subquery in place, so it must not be copied. References are counted
+			// only while no substitution is pending.
 			return nil
 		}
-		if contains(t.expr, unmergeable) {
-			return nil
-		}
+	}
+	if p.feedsVolatileKey(rel) {
+		return nil
 	}
 	return b
+}
+
+// pinnedColumns returns the columns of rel that subqueries read after the parent has aggregated. They
+// are looked up among the group keys as columns, so no expression can replace them.
+func (p *puller) pinnedColumns(rel *relation) map[int]bool {
+	if !p.body.grouped {
+		return nil
+	}
+	pinned := map[int]bool{}
+	note := func(e Expr) {
+		outsideAggs(e, func(x Expr) bool {
+			if s, ok := x.(*subExpr); ok {
+				eachQueryExpr(s.query, func(y Expr) {
+					if v, ok := y.(*colVar); ok && v.rel == rel {
+						pinned[v.col] = true
+					}
+				})
+			}
+			return false
+		})
+	}
+	p.body.eachOutput(note)
+	note(p.body.having)
+	return pinned
+}
+
+// feedsVolatileKey reports whether rel is an argument of a volatile call that may be both an output
+// and a key of the parent, as with ORDER BY 1. The two are recognized as one call by their identity,
+// which a substitution in the arguments would destroy.
+func (p *puller) feedsVolatileKey(rel *relation) bool {
+	b, self := p.body, relSet{rel: true}
+	if len(b.order)+len(b.groupBy)+len(b.on) == 0 && b.qualify == nil {
+		return false
+	}
+	return slices.ContainsFunc(b.targets, func(t target) bool {
+		return contains(t.expr, func(e Expr) bool { return isVolatileCall(e) && !isElement(e) && !self.lacks(e) })
+	})
+}
+
+func hasSubExpr(e Expr) bool {
+	return contains(e, func(x Expr) bool { _, ok := x.(*subExpr); return ok })
 }
 
 // unmergeable holds for expressions that must be computed where they are.
@@ -180,19 +230,20 @@ func onlyRefersTo(e Expr, rel *relation) bool {
 	})
 }
 
+// pushClauses are the clauses of a subquery into which a predicate can be pushed.
+const pushClauses = clauseWith | clauseOrderBy | clauseBarrier | clauseGrouping | clauseHaving |
+	clauseOuterAggregate | clauseWindow | clauseQualify | clauseSetFunction | clauseDistinct
+
 // canPush reports whether filtering the rows of a query's input by a condition
 // on its output is the same as filtering its output.
 func canPush(q *query, rel *relation, cond Expr) bool {
-	if q.limit != nil || q.offset != nil || q.barrier && !q.lets(rel, cond) {
+	if !q.only(pushClauses) || q.barrier && !q.lets(rel, cond) {
 		return false
 	}
 	switch b := q.body.(type) {
 	case *setBody:
 		return canPush(b.left, rel, cond) && canPush(b.right, rel, cond)
 	case *selectBody:
-		if len(b.on) > 0 || b.sets != nil || b.gaps != nil || b.filled != nil {
-			return false
-		}
 		return !contains(cond, func(e Expr) bool {
 			v, ok := e.(*colVar)
 			return ok && !(pushableTarget(b, v.col) && b.keepsPartitions(b.targets[v.col].expr))
@@ -247,17 +298,28 @@ func pruneTargets(q *query, b *selectBody) {
 	})
 }
 
+// pruneClauses are the clauses of a subquery whose unused outputs can be dropped. Those of a SELECT
+// have expressions of their own and do not refer to its outputs.
+const pruneClauses = clauseWith | clauseOrderBy | clauseLimit | clauseOffset | clauseBarrier |
+	clauseGrouping | clauseGroupingSets | clauseHaving | clauseOuterAggregate | clauseGapFill |
+	clauseWindow | clauseQualify | clauseSetFunction | clauseDistinctOn
+
 func prune(q *query, unused func(int) bool) {
+	if !q.only(pruneClauses) {
+		return
+	}
 	switch b := q.body.(type) {
 	case *setBody:
 		if b.kind == SetUnion && b.all {
-			prune(b.left, unused)
-			prune(b.right, unused)
+			unsorted := func(i int) bool {
+				return unused(i) && !slices.ContainsFunc(q.order, func(k setKey) bool { return k.col == i })
+			}
+			prune(b.left, unsorted)
+			prune(b.right, unsorted)
 		}
 	case *selectBody:
-		for i := range b.targets {
-			isSet := contains(b.targets[i].expr, func(e Expr) bool { c, ok := e.(*Call); return ok && (c.Fn.Set || c.Fn.Volatility == fn.Volatile) })
-			if !b.unique && unused(i) && !isSet && q.cols[i].record == nil {
+		for i, t := range b.targets {
+			if unused(i) && q.cols[i].record == nil && !contains(t.expr, isSetCall) && !hasVolatile(t.expr) {
 				b.targets[i].expr = &Const{Value: column.NullValue(q.cols[i].typ)}
 			}
 		}
@@ -267,8 +329,8 @@ func prune(q *query, unused func(int) bool) {
 // dropTargets empties the select list of EXISTS (…), whose values do not
 // matter. Aggregations stay: they decide the number of rows.
 func dropTargets(q *query) {
-	b, ok := q.body.(*selectBody)
-	if !ok || b.grouped || len(b.on) > 0 || q.offset != nil {
+	b := q.selectWith(clauseWith | clauseOrderBy | clauseLimit | clauseDistinct | clauseWindow | clauseQualify)
+	if b == nil {
 		return
 	}
 	if isOne(q.limit) {

@@ -111,7 +111,7 @@ func (x *exprBinder) functionArgs(list []*Function, f *pg.FuncCall) (*Function, 
 		if args[i], err = x.coerce(args[i], fun.Args[i].Type, false, loc); err != nil {
 			return nil, nil, err
 		}
-		if contains(args[i], isVolatileCall) {
+		if hasVolatile(args[i]) {
 			return nil, nil, sqlerr.Unsupported("a volatile argument of a function in SQL, which would be computed for each use,").At(loc)
 		}
 	}
@@ -144,11 +144,6 @@ func (x *exprBinder) defaultArg(f *Function, i int) (out Expr, err error) {
 		return err
 	})
 	return out, err
-}
-
-func isVolatileCall(e Expr) bool {
-	c, ok := e.(*Call)
-	return ok && c.Fn.Volatility == fn.Volatile
 }
 
 // argScope is where the names of parameters mean arguments.

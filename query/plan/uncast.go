@@ -14,12 +14,15 @@ import (
 // two would differ. A constant that no value of the column equals moves to its
 // neighbour: int_column >= 2.5 is int_column >= 3.
 func (z *normalizer) uncast(e *Call, c *Cast, k column.Value) Expr {
-	op := e.Fn.Name
-	if k.Type.ID == schema.TypeTimestampTZ && c.Arg.Type().IsTime() {
+	if !z.rules.enabled(ruleUnwrapCast) {
+		return nil
+	}
+	op, from := e.Fn.Name, c.Arg.Type()
+	if c.Typ == schema.TimestampTZ && k.Type.ID == schema.TypeTimestampTZ && (from.ID == schema.TypeTimestamp || from == schema.Date) {
 		return z.uncastZone(e, c, k)
 	}
-	lo, exact, ok := narrow(k, c.Arg.Type())
-	if !ok {
+	lo, exact, ok := narrow(k, from)
+	if !ok || !preservesValues(from, c.Typ) {
 		return nil
 	}
 	if c.Arg.Type().IsScaled() {
@@ -41,6 +44,22 @@ func (z *normalizer) uncast(e *Call, c *Cast, k column.Value) Expr {
 		}
 	}
 	return z.operator(op, []Expr{c.Arg, &Const{Value: lo}})
+}
+
+// preservesValues reports whether a cast maps every value to an equal one: it neither rounds nor
+// fails.
+func preservesValues(from, to schema.Type) bool {
+	switch to {
+	case schema.Int32:
+		return from == schema.Int16
+	case schema.Int64, schema.Float64:
+		return from == schema.Int16 || from == schema.Int32
+	case schema.Numeric:
+		return from.IsInteger() || from.IsScaled()
+	case schema.Timestamp:
+		return from == schema.Date
+	}
+	return false
 }
 
 // uncastZone rewrites (timestamp or date)::timestamptz op constant. In UTC the
@@ -70,6 +89,9 @@ func (z *normalizer) uncastZone(e *Call, c *Cast, k column.Value) Expr {
 	if isUTC(z.ctx.Zone) {
 		return compare(e.Fn.Name, local)
 	}
+	if contains(c.Arg, isVolatileCall) { // the added comparisons would call it again
+		return nil
+	}
 	const margin = 24 * 3600 * 1_000_000
 	below, above := local, local
 	below.I, above.I = local.I-margin, local.I+margin
@@ -98,6 +120,9 @@ func isUTC(zone string) bool {
 // left out.
 func (z *normalizer) uncastIn(e *In, c *Cast) Expr {
 	t := c.Arg.Type()
+	if !z.rules.enabled(ruleUnwrapCast) || !preservesValues(t, c.Typ) {
+		return nil
+	}
 	values := make([]column.Value, 0, e.List.N)
 	for i := range e.List.N {
 		v, exact, ok := narrow(e.List.Value(i), t)
@@ -141,7 +166,7 @@ func narrowInt(k column.Value, t schema.Type) (v column.Value, exact, ok bool) {
 		i, exact = k.I, true
 	case k.Type.ID == schema.TypeFloat64:
 		// Beyond 2^53 a float stands for several whole numbers.
-		if math.IsNaN(k.F) || math.Abs(k.F) >= 1<<53 || t == schema.Int64 {
+		if math.IsNaN(k.F) || math.Abs(k.F) >= 1<<53 {
 			return v, false, false
 		}
 		f := math.Floor(k.F)

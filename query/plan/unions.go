@@ -7,14 +7,14 @@ import "slices"
 
 // unionLeaves returns the leaves whose rows an operator gives one after the other, each of which can take more
 // work; nil if it is anything else.
-func unionLeaves(n Node) []*Leaf {
+func unionLeaves(n Node, rules ruleConfig) []*Leaf {
 	u, ok := n.(*SetOp)
-	if !ok || u.Kind != SetUnion || !u.All {
+	if !ok || u.Kind != SetUnion || !u.All || !rules.enabled(rulePushIntoUnion) {
 		return nil
 	}
 	var out []*Leaf
 	for _, in := range u.Inputs() {
-		part := unionLeaves(in)
+		part := unionLeaves(in, rules)
 		if l, ok := in.(*Leaf); ok && fusable(l) && len(l.Joins) == 0 {
 			part = []*Leaf{l}
 		}
@@ -28,8 +28,8 @@ func unionLeaves(n Node) []*Leaf {
 
 // inLeaves returns what f makes of an operator that is a leaf of plain rows, or the UNION ALL of what it makes of
 // each of such leaves. It is nil for other operators, and if f gives nil.
-func inLeaves(n Node, f func(*Leaf) *Leaf) Node {
-	leaves := unionLeaves(n)
+func (p *planner) inLeaves(n Node, f func(*Leaf) *Leaf) Node {
+	leaves := unionLeaves(n, p.rules)
 	if fusable(n) {
 		leaves = []*Leaf{n.(*Leaf)}
 	}

@@ -25,14 +25,15 @@ import (
 type unnester struct {
 	dialect    fn.Dialect
 	statistics StatisticsOf
+	rules      ruleConfig
 	seen       map[*query]bool
 	changed    bool
 }
 
 // unnest rewrites a query and all queries inside it, and reports whether it changed
 // any.
-func unnest(q *query, d fn.Dialect, s StatisticsOf) bool {
-	u := unnester{dialect: d, statistics: s, seen: map[*query]bool{}}
+func unnest(q *query, d fn.Dialect, s StatisticsOf, rules ruleConfig) bool {
+	u := unnester{dialect: d, statistics: s, rules: rules, seen: map[*query]bool{}}
 	u.query(q)
 	return u.changed
 }
@@ -56,12 +57,24 @@ func (u *unnester) query(q *query) {
 		})
 	})
 	b, ok := q.body.(*selectBody)
-	if ok {
-		u.groupEarly(b)
-		u.groupNarrow(b)
+	if !ok {
+		return
 	}
-	if found && ok && len(b.from.items) > 0 {
+	if b.grouped && q.only(rewritableOutput|clauseGapFill) {
+		if u.rules.enabled(ruleEagerAggregation) {
+			u.groupEarly(b)
+		}
+		if u.rules.enabled(ruleEagerKeyAggregation) {
+			u.groupNarrow(b)
+		}
+	}
+	if !found || len(b.from.items) == 0 {
+		return
+	}
+	if u.rules.enabled(ruleSplitAggregation) && q.only(rewritableOutput|clauseOuterAggregate) {
 		u.overGroups(b)
+	}
+	if q.only(rewritableOutput | clauseOuterAggregate | clauseGroupingSets | clauseGapFill) {
 		j := subJoins{unnester: u, body: b, local: relsOf(b.from)}
 		j.rewrite()
 	}
@@ -136,25 +149,32 @@ func (j *subJoins) grouped(e Expr, groups []Expr) Expr {
 	})
 }
 
+// decorrelationRules maps each kind of subquery to the rule that turns it into a join.
+var decorrelationRules = map[SubqueryKind]Rules{
+	SubqueryScalar: ruleDecorrelateScalar, SubqueryExists: ruleDecorrelateExists, SubqueryArray: ruleDecorrelateArray,
+	SubqueryAny: ruleDecorrelateQuantified, SubqueryAll: ruleDecorrelateQuantified,
+}
+
 // subquery returns what stands for a subquery, itself if it stays.
 func (j *subJoins) subquery(s *subExpr) Expr {
+	if s.fetched || !j.rules.enabled(decorrelationRules[s.kind]) || isVolatile(s.query) || !readsStored(s.query) {
+		return s
+	}
 	for _, d := range j.done {
 		if d.sub.equal(s) {
 			return d.by
 		}
 	}
 	by := Expr(s)
-	if !s.fetched && !isVolatile(s.query) && readsStored(s.query) {
-		switch s.kind {
-		case SubqueryScalar:
-			by = j.scalar(s)
-		case SubqueryExists:
-			by = j.exists(s)
-		case SubqueryArray:
-			by = j.array(s)
-		case SubqueryAny, SubqueryAll:
-			by = j.quantified(s)
-		}
+	switch s.kind {
+	case SubqueryScalar:
+		by = j.scalar(s)
+	case SubqueryExists:
+		by = j.exists(s)
+	case SubqueryArray:
+		by = j.array(s)
+	case SubqueryAny, SubqueryAll:
+		by = j.quantified(s)
 	}
 	j.done = append(j.done, replacedSub{s, by})
 	return by

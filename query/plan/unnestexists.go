@@ -18,10 +18,10 @@ func (j *subJoins) condition(c Expr) Expr {
 		return j.expr(c)
 	}
 	j.simplify(s)
-	if s.kind == SubqueryExists && !isVolatile(s.query) {
+	if s.kind == SubqueryExists && j.rules.enabled(ruleDecorrelateExists) && !isVolatile(s.query) {
 		j.groupExists(s)
 	}
-	if _, ok := semiJoin(c, j.local); ok {
+	if _, ok := semiJoin(c, j.local, j.rules); ok {
 		return c
 	}
 	return j.expr(c)
@@ -31,7 +31,7 @@ func (j *subJoins) condition(c Expr) Expr {
 // what it was before. Where that groups, the keys by which it is connected with the
 // query around are grouped by too.
 func (j *subJoins) simplify(s *subExpr) {
-	if plainBody(s.query) != nil || !readsStored(s.query) {
+	if !j.rules.enabled(ruleWrapSubquery) || plainBody(s.query) != nil || !readsStored(s.query) {
 		return
 	}
 	if definedIn(s.query).holdsQuery(s.query) {
@@ -42,11 +42,11 @@ func (j *subJoins) simplify(s *subExpr) {
 		return
 	}
 	q := s.query
-	b, ok := q.body.(*selectBody)
-	if !ok || !b.grouped || len(b.groupBy) == 0 || b.sets != nil || b.unique || len(b.on) > 0 || q.limit != nil || q.offset != nil || len(q.ctes) > 0 || isVolatile(q) {
+	b := q.selectWith(clauseGrouping | clauseHaving | clauseOrderBy)
+	if b == nil || len(b.groupBy) == 0 || isVolatile(q) || len(q.visibleCols()) < len(q.cols) {
 		return
 	}
-	c, ok := correlate(q, b)
+	c, ok := j.correlate(q, b)
 	if !ok || !j.connects(&c) || b.having != nil && !c.inside.holds(b.having) {
 		return
 	}
@@ -92,7 +92,7 @@ func (j *subJoins) groupExists(s *subExpr) {
 	if b == nil || !readsStored(s.query) {
 		return
 	}
-	c, ok := correlate(s.query, b)
+	c, ok := j.correlate(s.query, b)
 	if !ok || len(c.keys) == 0 || len(c.loose) != 1 {
 		return
 	}
@@ -179,7 +179,7 @@ func (j *subJoins) exists(s *subExpr) Expr {
 	if b == nil {
 		return s
 	}
-	c, ok := correlate(s.query, b)
+	c, ok := j.correlate(s.query, b)
 	switch {
 	case !ok:
 		return s
@@ -216,7 +216,7 @@ func (j *subJoins) quantified(s *subExpr) Expr {
 	if b == nil || contains(s.arg, computedInPlace) {
 		return s
 	}
-	c, ok := correlate(s.query, b)
+	c, ok := j.correlate(s.query, b)
 	if !ok || !j.connects(&c) {
 		return s
 	}

@@ -4,7 +4,7 @@ package plan
 // in HAVING or the select list: the groups become a relation, over which the subqueries
 // can be joined as over any other.
 func (u *unnester) overGroups(b *selectBody) {
-	if !b.grouped || b.sets != nil || !b.asksOfGroups() {
+	if !b.grouped || !b.asksOfGroups() {
 		return
 	}
 	groups := selectBody{from: b.from, grouped: true, groupBy: b.groupBy}
@@ -40,13 +40,16 @@ func (u *unnester) overGroups(b *selectBody) {
 	}
 	b.rewriteOutput(func(e Expr) Expr {
 		return rewrite(e, func(x Expr) Expr {
+			if key := group(x); key != x {
+				return key
+			}
 			switch x := x.(type) {
 			case *aggExpr:
 				return rel.ref(len(groups.groupBy)+aggAt.find(aggs, x), -1)
 			case *subExpr: // its own aggregations may look the same
 				substitute(x.query, column)
 			}
-			return group(x)
+			return x
 		})
 	})
 	b.from = &fromGroup{items: []fromItem{&relItem{rel}}, where: Conjuncts(b.having)}

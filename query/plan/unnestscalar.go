@@ -11,20 +11,19 @@ import (
 // scalar replaces (SELECT … WHERE k = outer.k) as a value.
 func (j *subJoins) scalar(s *subExpr) Expr {
 	q := s.query
-	b, ok := q.body.(*selectBody)
-	if !ok || len(q.ctes) > 0 || q.offset != nil || len(b.on) > 0 || b.sets != nil || len(b.from.items) == 0 {
+	b := q.selectWith(clauseGrouping | clauseOrderBy | clauseDistinct | clauseLimit)
+	if b == nil || len(b.from.items) == 0 {
 		return s
 	}
-	c, ok := correlate(q, b)
+	c, ok := j.correlate(q, b)
 	switch {
 	case !ok || !j.connects(&c):
-	case b.grouped && len(b.groupBy) == 0 && b.having == nil && q.limit == nil:
-		return j.aggregated(s, b, &c)
-	case b.grouped || b.unique:
-	case q.limit == nil:
+	case q.only(clauseOrderBy):
 		return j.lookedUp(s, b, &c)
-	case isOne(q.limit):
+	case q.only(clauseOrderBy|clauseLimit) && isOne(q.limit):
 		return j.first(s, b, &c)
+	case q.only(clauseGrouping|clauseOrderBy|clauseDistinct) && b.grouped && len(b.groupBy) == 0:
+		return j.aggregated(s, b, &c)
 	}
 	return s
 }
@@ -46,7 +45,7 @@ func (j *subJoins) aggregated(s *subExpr, b *selectBody, c *correlation) Expr {
 	empty := make([]column.Value, len(aggs))
 	for i, a := range aggs {
 		v, err := emptyResult(a.call.Spec)
-		if err != nil || !c.inside.holds(a) || a.holdsSubquery() {
+		if err != nil || !c.inside.holds(a) || hasSubExpr(a) {
 			return s
 		}
 		outputs[i], empty[i] = a, v
@@ -63,10 +62,6 @@ func (j *subJoins) aggregated(s *subExpr, b *selectBody, c *correlation) Expr {
 		i := index.find(outputs, x)
 		return orEmpty(rel.ref(first+i, -1), empty[i])
 	})
-}
-
-func (a *aggExpr) holdsSubquery() bool {
-	return contains(a, func(e Expr) bool { _, sub := e.(*subExpr); return sub })
 }
 
 // outsideAggs reports whether f holds for a part of e that is in no aggregation.
@@ -166,7 +161,7 @@ func (j *subJoins) array(s *subExpr) Expr {
 	if b == nil || b.unique {
 		return s
 	}
-	c, ok := correlate(s.query, b)
+	c, ok := j.correlate(s.query, b)
 	x := b.targets[0].expr
 	if !ok || !j.connects(&c) || !c.inside.holds(x) {
 		return s

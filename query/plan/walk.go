@@ -52,6 +52,9 @@ func eachChild(e Expr, f func(Expr)) {
 		}
 	case *Array:
 		each(e.Elems, f)
+	case *Let:
+		f(e.Value)
+		f(e.Body)
 	case *Subquery:
 		if e.Arg != nil {
 			f(e.Arg)
@@ -154,6 +157,10 @@ func rewriteChildren(e Expr, f func(Expr) Expr) Expr {
 	case *Array:
 		if elems, changed := rewriteList(e.Elems, f); changed {
 			return &Array{Elems: elems, Typ: e.Typ}
+		}
+	case *Let:
+		if value, body := f(e.Value), f(e.Body); value != e.Value || body != e.Body {
+			return &Let{Var: e.Var, Value: value, Body: body}
 		}
 	case *Subquery:
 		if e.Arg != nil {
@@ -302,6 +309,9 @@ func equal(a, b Expr) bool {
 	case *Array:
 		b, ok := b.(*Array)
 		return ok && a.Typ == b.Typ && equalLists(a.Elems, b.Elems)
+	case *Let:
+		b, ok := b.(*Let)
+		return ok && a.Var == b.Var && equal(a.Value, b.Value) && equal(a.Body, b.Body)
 	case *groupingExpr:
 		b, ok := b.(*groupingExpr)
 		return ok && equalLists(a.args, b.args)

@@ -51,7 +51,7 @@ func (b *builder) independent(n plan.Node) bool {
 	}
 	w := walker{}
 	w.node(n, 1)
-	return len(w.refs) == 0 && len(w.seen) == 0 && !w.volatile
+	return w.invariant() && len(w.ctes) == 0
 }
 
 func asksServers(n plan.Node) bool {
@@ -107,7 +107,8 @@ func (a *aside) open() error {
 	return nil
 }
 
-func (a *aside) run() error {
+func (a *aside) run() (err error) {
+	defer recoverInto(&err)
 	defer func() {
 		a.op.close()
 		a.q.mem.take(0) // gives back, which does not fail

@@ -10,6 +10,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -92,4 +93,20 @@ func TestCloseEndsWhatRunsAside(t *testing.T) {
 		}
 		rows.Close()
 	})
+}
+
+// panickingLeaves panics in every leaf.
+type panickingLeaves struct{}
+
+func (panickingLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) error {
+	panic("a bug in a function")
+}
+
+// A panic outside of the statement's goroutine would end the process.
+func TestPanicInGoroutineFailsStatement(t *testing.T) {
+	for _, root := range []plan.Node{leafWithSides(0), leafWithSides(2)} {
+		if _, err := drainAll(t, testContext(), root, Env{Leaves: panickingLeaves{}}); sqlerr.Code(err) != sqlerr.InternalError {
+			t.Errorf("got %v, want an internal error", err)
+		}
+	}
 }

@@ -14,40 +14,58 @@ const maxRounds = 100_000
 // read, then read by all its scans. While a recursive one is computed, the
 // scans in its step read the rows of the previous round.
 type cteState struct {
-	q     *query
-	node  *plan.CTE
-	plan  operator // of a plain one
-	base  operator
-	step  operator
-	rows  *spool
-	ready bool
+	q    *query
+	node *plan.CTE
+	plan operator // of a plain one
+	base operator
+	step operator
+	rows *spool
+	// rows are valid if ready is set and epoch is still at computedAt.
+	ready      bool
+	epoch      epoch
+	computedAt uint64
 
-	iterating bool
-	working   *column.Batch
+	working *column.Batch // the previous round, while step runs
+	rounds  uint64        // how often working was replaced
 }
 
 func (b *builder) cteScan(n *plan.CTEScan) (operator, error) {
-	st, err := b.cte(n.CTE)
-	return &cteScan{st: st}, err
+	definer := &builder{q: b.q, sub: b.sub.ancestor(n.Up)}
+	st, err := definer.cte(n.CTE)
+	return &cteScan{st: st, workTable: n.WorkTable}, err
 }
 
-// cte returns the state of a CTE. One that reads an enclosing row belongs to
-// the subplan of that row and is computed anew for each.
-func (b *builder) cte(c *plan.CTE) (*cteState, error) {
-	if st := b.q.ctes[c]; st != nil {
-		return st, nil
-	}
-	st := &cteState{q: b.q, node: c, rows: newSpool(b.q, "common table expression "+c.Name, typesOf(c.Out))}
-	b.q.ctes[c] = st
-	own := &builder{q: b.q}
-	if w := (walker{}); b.sub != nil {
-		w.cte(c, 1)
-		if len(w.refs) > 0 || w.volatile {
-			own.sub = b.sub
-			b.sub.ctes = append(b.sub.ctes, st)
+// findCTE returns the state of a CTE that is in scope, nil if no scan of it has been built.
+func (b *builder) findCTE(c *plan.CTE) *cteState {
+	for s := b.sub; s != nil; s = s.parent {
+		if st := s.ctes[c]; st != nil {
+			return st
 		}
 	}
-	return st, st.build(own)
+	return b.q.ctes[c]
+}
+
+// cte returns the state of a CTE that b.sub defines. A CTE that reads an outer row or a work table
+// belongs to that subplan and is recomputed when either changes. Any other is computed once for the
+// statement, even if it is volatile.
+func (b *builder) cte(c *plan.CTE) (*cteState, error) {
+	if st := b.findCTE(c); st != nil {
+		return st, nil
+	}
+	deps := (&walker{}).cte(c)
+	st := &cteState{
+		q: b.q, node: c, rows: newSpool(b.q, "common table expression "+c.Name, typesOf(c.Out)),
+		epoch: b.epoch(deps.nearest(), deps.workTables),
+	}
+	if b.sub == nil || len(st.epoch) == 0 {
+		b.q.ctes[c] = st
+		return st, st.build(&builder{q: b.q})
+	}
+	if b.sub.ctes == nil {
+		b.sub.ctes = map[*plan.CTE]*cteState{}
+	}
+	b.sub.ctes[c] = st
+	return st, st.build(b)
 }
 
 func (st *cteState) build(b *builder) error {
@@ -63,22 +81,16 @@ func (st *cteState) build(b *builder) error {
 	return err
 }
 
-// reset forgets the rows.
-func (st *cteState) reset() {
-	st.ready = false
-	st.rows.free()
-}
-
 // compute makes the rows.
 func (st *cteState) compute() error {
-	st.reset()
+	st.rows.free()
 	var err error
 	if st.node.Recursive {
 		err = st.recurse()
 	} else {
 		err = st.read(st.plan, st.rows.add)
 	}
-	st.ready = err == nil
+	st.ready, st.computedAt = err == nil, st.epoch.now()
 	return err
 }
 
@@ -97,14 +109,14 @@ func (st *cteState) recurse() error {
 	if !st.node.All {
 		seen = kernel.NewRowTable(typesOf(st.node.Out))
 	}
-	st.iterating = true
-	defer func() { st.iterating, st.working = false, nil }()
+	defer func() { st.working = nil }()
 	next, err := st.round(st.base, seen)
 	for rounds := 0; err == nil && next.N > 0; rounds++ {
 		if rounds == maxRounds {
 			return sqlerr.New(sqlerr.StatementTooComplex, "recursive query %q did not end after %d rounds", st.node.Name, maxRounds)
 		}
 		st.working = next
+		st.rounds++
 		next, err = st.round(st.step, seen)
 	}
 	return err
@@ -133,9 +145,10 @@ func (st *cteState) round(op operator, seen *kernel.RowTable) (*column.Batch, er
 
 // cteScan reads a CTE.
 type cteScan struct {
-	st   *cteState
-	rows *spoolReader
-	read bool
+	st        *cteState
+	workTable bool
+	rows      *spoolReader
+	read      bool
 }
 
 func (c *cteScan) open() error {
@@ -149,13 +162,13 @@ func (c *cteScan) next() (*column.Batch, error) {
 	if !c.read {
 		c.read = true
 		switch {
-		case c.st.iterating:
+		case c.workTable:
 			if c.st.working == nil {
 				return nil, sqlerr.New(sqlerr.InternalError, "recursive query %q reads itself in its base", c.st.node.Name)
 			}
 			c.rows = &spoolReader{scan: scan{batch: c.st.working}}
 			return c.rows.next()
-		case !c.st.ready:
+		case !c.st.ready || c.st.computedAt != c.st.epoch.now():
 			if err := c.st.compute(); err != nil {
 				return nil, err
 			}

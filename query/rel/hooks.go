@@ -33,7 +33,7 @@ func (h *hooks) Subquery(_ *fn.Context, sq *plan.Subquery, arg *column.Vector, i
 	if err != nil {
 		return nil, err
 	}
-	if len(s.refs) == 0 {
+	if !s.perRow {
 		r, err := s.once()
 		if err != nil {
 			return nil, err
@@ -98,7 +98,7 @@ func (h *hooks) settleLeaf(n *plan.Leaf) (*plan.Leaf, error) {
 	out := mapLeaf(n, settle)
 	out.Of = n
 	if failed == nil {
-		out.Filter = plan.Settled(h.q.ctx, out.Filter)
+		out.NormalizeFilter(h.q.ctx)
 	}
 	return out, failed
 }

@@ -26,6 +26,7 @@ func (r *remote) start(ctx *fn.Context, f func(ctx *fn.Context, emit func(*colum
 	r.batches, r.stop = batches, stop
 	r.wg.Go(func() {
 		defer close(batches)
+		defer recoverInto(&r.err)
 		r.err = f(&own, func(b *column.Batch) error {
 			select {
 			case batches <- b:

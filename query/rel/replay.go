@@ -36,7 +36,7 @@ func (b *builder) replays(n plan.Node) bool {
 	}
 	w := walker{}
 	w.node(n, 1)
-	return len(w.refs) == 0 && len(w.recursive) == 0 && !w.volatile
+	return w.invariant()
 }
 
 func readsTable(n plan.Node) bool {

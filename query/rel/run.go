@@ -68,6 +68,14 @@ func (q *query) check() error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request: %w", err)
 }
 
+// recoverInto turns a panic into the error of the statement. Every goroutine that runs operators must
+// defer it, because the session can only recover panics of its own goroutine.
+func recoverInto(err *error) {
+	if r := recover(); r != nil {
+		*err = sqlerr.Panic(r)
+	}
+}
+
 // Run starts a plan, whose parameters are bound.
 func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 	stop := env.Stop

@@ -36,7 +36,7 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*side, error) {
 	if b.sub != nil && b.sub.repeats {
 		w := walker{}
 		w.node(j.Build, 1)
-		s.lasts = len(w.refs) == 0 && len(w.recursive) == 0 && !w.volatile
+		s.lasts = w.invariant()
 	}
 	return s, err
 }

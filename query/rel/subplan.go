@@ -14,7 +14,9 @@ type subplan struct {
 	op     operator
 	batch  *column.Batch // the enclosing row
 	row    int
-	ctes   []*cteState // those that depend on the enclosing row
+	runs   uint64 // how often run was called
+	// ctes are those that the plan defines and that depend on an outer row or a work table.
+	ctes map[*plan.CTE]*cteState
 	// repeats tells that the plan runs for many rows.
 	repeats bool
 }
@@ -33,9 +35,7 @@ func (s *subplan) run(batch *column.Batch, row int, emit func(*column.Batch) (mo
 	oldBatch, oldRow := s.batch, s.row
 	s.batch, s.row = batch, row
 	defer func() { s.batch, s.row = oldBatch, oldRow }()
-	for _, c := range s.ctes {
-		c.reset()
-	}
+	s.runs++
 	if err := s.op.open(); err != nil {
 		return err
 	}
@@ -58,12 +58,42 @@ func (s *subplan) run(batch *column.Batch, row int, emit func(*column.Batch) (mo
 	}
 }
 
-// outerValue returns a column of the row that encloses depth levels up.
-func (s *subplan) outerValue(depth, index int) (column.Value, bool) {
-	for ; s != nil && depth > 1; depth-- {
+// ancestor returns the subplan that is the given number of levels further out, nil for the statement.
+func (s *subplan) ancestor(levels int) *subplan {
+	for ; s != nil && levels > 0; levels-- {
 		s = s.parent
 	}
-	if s == nil || s.batch == nil || index >= len(s.batch.Cols) {
+	return s
+}
+
+// epoch detects when a cached result is stale. It is a list of counters: the runs of the subplan
+// whose outer row the result depends on, and the rounds of the recursive CTEs whose work tables it
+// reads. They only grow, so the result is valid as long as their sum stays the same.
+type epoch []*uint64
+
+// epoch returns the epoch of a plan that runs within b.sub. depth is that of its nearest reference to
+// an outer row, 0 for none. Rows further out cannot change without that one changing too.
+func (b *builder) epoch(depth int, workTables []*plan.CTE) epoch {
+	var e epoch
+	if s := b.sub.ancestor(depth - 1); depth > 0 && s != nil {
+		e = append(e, &s.runs)
+	}
+	for _, c := range workTables {
+		e = append(e, &b.findCTE(c).rounds)
+	}
+	return e
+}
+
+func (e epoch) now() (sum uint64) {
+	for _, counter := range e {
+		sum += *counter
+	}
+	return sum
+}
+
+// outerValue returns a column of the row that encloses depth levels up.
+func (s *subplan) outerValue(depth, index int) (column.Value, bool) {
+	if s = s.ancestor(depth - 1); s == nil || s.batch == nil || index >= len(s.batch.Cols) {
 		return column.Value{}, false
 	}
 	return s.batch.Cols[index].Value(s.row), true

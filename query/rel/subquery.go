@@ -20,12 +20,16 @@ type subquery struct {
 	node *plan.Subquery
 	plan *subplan
 	refs []outerKey
-	// recursive lists the recursive CTEs that it reads: while one of them is
-	// being computed, results must not be kept.
-	recursive []*plan.CTE
-	volatile  bool
+	// perRow is true if the subquery is evaluated by forRow, and false if by once.
+	perRow bool
+	// memoizes is true if the result depends only on the values of refs.
+	memoizes bool
 
-	done *subResult // without outer references
+	// done is the result of once, which is valid while epoch is at doneAt.
+	done   *subResult
+	epoch  epoch
+	doneAt uint64
+
 	memo map[string]*subResult
 	key  []byte
 	out  column.Vector
@@ -49,51 +53,45 @@ func newSubquery(h *hooks, sq *plan.Subquery) (*subquery, error) {
 	s := &subquery{q: h.q, node: sq, memo: map[string]*subResult{}}
 	w := walker{}
 	w.node(sq.Plan, 1)
-	s.refs, s.recursive, s.volatile = w.refs, w.recursive, w.volatile
+	s.refs, s.memoizes = w.refs, !w.volatile && len(w.workTables) == 0
+	// As in PostgreSQL, even a volatile subquery runs again only when a row that it reads changes.
+	if s.perRow = w.nearest() == 1 || w.nearest() > 1 && s.memoizes; !s.perRow {
+		s.epoch = (&builder{q: h.q, sub: h.sub}).epoch(max(w.nearest()-1, 0), w.workTables)
+	}
 	var err error
 	s.plan, err = newSubplan(h.q, h.sub, sq.Plan, len(s.refs) > 0)
 	return s, err
 }
 
-// keepable reports whether a result may be used again.
-func (s *subquery) keepable() bool {
-	if s.volatile {
-		return false
-	}
-	for _, c := range s.recursive {
-		if st := s.q.ctes[c]; st != nil && st.iterating {
-			return false
-		}
-	}
-	return true
-}
-
-// once returns the result of a subquery without outer references.
+// once returns the result of a subquery that is the same for all rows of the enclosing operator.
 func (s *subquery) once() (*subResult, error) {
-	if s.done != nil && s.keepable() {
+	if s.done != nil && s.doneAt == s.epoch.now() {
 		return s.done, nil
 	}
 	r, err := s.run(nil, 0)
-	s.done = r
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+	s.done, s.doneAt = r, s.epoch.now()
+	return r, nil
 }
 
 // forRow returns the result for a row of the enclosing operator.
 func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
-	if !s.keepable() {
+	if !s.memoizes {
 		return s.run(in, i)
 	}
 	s.key = s.key[:0]
 	for _, r := range s.refs {
 		if r.depth == 1 {
-			s.key = kernel.AppendKey(s.key, in.Cols[r.index], i)
+			s.key = appendMemoKey(s.key, in.Cols[r.index], i)
 			continue
 		}
 		v, ok := s.plan.parent.outerValue(r.depth-1, r.index)
 		if !ok {
 			return s.run(in, i)
 		}
-		s.key = kernel.AppendKey(s.key, column.NewConst(v, 1), 0)
+		s.key = appendMemoKey(s.key, column.NewConst(v, 1), 0)
 	}
 	if r, ok := s.memo[string(s.key)]; ok {
 		return r, nil
@@ -108,6 +106,19 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 	}
 	s.memo[key] = r
 	return r, nil
+}
+
+// appendMemoKey appends row i of v to a cache key. Values that are equal but that a subquery can tell
+// apart, such as 1.5 and 1.50, or '1 day' and '24 hours', get different keys.
+func appendMemoKey(key []byte, v *column.Vector, i int) []byte {
+	switch v.Kind() {
+	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindBytes:
+		return kernel.AppendKey(key, v, i)
+	}
+	if v.IsNull(i) {
+		return append(key, 0)
+	}
+	return column.AppendValueOf(append(key, 1), v.Value(i))
 }
 
 // run runs the plan for an outer row.

@@ -9,11 +9,16 @@ import (
 
 // walker finds what the plan of a subquery takes from outside of it.
 type walker struct {
-	refs      []outerKey // each once; depth counts from the plan itself
-	recursive []*plan.CTE
-	volatile  bool
-	seen      []*plan.CTE
+	refs []outerKey // each once; depth counts from the plan itself
+	// workTables are the enclosing recursive CTEs whose previous round the plan reads.
+	workTables []*plan.CTE
+	volatile   bool
+	// ctes has the dependencies of every CTE that the plan reads.
+	ctes map[*plan.CTE]*walker
 }
+
+// invariant reports whether the plan returns the same rows each time it runs within a statement.
+func (w *walker) invariant() bool { return len(w.refs) == 0 && len(w.workTables) == 0 && !w.volatile }
 
 // node walks a plan; level is 1 for the plan itself and rises with each
 // subquery or lateral side inside it.
@@ -32,7 +37,7 @@ func (w *walker) node(n plan.Node, level int) {
 		}
 		return
 	case *plan.CTEScan:
-		w.cte(n.CTE, level)
+		w.cteScan(n, level)
 		return
 	}
 	for _, in := range n.Inputs() {
@@ -40,26 +45,66 @@ func (w *walker) node(n plan.Node, level int) {
 	}
 }
 
-func (w *walker) cte(c *plan.CTE, level int) {
-	if slices.Contains(w.seen, c) {
+func (w *walker) cteScan(n *plan.CTEScan, level int) {
+	if n.WorkTable {
+		w.workTable(n.CTE)
 		return
 	}
-	w.seen = append(w.seen, c)
-	if !c.Recursive {
-		w.node(c.Plan, level)
-		return
+	c := w.cte(n.CTE)
+	for _, k := range c.refs {
+		w.ref(outerKey{k.depth + n.Up - level + 1, k.index})
 	}
-	w.recursive = append(w.recursive, c)
-	w.node(c.Base, level)
-	w.node(c.Step, level)
+	for _, t := range c.workTables {
+		w.workTable(t)
+	}
+	// An uncorrelated CTE is computed once, so its volatile functions do not make its readers vary.
+	w.volatile = w.volatile || c.volatile && len(c.refs) > 0
+}
+
+// cte returns the dependencies of a CTE, as seen from the query that defines it.
+func (w *walker) cte(c *plan.CTE) *walker {
+	if w.ctes == nil {
+		w.ctes = map[*plan.CTE]*walker{}
+	}
+	if w.ctes[c] == nil {
+		in := &walker{ctes: w.ctes}
+		for _, part := range []plan.Node{c.Plan, c.Base, c.Step} {
+			in.node(part, 1)
+		}
+		in.workTables = slices.DeleteFunc(in.workTables, func(t *plan.CTE) bool { return t == c })
+		w.ctes[c] = in
+	}
+	return w.ctes[c]
+}
+
+// ref records a reference if it leads out of the plan.
+func (w *walker) ref(k outerKey) {
+	if k.depth >= 1 && !slices.Contains(w.refs, k) {
+		w.refs = append(w.refs, k)
+	}
+}
+
+func (w *walker) workTable(c *plan.CTE) {
+	if !slices.Contains(w.workTables, c) {
+		w.workTables = append(w.workTables, c)
+	}
+}
+
+// nearest returns the smallest depth among the references, 0 if there are none.
+func (w *walker) nearest() int {
+	depth := 0
+	for _, k := range w.refs {
+		if depth == 0 || k.depth < depth {
+			depth = k.depth
+		}
+	}
+	return depth
 }
 
 func (w *walker) expr(e plan.Expr, level int) {
 	switch e := e.(type) {
 	case *plan.OuterRef:
-		if k := (outerKey{e.Depth - level + 1, e.Index}); k.depth >= 1 && !slices.Contains(w.refs, k) {
-			w.refs = append(w.refs, k)
-		}
+		w.ref(outerKey{e.Depth - level + 1, e.Index})
 	case *plan.Call:
 		w.volatile = w.volatile || e.Fn.Volatility == fn.Volatile
 	case *plan.Subquery:

@@ -185,10 +185,13 @@ func (c *Cluster) Miss(segments ...string) {
 // Stop makes every later leaf say that its table lacks new rows.
 func (c *Cluster) Stop(why string) { c.stopped.Store(&why) }
 
-// Engine returns an engine over the cluster. Catalog, NewRunner, Statistics and a missing
-// Logger are filled in.
+// Engine returns an engine over the cluster. It sets Catalog and NewRunner, and fills in Statistics
+// and Logger if they are nil.
 func (c *Cluster) Engine(cfg session.Config) *session.Engine {
-	cfg.Catalog, cfg.NewRunner, cfg.Statistics = catalog.New(c), c.newRunner, c.statistics
+	cfg.Catalog, cfg.NewRunner = catalog.New(c), c.newRunner
+	if cfg.Statistics == nil {
+		cfg.Statistics = c.statistics
+	}
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.NewTextHandler(io.Discard, nil))
 	}

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # compare-postgres.sh [STATEMENTS] [SEED]: random statements here and on Debian's
 # PostgreSQL 15, which runs in a folder of its own; differences are printed with seeds.
+# compare-postgres.sh oracle DURATION: each test of the optimizer oracle for that long, on fresh seeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 count=${1:-100000} seed=${2:-$(date +%s)} port=${COMPARE_PORT:-18432}
@@ -16,6 +17,11 @@ pg() { (cd "$work" && "${as[@]}" "$bin/$1" -D "$work/data" "${@:2}" > "$work/out
 trap 'pg pg_ctl -m immediate stop || true; rm -rf "$work"' EXIT
 pg initdb -U postgres -A trust --locale=C.UTF-8 -E UTF8
 pg pg_ctl -w -l "$work/log" -o "-p $port -k $work -c fsync=off -c timezone=UTC" start
+if [ "${1:-}" = oracle ]; then
+  go test ./broker/internal/sqlcompare -run TestOracle -count=1 -timeout 0 -oracle-time "${2:?a duration}" \
+    -postgres "host=127.0.0.1 port=$port user=postgres dbname=postgres"
+  exit
+fi
 echo "roles, privileges and policies"
 psql -qX -h 127.0.0.1 -p "$port" -U postgres -c 'CREATE USER admin SUPERUSER' -c 'CREATE DATABASE alluvium OWNER admin'
 go test ./internal/node -run TestPrivileges/postgres -count=1 -postgres "host=127.0.0.1 port=$port user=admin dbname=alluvium"

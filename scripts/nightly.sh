@@ -33,6 +33,7 @@ run "pitfalls of temporal tables without their cures" scripts/pitfalls.py
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
 run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1
 run "answers beside PostgreSQL (100,000 random statements)" scripts/compare-postgres.sh 100000
+run "optimizer oracle (30 minutes, fresh seeds)" scripts/compare-postgres.sh oracle 15m
 run "raw sketches and cells of H3 beside the libraries of Java" scripts/sketches/run.sh
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
 run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/clustertest -long

@@ -37,21 +37,7 @@ func openWith(t testing.TB, cfg session.Config) here {
 	t.Helper()
 	c := testengine.New(t)
 	for _, table := range Tables() {
-		var fields []schema.Field
-		for i, col := range table.Cols {
-			fields = append(fields, schema.Field{ID: uint32(i + 1), Name: col.Name, Type: col.Type})
-		}
-		rows := make([][]string, len(table.Rows))
-		for i, r := range table.Rows {
-			rows[i] = slices.Clone(r)
-			for k, v := range r {
-				if v == Null {
-					rows[i][k] = testengine.Null
-				}
-			}
-		}
-		half := len(rows) / 2
-		c.PutParts(t, table.Name, schema.TableConfig{}, fields, rows[:half], rows[half:])
+		putTable(t, c, table, len(table.Rows)/2)
 	}
 	s, err := c.Engine(cfg).Open(session.Options{User: "admin", Database: testengine.Database})
 	if err != nil {
@@ -59,6 +45,25 @@ func openWith(t testing.TB, cfg session.Config) here {
 	}
 	t.Cleanup(s.Close)
 	return here{s, c}
+}
+
+// putTable creates a table whose first rows are in a sealed segment and the rest in a consuming one.
+func putTable(t testing.TB, c *testengine.Cluster, table Table, sealed int) {
+	t.Helper()
+	var fields []schema.Field
+	for i, col := range table.Cols {
+		fields = append(fields, schema.Field{ID: uint32(i + 1), Name: col.Name, Type: col.Type})
+	}
+	rows := make([][]string, len(table.Rows))
+	for i, r := range table.Rows {
+		rows[i] = slices.Clone(r)
+		for k, v := range r {
+			if v == Null {
+				rows[i][k] = testengine.Null
+			}
+		}
+	}
+	c.PutParts(t, table.Name, schema.TableConfig{}, fields, rows[:sealed], rows[sealed:])
 }
 
 func (h here) ask(sql string) *Answer {

@@ -1,7 +1,8 @@
 // Package sqlcompare asks random questions of this engine and of PostgreSQL and
 // compares the answers. A seed makes the tables and statements, so that a
 // difference can be seen again; `go test` compares with answers that PostgreSQL
-// gave before, and with -postgres it asks a live one.
+// gave before, and with -postgres it asks a live one. The optimizer oracle (Dataset, Syntax) also
+// compares this engine with itself under different sets of optimizer rules.
 package sqlcompare
 
 import (

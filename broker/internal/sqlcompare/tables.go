@@ -108,15 +108,25 @@ func randomText(r *rand.Rand, c Column) string {
 
 // DDL makes the table in PostgreSQL, with its rows.
 func (t *Table) DDL() string {
+	return "DROP TABLE IF EXISTS " + t.Name + "; " + strings.Join(t.statements(), "; ") + ";"
+}
+
+// statements returns CREATE TABLE and, unless the table is empty, INSERT.
+func (t *Table) statements() []string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "DROP TABLE IF EXISTS %s; CREATE TABLE %s (", t.Name, t.Name)
+	fmt.Fprintf(&b, "CREATE TABLE %s (", t.Name)
 	for i, c := range t.Cols {
 		if i > 0 {
 			b.WriteString(", ")
 		}
 		b.WriteString(c.Name + " " + c.Type.String())
 	}
-	fmt.Fprintf(&b, "); INSERT INTO %s VALUES ", t.Name)
+	create := b.String() + ")"
+	if len(t.Rows) == 0 {
+		return []string{create}
+	}
+	b.Reset()
+	fmt.Fprintf(&b, "INSERT INTO %s VALUES ", t.Name)
 	for i, row := range t.Rows {
 		if i > 0 {
 			b.WriteString(", ")
@@ -134,5 +144,5 @@ func (t *Table) DDL() string {
 		}
 		b.WriteByte(')')
 	}
-	return b.String() + ";"
+	return []string{create, b.String()}
 }

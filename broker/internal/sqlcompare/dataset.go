@@ -1,0 +1,102 @@
+package sqlcompare
+
+import (
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Dataset is a random set of tiny tables, and views over them, for the optimizer oracle.
+type Dataset struct {
+	Tables []Table
+	Views  []View
+}
+
+// View is a generated view.
+type View struct {
+	Name  string
+	Query *Syntax
+	kinds []kind
+}
+
+// datasetColumns are the columns of every table of a Dataset, and datasetKinds their kinds.
+var (
+	datasetColumns = []Column{
+		{"k", schema.Int32}, {"v", schema.Int32}, {"w", schema.Int16},
+		{"n", schema.Type{ID: schema.TypeNumeric, Precision: 8, Scale: 3}},
+		{"s", schema.Text}, {"t", schema.Text}, {"u", schema.Text}, {"f", schema.Bool}, {"ts", schema.Timestamp},
+	}
+	datasetKinds = []kind{kInt, kInt, kInt, kNum, kText, kText, kText, kBool, kTime}
+)
+
+// domains are the values of columns and literals. They are few, so that joins and filters match.
+var domains = map[kind][]string{
+	kInt:  {"0", "1", "2", "3", "4"},
+	kNum:  {"0.5", "1", "1.234", "1.23", "1.2", "2", "2.496", "2.5"},
+	kText: {"a", "b", "c"},
+	kBool: {"true", "false"},
+	kTime: {"2024-01-01 00:00:00", "2024-01-01 12:00:00", "2024-01-02 00:00:00", "2024-01-03 06:00:00"},
+}
+
+// NewDataset returns the dataset of a seed. Each table has its own share of NULLs and of duplicate
+// rows, and may be empty.
+func NewDataset(seed uint64, views int) *Dataset {
+	r := rand.New(rand.NewPCG(seed, 29))
+	d := &Dataset{}
+	for _, name := range []string{"ta", "tb", "tc", "td"} {
+		t := Table{Name: name, Cols: datasetColumns}
+		nulls, duplicates := oneOf(r, 0, 0.1, 0.2, 0.5), oneOf(r, 0, 0.1, 0.5)
+		for i := range oneOf(r, 0, 1, 3, 4, 5, 6, 6, 7, 8, 8) {
+			if i > 0 && r.Float64() < duplicates {
+				t.Rows = append(t.Rows, oneOf(r, t.Rows...))
+				continue
+			}
+			row := make([]string, len(datasetKinds))
+			for c, k := range datasetKinds {
+				if row[c] = oneOf(r, domains[k]...); r.Float64() < nulls {
+					row[c] = Null
+				}
+			}
+			t.Rows = append(t.Rows, row)
+		}
+		d.Tables = append(d.Tables, t)
+	}
+	for i := range views {
+		g := d.grammar(r, 2)
+		kinds := g.kinds()
+		d.Views = append(d.Views, View{Name: fmt.Sprint("view", i), Query: g.query(scope{}, kinds), kinds: kinds})
+	}
+	return d
+}
+
+func (d *Dataset) grammar(r *rand.Rand, budget int) *grammar {
+	g := &grammar{r: r, budget: budget}
+	for _, t := range d.Tables {
+		table := relation{name: t.Name}
+		for i, c := range t.Cols {
+			table.cols = append(table.cols, col{c.Name, datasetKinds[i]})
+		}
+		g.tables = append(g.tables, table)
+	}
+	for _, v := range d.Views {
+		g.views = append(g.views, relation{v.Name, outputs(v.kinds)})
+	}
+	return g
+}
+
+// Query returns the random query of a seed. Its result is deterministic, in order if it ends with an
+// ORDER BY without WITH TIES.
+func (d *Dataset) Query(seed uint64) *Syntax {
+	r := rand.New(rand.NewPCG(seed, 31))
+	g := d.grammar(r, 1+r.IntN(6))
+	return g.query(scope{}, g.kinds())
+}
+
+// Write returns the random INSERT, UPDATE or DELETE of a seed, and the table that it changes.
+func (d *Dataset) Write(seed uint64) (statement *Syntax, table string) {
+	r := rand.New(rand.NewPCG(seed, 37))
+	g := d.grammar(r, 1+r.IntN(4))
+	target := oneOf(r, g.tables...)
+	return g.write(target), target.name
+}

@@ -1,0 +1,221 @@
+package sqlcompare
+
+import "strings"
+
+// kCoin is a volatile integer that is 0 or 1. It is used only by operators whose result is the same
+// for both values, provided that the coin is tossed once.
+const kCoin kind = "coin"
+
+// operators are the ways to build an expression of each kind. {int} stands for an expression of that
+// kind, {=int} for a literal, and {@coin} for a column that is the same throughout the pattern.
+// Values stay small and no divisor is zero, because the row that fails first depends on the plan.
+var operators = map[kind][]string{
+	kInt: {
+		"({int} + {int})", "({int} + {=int})", "({int} - {int})", "({int} % 2)", "({int} / 2)", "abs({int})",
+		"coalesce({int}, {int})", "coalesce({int}, {=int})", "nullif({int}, {int})", "greatest({int}, {int})",
+		"CASE WHEN {bool} THEN {int} ELSE {int} END", "CASE WHEN {bool} THEN {=int} ELSE {=int} END", "CASE {int} WHEN {int} THEN {int} END",
+		"({numeric})::int", "({bool})::int", "({int})::bigint", "length({text})",
+		"CASE {coin} WHEN 0 THEN 1 WHEN 1 THEN 1 END", "coalesce(nullif({coin}, 0), 1)", "({@coin} - {@coin})",
+	},
+	kNum: {
+		"({numeric} + {numeric})", "({numeric} * 2)", "coalesce({numeric}, {numeric})", "round({numeric}, 1)", "({int})::numeric",
+		"({numeric})::numeric(10,1)", "({numeric})::numeric(12,2)", "({numeric})::numeric(20,2)", "({numeric})::numeric(38,0)",
+		"({numeric})::numeric(24,5)", "({int})::numeric(22,1)",
+	},
+	kText: {"({text} || {text})", "coalesce({text}, {text})", "nullif({text}, {text})", "concat({text}, {int})", "({int})::text", "left({text}, 1)"},
+	kTime: {"date_trunc('day', {timestamp})", "({timestamp})::date::timestamp", "({timestamp} + interval '12 hours')", "coalesce({timestamp}, {timestamp})"},
+	kBool: {
+		"({int} = {int})", "({int} < {int})", "({int} <> {=int})", "({int} = {=int})", "({int} >= {=int})", "({int} > {=numeric})",
+		"({int} IN ({=int}, {=int}))", "({int} NOT IN ({int}, {=int}))", "({int} BETWEEN {=int} AND {int})", "(({int})::float8 <= {=numeric})",
+		"({numeric} = {=numeric})", "({numeric} <> {=numeric})", "({numeric} < {=numeric})", "({numeric} IN ({=numeric}, {=numeric}))", "({numeric} >= {numeric})",
+		"({text} = {text})", "({text} < {=text})", "({text} LIKE 'a%')", "({timestamp} <= {timestamp})", "(({timestamp})::date = {=timestamp})",
+		"({int} IS NULL)", "({int} IS NOT NULL)", "({text} IS NULL)", "({int} IS DISTINCT FROM {int})", "(({int}, {text}) < ({int}, {text}))",
+		"(NOT {bool})", "(NOT {bool})", "({bool} AND {bool})", "({bool} OR {bool})", "({bool} OR {bool})", "({bool} AND {bool} OR {bool} AND {bool})",
+		"({bool} IS TRUE)", "({bool} IS NOT FALSE)", "coalesce({bool}, {bool})",
+		"({@coin} = {@coin})", "(nullif({coin}, 0) IS DISTINCT FROM 0)", "(({coin}, 0) < (1, 1))",
+	},
+}
+
+func (g *grammar) exprs(s scope, kinds []kind, depth int) []*Syntax {
+	exprs := make([]*Syntax, len(kinds))
+	for i, k := range kinds {
+		exprs[i] = g.expr(s, k, g.r.IntN(depth+1))
+	}
+	return exprs
+}
+
+// expr returns an expression of a kind with at most depth levels of operators.
+func (g *grammar) expr(s scope, k kind, depth int) *Syntax {
+	switch {
+	case k == kCoin:
+		return g.volatile(s)
+	case g.spend(8):
+		return g.subquery(s, k).or(g.literal(k))
+	case depth == 0 || k != kBool && g.one(3):
+		return g.leaf(s, k)
+	}
+	return g.operator(s, k, depth)
+}
+
+func (g *grammar) operator(s scope, k kind, depth int) *Syntax {
+	pattern := oneOf(g.r, operators[k]...)
+	if coin := pickKind(g.r, s.local(), kCoin); coin != "" {
+		for tries := 0; tries < 10 && !strings.Contains(pattern, "{@coin}"); tries++ {
+			pattern = oneOf(g.r, operators[k]...)
+		}
+		pattern = strings.ReplaceAll(pattern, "{@coin}", coin)
+	} else if strings.Contains(pattern, "{@coin}") {
+		return g.leaf(s, k)
+	}
+	e := seq().or(g.literal(k))
+	for {
+		before, rest, found := strings.Cut(pattern, "{")
+		if e.parts = append(e.parts, before); !found {
+			return e
+		}
+		var name string
+		name, pattern, _ = strings.Cut(rest, "}")
+		if name, ok := strings.CutPrefix(name, "="); ok {
+			e.parts = append(e.parts, g.literal(kind(name)))
+			continue
+		}
+		operand := g.expr(s, kind(name), depth-1)
+		if e.parts = append(e.parts, operand); kind(name) == k {
+			e.or(operand)
+		}
+	}
+}
+
+func (g *grammar) literal(k kind) *Syntax {
+	value := oneOf(g.r, domains[k]...)
+	switch {
+	case k == kText:
+		return seq("'", value, "'::text")
+	case k == kTime:
+		return seq("timestamp '", value, "'")
+	case k == kNum && !strings.Contains(value, "."):
+		return seq(value, ".0")
+	}
+	return seq(value)
+}
+
+// leaf returns a column, an aggregate, a window function or a literal.
+func (g *grammar) leaf(s scope, k kind) *Syntax {
+	local, outer := pickKind(g.r, s.local(), k), pickKind(g.r, s.outer, k)
+	var e *Syntax
+	switch {
+	case s.windows && k == kInt && g.one(2):
+		e = g.window(s, false)
+	case s.rows != nil && (local == "" || g.one(2)):
+		e = g.aggregate(*s.rows, k)
+	case s.outerRows != nil && g.one(10):
+		if c := pickKind(g.r, s.outerRows.local(), k); c != "" && k != kBool {
+			e = seq("max(", c, ")")
+		}
+	case outer != "" && (local == "" || g.one(5)):
+		e = seq(outer)
+	case local != "" && !g.one(10):
+		e = seq(local)
+	case g.one(6):
+		e = seq("NULL::", string(k))
+	}
+	if e == nil {
+		return g.literal(k)
+	}
+	return e.or(g.literal(k))
+}
+
+// volatile returns an expression of kCoin.
+func (g *grammar) volatile(s scope) *Syntax {
+	const toss = "floor(random() * 2)::int"
+	if c := pickKind(g.r, s.local(), kInt); c != "" && g.one(3) {
+		return seq("(SELECT ", toss, " WHERE ", c, " IS NULL OR ", c, " IS NOT NULL)").or(seq(toss))
+	}
+	return seq(toss)
+}
+
+var aggregates = map[kind][]string{
+	kInt: {"count", "count", "sum", "sum", "min", "max"}, kNum: {"sum", "min", "max"},
+	kText: {"min", "max"}, kTime: {"min", "max"}, kBool: {"bool_and", "bool_or"},
+}
+
+// aggregate returns an aggregate over the rows of s. Its arguments do not read outer columns, which
+// could make it an aggregate of the outer query.
+func (g *grammar) aggregate(s scope, k kind) *Syntax {
+	if s.outer = nil; g.one(2) {
+		s.inputs = s.inputs[len(s.inputs)-1:]
+	}
+	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), g.expr(s, k, g.r.IntN(2)), ")")
+	if k == kInt && g.one(6) {
+		call = seq("count(*)")
+	}
+	if g.one(10) {
+		call = seq(call, optional(" FILTER (WHERE ", g.expr(s, kBool, 1), ")"))
+	}
+	if k == kInt {
+		return seq("(", call, ")::int") // the sum of bigints is a numeric
+	}
+	return call
+}
+
+// window returns an integer window function. row_number tells identical rows apart at random, which
+// does not show if it is only used to filter them.
+func (g *grammar) window(s scope, filters bool) *Syntax {
+	s.windows = false
+	key := func() *Syntax { return seq("(", g.expr(s, kInt, g.r.IntN(2)), " + 0)") }
+	partition, order := seq(), seq(" ORDER BY ", key(), oneOf(g.r, "", " DESC"))
+	if c := pickKind(g.r, s.local(), g.kind()); c != "" && !g.one(3) {
+		partition = optional("PARTITION BY ", c)
+	}
+	if filters && s.rows == nil && g.one(2) {
+		var all []string
+		for _, c := range s.local() {
+			if c.kind != kCoin {
+				all = append(all, c.name)
+			}
+		}
+		return seq("row_number() OVER (", partition, " ORDER BY ", g.sortKeys(all), ")").or(seq("rank() OVER (", partition, order, ")"))
+	}
+	if g.one(2) {
+		return seq(oneOf(g.r, "rank", "dense_rank"), "() OVER (", partition, order, ")")
+	}
+	if g.one(2) {
+		order = seq()
+	}
+	return seq("(", oneOf(g.r, aggregates[kInt]...), "(", key(), ") OVER (", partition, optional(order), "))::int")
+}
+
+// subquery returns an expression of a kind that contains a subquery.
+func (g *grammar) subquery(s scope, k kind) *Syntax {
+	inner := s.nested()
+	if g.one(5) {
+		inner.outer, inner.outerRows = nil, nil
+	}
+	operand := s
+	operand.windows = false
+	switch {
+	case k == kBool && g.one(3):
+		return seq("(", oneOf(g.r, "", "NOT "), "EXISTS (", g.query(inner, g.kinds()), "))")
+	case k == kBool && g.one(6):
+		kinds := []kind{kInt, g.kind()}
+		return seq("((", commaList(g.exprs(operand, kinds, 0)), ")", oneOf(g.r, " IN (", " NOT IN ("), g.query(inner, kinds), "))")
+	case k == kBool && !g.one(5):
+		of := g.kind()
+		op := oneOf(g.r, "IN", "IN", "IN", "NOT IN", "NOT IN", "< ANY", "<> ANY", ">= ALL", "= ALL", "<> ALL")
+		return seq("(", g.expr(operand, of, g.r.IntN(2)), " ", op, " (", g.query(inner, []kind{of}), "))")
+	case k == kInt && g.one(6):
+		return seq("cardinality(ARRAY(", g.query(inner, []kind{g.kind()}), "))")
+	case g.one(4):
+		name := g.alias("q")
+		return seq("(SELECT ", name, ".c0 FROM (", g.query(inner, []kind{k}), ") ", name, " ORDER BY 1", oneOf(g.r, "", " DESC"), " LIMIT 1)")
+	case g.one(3):
+		return seq("(", g.query(inner, []kind{k}), ")") // an error if it has several rows
+	}
+	from, in := g.from(inner.empty())
+	if len(in.inputs) == 0 {
+		return seq("(SELECT ", g.expr(in, k, 1), g.where(in), ")")
+	}
+	out := inner.empty()
+	out.rows = &in
+	return seq("(SELECT ", g.expr(out, k, g.r.IntN(2)), from, g.where(in), ")")
+}

@@ -1,0 +1,332 @@
+package sqlcompare
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"math"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+var oracleTime = flag.Duration("oracle-time", 0, "run each oracle test for this long, starting at -seed, or at a fresh seed if that is 0")
+
+// maxFindings ends a run, because further findings are usually the same bug.
+const maxFindings = 10
+
+// TestOracleQueries runs the optimizer oracle over tables in memory, with random statistics so that
+// the cost-based rules fire on tiny tables.
+func TestOracleQueries(t *testing.T) {
+	testutil.Slow(t)
+	runOracle(t, 4, func(t *testing.T, o *oracle, seed uint64) {
+		d := NewDataset(seed, 0)
+		c := testengine.New(t)
+		for i, table := range d.Tables {
+			putTable(t, c, table, int(seed+uint64(i))%(len(table.Rows)+1))
+		}
+		s, err := c.Engine(session.Config{Statistics: randomStatistics(seed)}).Open(session.Options{User: "admin", Database: testengine.Database})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer s.Close()
+		o.load(t, here{s, c}, d)
+		for i := range uint64(250) {
+			o.check(t, d.Query(seed<<16+i), "", seed<<16+i)
+		}
+	})
+}
+
+// TestOracleStatements runs the optimizer oracle on a standalone node, which adds views, INSERT,
+// UPDATE and DELETE.
+func TestOracleStatements(t *testing.T) {
+	testutil.Slow(t)
+	const anyPort = "127.0.0.1:0"
+	n, err := node.StartStandalone(context.Background(), node.Config{
+		DataDir: t.TempDir(), ControllerAddr: anyPort, ControllerGRPCAddr: anyPort, RaftAddr: anyPort, BrokerAddr: anyPort,
+		PGAddr: anyPort, ServerAddr: anyPort, ServerHTTPAddr: anyPort, MinionAddr: anyPort, Demo: true,
+		DrainTime: 5 * time.Second, Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Close()
+	var ours postgres
+	testutil.Eventually(t, func() (err error) {
+		ours.conn, err = pgconn.Connect(t.Context(), "postgres://admin@"+n.Addr("pg-addr")+"/alluvium?sslmode=disable")
+		return err
+	})
+	defer ours.conn.Close(context.Background())
+
+	runOracle(t, 2, func(t *testing.T, o *oracle, seed uint64) {
+		d := NewDataset(seed, 3)
+		space := fmt.Sprint("s", seed)
+		mustRun(t, ours, "CREATE SCHEMA "+space, "SET search_path = "+space)
+		for i, table := range d.Tables {
+			mustRun(t, ours, table.statements()...)
+			if seed>>i&1 == 1 { // only sealed segments have statistics
+				seal(t, n, space+"."+table.Name)
+			}
+		}
+		for _, v := range d.Views {
+			if a := ours.ask("CREATE VIEW " + v.Name + " AS " + v.Query.String()); a.Error != "" {
+				d.Views = d.Views[:slices.IndexFunc(d.Views, func(x View) bool { return x.Name == v.Name })]
+				break // later views may depend on this one
+			}
+		}
+		o.load(t, ours, d)
+		for i := range uint64(120) {
+			if i%2 == 0 {
+				o.check(t, d.Query(seed<<16+i), "", seed<<16+i)
+			} else {
+				statement, table := d.Write(seed<<16 + i)
+				o.check(t, statement, table, seed<<16+i)
+			}
+		}
+		mustRun(t, ours, "DROP SCHEMA "+space+" CASCADE")
+	})
+}
+
+func seal(t *testing.T, n *node.Node, table string) {
+	t.Helper()
+	resp, err := http.Post(n.URL("controller-addr")+"/tables/"+table+"/forceCommit", "", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		t.Fatalf("sealing %s: %s", table, resp.Status)
+	}
+}
+
+// runOracle calls round for a number of fixed seeds, or for -oracle-time.
+func runOracle(t *testing.T, rounds uint64, round func(t *testing.T, o *oracle, seed uint64)) {
+	o := &oracle{errors: map[string]int{}}
+	if *dsn != "" {
+		o.theirs = openPostgres(t, *dsn)
+	}
+	first, deadline := *seed, time.Now().Add(*oracleTime)
+	if first == 0 && *oracleTime > 0 {
+		first = uint64(rand.Uint32())
+	}
+	more := func(seed uint64) bool {
+		if *oracleTime > 0 {
+			return time.Now().Before(deadline)
+		}
+		return seed < first+rounds
+	}
+	for seed := first; more(seed) && o.findings < maxFindings; seed++ {
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { round(t, o, seed) })
+	}
+	t.Logf("%d statements from seed %d: %d ran, %d of them returned rows, %d were compared with PostgreSQL; errors: %v",
+		o.statements, first, o.ran, o.nonEmpty, o.compared, o.errors)
+	if o.ran < o.statements*3/4 || o.nonEmpty < o.statements/3 {
+		t.Error("too few statements ran and returned rows to test anything")
+	}
+}
+
+// oracle checks that a statement has the same result with all rules disabled, with all enabled, with a
+// random subset, and on PostgreSQL.
+type oracle struct {
+	ours    engine
+	theirs  engine // nil without -postgres
+	dataset *Dataset
+
+	statements, ran, nonEmpty, compared, findings int
+	errors                                        map[string]int // by SQLSTATE
+}
+
+// load makes a dataset current. ours has it already.
+func (o *oracle) load(t *testing.T, ours engine, d *Dataset) {
+	t.Helper()
+	o.ours, o.dataset = ours, d
+	mustRun(t, ours, "SET statement_timeout = '10s'")
+	if o.theirs == nil {
+		return
+	}
+	mustRun(t, o.theirs, "SET jit = off; SET search_path = pg_temp; DISCARD TEMP")
+	for _, table := range d.Tables {
+		mustRun(t, o.theirs, table.statements()...)
+	}
+	for _, v := range d.Views {
+		// If PostgreSQL rejects a view, it rejects the statements that read it, which are then not compared.
+		o.theirs.ask("CREATE VIEW " + v.Name + " AS " + v.Query.Postgres())
+	}
+}
+
+func mustRun(t *testing.T, e engine, statements ...string) {
+	t.Helper()
+	for _, sql := range statements {
+		if a := e.ask(sql); a.Error != "" {
+			t.Fatalf("%s: %s %s", sql, a.Error, a.Text)
+		}
+	}
+}
+
+// outcome is the result of a statement in one configuration.
+type outcome struct {
+	name string
+	*Answer
+}
+
+// check runs a statement and reports a shrunk version if the outcomes disagree. written is the table
+// that the statement changes, or empty for a query.
+func (o *oracle) check(t *testing.T, statement *Syntax, written string, seed uint64) {
+	t.Helper()
+	if o.findings >= maxFindings {
+		return
+	}
+	subset := plan.Rules(rand.New(rand.NewPCG(seed, 41)).Uint64()) & plan.AllRules
+	outcomes := o.run(statement, written, subset)
+	o.count(outcomes)
+	kind := disagreement(outcomes)
+	if kind == "" {
+		return
+	}
+	o.findings++
+	statement.Shrink(func() bool { return disagreement(o.run(statement, written, subset)) == kind })
+	var b strings.Builder
+	for _, table := range o.dataset.Tables {
+		fmt.Fprintf(&b, "%s;\n", strings.Join(table.statements(), "; "))
+	}
+	for _, v := range o.dataset.Views {
+		fmt.Fprintf(&b, "CREATE VIEW %s AS %s;\n", v.Name, v.Query)
+	}
+	fmt.Fprintf(&b, "statement: %s;\n", statement)
+	for _, out := range o.run(statement, written, subset) {
+		fmt.Fprintf(&b, "-- %.300s %s <= %s\n", strings.ReplaceAll(out.String(), "\n", "; "), out.Text, out.name)
+	}
+	t.Errorf("%s\n%s", kind, b.String())
+}
+
+func (o *oracle) count(outcomes []outcome) {
+	o.statements++
+	if outcomes[0].Error != "" {
+		o.errors[outcomes[0].Error]++
+		return
+	}
+	o.ran++
+	if len(outcomes[0].Rows) > 0 {
+		o.nonEmpty++
+	}
+	if o.theirs != nil && outcomes[len(outcomes)-1].Error == "" {
+		o.compared++
+	}
+}
+
+func (o *oracle) run(statement *Syntax, written string, subset plan.Rules) []outcome {
+	var outcomes []outcome
+	for _, disabled := range []plan.Rules{plan.AllRules, 0, subset} {
+		set := "SET disabled_planner_rules = '" + disabled.String() + "'"
+		a := o.ours.ask(set)
+		if a.Error == "" {
+			a = execute(o.ours, statement.String(), written)
+		} else {
+			a.Error = sqlerr.InternalError // the setting must always be accepted
+		}
+		outcomes = append(outcomes, outcome{set, a})
+	}
+	if o.theirs != nil {
+		outcomes = append(outcomes, outcome{postgresName, execute(o.theirs, statement.Postgres(), written)})
+	}
+	return outcomes
+}
+
+const postgresName = "PostgreSQL"
+
+// execute returns the rows of a query, or those of the written table before the write is rolled back.
+func execute(e engine, sql, written string) *Answer {
+	if written != "" {
+		e.ask("BEGIN")
+		defer e.ask("ROLLBACK")
+		if a := e.ask(sql); a.Error != "" {
+			return a
+		}
+		sql = "SELECT * FROM " + written
+	}
+	a := e.ask(sql)
+	for _, row := range a.Rows {
+		for i, v := range row {
+			if strings.Contains(v, ".") { // of equal numerics such as 1.2 and 1.20, any may represent a group
+				row[i] = strings.TrimSuffix(strings.TrimRight(v, "0"), ".")
+			}
+		}
+	}
+	if !ordered(sql) || strings.HasSuffix(sql, "WITH TIES") {
+		a.Sort()
+	}
+	return a
+}
+
+// disagreement classifies how the outcomes differ, and returns "" if they agree.
+func disagreement(outcomes []outcome) string {
+	var rows *outcome
+	var rejected string
+	for i, out := range outcomes {
+		switch {
+		case out.Error == "" && rows == nil:
+			rows = &outcomes[i]
+		case out.Error == "":
+			if !slices.EqualFunc(rows.Rows, out.Rows, slices.Equal) {
+				return "different rows"
+			}
+		case out.name == postgresName: // it lacks some features, such as FULL JOIN on an inequality
+		case strings.HasPrefix(out.Error, "XX"):
+			return "internal error"
+		case out.Error == sqlerr.FeatureNotSupported && outcomes[0].Error == out.Error:
+		case out.Error == sqlerr.CardinalityViolation, out.Error == sqlerr.QueryCanceled:
+			// Whether a subquery with several rows is evaluated, and how long it takes, depends on the plan.
+		default:
+			rejected = out.Error
+		}
+	}
+	if rows != nil && rejected != "" {
+		return "spurious error " + rejected
+	}
+	return ""
+}
+
+// randomStatistics returns statistics that depend on the seed and not on the data.
+func randomStatistics(seed uint64) plan.StatisticsOf {
+	return func(table uint32) plan.Statistics {
+		r := rand.New(rand.NewPCG(seed, uint64(table)))
+		if r.IntN(8) == 0 {
+			return nil
+		}
+		return fakeStatistics{rows: math.Pow(10, float64(r.IntN(9))), seed: r.Uint64()}
+	}
+}
+
+type fakeStatistics struct {
+	rows float64
+	seed uint64
+}
+
+func (s fakeStatistics) Rows() float64 { return s.rows }
+
+func (s fakeStatistics) Column(id uint32) plan.ColumnStatistics {
+	r := rand.New(rand.NewPCG(s.seed, uint64(id)))
+	return plan.ColumnStatistics{Distinct: math.Ceil(math.Pow(s.rows, oneOf(r, 0.2, 0.5, 0.9, 1))), Nulls: oneOf(r, 0, 0, 0.5)}
+}
+
+func TestShrink(t *testing.T) {
+	bug := seq("bug(", optional("x"), ")")
+	statement := seq("SELECT ", conjunction([]*Syntax{seq("a"), bug, seq("b")}), optional(" LIMIT 1"))
+	statement.Shrink(func() bool { return strings.Contains(statement.String(), "bug") })
+	if got := statement.String(); got != "SELECT bug()" {
+		t.Errorf("shrunk to %q", got)
+	}
+}

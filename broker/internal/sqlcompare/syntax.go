@@ -1,0 +1,87 @@
+package sqlcompare
+
+import "strings"
+
+// Syntax is a generated piece of SQL. It is a tree in which each node lists simpler nodes that can
+// replace it. A replacement never makes the result depend on the order in which rows are read, which
+// deleting words (Reduce) could.
+type Syntax struct {
+	parts []any // strings and *Syntax
+	// postgres replaces parts for PostgreSQL if the node uses an extension. It has the same children.
+	postgres []any
+	simpler  []*Syntax
+}
+
+// seq concatenates strings and nodes.
+func seq(parts ...any) *Syntax { return &Syntax{parts: parts} }
+
+// optional is seq for a clause that Shrink may remove.
+func optional(parts ...any) *Syntax { return seq(parts...).or(seq()) }
+
+// commaList separates nodes by commas.
+func commaList(items []*Syntax) *Syntax {
+	list := seq()
+	for i, item := range items {
+		if i > 0 {
+			list.parts = append(list.parts, ", ")
+		}
+		list.parts = append(list.parts, item)
+	}
+	return list
+}
+
+// or adds replacements, each of which must be smaller than s.
+func (s *Syntax) or(simpler ...*Syntax) *Syntax {
+	s.simpler = append(s.simpler, simpler...)
+	return s
+}
+
+// String returns the SQL text in Alluvium's dialect.
+func (s *Syntax) String() string { return s.render(false) }
+
+// Postgres returns an equivalent SQL text for PostgreSQL.
+func (s *Syntax) Postgres() string { return s.render(true) }
+
+func (s *Syntax) render(postgres bool) string {
+	var b strings.Builder
+	var write func(s *Syntax)
+	write = func(s *Syntax) {
+		parts := s.parts
+		if postgres && s.postgres != nil {
+			parts = s.postgres
+		}
+		for _, part := range parts {
+			if child, ok := part.(*Syntax); ok {
+				write(child)
+			} else {
+				b.WriteString(part.(string))
+			}
+		}
+	}
+	write(s)
+	return b.String()
+}
+
+// Shrink simplifies the tree in place for as long as fails returns true. A replacement may leave a
+// dangling name, so fails must return false for an invalid statement.
+func (s *Syntax) Shrink(fails func() bool) {
+	for s.shrinkOnce(fails) {
+	}
+}
+
+func (s *Syntax) shrinkOnce(fails func() bool) (shrunk bool) {
+	before := *s
+	for _, replacement := range before.simpler {
+		if *s = *replacement; fails() {
+			s.shrinkOnce(fails)
+			return true
+		}
+	}
+	*s = before
+	for _, part := range s.parts {
+		if child, ok := part.(*Syntax); ok && child.shrinkOnce(fails) {
+			shrunk = true
+		}
+	}
+	return shrunk
+}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -105,7 +106,8 @@ func (b *binder) wholeSyntax(s *pg.SubLink) *pg.SubLink {
 }
 
 // isComplete reports whether a syntax tree says all about its part of the statement, which it may not
-// if extensions are recorded beside the tree. Only QUALIFY is known to lie within the tree's extent.
+// if extensions are recorded beside the tree. Only QUALIFY can be attributed to a part: it is recorded
+// at the first output of its SELECT.
 func (b *binder) isComplete(n *pg.Node) bool {
 	if len(b.stmt.Extensions) == 0 {
 		return true
@@ -115,13 +117,14 @@ func (b *binder) isComplete(n *pg.Node) bool {
 			return false
 		}
 	}
-	first, last := extent(n)
-	for at := range b.stmt.Extensions {
-		if first <= at && at <= last {
-			return false
+	complete := true
+	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
+		if output, ok := m.Interface().(*pg.ResTarget); ok {
+			_, qualified := b.stmt.Extensions[int(output.Location)]
+			complete = complete && !qualified
 		}
-	}
-	return true
+	})
+	return complete
 }
 
 // sameExpr reports whether two expressions are written alike.

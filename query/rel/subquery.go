@@ -115,10 +115,7 @@ func appendMemoKey(key []byte, v *column.Vector, i int) []byte {
 	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindBytes:
 		return kernel.AppendKey(key, v, i)
 	}
-	if v.IsNull(i) {
-		return append(key, 0)
-	}
-	return column.AppendValueOf(append(key, 1), v.Value(i))
+	return column.AppendValueOf(key, v.Value(i))
 }
 
 // run runs the plan for an outer row.

@@ -146,7 +146,7 @@ type oracle struct {
 	dataset *Dataset
 
 	statements, ran, nonEmpty, compared, findings int
-	errors                                        map[string]int // by SQLSTATE
+	errors                                        map[string]int // by message
 }
 
 // load makes a dataset current. ours has it already.
@@ -215,7 +215,7 @@ func (o *oracle) check(t *testing.T, statement *Syntax, written string, seed uin
 func (o *oracle) count(outcomes []outcome) {
 	o.statements++
 	if outcomes[0].Error != "" {
-		o.errors[outcomes[0].Error]++
+		o.errors[outcomes[0].Text]++
 		return
 	}
 	o.ran++

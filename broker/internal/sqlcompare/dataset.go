@@ -47,7 +47,7 @@ func NewDataset(seed uint64, views int) *Dataset {
 	for _, name := range []string{"ta", "tb", "tc", "td"} {
 		t := Table{Name: name, Cols: datasetColumns}
 		nulls, duplicates := oneOf(r, 0, 0.1, 0.2, 0.5), oneOf(r, 0, 0.1, 0.5)
-		for i := range oneOf(r, 0, 1, 3, 4, 5, 6, 6, 7, 8, 8) {
+		for i := range oneOf(r, r.IntN(2), 3, 4, 5, 6, 6, 7, 8) {
 			if i > 0 && r.Float64() < duplicates {
 				t.Rows = append(t.Rows, oneOf(r, t.Rows...))
 				continue
@@ -72,6 +72,7 @@ func NewDataset(seed uint64, views int) *Dataset {
 
 func (d *Dataset) grammar(r *rand.Rand, budget int) *grammar {
 	g := &grammar{r: r, budget: budget}
+	g.swarm()
 	for _, t := range d.Tables {
 		table := relation{name: t.Name}
 		for i, c := range t.Cols {
@@ -89,14 +90,14 @@ func (d *Dataset) grammar(r *rand.Rand, budget int) *grammar {
 // ORDER BY without WITH TIES.
 func (d *Dataset) Query(seed uint64) *Syntax {
 	r := rand.New(rand.NewPCG(seed, 31))
-	g := d.grammar(r, 1+r.IntN(6))
+	g := d.grammar(r, 2+r.IntN(5))
 	return g.query(scope{}, g.kinds())
 }
 
 // Write returns the random INSERT, UPDATE or DELETE of a seed, and the table that it changes.
 func (d *Dataset) Write(seed uint64) (statement *Syntax, table string) {
 	r := rand.New(rand.NewPCG(seed, 37))
-	g := d.grammar(r, 1+r.IntN(4))
+	g := d.grammar(r, 2+r.IntN(3))
 	target := oneOf(r, g.tables...)
 	return g.write(target), target.name
 }

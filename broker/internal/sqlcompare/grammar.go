@@ -17,8 +17,47 @@ type grammar struct {
 	r             *rand.Rand
 	tables, views []relation
 	budget        int // how many more subqueries and joins the statement may have
+	odds          [featureCount]float64
+	focus         kind // the type that expressions prefer
 	aliases       int
 	standard      bool // use no extensions
+}
+
+// feature is a part of the grammar whose frequency varies from statement to statement.
+type feature int
+
+const (
+	featureWith feature = iota
+	featureSetOperation
+	featureJoin
+	featureDerivedTable
+	featureSubquery
+	featureFilter
+	featureGrouping
+	featureWindow
+	featureOrder
+	featureVolatile
+	featureCount
+)
+
+// swarm omits some features from the statement and makes others frequent (swarm testing). Two given
+// features then meet far more often than if every statement drew from the whole grammar.
+func (g *grammar) swarm() {
+	for f := range g.odds {
+		g.odds[f] = oneOf(g.r, 0, 0, 0.15, 0.7)
+	}
+	g.focus = oneOf(g.r, kInt, kInt, kInt, kNum, kNum, kText, kTime)
+}
+
+func (g *grammar) uses(f feature) bool { return g.r.Float64() < g.odds[f] }
+
+// spend is uses for a feature that makes the statement grow, while the budget lasts.
+func (g *grammar) spend(f feature) bool {
+	if g.budget <= 0 || !g.uses(f) {
+		return false
+	}
+	g.budget--
+	return true
 }
 
 // relation is a table, view or CTE.
@@ -56,21 +95,14 @@ func (s scope) with(cols []col) scope {
 
 func (g *grammar) one(n int) bool { return g.r.IntN(n) == 0 }
 
-// spend is true once in n times while the budget lasts.
-func (g *grammar) spend(n int) bool {
-	if g.budget <= 0 || !g.one(n) {
-		return false
-	}
-	g.budget--
-	return true
-}
-
 func (g *grammar) alias(prefix string) string {
 	g.aliases++
 	return fmt.Sprint(prefix, g.aliases)
 }
 
-func (g *grammar) kind() kind { return oneOf(g.r, kInt, kInt, kInt, kInt, kNum, kText, kBool, kTime) }
+func (g *grammar) kind() kind {
+	return oneOf(g.r, kInt, kInt, kInt, g.focus, g.focus, kNum, kText, kBool, kTime)
+}
 
 // kinds returns random output types. The first is an integer, so that any two relations can be joined.
 func (g *grammar) kinds() []kind {
@@ -114,12 +146,12 @@ func selectList(exprs []*Syntax) *Syntax {
 }
 
 func (g *grammar) query(s scope, kinds []kind) *Syntax {
-	if !g.spend(7) {
+	if g.one(2) || !g.spend(featureWith) {
 		return g.body(s, kinds)
 	}
 	var definitions []*Syntax
 	recursive := ""
-	for len(definitions) == 0 || g.spend(4) {
+	for len(definitions) == 0 || g.one(3) && g.spend(featureWith) {
 		name, kinds := g.alias("w"), g.kinds()
 		if g.one(4) {
 			recursive = "RECURSIVE "
@@ -160,7 +192,7 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 	}
 	alias := g.alias("x")
 	from, in = seq(previous, " ", alias), s.with(qualified(alias, cols))
-	if g.spend(3) {
+	if g.spend(featureJoin) {
 		from, in = g.join(from, in, "JOIN", "LEFT JOIN")
 	}
 	step := seq(with, "SELECT ", row(in, seq(alias, ".c0 + 1")), " FROM ", from, " WHERE ", alias, ".c0 < 3",
@@ -171,7 +203,7 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 // body is a query without WITH.
 func (g *grammar) body(s scope, kinds []kind) *Syntax {
 	switch {
-	case g.spend(7):
+	case g.one(2) && g.spend(featureSetOperation):
 		left, right := g.query(s.empty(), kinds), g.query(s.empty(), kinds)
 		op := oneOf(g.r, "UNION ALL", "UNION ALL", "UNION ALL", "UNION", "INTERSECT", "INTERSECT ALL", "EXCEPT", "EXCEPT ALL")
 		operand := func(q *Syntax) *Syntax { return seq("SELECT * FROM (", q, ") ", g.alias("q")) }
@@ -189,12 +221,12 @@ func (g *grammar) body(s scope, kinds []kind) *Syntax {
 func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	from, in := g.from(s.empty())
 	clauses := seq(from, g.where(in))
-	out, keys, windows := in, []groupKey(nil), g.one(8)
-	if len(in.inputs) > 0 && g.one(3) {
+	out, keys, windows := in, []groupKey(nil), g.one(3) && g.uses(featureWindow)
+	if len(in.inputs) > 0 && g.uses(featureGrouping) {
 		var groupBy *Syntax
 		groupBy, keys, out = g.groupBy(in)
 		clauses = seq(clauses, groupBy)
-		if g.one(3) {
+		if g.one(4) {
 			clauses = seq(clauses, optional(" HAVING ", g.expr(out, kBool, 2)))
 		}
 	}
@@ -219,7 +251,7 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 		head, tail = seq("SELECT ", optional("DISTINCT ON (1) ")), seq(" ORDER BY ", g.sortKeys(g.columns(len(kinds), false)))
 	}
 	plain := seq(head, list, clauses, tail)
-	if len(in.inputs) == 0 || g.standard || !g.one(8) {
+	if len(in.inputs) == 0 || g.standard || !g.uses(featureWindow) {
 		return plain
 	}
 	qualify := seq(g.window(out, true), oneOf(g.r, " = ", " <= ", " < ", " > "), oneOf(g.r, "1", "1", "2", "3"))
@@ -262,7 +294,9 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 		keys, exprs = append(keys, key), append(exprs, key.expr)
 	}
 	out := in.empty().with(visible)
-	out.rows = &in
+	if out.rows = &in; g.one(2) { // aggregate the last relation only
+		in.inputs = in.inputs[len(in.inputs)-1:]
+	}
 	switch {
 	case len(keys) == 0:
 		return seq(), nil, out
@@ -294,10 +328,10 @@ func (g *grammar) sortKeys(keys []string) *Syntax {
 
 // tail returns ORDER BY, LIMIT and OFFSET for n outputs, or nothing.
 func (g *grammar) tail(n int, ties bool) *Syntax {
-	if !g.one(4) {
+	if !g.uses(featureOrder) {
 		return seq()
 	}
-	keys, count := g.columns(n, true), oneOf(g.r, "0", "1", "1", "1", "2", "3", "5")
+	keys, count := g.columns(n, true), oneOf(g.r, "1", "1", "1", "2", "3", "5", fmt.Sprint(g.r.IntN(4)))
 	if ties && g.one(3) {
 		return optional(" ORDER BY ", g.sortKeys(keys[:1]), " FETCH FIRST ", count, " ROWS WITH TIES")
 	}
@@ -310,12 +344,11 @@ func (g *grammar) where(s scope) *Syntax {
 	if len(s.outer) > 0 && len(s.inputs) > 0 && !g.one(4) {
 		conds = append(conds, g.comparison(s.local(), s.outer))
 	}
-	for range oneOf(g.r, 0, 0, 1, 1, 2) {
-		if g.spend(3) {
-			conds = append(conds, g.subquery(s, kBool))
-		} else {
-			conds = append(conds, g.expr(s, kBool, 2))
-		}
+	if g.uses(featureFilter) {
+		conds = append(conds, g.expr(s, kBool, 2))
+	}
+	if g.one(2) && g.spend(featureSubquery) {
+		conds = append(conds, g.subquery(s, kBool))
 	}
 	if len(conds) == 0 {
 		return seq()
@@ -344,12 +377,12 @@ func (g *grammar) comparison(left, right []col) *Syntax {
 
 // from returns a FROM clause, which may be empty, and the scope with its columns.
 func (g *grammar) from(s scope) (*Syntax, scope) {
-	if g.one(20) {
+	if g.one(30) {
 		return seq(), s
 	}
 	from, cols := g.source(s, false)
 	s = s.with(cols)
-	for g.spend(3) {
+	for len(s.inputs) < oneOf(g.r, 2, 2, 4) && g.spend(featureJoin) {
 		from, s = g.join(from, s, "JOIN", "JOIN", "LEFT JOIN", "LEFT JOIN", "LEFT JOIN", "RIGHT JOIN", "FULL JOIN", "CROSS JOIN")
 	}
 	return seq(" FROM ", from), s
@@ -359,7 +392,7 @@ func (g *grammar) from(s scope) (*Syntax, scope) {
 func (g *grammar) join(left *Syntax, s scope, kinds ...string) (*Syntax, scope) {
 	join := oneOf(g.r, kinds...)
 	right, cols := g.source(s, join != "RIGHT JOIN" && join != "FULL JOIN")
-	if g.spend(10) {
+	if g.one(8) && g.spend(featureJoin) {
 		var inner scope
 		right, inner = g.join(right, s.empty().with(cols), "JOIN", "LEFT JOIN", "FULL JOIN")
 		right, cols = seq("(", right, ")"), inner.local()
@@ -372,7 +405,7 @@ func (g *grammar) join(left *Syntax, s scope, kinds ...string) (*Syntax, scope) 
 	if g.one(8) {
 		conds[0] = seq("true")
 	}
-	if g.one(3) {
+	if g.one(2) && g.uses(featureFilter) {
 		conds = append(conds, g.expr(both, kBool, 2))
 	}
 	return seq(left, " ", join, " ", right, " ON ", conjunction(conds)).or(left, right), both
@@ -388,7 +421,7 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 	switch {
 	case len(s.ctes) > 0 && !g.one(3):
 		return named(oneOf(g.r, s.ctes...))
-	case g.spend(2):
+	case g.spend(featureDerivedTable):
 		q, kinds := g.derived(inner, g.kinds())
 		return seq(prefix, "(", q, ") ", alias), qualified(alias, outputs(kinds))
 	case g.one(25):
@@ -401,7 +434,7 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 
 // derived returns a query for FROM or WITH and its output types, to which it may add a volatile one.
 func (g *grammar) derived(s scope, kinds []kind) (*Syntax, []kind) {
-	if !g.one(8) {
+	if g.one(2) || !g.uses(featureVolatile) {
 		return g.query(s, kinds), kinds
 	}
 	from, in := g.from(s)

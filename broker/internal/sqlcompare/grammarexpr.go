@@ -49,9 +49,9 @@ func (g *grammar) expr(s scope, k kind, depth int) *Syntax {
 	switch {
 	case k == kCoin:
 		return g.volatile(s)
-	case g.spend(8):
+	case g.one(5) && g.spend(featureSubquery):
 		return g.subquery(s, k).or(g.literal(k))
-	case depth == 0 || k != kBool && g.one(3):
+	case depth == 0 || k != kBool && g.one(5):
 		return g.leaf(s, k)
 	}
 	return g.operator(s, k, depth)
@@ -59,6 +59,9 @@ func (g *grammar) expr(s scope, k kind, depth int) *Syntax {
 
 func (g *grammar) operator(s scope, k kind, depth int) *Syntax {
 	pattern := oneOf(g.r, operators[k]...)
+	for tries := 0; tries < 4 && !strings.Contains(pattern, string(g.focus)+"}") && g.focus != kInt; tries++ {
+		pattern = oneOf(g.r, operators[k]...)
+	}
 	if coin := pickKind(g.r, s.local(), kCoin); coin != "" {
 		for tries := 0; tries < 10 && !strings.Contains(pattern, "{@coin}"); tries++ {
 			pattern = oneOf(g.r, operators[k]...)
@@ -112,9 +115,9 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 		if c := pickKind(g.r, s.outerRows.local(), k); c != "" && k != kBool {
 			e = seq("max(", c, ")")
 		}
-	case outer != "" && (local == "" || g.one(5)):
+	case outer != "" && (local == "" || g.one(3)):
 		e = seq(outer)
-	case local != "" && !g.one(10):
+	case local != "" && !g.one(15):
 		e = seq(local)
 	case g.one(6):
 		e = seq("NULL::", string(k))
@@ -142,9 +145,7 @@ var aggregates = map[kind][]string{
 // aggregate returns an aggregate over the rows of s. Its arguments do not read outer columns, which
 // could make it an aggregate of the outer query.
 func (g *grammar) aggregate(s scope, k kind) *Syntax {
-	if s.outer = nil; g.one(2) {
-		s.inputs = s.inputs[len(s.inputs)-1:]
-	}
+	s.outer = nil
 	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), g.expr(s, k, g.r.IntN(2)), ")")
 	if k == kInt && g.one(6) {
 		call = seq("count(*)")

@@ -32,7 +32,7 @@ const maxFindings = 10
 // the cost-based rules fire on tiny tables.
 func TestOracleQueries(t *testing.T) {
 	testutil.Slow(t)
-	runOracle(t, 4, func(t *testing.T, o *oracle, seed uint64) {
+	runOracle(t, 16, func(t *testing.T, o *oracle, seed uint64) {
 		d := NewDataset(seed, 0)
 		c := testengine.New(t)
 		for i, table := range d.Tables {
@@ -44,7 +44,7 @@ func TestOracleQueries(t *testing.T) {
 		}
 		defer s.Close()
 		o.load(t, here{s, c}, d)
-		for i := range uint64(250) {
+		for i := range uint64(100) {
 			o.check(t, d.Query(seed<<16+i), "", seed<<16+i)
 		}
 	})

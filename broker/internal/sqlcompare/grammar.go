@@ -243,7 +243,8 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	}
 	list := selectList(exprs)
 
-	head, tail := seq("SELECT "), g.tail(len(kinds), !windows) // WITH TIES cannot sort by a window function
+	qualifies := len(in.inputs) > 0 && !g.standard && g.uses(featureWindow)
+	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies) // WITH TIES excludes both
 	switch g.r.IntN(12) {
 	case 0, 1:
 		head, tail = seq("SELECT ", optional("DISTINCT ")), g.tail(len(kinds), false)
@@ -251,7 +252,7 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 		head, tail = seq("SELECT ", optional("DISTINCT ON (1) ")), seq(" ORDER BY ", g.sortKeys(g.columns(len(kinds), false)))
 	}
 	plain := seq(head, list, clauses, tail)
-	if len(in.inputs) == 0 || g.standard || !g.uses(featureWindow) {
+	if !qualifies {
 		return plain
 	}
 	qualify := seq(g.window(out, true), oneOf(g.r, " = ", " <= ", " < ", " > "), oneOf(g.r, "1", "1", "2", "3"))

@@ -77,7 +77,7 @@ func TestOracleStatements(t *testing.T) {
 		mustRun(t, ours, "CREATE SCHEMA "+space, "SET search_path = "+space)
 		for i, table := range d.Tables {
 			mustRun(t, ours, table.statements()...)
-			if seed>>i&1 == 1 { // only sealed segments have statistics
+			if seed>>i&1 == 1 && len(table.Rows) > 0 { // only sealed segments have statistics
 				seal(t, n, space+"."+table.Name)
 			}
 		}

@@ -37,14 +37,18 @@ const (
 	featureWindow
 	featureOrder
 	featureVolatile
+	featureComputedOutput
 	featureCount
 )
 
 // swarm omits some features from the statement and makes others frequent (swarm testing). Two given
 // features then meet far more often than if every statement drew from the whole grammar.
 func (g *grammar) swarm() {
-	for f := range g.odds {
-		g.odds[f] = oneOf(g.r, 0, 0, 0.15, 0.7)
+	const frequent = 5
+	for i, f := range g.r.Perm(len(g.odds)) {
+		if g.odds[f] = oneOf(g.r, 0, 0.1); i < frequent {
+			g.odds[f] = 0.8
+		}
 	}
 	g.focus = oneOf(g.r, kInt, kInt, kInt, kNum, kNum, kText, kTime)
 }
@@ -146,7 +150,7 @@ func selectList(exprs []*Syntax) *Syntax {
 }
 
 func (g *grammar) query(s scope, kinds []kind) *Syntax {
-	if g.one(2) || !g.spend(featureWith) {
+	if !g.one(3) || !g.spend(featureWith) {
 		return g.body(s, kinds)
 	}
 	var definitions []*Syntax
@@ -203,7 +207,7 @@ func (g *grammar) recursiveCTE(s scope, name string, kinds []kind) *Syntax {
 // body is a query without WITH.
 func (g *grammar) body(s scope, kinds []kind) *Syntax {
 	switch {
-	case g.one(2) && g.spend(featureSetOperation):
+	case g.one(3) && g.spend(featureSetOperation):
 		left, right := g.query(s.empty(), kinds), g.query(s.empty(), kinds)
 		op := oneOf(g.r, "UNION ALL", "UNION ALL", "UNION ALL", "UNION", "INTERSECT", "INTERSECT ALL", "EXCEPT", "EXCEPT ALL")
 		operand := func(q *Syntax) *Syntax { return seq("SELECT * FROM (", q, ") ", g.alias("q")) }
@@ -222,7 +226,7 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	from, in := g.from(s.empty())
 	clauses := seq(from, g.where(in))
 	out, keys, windows := in, []groupKey(nil), g.one(3) && g.uses(featureWindow)
-	if len(in.inputs) > 0 && g.uses(featureGrouping) {
+	if len(in.inputs) > 0 && !g.one(3) && g.uses(featureGrouping) {
 		var groupBy *Syntax
 		groupBy, keys, out = g.groupBy(in)
 		clauses = seq(clauses, groupBy)
@@ -243,7 +247,7 @@ func (g *grammar) selectQuery(s scope, kinds []kind) *Syntax {
 	}
 	list := selectList(exprs)
 
-	qualifies := len(in.inputs) > 0 && !g.standard && g.uses(featureWindow)
+	qualifies := len(in.inputs) > 0 && !g.standard && g.one(2) && g.uses(featureWindow)
 	head, tail := seq("SELECT "), g.tail(len(kinds), !windows && !qualifies) // WITH TIES excludes both
 	switch g.r.IntN(12) {
 	case 0, 1:
@@ -329,7 +333,7 @@ func (g *grammar) sortKeys(keys []string) *Syntax {
 
 // tail returns ORDER BY, LIMIT and OFFSET for n outputs, or nothing.
 func (g *grammar) tail(n int, ties bool) *Syntax {
-	if !g.uses(featureOrder) {
+	if g.one(3) || !g.uses(featureOrder) {
 		return seq()
 	}
 	keys, count := g.columns(n, true), oneOf(g.r, "1", "1", "1", "2", "3", "5", fmt.Sprint(g.r.IntN(4)))
@@ -345,7 +349,7 @@ func (g *grammar) where(s scope) *Syntax {
 	if len(s.outer) > 0 && len(s.inputs) > 0 && !g.one(4) {
 		conds = append(conds, g.comparison(s.local(), s.outer))
 	}
-	if g.uses(featureFilter) {
+	if g.one(2) && g.uses(featureFilter) {
 		conds = append(conds, g.expr(s, kBool, 2))
 	}
 	if g.one(2) && g.spend(featureSubquery) {
@@ -435,7 +439,7 @@ func (g *grammar) source(s scope, lateral bool) (*Syntax, []col) {
 
 // derived returns a query for FROM or WITH and its output types, to which it may add a volatile one.
 func (g *grammar) derived(s scope, kinds []kind) (*Syntax, []kind) {
-	if g.one(2) || !g.uses(featureVolatile) {
+	if !g.one(4) || !g.uses(featureVolatile) {
 		return g.query(s, kinds), kinds
 	}
 	from, in := g.from(s)

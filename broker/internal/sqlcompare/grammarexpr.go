@@ -1,6 +1,9 @@
 package sqlcompare
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // kCoin is a volatile integer that is 0 or 1. It is used only by operators whose result is the same
 // for both values, provided that the coin is tossed once.
@@ -39,7 +42,11 @@ var operators = map[kind][]string{
 func (g *grammar) exprs(s scope, kinds []kind, depth int) []*Syntax {
 	exprs := make([]*Syntax, len(kinds))
 	for i, k := range kinds {
-		exprs[i] = g.expr(s, k, g.r.IntN(depth+1))
+		if depth > 0 && g.uses(featureComputedOutput) {
+			exprs[i] = g.expr(s, k, 1+g.r.IntN(depth))
+		} else {
+			exprs[i] = g.expr(s, k, 0)
+		}
 	}
 	return exprs
 }
@@ -49,7 +56,7 @@ func (g *grammar) expr(s scope, k kind, depth int) *Syntax {
 	switch {
 	case k == kCoin:
 		return g.volatile(s)
-	case g.one(5) && g.spend(featureSubquery):
+	case g.one(4) && g.spend(featureSubquery):
 		return g.subquery(s, k).or(g.literal(k))
 	case depth == 0 || k != kBool && g.one(5):
 		return g.leaf(s, k)
@@ -105,6 +112,9 @@ func (g *grammar) literal(k kind) *Syntax {
 // leaf returns a column, an aggregate, a window function or a literal.
 func (g *grammar) leaf(s scope, k kind) *Syntax {
 	local, outer := pickKind(g.r, s.local(), k), pickKind(g.r, s.outer, k)
+	if len(s.inputs) > 1 { // a subquery has fewer columns than a table, and matters as much
+		local = cmp.Or(pickKind(g.r, oneOf(g.r, s.inputs...), k), local)
+	}
 	var e *Syntax
 	switch {
 	case s.windows && k == kInt && g.one(2):
@@ -146,7 +156,7 @@ var aggregates = map[kind][]string{
 // could make it an aggregate of the outer query.
 func (g *grammar) aggregate(s scope, k kind) *Syntax {
 	s.outer = nil
-	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), g.expr(s, k, g.r.IntN(2)), ")")
+	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), g.exprs(s, []kind{k}, 1)[0], ")")
 	if k == kInt && g.one(6) {
 		call = seq("count(*)")
 	}

@@ -273,6 +273,17 @@ type CTE struct {
 	// that defines the CTE: it is computed again for each of them.
 	Correlated bool
 	Out        []OutCol
+	// original is the CTE as it was planned, which copies inherit. Nil means the CTE itself.
+	original *CTE
+}
+
+// Identity returns the same pointer for a CTE and all its copies. A plan may contain several, because
+// Distribute does not rewrite subqueries, and they must share one result.
+func (c *CTE) Identity() *CTE {
+	if c.original != nil {
+		return c.original
+	}
+	return c
 }
 
 // CTEScan reads a CTE (inside Step: the rows of the previous round). Up counts

@@ -201,6 +201,7 @@ func (o *outerLink) depth() int {
 func (p *planner) planCTE(c *cteDef) error {
 	defined := p.ctes[c]
 	c.node = &CTE{Name: c.name, Recursive: c.recursive, All: c.all, Out: outCols(c.cols)}
+	c.node.original = c.node
 	// A probe in the place of the surroundings tells whether the CTE refers
 	// to them.
 	var probe *outerLink

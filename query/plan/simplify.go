@@ -73,6 +73,8 @@ type puller struct {
 	body   *selectBody // of parent
 	subst  map[*relation]*selectBody
 	ctes   []*cteDef
+	// full is true once an output with a subquery is in subst, which ends the pass.
+	full bool
 }
 
 // item returns what stands in the place of a part of FROM; nullable tells that
@@ -85,6 +87,7 @@ func (p *puller) item(it fromItem, nullable bool) fromItem {
 			return it
 		}
 		p.subst[it.rel] = b
+		p.full = slices.ContainsFunc(b.targets, func(t target) bool { return hasSubExpr(t.expr) })
 		p.ctes = append(p.ctes, it.rel.query.ctes...)
 		return b.from
 	case *joinItem:
@@ -114,7 +117,7 @@ func (p *puller) replace(e Expr) Expr {
 // mergeable returns the body of a subquery that can be merged, else nil.
 func (p *puller) mergeable(rel *relation, nullable bool) *selectBody {
 	q := rel.query
-	if q == nil {
+	if q == nil || p.full {
 		return nil
 	}
 	b := q.selectWith(clauseWith)

@@ -38,11 +38,11 @@ func (b *builder) cteScan(n *plan.CTEScan) (operator, error) {
 // findCTE returns the state of a CTE that is in scope, nil if no scan of it has been built.
 func (b *builder) findCTE(c *plan.CTE) *cteState {
 	for s := b.sub; s != nil; s = s.parent {
-		if st := s.ctes[c]; st != nil {
+		if st := s.ctes[c.Identity()]; st != nil {
 			return st
 		}
 	}
-	return b.q.ctes[c]
+	return b.q.ctes[c.Identity()]
 }
 
 // cte returns the state of a CTE that b.sub defines. A CTE that reads an outer row or a work table
@@ -58,13 +58,13 @@ func (b *builder) cte(c *plan.CTE) (*cteState, error) {
 		epoch: b.epoch(deps.nearest(), deps.workTables),
 	}
 	if b.sub == nil || len(st.epoch) == 0 {
-		b.q.ctes[c] = st
+		b.q.ctes[c.Identity()] = st
 		return st, st.build(&builder{q: b.q})
 	}
 	if b.sub.ctes == nil {
 		b.sub.ctes = map[*plan.CTE]*cteState{}
 	}
-	b.sub.ctes[c] = st
+	b.sub.ctes[c.Identity()] = st
 	return st, st.build(b)
 }
 

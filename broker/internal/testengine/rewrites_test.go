@@ -120,6 +120,24 @@ func TestRewrites(t *testing.T) {
 	f("SELECT json_object('{{a,1},{b,2}}', ARRAY[name, name]) FROM shoppers", "2202E")
 }
 
+// Distributing a plan copies its CTEs, but not those in subqueries.
+func TestDistributedCTEIsComputedOnce(t *testing.T) {
+	c := New(t)
+	c.Spread(2, nil)
+	s, err := c.Engine(session.Config{}).Open(session.Options{User: "admin", Database: Database})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.Close()
+	if _, err := run(s, "SET exchange = on"); err != nil {
+		t.Fatal(err)
+	}
+	rows, err := run(s, "WITH w AS (SELECT id, random() AS r FROM events GROUP BY id) SELECT bool_and(r IN (SELECT r FROM w)) FROM w")
+	if err != nil || !slices.Equal(rows, []string{"t"}) || c.Exchanged() == 0 {
+		t.Errorf("got %v (%v) with %d exchanges, want t", rows, err, c.Exchanged())
+	}
+}
+
 func TestDisabledPlannerRules(t *testing.T) {
 	s := openShop(t)
 	ask := func(sql string) string {

@@ -22,6 +22,7 @@ type known struct {
 	readOnly                      bool // transaction_read_only
 	serializable                  bool // transaction_isolation
 	keepSubqueries                bool
+	disabledRules                 plan.Rules
 	exchange                      string           // auto, on or off
 	consistency                   string           // read_consistency
 	snapshot, past                string           // past is that of systemTime
@@ -49,6 +50,8 @@ func (s *settings) known() *known {
 		k.application, _ = s.get("application_name")
 		level, _ := s.get("transaction_isolation")
 		k.serializable = level == "serializable"
+		rules, _ := s.get("disabled_planner_rules")
+		k.disabledRules, _ = plan.ParseRules(rules) // validated when it was set
 		k.zone, _ = s.get("timezone")
 		k.exchange, _ = s.get("exchange")
 		k.consistency, _ = s.get("read_consistency")

@@ -250,7 +250,7 @@ func (s *Session) planKey(stmt *Statement, types []schema.Type) planKey {
 	return planKey{
 		text: stmt.Text[stmt.Offset:stmt.End], types: packTypes(types), dialect: k.dialect, searchPath: k.searchPath, zone: k.zone, styles: k.styles,
 		limit: s.defaultLimit(), catalog: version, rights: rights, explaining: s.explaining, keepSubqueries: k.keepSubqueries,
-		past: k.past, pinot: s.pinot,
+		past: k.past, pinot: s.pinot, disabledRules: k.disabledRules,
 	}
 }
 
@@ -270,6 +270,7 @@ func (s *Session) planIn(ctx context.Context, stmt *Statement, types []schema.Ty
 		Catalog: names, Dialect: s.dialect(), SearchPath: s.searchPath(),
 		ParamTypes: types, DefaultLimit: s.defaultLimit(), Statistics: s.eng.cfg.Statistics, KeepSubqueries: keepSubqueries,
 		SystemTime: s.settings.known().systemTime, TableAt: s.eng.cfg.TableAt, Pinot: s.pinot, Guard: s.guardOf(ctx, stmt),
+		DisabledRules: s.settings.known().disabledRules,
 	})
 	s.eng.metrics.plan.Observe(s.eng.now().Sub(start).Seconds())
 	if ctx.Err() != nil { // constant folding ignores errors, including this one

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -98,8 +99,35 @@ func (x *exprBinder) eachComparison(op string, left Expr, c *sql.Constants, loc 
 // wholeSyntax returns the syntax of a subquery by which it is known again, nil where
 // constants of the statement are kept beside the tree and it does not say all.
 func (b *binder) wholeSyntax(s *pg.SubLink) *pg.SubLink {
-	if len(b.stmt.Extensions) > 0 {
+	if !b.isComplete(&pg.Node{Node: &pg.Node_SubLink{SubLink: s}}) {
 		return nil
 	}
 	return s
+}
+
+// isComplete reports whether a syntax tree says all about its part of the statement, which it may not
+// if extensions are recorded beside the tree. Only QUALIFY can be attributed to a part: it is recorded
+// at the first output of its SELECT.
+func (b *binder) isComplete(n *pg.Node) bool {
+	if len(b.stmt.Extensions) == 0 {
+		return true
+	}
+	for _, e := range b.stmt.Extensions {
+		if e.Kind != sql.ExtQualify {
+			return false
+		}
+	}
+	complete := true
+	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
+		if output, ok := m.Interface().(*pg.ResTarget); ok {
+			_, qualified := b.stmt.Extensions[int(output.Location)]
+			complete = complete && !qualified
+		}
+	})
+	return complete
+}
+
+// sameExpr reports whether two expressions are written alike.
+func (b *binder) sameExpr(x, y *pg.Node) bool {
+	return x == y || sameSyntax(x, y) && b.isComplete(x) && b.isComplete(y)
 }

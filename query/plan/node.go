@@ -65,6 +65,8 @@ type Leaf struct {
 	Filter Expr // nil: all rows; over the table's own columns
 	// shielded tells that a policy leaves rows out, which errors of the filter must not tell of.
 	shielded bool
+	// rules are those of the statement, for NormalizeFilter.
+	rules ruleConfig
 	// Joins and After, a condition over all columns, apply to what passes Filter.
 	Joins     []LeafJoin
 	After     Expr
@@ -271,6 +273,17 @@ type CTE struct {
 	// that defines the CTE: it is computed again for each of them.
 	Correlated bool
 	Out        []OutCol
+	// original is the CTE as it was planned, which copies inherit. Nil means the CTE itself.
+	original *CTE
+}
+
+// Identity returns the same pointer for a CTE and all its copies. A plan may contain several, because
+// Distribute does not rewrite subqueries, and they must share one result.
+func (c *CTE) Identity() *CTE {
+	if c.original != nil {
+		return c.original
+	}
+	return c
 }
 
 // CTEScan reads a CTE (inside Step: the rows of the previous round). Up counts
@@ -280,7 +293,9 @@ type CTE struct {
 type CTEScan struct {
 	CTE *CTE
 	Up  int
-	Out []OutCol
+	// WorkTable is true for a scan inside the CTE's own Step.
+	WorkTable bool
+	Out       []OutCol
 }
 
 // Virtual is a table whose rows are made on request by the broker.

@@ -87,6 +87,7 @@ type cteDef struct {
 	periodScans  int        // its share of binder.periodScans
 	node         *CTE       // once planned
 	link         *outerLink // the surroundings in which it was planned
+	inStep       bool       // step is being planned
 }
 
 // fromItem is a part of FROM.

@@ -52,7 +52,7 @@ func (b *builder) independent(n plan.Node) bool {
 	}
 	w := walker{}
 	w.node(n, 1)
-	return len(w.refs) == 0 && len(w.seen) == 0 && !w.volatile
+	return w.invariant() && len(w.ctes) == 0
 }
 
 func asksServers(n plan.Node) bool {

@@ -420,9 +420,27 @@ func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	}
 	c.srv.metrics.steps.WithLabelValues(stepFetch).Observe(time.Since(start).Seconds())
 	if c.goal != nil {
-		b = cutBatch(b, ingest.Offset(c.goal.EndOffset))
+		return cutBatch(b, ingest.Offset(c.goal.EndOffset)), nil
+	}
+	if seg := c.endReachedInState(); seg != nil {
+		c.fix(seg)
+		return nil, nil
 	}
 	return b, nil
+}
+
+// endReachedInState returns the segment of a write partition if the log has ended it at the
+// consumer's position, and nil otherwise. The reader watches the state itself, so it can return a
+// block of the next segment before reconcile reports the end. That block may have other columns.
+func (c *consumer) endReachedInState() *pb.Segment {
+	if c.seg.Partition != api.WritePartition {
+		return nil
+	}
+	seg := c.srv.view.State().Segment(c.seg.TableId, c.seg.Name)
+	if seg == nil || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || c.next < ingest.Offset(seg.EndOffset) {
+		return nil
+	}
+	return seg
 }
 
 // stream returns the table's stream config as it is now: thresholds may change

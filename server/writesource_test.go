@@ -1,0 +1,40 @@
+package server
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// A rewriting ALTER TABLE ends a segment and commits the first block of the next one in one log
+// entry. The consumer of the ended segment must not count that block as a rejected record.
+func TestSchemaChangeRejectsNoBlock(t *testing.T) {
+	testutil.VirtualTime(t, testSchemaChangeRejectsNoBlock)
+}
+
+func testSchemaChangeRejectsNoBlock(t *testing.T) {
+	c := newController(t, 1)
+	c.start()
+	c.makeWritten("one")
+	conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+	if _, err := conn.Exec(t.Context(), "INSERT INTO one VALUES (1, 1), (2, 2)"); err != nil {
+		t.Fatal(err)
+	}
+	for i := range 8 { // The consumer races with reconcile, so one change may not show the bug.
+		if _, err := conn.Exec(t.Context(), fmt.Sprintf("ALTER TABLE one ADD c%d int DEFAULT 3", i)); err != nil {
+			t.Fatal(err)
+		}
+		var sum int
+		if err := conn.QueryRow(t.Context(), fmt.Sprintf("SELECT sum(c%d) FROM one", i)).Scan(&sum); err != nil || sum != 6 {
+			t.Fatalf("sum of column c%d: got %d, %v; want 6", i, sum, err)
+		}
+	}
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(c.srv.metrics.rejected)
+	if rejected, err := registry.Gather(); err != nil || len(rejected) > 0 {
+		t.Errorf("rejected records: got %v, %v; want none", rejected, err)
+	}
+}

@@ -100,9 +100,13 @@ func (m *Merger) keyChangeSource(row int, justDeleted before) before {
 	return before{}
 }
 
-// justDeleted returns the row that the last row of the index deleted, if any.
+// precedes reports whether d was caused by the row immediately before the given one.
+func (d death) precedes(row uint64) bool { return d.cause > 0 && d.cause+1 == row }
+
+// justDeleted returns the row that the last row of the index deleted, if any. A segment can end
+// between the two halves of a primary key change, so checkpoints and merges must preserve it.
 func (x *Index) justDeleted() before {
-	if d := x.lastDelete; d.cause > 0 && d.cause+1 == x.next && d.row >= x.begin {
+	if d := x.lastDelete; d.precedes(x.next) && d.row >= x.begin {
 		return before{kind: takenUp, row: d.row}
 	}
 	return before{}

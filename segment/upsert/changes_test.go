@@ -3,6 +3,7 @@ package upsert
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"slices"
 	"strings"
 	"testing"
@@ -25,11 +26,11 @@ type changeLog struct {
 	rejected int
 }
 
-func newChangeLog(t *testing.T) *changeLog {
+func newChangeLog(t *testing.T, ttl float64) *changeLog {
 	l := &changeLog{t: t, def: &schema.Table{Name: "t", Schema: &schema.Schema{PrimaryKey: []string{"k"}, Fields: []schema.Field{
 		{ID: 1, Name: "k", Type: schema.Int64, NotNull: true}, {ID: 2, Name: "at", Type: schema.Int64},
 		{ID: 3, Name: "body", Type: schema.Text}, {ID: 4, Name: "gone", Type: schema.Bool},
-	}}, Config: &schema.TableConfig{Stream: &schema.StreamConfig{Decoder: "debezium"}, Upsert: &schema.UpsertConfig{Compare: "at", Deleted: "gone"}}}}
+	}}, Config: &schema.TableConfig{Stream: &schema.StreamConfig{Decoder: "debezium"}, Upsert: &schema.UpsertConfig{Compare: "at", Deleted: "gone", TTL: ttl}}}}
 	var err error
 	if l.live, err = mutable.New(mutable.Config{Name: "s", Table: l.def}); err != nil {
 		t.Fatal(err)
@@ -100,10 +101,11 @@ func (l *changeLog) visible(x *Index, end uint64) string {
 
 // TestMergeChanges checks that the result does not depend on how events are batched.
 func TestMergeChanges(t *testing.T) {
+	ttl := 0.0
 	f := func(sole bool, want string, rejected int, events ...string) {
 		t.Helper()
 		for size := 1; size <= len(events); size++ {
-			l := newChangeLog(t)
+			l := newChangeLog(t, ttl)
 			for batch := range slices.Chunk(events, size) {
 				l.add(sole, batch...)
 			}
@@ -124,10 +126,46 @@ func TestMergeChanges(t *testing.T) {
 	f(true, "1c", 1, "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0", "u 2 9 ? 0")
 	f(true, "", 0, "t - - - 1", "c 1 9 a 0", "t - - - 1")
 	f(false, "1a", 1, "c 1 9 a 0", "t - - - 1")
+	// Keys expire by the values of the rows that are stored, and by no others.
+	ttl = 10
+	f(true, "1a", 1, "c 1 1 a 0", "u 2 99 ? 0", "u 1 2 ? 0")
+	f(true, "1a", 1, "t - 99 - 1", "c 1 1 a 0", "u 1 2 ? 0")
+}
+
+// A segment can end between the delete and the insert of a primary key change.
+func TestKeyChangeAcrossSegments(t *testing.T) {
+	l := newChangeLog(t, 0)
+	l.add(true, "c 1 1 a 0", "u 1 2 b 0", "d 1 ? - 1")
+	rule := *RuleOf(l.def)
+	if dropped, err := Replaced(rule, []segment.Segment{l.live.Snapshot()}); err != nil || fmt.Sprint(dropped[0]) != "{0}" {
+		t.Errorf("compaction drops %v (error %v), want it to keep the deleted row", dropped, err)
+	}
+	var saved bytes.Buffer
+	err := l.x.Save(&saved, 3)
+	if err == nil {
+		l.x, err = Restored(&saved, rule, l.find, nil)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.x.Close()
+	l.add(true, "c 2 2 ? 0")
+	if got := l.visible(l.x, l.x.Next()); got != "2b" {
+		t.Errorf("the restored index shows %q", got)
+	}
+}
+
+// Checkpoints of earlier versions have to stay usable.
+func TestRuleIDIsStable(t *testing.T) {
+	rule := Rule{Key: []uint32{1, 2}, Compare: 3, Deleted: 4, ttl: 1e9}
+	const text = "{Key:[1 2] First:false Compare:3 Deleted:4 float:false ttl:1e+09 deletedTTL:0}"
+	if got, want := rule.id(), uint64(crc32.Checksum([]byte(text), castagnoli)); got != want {
+		t.Errorf("id is %x, want %x", got, want)
+	}
 }
 
 func TestTruncateMarker(t *testing.T) {
-	l := newChangeLog(t)
+	l := newChangeLog(t, 0)
 	l.add(true, "c 1 9 a 0", "c 2 9 b 0", "t - - - 1", "c 1 1 c 0")
 	if got := l.visible(l.x, 2); got != "1a 2b" {
 		t.Errorf("a snapshot from before the TRUNCATE sees %q", got)

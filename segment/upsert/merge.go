@@ -178,7 +178,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		if deletes && x.isTruncate(h) {
 			if m.changes.admitTruncate(i) {
 				clear(latest)
-				justDeleted, truncated = before{}, true
+				justDeleted, truncated, highest = before{}, true, max(highest, at(m.values, i))
 			}
 			m.before = append(m.before, before{})
 			continue
@@ -195,11 +195,10 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		}
 		omission, gone := m.changes.Omissions[i], m.gone(x, rows, prior)
 		if x.rule.Compare != 0 {
-			if deletes && omission.Columns != nil && prior.kind != nothing && !gone {
+			if deletes && omission.Columns != nil && prior.kind != nothing && !gone && value >= x.rule.oldest(highest, gone) {
 				m.values[i] = value
 			}
-			highest = max(highest, m.values[i])
-			if value < x.rule.oldest(highest, gone) {
+			if value < x.rule.oldest(max(highest, m.values[i]), gone) {
 				prior = before{} // it is forgotten
 			}
 			late = prior.kind != nothing && m.values[i] < value
@@ -213,6 +212,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 				continue
 			}
 		}
+		highest = max(highest, at(m.values, i))
 		if justDeleted = (before{}); deletes {
 			justDeleted = prior
 		}

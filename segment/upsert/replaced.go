@@ -33,9 +33,13 @@ func Replaced(rule Rule, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 		return nil, err
 	}
 	defer x.Close()
+	needed := x.justDeleted()
 	for i, s := range segs {
 		out[i] = roaring.New()
 		err := x.each(s, func(doc uint32, row uint64, key hash) {
+			if needed.kind != nothing && row == needed.row {
+				return
+			}
 			if at := x.keys.find(key); row < x.truncated || x.dead.has(row) && at.found && at.row() != row { // a row that took its key away stays
 				out[i].Add(doc)
 			}

@@ -99,6 +99,8 @@ func (s *restorer) sections() error {
 			err = s.head(n)
 		case !headed:
 			err = errDamaged
+		case kind == sectionDelete && len(n) == 2:
+			s.x.lastDelete = death{cause: n[0], row: n[1]}
 		case kind == sectionBounds && len(n) >= 2:
 			s.bounds(n)
 		case kind == sectionBlock && len(n) == 2+segment.BlockRows/64:

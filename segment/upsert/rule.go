@@ -18,6 +18,8 @@ type Rule struct {
 	Compare uint32
 	// Deleted is a column that is true for rows which take their key away, 0 for none.
 	Deleted uint32
+	// Changes is true if the rows are change events, which Merger.MergeChanges completes.
+	Changes bool
 	// Truncates makes a deleted row whose key is NULL delete all rows before it.
 	Truncates bool
 
@@ -48,7 +50,7 @@ func RuleOf(t *schema.Table) *Rule {
 		}
 		return t.Schema.Fields[i].Type, t.Schema.Fields[i].ID
 	}
-	r := &Rule{Truncates: t.AppliesTruncate()}
+	r := &Rule{Changes: cfg.MergesChanges(), Truncates: t.AppliesTruncate()}
 	for _, name := range t.Schema.PrimaryKey {
 		_, key := id(name)
 		r.Key = append(r.Key, key)

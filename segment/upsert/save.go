@@ -24,6 +24,7 @@ import (
 //
 //	head    version, the rule (its hash), first row that exists, end, highest value to compare (whether
 //	        there is one), first block
+//	delete  cause and row, only if the last row is a change event that deleted another
 //	keys    first hash, bits that all share, then for each key 16 bytes as in a slot; many sections
 //	bounds  first block, forgotten blocks; lowest value, highest value, rows of each block
 //	blocks  number of a block, number behind its last change, a bit for each row; one section each
@@ -43,6 +44,7 @@ const (
 	sectionBlock
 	sectionLog
 	sectionKnown
+	sectionDelete
 )
 
 const (
@@ -57,9 +59,10 @@ var ErrMoved = errors.New("what was known of keys at this row is forgotten")
 
 // mark is what an index knew of values when the segment began whose first row it names.
 type mark struct {
-	row     uint64
-	highest int64
-	any     bool
+	row        uint64
+	highest    int64
+	any        bool
+	lastDelete death
 }
 
 // maxMarks is how many beginnings of segments are known.
@@ -69,13 +72,13 @@ func (x *Index) mark(row uint64) {
 	if len(x.marks) == maxMarks {
 		x.marks = slices.Delete(x.marks, 0, 1)
 	}
-	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any})
+	x.marks = append(x.marks, mark{row, x.values.highest, x.values.any, x.lastDelete})
 }
 
 // marked returns the mark of a row.
 func (x *Index) marked(row uint64) (mark, error) {
 	if x.next == row {
-		return mark{row, x.values.highest, x.values.any}, nil
+		return mark{row, x.values.highest, x.values.any, x.lastDelete}, nil
 	}
 	i := slices.IndexFunc(x.marks, func(m mark) bool { return m.row == row })
 	if i < 0 || x.forgot > row {
@@ -87,11 +90,14 @@ func (x *Index) marked(row uint64) (mark, error) {
 // Save writes what the index knew when it had taken up the rows before end, where a segment began.
 func (x *Index) Save(w io.Writer, end uint64) error {
 	s := &saver{w: w, end: end}
-	head, err := s.head(x)
+	head, lastDelete, err := s.head(x)
 	if err != nil {
 		return err
 	}
 	s.write(sectionHead, head)
+	if lastDelete.precedes(end) {
+		s.write(sectionDelete, numbers(nil, lastDelete.cause, lastDelete.row))
+	}
 	for from, more := uint64(0), true; more && s.err == nil; {
 		var buf []byte
 		if from, more, buf, err = s.keys(x, from); err != nil {
@@ -132,23 +138,29 @@ func numbers(dst []byte, all ...uint64) []byte {
 	return dst
 }
 
-func (s *saver) head(x *Index) ([]byte, error) {
+func (s *saver) head(x *Index) (head []byte, lastDelete death, err error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	if x.err != nil {
-		return nil, x.err
+		return nil, death{}, x.err
 	}
 	m, err := x.marked(s.end)
 	known := uint64(0)
 	if m.any {
 		known = 1
 	}
-	return numbers(nil, saveVersion, x.rule.id(), x.begin, s.end, uint64(m.highest), known, x.dead.base), err
+	return numbers(nil, saveVersion, x.rule.id(), x.begin, s.end, uint64(m.highest), known, x.dead.base), m.lastDelete, err
 }
 
-// id tells rules apart.
+// id tells rules apart. It is stored in checkpoints, so a new field must not change the id of the
+// rules that do not use it.
 func (r *Rule) id() uint64 {
-	return uint64(crc32.Checksum(fmt.Appendf(nil, "%+v", *r), castagnoli))
+	text := fmt.Appendf(nil, "{Key:%v First:%t Compare:%d Deleted:%d float:%t ttl:%v deletedTTL:%v}",
+		r.Key, r.First, r.Compare, r.Deleted, r.float, r.ttl, r.deletedTTL)
+	if r.Changes {
+		text = fmt.Appendf(text, " changes, truncates:%t", r.Truncates)
+	}
+	return uint64(crc32.Checksum(text, castagnoli))
 }
 
 // keys returns the keys of the shard that begins with a hash.

@@ -47,9 +47,9 @@ type Index struct {
 	// forgotten last: see Save.
 	marks  []mark
 	forgot uint64
-	// truncated is the latest TRUNCATE marker, and lastDelete the latest row that was deleted.
-	// Checkpoints omit both.
-	truncated  uint64
+	// truncated is the latest TRUNCATE marker since the index was created or restored.
+	truncated uint64
+	// lastDelete is the latest row that a change event deleted: see justDeleted.
 	lastDelete death
 	err        error // why no more rows can be taken up
 }
@@ -204,7 +204,7 @@ func (x *Index) take(b *batch, now time.Time) error {
 		switch {
 		case replaces && !x.dead.has(old): // it is, if it took its key away
 			x.dead.kill(old, row, now)
-			if deletes {
+			if deletes && x.rule.Changes {
 				x.lastDelete = death{cause: row, row: old}
 			}
 		case there:

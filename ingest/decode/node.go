@@ -143,13 +143,16 @@ func (n *node) entry(key []byte) *node {
 	}
 }
 
-// keyHash mixes the length and the first and last eight bytes of a key, which
-// tell field names apart well enough for a small table.
+// keyHash hashes a key. It covers the middle of long keys, because generated keys often differ only
+// there and hundreds of them can be cached.
 func keyHash(key []byte) uint64 {
 	var a, b uint64
 	switch n := len(key); {
 	case n >= 8:
 		a, b = binary.LittleEndian.Uint64(key), binary.LittleEndian.Uint64(key[n-8:])
+		for i := 8; i < n-8; i += 8 {
+			a = bits.RotateLeft64(a*0x9E3779B97F4A7C15, 29) ^ binary.LittleEndian.Uint64(key[i:])
+		}
 	case n >= 4:
 		a, b = uint64(binary.LittleEndian.Uint32(key)), uint64(binary.LittleEndian.Uint32(key[n-4:]))
 	case n > 0:

@@ -13,6 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -429,6 +432,8 @@ func (s *source) IngestionMismatches(ctx context.Context) ([]catalog.IngestionMi
 		m.Table, m.Kind, m.Name, m.Rows = k.table, k.kind, k.name, m.Rows+b.Cols[3].Int64s[i]
 		found[k] = m
 	})
+	// During a rolling upgrade, older servers do not have this table.
+	maps.DeleteFunc(failed, func(_ string, err error) bool { return status.Code(err) == codes.NotFound })
 	var out []catalog.IngestionMismatch
 	for k, m := range found {
 		if _, filled := found[key{k.table, api.FieldColumnFilled, k.name}]; k.kind == api.FieldUnmatched || !filled {

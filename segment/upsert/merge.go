@@ -173,12 +173,24 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 	m.before = m.before[:0]
 	// justDeleted is the row that the previous row deleted.
 	justDeleted, truncated := x.justDeleted(), false
+	// The watermark must move as it will in the index, which never sees the rejected rows.
+	admitted := 0
+	admit := func(i int) {
+		if x.rule.expires() {
+			watermark.add(b.seqs[admitted], at(m.values, i))
+		}
+		admitted++
+	}
 	for i := range rows.N {
+		if x.rule.expires() {
+			watermark.advance(b.seqs[admitted])
+		}
 		h, deletes := m.keys.at(i), m.deletes(rows, i)
 		if deletes && x.isTruncate(h) {
 			if m.changes.admitTruncate(i) {
 				clear(latest)
 				justDeleted, truncated = before{}, true
+				admit(i)
 			}
 			m.before = append(m.before, before{})
 			continue
@@ -195,11 +207,8 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 		}
 		omission, gone := m.changes.Omissions[i], m.gone(x, rows, prior)
 		if x.rule.Compare != 0 {
-			if deletes && omission.Columns != nil && prior.kind != nothing && !gone {
+			if deletes && omission.Columns != nil && prior.kind != nothing && !gone && value >= x.rule.oldest(watermark.value, gone) {
 				m.values[i] = value
-			}
-			if x.rule.expires() {
-				watermark.add(b.seqs[i], m.values[i])
 			}
 			if value < x.rule.oldest(watermark.value, gone) {
 				prior = before{} // it is forgotten
@@ -215,6 +224,7 @@ func (m *Merger) find(x *Index, rows *column.Batch) (old []uint64, err error) {
 				continue
 			}
 		}
+		admit(i)
 		if justDeleted = (before{}); deletes {
 			justDeleted = prior
 		}

@@ -25,6 +25,12 @@ func newWatermark() watermark { return watermark{value: math.MinInt64} }
 
 // add records the comparison value of the next row.
 func (w *watermark) add(row uint64, value int64) {
+	w.advance(row)
+	w.pending = append(w.pending, value)
+}
+
+// advance completes the current window if row, the next row, belongs to another one.
+func (w *watermark) advance(row uint64) {
 	if window := row / watermarkRows; window != w.window {
 		// A window that has lost most of its rows to a purge is too small for a reliable median.
 		if n := len(w.pending); n >= watermarkRows/2 {
@@ -33,9 +39,17 @@ func (w *watermark) add(row uint64, value int64) {
 		}
 		w.window, w.pending = window, w.pending[:0]
 	}
-	w.pending = append(w.pending, value)
 }
 
 func (w *watermark) clone() watermark {
 	return watermark{value: w.value, window: w.window, pending: slices.Clone(w.pending)}
+}
+
+// encode returns the watermark's section of a checkpoint.
+func (w *watermark) encode() []byte {
+	out := numbers(nil, uint64(w.value), w.window)
+	for _, value := range w.pending {
+		out = numbers(out, uint64(value))
+	}
+	return out
 }

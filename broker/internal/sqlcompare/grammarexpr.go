@@ -156,15 +156,16 @@ var aggregates = map[kind][]string{
 // could make it an aggregate of the outer query.
 func (g *grammar) aggregate(s scope, k kind) *Syntax {
 	s.outer = nil
-	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), g.exprs(s, []kind{k}, 1)[0], ")")
+	arg := g.exprs(s, []kind{k}, 1)[0]
+	if k == kInt {
+		arg = seq("(", arg, ")::int") // the sum of bigints would be a numeric
+	}
+	call := seq(oneOf(g.r, aggregates[k]...), "(", oneOf(g.r, "", "", "", "", "", "DISTINCT "), arg, ")")
 	if k == kInt && g.one(6) {
 		call = seq("count(*)")
 	}
 	if g.one(10) {
 		call = seq(call, optional(" FILTER (WHERE ", g.expr(s, kBool, 1), ")"))
-	}
-	if k == kInt {
-		return seq("(", call, ")::int") // the sum of bigints is a numeric
 	}
 	return call
 }

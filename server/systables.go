@@ -76,9 +76,15 @@ func (s *Server) consumerRows() *column.Batch {
 			appendRow(b, rt.table().Name, int64(-1), "", consumerNoStream, "", "", int64(-1), int64(-1), int64(0), why, since, int64(0))
 		}
 	}
+	tables := s.view.State().Tables
 	for _, c := range s.tables.allConsumers() {
-		r := c.describe()
-		appendRow(b, c.table.Name, int64(r.Partition), r.Segment, r.State, r.OffsetText, r.HighWatermarkText,
+		// A consumer keeps the definition that it started with. The table may have been renamed since,
+		// as is every table that a transaction creates and writes to.
+		r, name := c.describe(), c.table.Name
+		if t := tables[c.table.ID]; t != nil && t.Def != nil {
+			name = t.Def.Name
+		}
+		appendRow(b, name, int64(r.Partition), r.Segment, r.State, r.OffsetText, r.HighWatermarkText,
 			r.LagRecords, r.LagMillis, int64(r.Rows), r.Error, r.SinceMicros, r.HeardMicros)
 	}
 	for _, rt := range s.tables.runtimes() {

@@ -137,6 +137,11 @@ func (s *Session) createTag(r *Result, c *sql.Command) error {
 		}
 		tag.Table, typ = t.ID, t.ValidType()
 	}
+	if c.At.Node == nil {
+		if err := s.checkNoPendingCommit(r.ctx); err != nil {
+			return err
+		}
+	}
 	if tag.Commit, err = s.commitAt(r, c.At); err != nil {
 		return err
 	}
@@ -155,6 +160,21 @@ func (s *Session) createTag(r *Result, c *sql.Command) error {
 		return s.holdTag(r, c, tag)
 	}
 	return s.putObject(r.ctx, r, catalog.KindTag, place{raw: c.Tag}, catalog.Definition{Tag: tag}, nil, duplicateObject)
+}
+
+// checkNoPendingCommit rejects a tag of the present state if the transaction has written to a
+// temporal table. These writes have no commit number yet, so the tag would omit them.
+func (s *Session) checkNoPendingCommit(ctx context.Context) error {
+	if err := s.stageLoose(ctx); err != nil {
+		return err
+	}
+	for _, cmd := range s.tx.writes.commands() {
+		if versioned(cmd.GetCommitWrites()) {
+			return sqlerr.New(sqlerr.ActiveTransaction, "cannot tag the uncommitted changes of a transaction").
+				WithHint("Run COMMIT first, or name an earlier commit with AT VERSION.")
+		}
+	}
+	return nil
 }
 
 // validTimeOf returns the valid time of a tag as text that means the same in all sessions. One that is

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // expectAnswer sends one Query message and compares its rows, tags or error with want.
@@ -67,6 +69,28 @@ SET TimeZone = 'Asia/Tokyo'; SELECT 1/0 -- 22012`)
 	if zone := conn.PgConn().ParameterStatus("TimeZone"); zone != "UTC" {
 		t.Errorf("the client's time zone is %s", zone)
 	}
+}
+
+func TestTagInTransaction(t *testing.T) {
+	scripted(t, connect(t, sharedNode(t)), `
+CREATE TABLE tagged (k int, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING
+PUT INTO tagged VALUES (1, '2024-01-01', NULL); CREATE TAG 'pending' ON tagged -- 25001
+PUT INTO tagged VALUES (1, '2024-01-01', NULL); COMMIT; CREATE TAG 'pending' ON tagged
+TRUNCATE tagged; CREATE TAG 'empty' -- 25001
+PUT INTO tagged VALUES (2, '2024-01-01', NULL); CREATE TAG 'earlier' AT TAG 'pending'
+DROP TAG 'earlier'; DROP TAG 'pending'; DROP TABLE tagged`)
+}
+
+// A table has a provisional name until the transaction that creates it commits.
+func TestConsumerOfTableCreatedInTransaction(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	scripted(t, conn, "CREATE TABLE provisional (id int); INSERT INTO provisional VALUES (1); SELECT * FROM provisional")
+	testutil.Eventually(t, func() error {
+		if got := answer(conn, "SELECT DISTINCT table_name FROM system.consumers WHERE table_name LIKE 'provisional%'"); got != "provisional" {
+			return fmt.Errorf("system.consumers lists %q", got)
+		}
+		return nil
+	})
 }
 
 func TestInternalQueries(t *testing.T) {

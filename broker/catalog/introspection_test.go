@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"context"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestRelationSizes(t *testing.T) {
@@ -20,6 +22,35 @@ func TestRelationSizes(t *testing.T) {
 	check("relname = 'events_pkey'", "-1|0")
 	src.silent = true // no heartbeats, but the server itself reports 10 consuming rows
 	check("relname = 'events'", "1010|16")
+}
+
+// stalledServers is a source whose servers never respond.
+type stalledServers struct {
+	*fakeSource
+	t     *testing.T
+	calls int
+}
+
+func (s *stalledServers) Consumers(ctx context.Context) ([]Consumer, error) {
+	s.calls++
+	if deadline, ok := ctx.Deadline(); !ok || time.Until(deadline) > consumingRowsTimeout {
+		s.t.Error("pg_class waits for the servers without its timeout")
+	}
+	return nil, context.DeadlineExceeded
+}
+
+func TestRelationSizesWithStalledServers(t *testing.T) {
+	src := &stalledServers{fakeSource: newFakeSource(), t: t}
+	c := New(src)
+	mustQuery(t, c, "SELECT relname FROM pg_class")
+	mustQuery(t, c, "SELECT * FROM pg_class WHERE relname = 'events_pkey'")
+	if src.calls != 0 {
+		t.Errorf("queries that read no table's size asked the servers %d times", src.calls)
+	}
+	got := mustQuery(t, c, "SELECT reltuples FROM pg_class WHERE relname = 'events'")
+	if want := "1012"; strings.Join(got, " ") != want || src.calls != 1 {
+		t.Errorf("got %q after %d requests, want %q after 1", got, src.calls, want)
+	}
 }
 
 func TestEveryRangeTypeHasSubtype(t *testing.T) {

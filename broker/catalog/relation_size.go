@@ -4,6 +4,8 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/fn"
@@ -11,6 +13,10 @@ import (
 
 // pageBytes is PostgreSQL's block size, the unit of relpages.
 const pageBytes = 8192
+
+// consumingRowsTimeout limits how long pg_class waits for the servers. Clients read pg_class
+// while they connect, so an unresponsive server must not hold them up for an estimate.
+const consumingRowsTimeout = 250 * time.Millisecond
 
 // withRelationSizes fills in reltuples and relpages if rows are those of pg_class and the query
 // reads either column. The other columns change only with DDL and are cached, so rows is not
@@ -23,13 +29,14 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Bat
 	if !slices.Contains(need, tuplesAt) && !slices.Contains(need, pagesAt) {
 		return rows
 	}
-	s, sizes, rights := c.snapshot(), c.tableSizes(ctx), rightsOf(ctx)
+	s, rights := c.snapshot(), rightsOf(ctx)
+	sizes := sync.OnceValue(func() map[string]tableStats { return c.tableSizes(ctx) })
 	tuples, pages := column.New(d.cols[tuplesAt].Type, rows.N), column.New(d.cols[pagesAt].Type, rows.N)
 	for i := range rows.N {
 		oid := uint32(rows.Cols[d.index["oid"]].Value(i).I)
 		size := tableStats{partial: true}
 		if e := s.byOID[oid]; e != nil && e.oid == oid && e.holder() != "" && c.SeesFigures(rights, oid) {
-			size = sizes[e.holder()]
+			size = sizes()[e.holder()]
 		}
 		if size.partial {
 			size = tableStats{rows: -1}
@@ -47,13 +54,16 @@ func (c *Catalog) withRelationSizes(ctx *fn.Context, d *relDef, rows *column.Bat
 func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
 	type segmentKey struct{ table, name string }
 	current := map[segmentKey]int64{}
+	// Observe goes first, without the timeout, because other queries share its cached result.
+	seen, sizes := c.src.Observe(ctx), map[string]tableStats{}
+	ctx, cancel := context.WithTimeout(ctx, consumingRowsTimeout)
+	defer cancel()
 	consumers, _ := c.src.Consumers(ctx) // the heartbeats stand in for servers that do not respond
 	for _, k := range consumers {
 		if key := (segmentKey{rawName(k.Table), k.Segment}); k.Rows >= 0 {
 			current[key] = max(current[key], k.Rows)
 		}
 	}
-	seen, sizes := c.src.Observe(ctx), map[string]tableStats{}
 	for _, s := range c.src.Segments() {
 		if !s.visible() {
 			continue

@@ -38,8 +38,9 @@ func (t *Table) NameWithType() string { return t.Name + "_" + string(t.Type) }
 // columns decide). Elsewhere the value is NULL, also in a metric that aggregates another
 // value: a record that lacks that one contributes nothing.
 //
-// A notNull field of a schema without ColumnNulls always gets a default, as in Pinot, unless it
-// identifies the row or its time. SQL sets ColumnNulls, so its NOT NULL rejects the record.
+// A notNull field of a schema without ColumnNulls gets a default, as in Pinot, unless it identifies
+// the row or its time, or is merged with other records. SQL sets ColumnNulls, so its NOT NULL
+// rejects the record.
 func (t *Table) FillsDefault(f *Field) bool {
 	switch {
 	case f.NotNull && t.replacesNull(f):
@@ -58,6 +59,10 @@ func (t *Table) FillsDefault(f *Field) bool {
 // replacesNull reports whether a notNull field stores a default instead of rejecting the record.
 func (t *Table) replacesNull(f *Field) bool {
 	if t.Schema == nil || t.Schema.ColumnNulls || t.Config == nil || t.Temporal() != nil {
+		return false
+	}
+	// Where rows are merged, a default would corrupt the values of other records.
+	if u := t.Config.Upsert; u != nil && (u.Partial || u.ComparedBy(f.Name)) || t.Config.Ingestion.Aggregation(f.Name) != nil {
 		return false
 	}
 	_, ok := f.NullReplacement()

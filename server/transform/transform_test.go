@@ -177,6 +177,11 @@ func TestNotNullFieldsGetPinotDefaults(t *testing.T) {
 	tab := table(t, "i:INT! l:LONG! d:DOUBLE! s:STRING! b:BOOLEAN! j:JSON! y:BYTES! n:BIG_DECIMAL! at:TIMESTAMP! m:STRING[]! x:INT!=7", "")
 	tab.Schema.PrimaryKey = nil
 	expect(t, tab, `{"s":null}`, `-2147483648|-9223372036854775808|-Infinity|null|f|null|\x|0|1970-01-01 00:00:00|{"null"}|7`)
+	tab.Config.Upsert = &schema.UpsertConfig{Partial: true} // a default would overwrite the stored value
+	expect(t, tab, `{}`, "refused: i: missing value")
+	tab.Config.Upsert = &schema.UpsertConfig{Compare: "l"}
+	expect(t, tab, `{}`, "refused: l: missing value")
+	tab.Config.Upsert = nil
 	tab.Schema.ColumnNulls = true // as for NOT NULL in SQL
 	expect(t, tab, `{}`, "refused: i: missing value")
 }

@@ -174,6 +174,9 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 		if len(sel.ValuesLists) > 1 {
 			return sqlerr.Unsupported("a set-returning function in VALUES with several rows")
 		}
+		if slices.ContainsFunc(sel.ValuesLists[0].GetList().GetItems(), func(v *pg.Node) bool { return v.GetSetToDefault() != nil }) {
+			return sqlerr.Unsupported("DEFAULT in VALUES with a set-returning function")
+		}
 		given, err = ins.prepareQuery(ctx, s, p, cols, len(n.Cols) > 0, valuesAsSelect(sel.ValuesLists[0]), n.WithClause)
 	case plainValues(sel) && n.WithClause == nil:
 		given, err = ins.prepareValues(ctx, s, p, cols, len(n.Cols) > 0, sel)

@@ -138,6 +138,9 @@ func oneDimension(e Expr) Expr {
 	return &Call{Fn: f, Args: []Expr{e}, Typ: f.Ret}
 }
 
+// anyDimensionOperators are the operators whose operands may differ in their number of dimensions.
+var anyDimensionOperators = []string{"=", "<>", "@>", "<@", "&&"}
+
 // hasAnyDimensions reports whether e is a constant that suits an array type of any number of
 // dimensions: NULL or an empty array.
 func hasAnyDimensions(e Expr) bool {

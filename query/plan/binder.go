@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -279,7 +280,7 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		if x.Type().More != castTo[i].More && name != "=" && name != "<>" {
+		if x.Type().More != castTo[i].More && !slices.Contains(anyDimensionOperators, name) {
 			return nil, sqlerr.Unsupported("a multidimensional array as an argument of " + name).At(loc)
 		}
 		out[i], types[i] = x, x.Type()

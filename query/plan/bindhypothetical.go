@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	pg "github.com/sqlc-dev/oliphant"
+	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -23,8 +24,8 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if len(f.Args) != len(f.AggOrder) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s needs as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
-	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, func(n *pg.Node) bool { return n.GetAConst() == nil }) {
-		return nil, sqlerr.Unsupported(name + " WITHIN GROUP of a non-constant argument with grouping sets").At(int(f.Location))
+	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, hasColumnRef) {
+		return nil, sqlerr.Unsupported(name + " WITHIN GROUP of a column with grouping sets").At(int(f.Location))
 	}
 	s := syntax{f.Location}
 	before, equal := s.places(f)
@@ -90,6 +91,14 @@ func (s syntax) logic(kind pg.BoolExprType, args ...*pg.Node) *pg.Node {
 
 func (s syntax) and(args ...*pg.Node) *pg.Node { return s.logic(pg.BoolExprType_AND_EXPR, args...) }
 func (s syntax) or(args ...*pg.Node) *pg.Node  { return s.logic(pg.BoolExprType_OR_EXPR, args...) }
+
+func hasColumnRef(n *pg.Node) (found bool) {
+	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
+		_, isRef := m.Interface().(*pg.ColumnRef)
+		found = found || isRef
+	})
+	return found
+}
 
 func (s syntax) nullTest(n *pg.Node, kind pg.NullTestType) *pg.Node {
 	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: n, Nulltesttype: kind}}}

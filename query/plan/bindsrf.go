@@ -174,6 +174,9 @@ func (sb *selectBinder) checkSets() error {
 // ReturnsSet reports whether an expression calls a built-in set-returning function outside of its
 // subqueries.
 func ReturnsSet(n *pg.Node) bool {
+	for n.GetTypeCast() != nil {
+		n = n.GetTypeCast().Arg
+	}
 	if n.GetAConst() != nil || n.GetParamRef() != nil { // most values of an INSERT
 		return false
 	}

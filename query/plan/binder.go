@@ -293,7 +293,7 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 			typed[i] = x
 			return b.call(name, typed, loc)
 		}
-		if x.Type().More != castTo[i].More && name != "=" && name != "<>" {
+		if x.Type().More != castTo[i].More && !slices.Contains(anyDimensionOperators, name) {
 			return nil, sqlerr.Unsupported("a multidimensional array as an argument of " + name).At(loc)
 		}
 		out[i], types[i] = x, x.Type()

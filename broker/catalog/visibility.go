@@ -28,7 +28,7 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 		return rows
 	}
 	s, roles := c.snapshot(), rows.Cols[d.index[name]]
-	// Clients join the owners of relations with pg_roles, so the owners of usable relations are shown.
+	// Clients join the owners of relations with roles, so the owners of usable relations are shown.
 	visible := map[string]bool{"": true, "PUBLIC": true, databaseOwner: true, ctx.User: true}
 	if d.name != "pg_stat_activity" && d.name != "queries" {
 		visible[s.people().admin] = true
@@ -36,6 +36,13 @@ func (c *Catalog) withVisibleRoles(ctx *fn.Context, d *relDef, rows *column.Batc
 			if o, ok := e.protected(); ok && rights.OnAnyColumn(o) != 0 {
 				visible[rights.Model().Owner(o.ID)] = true
 			}
+		}
+	}
+	// pg_dump looks up the owner of every object in pg_roles, also of those that it does not dump, and
+	// fails if one is missing. pg_get_userbyid reveals the same names.
+	if d.name == "pg_roles" {
+		for _, owner := range s.people().model.Owners() {
+			visible[owner] = true
 		}
 	}
 	return rows.Where(func(i int) bool {

@@ -121,6 +121,15 @@ func (m *Model) ACL(o Object) (a ACL, stored bool) {
 	return a, true
 }
 
+// Owners returns the roles that own an object or have default privileges for their future objects.
+// The list is unordered and can contain duplicates and "".
+func (m *Model) Owners() (owners []string) {
+	for _, e := range m.acls {
+		owners = append(owners, e.acl.Owner, e.acl.For)
+	}
+	return owners
+}
+
 // Owner returns the owner of a table or object, "" if it is the administrators'.
 func (m *Model) Owner(id uint32) string {
 	if e := m.acls[Object{ID: id}.key()]; e != nil {

@@ -200,6 +200,16 @@ func TestSideChannels(t *testing.T) {
 	}
 }
 
+// pg_dump fails if pg_roles lacks the owner of any object.
+func TestOwnersAreInPgRoles(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	bob := f.newUser("bob", "")
+	run(t, f.admin, "CREATE ROLE coder", "CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'", "ALTER FUNCTION one() OWNER TO coder",
+		"CREATE ROLE keeper", "ALTER TABLE vault OWNER TO keeper", "CREATE ROLE planner", "ALTER DEFAULT PRIVILEGES FOR ROLE planner GRANT SELECT ON TABLES TO eve")
+	f.expect(bob, `SELECT count(*) FROM (SELECT nspowner FROM pg_namespace UNION SELECT relowner FROM pg_class UNION SELECT proowner FROM pg_proc
+		UNION SELECT defaclrole FROM pg_default_acl EXCEPT SELECT oid FROM pg_roles) missing`, "0")
+}
+
 func TestTimeBoundaryNeedsPrivileges(t *testing.T) {
 	f := newAccessFixture(t, nil)
 	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "h"))

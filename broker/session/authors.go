@@ -72,10 +72,18 @@ func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *acce
 	return nil
 }
 
+// sequencePrivileges lists the sequence functions that another user's SQL may call. Its author needs
+// one of the privileges.
+var sequencePrivileges = map[string]access.Privileges{
+	"nextval": access.Usage | access.Update,
+	"currval": access.Usage | access.Select,
+}
+
 // SideEffect implements plan.Guard.
 func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
+	need, ofSequence := sequencePrivileges[call.Fn.Name]
 	for _, author := range g.s.authorsOf(within) {
-		if call.Fn.Name != "nextval" || !g.s.mayCallNextval(author, call.Args[0]) {
+		if !ofSequence || !g.s.mayUseSequence(author, call.Args[0], need) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
 				WithDetail("SQL written by another user may change nothing, except to draw from a sequence that its author may use.")
 		}
@@ -83,8 +91,9 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 	return nil
 }
 
-// mayCallNextval reports whether arg is a constant that names a sequence which author may use.
-func (s *Session) mayCallNextval(author *access.Rights, arg plan.Expr) bool {
+// mayUseSequence reports whether arg is a constant that names a sequence on which author has one of
+// some privileges.
+func (s *Session) mayUseSequence(author *access.Rights, arg plan.Expr, some access.Privileges) bool {
 	for {
 		cast, ok := arg.(*plan.Cast)
 		if !ok || !cast.Typ.IsText() && cast.Typ.ID != schema.TypeRegclass {
@@ -102,7 +111,7 @@ func (s *Session) mayCallNextval(author *access.Rights, arg plan.Expr) bool {
 			return false
 		}
 	}
-	_, err := s.sequenceFor(author, oid, access.Usage|access.Update)
+	_, err := s.sequenceFor(author, oid, some)
 	return err == nil
 }
 

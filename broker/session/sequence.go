@@ -122,7 +122,13 @@ var _ fn.Sequences = sessionFuncs{}
 // sequence returns a sequence on which the session has one of some privileges. One that numbers the rows of a table is also
 // for who may add them.
 func (s *Session) sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {
-	return s.sequenceFor(s.rights(), oid, some)
+	rights := s.rights()
+	if author := rights.Author(); author != nil {
+		if _, err := s.sequenceFor(author, oid, some); err != nil {
+			return nil, err
+		}
+	}
+	return s.sequenceFor(rights, oid, some)
 }
 
 // sequenceFor is sequence for the given rights.

@@ -108,6 +108,12 @@ func TestDefinitionsAreLimitedToTheirOwner(t *testing.T) {
 	f.expect(f.admin, "INSERT INTO eve.numbered (x) VALUES (1)", "INSERT 0 1")
 	f.expect(f.admin, "INSERT INTO eve.trap (x) VALUES (1)", permissionDenied)
 	f.expect(bob, "TABLE eve.filtered", permissionDenied)
+	run(t, f.admin, "SELECT nextval('tickets')")
+	for call, want := range map[string]string{"currval('eve.s')": "INSERT 0 1", "currval('tickets')": permissionDenied, "lastval()": permissionDenied} {
+		run(t, f.eve, "CREATE TABLE eve.copied (x int, y bigint DEFAULT "+call+")")
+		f.expect(f.admin, "INSERT INTO eve.copied (x) VALUES (1)", want)
+		run(t, f.eve, "DROP TABLE eve.copied")
+	}
 	run(t, f.eve, "CREATE FUNCTION eve.next() RETURNS bigint LANGUAGE sql AS $$SELECT setval('tickets', 9)$$")
 	run(t, f.admin, "CREATE TABLE borrowed (x int, y bigint)", "CREATE TABLE orders (id serial, x int)")
 	f.expect(f.admin, "ALTER TABLE borrowed ALTER y SET DEFAULT eve.next(); INSERT INTO borrowed (x) VALUES (1)", permissionDenied)
@@ -117,6 +123,9 @@ func TestDefinitionsAreLimitedToTheirOwner(t *testing.T) {
 	run(t, f.eve, "CREATE MATERIALIZED VIEW eve.seen AS SELECT rolname::text FROM pg_roles WHERE rolname = 'bob'")
 	run(t, f.admin, "REFRESH MATERIALIZED VIEW eve.seen")
 	f.expect(f.eve, "SELECT count(*) FROM eve.seen", "0")
+	run(t, f.eve, "CREATE MATERIALIZED VIEW eve.drawn AS SELECT last_value FROM pg_sequences WHERE sequencename = 'tickets'")
+	run(t, f.admin, "REFRESH MATERIALIZED VIEW eve.drawn")
+	f.expect(f.eve, "TABLE eve.drawn", "NULL")
 	f.expect(f.admin, "SELECT count(*) FROM pg_roles WHERE rolname = 'bob'", "1")
 }
 

@@ -138,12 +138,13 @@ func (b *binder) allowCall(call *Call) error {
 	return b.opt.Guard.SideEffect(call, b.definitions)
 }
 
-// hasSideEffect reports whether a function changes the session or anything outside of it.
+// hasSideEffect reports whether a function changes the session or anything outside of it. currval
+// and lastval count too: they check privileges as they run, and a default would store their result.
 func hasSideEffect(f *fn.Func) bool {
 	if f.Volatility != fn.Volatile && !f.NeedsSession {
 		return false
 	}
-	return f.Name == "set_config" || slices.Contains(changing, fn.PinotName(f.Name))
+	return f.Name == "set_config" || f.Name == "currval" || f.Name == "lastval" || slices.Contains(changing, fn.PinotName(f.Name))
 }
 
 // restrict notes that a relation is to be restricted when the statement is bound.

@@ -142,8 +142,15 @@ func (c *Controller) taskPieces(r *http.Request) (any, error) {
 	if job == nil || tasks.ByName(job.Kind) == nil {
 		return nil, notFound("no task %q", id)
 	}
-	info := jobInfoOf(job)
+	info := c.shownJob(r, job)
 	pieces, err := c.piecesNow(job)
+	if !c.seesJobValues(r, job) {
+		for i := range pieces {
+			unit := *pieces[i].State
+			unit.Error = ""
+			pieces[i].Settings, pieces[i].State = nil, &unit
+		}
+	}
 	return taskPlan{Job: &info, Pieces: pieces}, err
 }
 

@@ -131,7 +131,11 @@ func (c *Controller) failedJobs(st *state.State) (out []problemInfo) {
 	since := c.cfg.Now().Add(-24 * time.Hour).UnixMicro()
 	for j := range st.Jobs() {
 		if j.Status == pb.JobStatus_JOB_FAILED && j.FinishedMicros > since && j.Parent == 0 {
-			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + j.Error, "Resolve what it names and begin it again.", false})
+			reason := j.Error
+			if api.JobQuotesValues(j.Kind) {
+				reason = "see GET /v1/jobs/" + j.Id
+			}
+			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + reason, "Resolve what it names and begin it again.", false})
 		}
 	}
 	return out

@@ -184,8 +184,13 @@ func TestSideChannels(t *testing.T) {
 	f.expect(ana, commits, "NULL|NULL")
 
 	f.expectHTTP("admin", "POST /v1/tables/vault/purge", `{"where": "tenant = 'forgotten'"}`, "forgotten", true)
+	var task string
+	testutil.Eventually(t, func() error {
+		return f.admin.QueryRow(context.Background(), "SELECT job_id::text FROM system.jobs WHERE kind = 'PurgeTask'").Scan(&task)
+	})
 	shown := func(want bool) {
 		t.Helper()
+		f.expectHTTP("ana", "GET /v1/jobs/"+task+"/pieces", "", "forgotten", want)
 		f.expectHTTP("ana", "GET /v1/jobs", "", "forgotten", want)
 		f.expect(ana, "SELECT count(*) > 0 FROM system.jobs WHERE parameters::text LIKE '%forgotten%'", fmt.Sprint(want)[:1])
 	}

@@ -108,6 +108,12 @@ func TestDefinitionsAreLimitedToTheirOwner(t *testing.T) {
 	f.expect(f.admin, "INSERT INTO eve.numbered (x) VALUES (1)", "INSERT 0 1")
 	f.expect(f.admin, "INSERT INTO eve.trap (x) VALUES (1)", permissionDenied)
 	f.expect(bob, "TABLE eve.filtered", permissionDenied)
+	run(t, f.admin, "SELECT nextval('tickets')")
+	for call, want := range map[string]string{"currval('eve.s')": "INSERT 0 1", "currval('tickets')": permissionDenied, "lastval()": permissionDenied} {
+		run(t, f.eve, "CREATE TABLE eve.copied (x int, y bigint DEFAULT "+call+")")
+		f.expect(f.admin, "INSERT INTO eve.copied (x) VALUES (1)", want)
+		run(t, f.eve, "DROP TABLE eve.copied")
+	}
 	run(t, f.eve, "CREATE FUNCTION eve.next() RETURNS bigint LANGUAGE sql AS $$SELECT setval('tickets', 9)$$")
 	run(t, f.admin, "CREATE TABLE borrowed (x int, y bigint)", "CREATE TABLE orders (id serial, x int)")
 	f.expect(f.admin, "ALTER TABLE borrowed ALTER y SET DEFAULT eve.next(); INSERT INTO borrowed (x) VALUES (1)", permissionDenied)
@@ -117,6 +123,9 @@ func TestDefinitionsAreLimitedToTheirOwner(t *testing.T) {
 	run(t, f.eve, "CREATE MATERIALIZED VIEW eve.seen AS SELECT rolname::text FROM pg_roles WHERE rolname = 'bob'")
 	run(t, f.admin, "REFRESH MATERIALIZED VIEW eve.seen")
 	f.expect(f.eve, "SELECT count(*) FROM eve.seen", "0")
+	run(t, f.eve, "CREATE MATERIALIZED VIEW eve.drawn AS SELECT last_value FROM pg_sequences WHERE sequencename = 'tickets'")
+	run(t, f.admin, "REFRESH MATERIALIZED VIEW eve.drawn")
+	f.expect(f.eve, "TABLE eve.drawn", "NULL")
 	f.expect(f.admin, "SELECT count(*) FROM pg_roles WHERE rolname = 'bob'", "1")
 }
 
@@ -175,8 +184,13 @@ func TestSideChannels(t *testing.T) {
 	f.expect(ana, commits, "NULL|NULL")
 
 	f.expectHTTP("admin", "POST /v1/tables/vault/purge", `{"where": "tenant = 'forgotten'"}`, "forgotten", true)
+	var task string
+	testutil.Eventually(t, func() error {
+		return f.admin.QueryRow(context.Background(), "SELECT job_id::text FROM system.jobs WHERE kind = 'PurgeTask'").Scan(&task)
+	})
 	shown := func(want bool) {
 		t.Helper()
+		f.expectHTTP("ana", "GET /v1/jobs/"+task+"/pieces", "", "forgotten", want)
 		f.expectHTTP("ana", "GET /v1/jobs", "", "forgotten", want)
 		f.expect(ana, "SELECT count(*) > 0 FROM system.jobs WHERE parameters::text LIKE '%forgotten%'", fmt.Sprint(want)[:1])
 	}
@@ -198,6 +212,16 @@ func TestSideChannels(t *testing.T) {
 		f.expectHTTP("eve", route, "", `"ana"`, false)
 		f.expectHTTP("eve", route, "", `"eve"`, true)
 	}
+}
+
+// pg_dump fails if pg_roles lacks the owner of any object.
+func TestOwnersAreInPgRoles(t *testing.T) {
+	f := newAccessFixture(t, nil)
+	bob := f.newUser("bob", "")
+	run(t, f.admin, "CREATE ROLE coder", "CREATE FUNCTION one() RETURNS int LANGUAGE sql AS 'SELECT 1'", "ALTER FUNCTION one() OWNER TO coder",
+		"CREATE ROLE keeper", "ALTER TABLE vault OWNER TO keeper", "CREATE ROLE planner", "ALTER DEFAULT PRIVILEGES FOR ROLE planner GRANT SELECT ON TABLES TO eve")
+	f.expect(bob, `SELECT count(*) FROM (SELECT nspowner FROM pg_namespace UNION SELECT relowner FROM pg_class UNION SELECT proowner FROM pg_proc
+		UNION SELECT defaclrole FROM pg_default_acl EXCEPT SELECT oid FROM pg_roles) missing`, "0")
 }
 
 func TestTimeBoundaryNeedsPrivileges(t *testing.T) {

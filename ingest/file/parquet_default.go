@@ -34,7 +34,11 @@ func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column
 		if !nulls.Any() {
 			return f(e)
 		}
-		// The result stays dictionary-encoded: expanding it could multiply its size.
+		// Readers expect lists without a dictionary. A dictionary that is larger than the run is not
+		// copied for every page either, unless expanding the run would take too much memory.
+		if value.Type.List || e.Values.N >= e.N && expandedBytes(e) <= targetBatchBytes {
+			return f(expandWithDefault(e, nulls, value))
+		}
 		out := &column.Encoded{N: e.N, Values: column.New(value.Type, e.Values.N+1), IDs: make([]uint32, e.N)}
 		for i := range e.Values.N {
 			if e.Values.IsNull(i) {
@@ -54,11 +58,22 @@ func fillNulls(value *column.Vector, f func(*column.Encoded) error) func(*column
 				out.IDs[i] = uint32(i)
 			}
 		}
-		if value.Type.List { // Readers expect lists without a dictionary.
-			lists := column.New(value.Type, e.N)
-			out.AppendTo(lists)
-			out = &column.Encoded{N: e.N, Values: lists}
-		}
 		return f(out)
 	}
+}
+
+// expandWithDefault returns the rows of e without a dictionary, with value in place of each NULL.
+func expandWithDefault(e *column.Encoded, nulls column.Bitmap, value *column.Vector) *column.Encoded {
+	out := column.New(value.Type, e.N)
+	for i := range e.N {
+		switch {
+		case nulls.Get(i):
+			out.AppendFrom(value, 0)
+		case e.IDs != nil:
+			out.AppendFrom(e.Values, int(e.IDs[i]))
+		default:
+			out.AppendFrom(e.Values, i)
+		}
+	}
+	return &column.Encoded{N: e.N, Values: out}
 }

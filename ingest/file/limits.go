@@ -9,6 +9,9 @@ const (
 	minDecodedLimit = 128 << 20
 	maxDecodedLimit = 1<<31 - 1
 	maxExpansion    = 32
+	// minPageBudget fits a page of 100 MiB, the largest that DuckDB writes. A page is held twice:
+	// decompressed, and as values.
+	minPageBudget = 224 << 20
 
 	// targetBatchBytes is the size at which a batch of rows ends early.
 	targetBatchBytes = 8 << 20
@@ -34,6 +37,9 @@ func tooLarge(what string, limit int) error {
 
 // budget is the memory shared by the columns that are decoded side by side.
 type budget struct{ limit, used int }
+
+// pageBudget returns a new budget for decoding the pages of a Parquet file.
+func (in Input) pageBudget() *budget { return &budget{limit: max(in.decodedLimit(), minPageBudget)} }
 
 // reserve charges n bytes before they are allocated.
 func (b *budget) reserve(n int) error {

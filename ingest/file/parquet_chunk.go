@@ -39,7 +39,7 @@ func (r *chunkReader) read(ctx context.Context, group int, from, to int64, f fun
 	defer func() {
 		r.emit, r.refuse, r.pages.rest, r.pages.dict, r.dict, r.dictFaults = nil, nil, nil, nil, nil, nil
 	}()
-	if err := r.pages.open(ctx, r.p, group, r.col.leaf, &budget{limit: r.p.in.decodedLimit()}); err != nil {
+	if err := r.pages.open(ctx, r.p, group, r.col.leaf, r.p.in.pageBudget()); err != nil {
 		return err
 	}
 	if r.col.node.kind == listNode {

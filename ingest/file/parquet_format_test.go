@@ -11,8 +11,11 @@ import (
 	"testing"
 
 	"github.com/apache/arrow/go/v17/parquet/compress"
+	"github.com/klauspost/compress/zstd"
 
+	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // These tests build files byte by byte, because the Arrow library cannot write them.
@@ -187,6 +190,28 @@ func TestOversizedParquetColumn(t *testing.T) {
 	}
 	if _, err := readEveryWay(t, "a.parquet", data, idField, schema.Field{Name: "blob", Type: schema.Text}); !errors.Is(err, errTooLarge) {
 		t.Errorf("with the column: %v", err)
+	}
+}
+
+// DuckDB writes pages of up to 100 MiB, which can compress to almost nothing.
+func TestLargeParquetPage(t *testing.T) {
+	testutil.Slow(t)
+	const rows, length = 100 << 10, 1020
+	body := bytes.Repeat(append(binary.LittleEndian.AppendUint32(nil, length), strings.Repeat("x", length)...), rows)
+	z, err := zstd.NewWriter(nil, zstd.WithEncoderLevel(zstd.SpeedFastest))
+	if err != nil {
+		t.Fatal(err)
+	}
+	data := buildParquet(rows, []thriftValue{groupElement("root", 1), encodeThrift(1, 6, 4, "a")},
+		testChunk{rows, compress.Codecs.Zstd, plainPage(rows, len(body), z.EncodeAll(body, nil))})
+	s := &schema.Schema{Fields: []schema.Field{{Name: "a", Type: schema.Text}}}
+	p, err := OpenParquet(t.Context(), Input{Path: "a.parquet", Bytes: int64(len(data))}, s, Options{content: whole(data)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	read := 0
+	if err := p.ReadColumn(t.Context(), 0, 0, 0, rows, func(e *column.Encoded) error { read += e.N; return nil }); err != nil || read != rows {
+		t.Errorf("read %d of %d rows: %v", read, rows, err)
 	}
 }
 

@@ -27,7 +27,7 @@ func (p *ParquetFile) readNested(ctx context.Context, group, field int, from, to
 	if err != nil {
 		return err
 	}
-	a, err := p.newAssembler(ctx, group, c.node, &budget{limit: p.in.decodedLimit()})
+	a, err := p.newAssembler(ctx, group, c.node, p.in.pageBudget())
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 const (
@@ -32,9 +34,9 @@ func Sample(ctx context.Context, src Source, most, bytes int) ([][]byte, error) 
 	for i, p := range parts {
 		samplers[i] = sampler{most: (most + shares - 1) / shares, bytes: (bytes + shares - 1) / shares}
 		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			errs[i] = samplers[i].read(ctx, src, p.ID)
+		safego.Go(&wg, func() error { return samplers[i].read(ctx, src, p.ID) }, func(err error) {
+			errs[i] = err
+			<-slots
 		})
 	}
 	wg.Wait()

@@ -20,6 +20,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 const (
@@ -93,7 +94,7 @@ func (m *Manager) Close() {
 // spawn runs f in the background, unless the manager is closed. The caller holds mu.
 func (m *Manager) spawn(f func()) {
 	if m.ctx.Err() == nil {
-		m.wg.Go(f)
+		safego.Daemon(&m.wg, f)
 	}
 }
 

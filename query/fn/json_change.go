@@ -41,7 +41,7 @@ func registerJSONChange(r *registry) {
 			if err != nil {
 				return nil, badJSON("jsonb")
 			}
-			p := pathEdit{path: c.listTexts(1, i), now: now, mode: mode, create: true}
+			p := pathEdit{path: c.listTexts(1, i), elements: c.list(1, i), now: now, mode: mode, create: true}
 			switch {
 			case len(c.args) <= 3:
 			case mode == pathInsert:
@@ -49,7 +49,7 @@ func registerJSONChange(r *registry) {
 			default:
 				p.create = c.bool(3, i)
 			}
-			return p.apply, checkPath(c.list(1, i))
+			return p.apply, nil
 		}
 	}
 	for _, tail := range []string{"", ",bool"} {
@@ -58,7 +58,7 @@ func registerJSONChange(r *registry) {
 	}
 	for _, name := range []string{"#-", "jsonb_delete_path"} {
 		edit(name+"(jsonb,text[]) jsonb", func(c *call, i int) (jsonEdit, error) {
-			return (&pathEdit{path: c.listTexts(1, i), mode: pathDelete}).apply, checkPath(c.list(1, i))
+			return (&pathEdit{path: c.listTexts(1, i), elements: c.list(1, i), mode: pathDelete}).apply, nil
 		})
 	}
 	for _, name := range []string{"-", "jsonb_delete"} {
@@ -110,16 +110,6 @@ func registerJSONChange(r *registry) {
 	registerJSONObject(r)
 }
 
-// checkPath rejects a path with a NULL element.
-func checkPath(path *column.Vector) error {
-	for k := range path.N {
-		if path.IsNull(k) {
-			return sqlerr.New("22004", "path element at position %d is null", k+1)
-		}
-	}
-	return nil
-}
-
 type pathMode uint8
 
 const (
@@ -131,16 +121,21 @@ const (
 // pathEdit sets, inserts or deletes what a path leads to.
 type pathEdit struct {
 	path          []string
+	elements      *column.Vector // path with its NULLs
 	now           any
 	mode          pathMode
 	create, after bool
 }
 
 func (p *pathEdit) apply(v any) (any, error) {
+	creates := p.mode != pathDelete && p.create
 	switch v := v.(type) {
 	case jsonb.Object:
+		if len(v) == 0 && !creates {
+			return v, nil
+		}
 	case []any:
-		if len(v) == 0 && p.mode == pathDelete {
+		if len(v) == 0 && !creates {
 			return v, nil
 		}
 	default:
@@ -156,6 +151,9 @@ func (p *pathEdit) apply(v any) (any, error) {
 func (p *pathEdit) step(v any, depth int) (any, error) {
 	if depth >= len(p.path) {
 		return v, nil
+	}
+	if p.elements.IsNull(depth) { // as in PostgreSQL, only if the path leads this far
+		return nil, sqlerr.New("22004", "path element at position %d is null", depth+1)
 	}
 	switch v := v.(type) {
 	case jsonb.Object:

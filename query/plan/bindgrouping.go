@@ -134,9 +134,6 @@ func (sb *selectBinder) groupRefs() error {
 	if b.sets == nil {
 		return nil
 	}
-	if b.subqueryAggregatesGroupColumn() {
-		return sqlerr.Unsupported("an aggregate of a column of grouping sets inside a subquery")
-	}
 	for i := range b.targets {
 		b.targets[i].expr = b.overGroups(b.targets[i].expr)
 	}
@@ -148,28 +145,6 @@ func (sb *selectBinder) groupRefs() error {
 		b.having = b.overGroups(b.having)
 	}
 	return nil
-}
-
-// subqueryAggregatesGroupColumn reports whether a subquery has an aggregate of this query over a
-// grouped column. overGroups would replace the argument with the value after grouping.
-func (b *selectBody) subqueryAggregatesGroupColumn() (found bool) {
-	isGrouped := func(e Expr) bool {
-		_, isVar := e.(*colVar)
-		return isVar && slices.ContainsFunc(b.groupBy, func(g Expr) bool { return equal(g, e) })
-	}
-	check := func(output Expr) {
-		walk(output, func(e Expr) bool {
-			if s, ok := e.(*subExpr); ok {
-				b.lent(s, func(a *aggExpr) { found = found || contains(a, isGrouped) })
-			}
-			return true
-		})
-	}
-	b.eachOutput(check)
-	if b.having != nil {
-		check(b.having)
-	}
-	return found
 }
 
 // overGroups rewrites an expression over the input to one over the groups. A

@@ -8,7 +8,7 @@ import "github.com/alluviumdb/alluvium/internal/hive"
 type FileInfo struct {
 	// Row is the type of a row, or nil if the file is JSON itself.
 	Row *ValueType
-	// Partitions override the columns of the same names.
+	// Partitions supply the columns for which a record has no key.
 	Partitions []hive.Partition
 }
 

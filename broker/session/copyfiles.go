@@ -22,6 +22,8 @@ type Files interface {
 	Open(ctx context.Context, address string) (objstore.Store, string, error)
 	// Parquet opens an object as rows with the columns of a schema.
 	Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (FileRows, error)
+	// ParquetColumns reports for each field of a schema whether an object has its column.
+	ParquetColumns(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) ([]bool, error)
 }
 
 // FileRows are the rows of a file. A batch is valid until the next call of Next, which returns

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
@@ -131,6 +132,10 @@ type CopyIn struct {
 	parts  []part      // of the row at hand
 	valid  bool        // the lines at hand are known to be UTF-8
 	file   string      // that is read, "" for the client's input
+
+	partitions []hive.Partition // of the file
+	// partitionErr is why a directory value is invalid. It is reported only if a row needs the value.
+	partitionErr error
 }
 
 // Columns returns the number of columns of the input.
@@ -235,6 +240,9 @@ func (c *CopyIn) size() (n int) {
 func (c *CopyIn) flush() error {
 	if c.n == 0 {
 		return nil
+	}
+	if c.partitionErr != nil {
+		return c.partitionErr
 	}
 	src := &column.Batch{N: c.n, Cols: make([]*column.Vector, len(c.fields))}
 	for i := range c.fields {

@@ -1,10 +1,12 @@
 package session
 
 import (
+	"bytes"
 	"compress/gzip"
 	"context"
 	"errors"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -34,10 +36,8 @@ func (c *CopyIn) load(files Files) error {
 	}
 	whole := c.copyIn
 	for _, object := range objects {
-		if c.copyIn, err = whole.within(c.r.fnCtx, hive.Parse(prefix, object.Key)); err != nil {
-			return err
-		}
-		c.file = store.URI(object.Key)
+		c.copyIn, c.file = whole, store.URI(object.Key)
+		c.partitions, c.partitionErr = hive.Parse(prefix, object.Key), nil
 		if c.opt.Format == "parquet" {
 			err = c.loadParquet(files, store, object)
 		} else {
@@ -68,22 +68,24 @@ func findFiles(ctx context.Context, store objstore.Store, prefix string) (out []
 	return out, prefix, err
 }
 
-// within returns the COPY for files whose folders name values of some columns.
-func (k *copyIn) within(ctx *fn.Context, partitions []hive.Partition) (*copyIn, error) {
-	own := *k
-	own.cols, own.ins.from, own.ins.fixed = nil, slices.Clone(k.ins.from), map[int]column.Value{}
-	for _, at := range k.cols {
-		f := &k.ins.table.Schema.Fields[at]
-		p, ok := hive.Lookup(partitions, f.Name)
-		if !ok {
+// applyPartitions takes the columns that the current file lacks from its partition directories.
+// inFile reports whether the file has the i-th column of the COPY.
+func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
+	own := *c.copyIn
+	own.cols, own.ins.from, own.ins.fixed = nil, slices.Clone(c.ins.from), map[int]column.Value{}
+	maps.Copy(own.ins.fixed, c.ins.fixed)
+	for i, at := range c.cols {
+		f := &c.ins.table.Schema.Fields[at]
+		p, ok := hive.Lookup(c.partitions, f.Name)
+		if !ok || inFile(i) {
 			own.cols = append(own.cols, at)
 			continue
 		}
 		v := column.NullValue(looseType(f.Type))
 		if p.Value != nil {
 			var err error
-			if v, err = fn.ParseText(ctx, p.Value, v.Type); err != nil {
-				return nil, inColumn(err, f)
+			if v, err = fn.ParseText(c.r.fnCtx, p.Value, v.Type); err != nil {
+				c.partitionErr = inColumn(err, f)
 			}
 		}
 		own.ins.fixed[at] = v
@@ -91,7 +93,26 @@ func (k *copyIn) within(ctx *fn.Context, partitions []hive.Partition) (*copyIn, 
 	for i := range own.ins.from {
 		own.ins.from[i] = slices.Index(own.cols, i)
 	}
-	return &own, nil
+	c.copyIn = &own
+}
+
+// applyLinePartitions calls applyPartitions for a text or CSV file whose first line is in c.parts.
+// A header names the columns of the file. Without one, the file has the partition columns only if
+// the line has a field for every column of the COPY.
+func (c *CopyIn) applyLinePartitions() {
+	first := c.parts
+	c.applyPartitions(func(i int) bool {
+		if !c.opt.Header {
+			return len(first) == len(c.cols)
+		}
+		want := c.fields[i].field.Name
+		return slices.ContainsFunc(first, func(p part) bool {
+			name := string(bytes.TrimSpace(p.text))
+			return name == want || strings.ToLower(name) == want
+		})
+	})
+	c.begin()
+	c.parts = first
 }
 
 // copyPiece is how much of a file is read at a time.
@@ -135,13 +156,25 @@ func (c *CopyIn) loadLines(store objstore.Store, object objstore.Info) error {
 	return c.flush()
 }
 
-func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.Info) error {
-	table := c.ins.table.Schema
+// inputSchema returns the columns that are read from the input.
+func (k *copyIn) inputSchema() *schema.Schema {
+	table := k.ins.table.Schema
 	s := &schema.Schema{Name: table.Name, Version: table.Version}
-	for _, at := range c.cols {
+	for _, at := range k.cols {
 		s.Fields = append(s.Fields, table.Fields[at])
 	}
-	rows, err := files.Parquet(c.r.ctx, store, object, s)
+	return s
+}
+
+func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.Info) error {
+	if len(c.partitions) > 0 {
+		has, err := files.ParquetColumns(c.r.ctx, store, object, c.inputSchema())
+		if err != nil {
+			return err
+		}
+		c.applyPartitions(func(i int) bool { return has[i] })
+	}
+	rows, err := files.Parquet(c.r.ctx, store, object, c.inputSchema())
 	if err != nil {
 		return err
 	}
@@ -153,6 +186,9 @@ func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.
 		}
 		if err != nil {
 			return err
+		}
+		if c.partitionErr != nil {
+			return c.partitionErr
 		}
 		out, err := c.ins.columns(c.r.fnCtx, b)
 		if err != nil {

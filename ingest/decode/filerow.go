@@ -20,19 +20,14 @@ type fileBinding struct {
 	unreadable error // rejects every record: a column needs a value that cannot be read
 }
 
-// boundPartition holds the columns that a partition directory fills. They are detached from their
-// node meanwhile, so that a value of the same name in the record is skipped.
+// boundPartition holds the columns that a partition directory fills if a record lacks their key.
 type boundPartition struct {
-	node    *node
 	targets []*target
 	value   []byte
 }
 
 // bindFile prepares the decoder for the records of a file, or for other records if info is nil.
 func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
-	for _, p := range d.file.partitions {
-		p.node.targets = p.targets
-	}
 	for _, t := range d.targets {
 		t.scalar().source = ingest.PlainValue
 	}
@@ -41,8 +36,7 @@ func (d *jsonDecoder) bindFile(info *ingest.FileInfo) {
 	}
 	for _, n := range d.root.kids {
 		if p, ok := hive.Lookup(info.Partitions, n.key); ok {
-			d.file.partitions = append(d.file.partitions, boundPartition{n, n.targets, p.Value})
-			n.targets = nil
+			d.file.partitions = append(d.file.partitions, boundPartition{n.targets, p.Value})
 		}
 	}
 	if info.Row != nil {
@@ -112,11 +106,15 @@ func firstUnreadable(typ *ingest.ValueType) error {
 	return nil
 }
 
-// fillPartitions gives the current row the values of the file's partition directories.
+// fillPartitions gives the values of the file's partition directories to the columns that the
+// current row has no value for. An explicit null is a value.
 func (d *jsonDecoder) fillPartitions() bool {
 	for _, p := range d.file.partitions {
 		for _, t := range p.targets {
-			if reason := t.filler.Excuse(t.begins().Partition(p.value)); reason != "" {
+			if t.vec.N > t.at.row {
+				continue
+			}
+			if reason := t.filler.Excuse(t.filler.Partition(p.value)); reason != "" {
 				d.refuse(t, "partition directory: "+reason)
 				return false
 			}

@@ -131,16 +131,60 @@ func TestPathsAgree(t *testing.T) {
 func TestPartitionDirectories(t *testing.T) {
 	fields := []schema.Field{
 		{Name: "id", Type: schema.Int64}, {Name: "region", Type: schema.Text, NotNull: true},
-		{Name: "name", Type: schema.Int32}, // The files have texts under this name.
-		{Name: "_n", Type: schema.Int32},
+		{Name: "part", Type: schema.Int32}, {Name: "_n", Type: schema.Int32},
 	}
 	for name, data := range testFiles(testRows(2)) {
-		got, err := readEveryWay(t, "Region=a%2Fb/name=5/_n=__HIVE_DEFAULT_PARTITION__/"+name, data, fields...)
+		// The files have the column id, so its directory is not even parsed.
+		got, err := readEveryWay(t, "Region=a%2Fb/id=x/part=5/_n=__HIVE_DEFAULT_PARTITION__/"+name, data, fields...)
 		if want := "-500|a/b|5|NULL 999503|a/b|5|NULL"; got != want || err != nil {
 			t.Errorf("%s: %q, want %q (%v)", name, got, want, err)
 		}
-		if _, err := readEveryWay(t, "region=eu/name=x/"+name, data, fields...); !errors.Is(err, ErrMismatch) {
+		if _, err := readEveryWay(t, "region=eu/part=x/"+name, data, fields...); !errors.Is(err, ErrMismatch) {
 			t.Errorf("%s with an invalid value: %v", name, err)
+		}
+	}
+}
+
+func TestFileValuesPrecedeDirectories(t *testing.T) {
+	for _, tc := range []struct{ name, data, want string }{
+		{"day=05/a.json", `{"id":1,"day":7}` + "\n" + `{"id":2,"day":null}` + "\n" + `{"id":3}` + "\n" + `{"id":4,"DAY":8}`, "1|7 2|NULL 3|5 4|8"},
+		{"day=null/a.json", `{"id":1,"day":null}`, "1|NULL"},
+		{"day=null/a.csv", "id,Day\n1,7\n2,\n", "1|7 2|NULL"},
+	} {
+		got, err := readEveryWay(t, tc.name, []byte(tc.data), schema.Field{Name: "id", Type: schema.Int32}, schema.Field{Name: "day", Type: schema.Int32})
+		if got != tc.want || err != nil {
+			t.Errorf("%s: %q, want %q (%v)", tc.name, got, tc.want, err)
+		}
+	}
+}
+
+// Only the directory values that a load uses affect the type of a column.
+func TestInferredPartitionTypes(t *testing.T) {
+	parquet := string(buildParquet(1, []thriftValue{groupElement("root", 1), int32Element("day")}, int32Chunk("", "", 1)))
+	for _, tc := range []struct {
+		files map[string]string
+		want  schema.Type
+	}{
+		{map[string]string{"day=x/a.json": `{"day":1} {"day":null}`}, schema.Int64},
+		{map[string]string{"day=x/a.json": `{"day":1} {"id":2}`}, schema.Text},
+		{map[string]string{"day=x/a.csv": "day\n1\n", "day=2/a.csv": "id\n1\n"}, schema.Int64},
+		{map[string]string{"day=1/a.csv": "day\n1\n", "day=x/a.csv": "id\n1\n"}, schema.Text},
+		{map[string]string{"day=x/a.parquet": parquet, "day=2/a.csv": "id\n1\n"}, schema.Int32},
+		{map[string]string{"day=1/a.parquet": parquet, "day=x/a.csv": "id\n1\n"}, schema.Text},
+	} {
+		var roots []string
+		for name, data := range tc.files {
+			roots = append(roots, writeBelow(t, name, []byte(data)))
+		}
+		inputs, err := Find(t.Context(), roots, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		inf, err := Infer(t.Context(), inputs, InferOptions{Table: "t"})
+		if err != nil {
+			t.Errorf("%q: %v", tc.files, err)
+		} else if got := inf.Schema.Fields[inf.Schema.Index("day")].Type; got != tc.want && (tc.want != schema.Text || got.ID != schema.TypeSymbol) {
+			t.Errorf("%q: %v, want %v", tc.files, got, tc.want)
 		}
 	}
 }

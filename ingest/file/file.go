@@ -152,7 +152,7 @@ type Input struct {
 	Version        string
 	ModifiedMicros int64
 	// Partitions are the key=value directories between the path that was searched and the file.
-	// They override the file's columns of the same names.
+	// They supply the columns that the file, or a record of a JSON file, does not have.
 	Partitions []hive.Partition
 }
 

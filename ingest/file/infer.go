@@ -65,8 +65,9 @@ type inferrer struct {
 	opt     InferOptions
 	cols    []*found
 	index   map[string]*found
-	fields  []*found // of the schema's fields
-	rows    int      // of text files
+	fields  []*found  // of the schema's fields
+	rows    int       // of text files
+	keys    keyCounts // of the file being sampled
 	notes   []string
 	leftOut []string
 }
@@ -89,15 +90,17 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 	if opt.All {
 		looked, rows = inputs, math.MaxInt
 	}
+	var sampled []keyCounts
 	for _, in := range looked {
 		if err := f.look(ctx, in, rows); err != nil {
 			return nil, err
 		}
+		sampled = append(sampled, f.keys)
 	}
 	if len(f.cols) == 0 {
 		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: it has no columns to make a table of", ErrMismatch)}
 	}
-	f.lookPartitions(inputs)
+	f.lookPartitions(inputs, sampled)
 	for _, c := range f.cols {
 		if strings.ContainsRune(c.name, 0) {
 			return nil, &Error{Path: inputs[0].Path, Column: c.name, Err: fmt.Errorf("%w: a column name contains a NUL character", ErrMismatch)}
@@ -116,6 +119,7 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 
 // look notes the columns of one file.
 func (f *inferrer) look(ctx context.Context, in Input, rows int) error {
+	f.keys = keyCounts{}
 	switch in.Format {
 	case Parquet:
 		return f.lookParquet(ctx, in)
@@ -158,7 +162,11 @@ func (f *inferrer) lookParquet(ctx context.Context, in Input) error {
 // noteParquet notes the columns of a Parquet file. Each field of a struct is a column.
 func (f *inferrer) noteParquet(root *parquetNode) {
 	seen := map[string]bool{}
+	f.keys.records++
 	root.walk(nil, func(n *parquetNode, path []string) bool {
+		if len(path) == 1 {
+			f.keys.add(path[0])
+		}
 		name := strings.Join(path, ".")
 		switch {
 		case n.unsupported != nil:
@@ -189,7 +197,9 @@ func (f *inferrer) lookAvro(ctx context.Context, in Input) error {
 	if r.root.Kind != decode.AvroRecord {
 		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file holds no records", ErrMismatch)}
 	}
+	f.keys.records++
 	for _, field := range r.root.Fields {
+		f.keys.add(field.Name)
 		f.column(field.Name).guess.declare(avroFieldType(field.Type))
 	}
 	return nil
@@ -208,7 +218,9 @@ func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
 	if len(names) == 1 && strings.ContainsAny(names[0], " ,;:/#$%&*+") {
 		f.note("Only one column was found in %s; if there are more, --csv-delimiter says what is between them.", in.Path)
 	}
+	f.keys.records++
 	for _, name := range names {
+		f.keys.add(name)
 		f.column(name)
 	}
 	for range rows {
@@ -261,6 +273,7 @@ func (f *inferrer) members(b []byte) error {
 	if _, err := d.Token(); err != nil {
 		return err
 	}
+	f.keys.records++
 	for d.More() {
 		key, err := d.Token()
 		if err != nil {
@@ -271,6 +284,7 @@ func (f *inferrer) members(b []byte) error {
 			return err
 		}
 		name, _ := key.(string)
+		f.keys.add(name)
 		c := f.column(name)
 		c.guess.value(v)
 		if v != nil {

@@ -20,7 +20,8 @@ import (
 type jsonReader struct {
 	*stream
 	path    string
-	refill  func() error // sets todo to the next records, or returns io.EOF
+	info    *ingest.FileInfo // of the objects that findObjects finds
+	refill  func() error     // sets todo to the next records, or returns io.EOF
 	decoder ingest.Decoder
 	records []ingest.Record
 	todo    []ingest.Record // those of them that are not decoded yet
@@ -41,7 +42,7 @@ func openJSON(ctx context.Context, in Input, s *schema.Schema, opt Options) (*js
 		return nil, err
 	}
 	r.skipMark()
-	r.refill = r.findObjects
+	r.refill, r.info = r.findObjects, &ingest.FileInfo{Partitions: in.Partitions}
 	return r, nil
 }
 
@@ -120,7 +121,7 @@ func (r *jsonReader) findObjects() error {
 		if err != nil {
 			return err
 		}
-		r.records = append(r.records, ingest.Record{Value: b})
+		r.records = append(r.records, ingest.Record{Value: b, File: r.info})
 	}
 	if r.todo = r.records; len(r.todo) == 0 {
 		return io.EOF

@@ -16,8 +16,6 @@ func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 		r, err = openRecords(ctx, in, s, opt)
 	case format == Parquet:
 		r, err = openParquetRows(ctx, in, s, opt)
-	case len(in.Partitions) > 0 && format != Pinot:
-		r, err = openPartitioned(ctx, in, s, opt)
 	case format == CSV:
 		r, err = openCSV(ctx, in, s, opt)
 	case format == JSON:
@@ -27,6 +25,7 @@ func open(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader,
 			r, err = openRecords(ctx, in, s, opt)
 		}
 	case format == Pinot:
+		in.Partitions = nil // Directories do not apply to segments.
 		r, err = openPinot(ctx, in, s, opt)
 	default:
 		err = &Error{Path: in.Path, Err: fmt.Errorf("%w: format %q", ErrUnsupported, in.Format)}

@@ -45,7 +45,7 @@ type parquetColumn struct {
 }
 
 // OpenParquet opens a Parquet file for reading as columns of s. A field that
-// the file lacks is NULL in all rows.
+// the file lacks has the value of its partition directory in all rows, or else NULL.
 func OpenParquet(ctx context.Context, in Input, s *schema.Schema, opt Options) (*ParquetFile, error) {
 	b, err := openBlob(ctx, in, opt)
 	if err != nil {
@@ -118,29 +118,26 @@ func (p *ParquetFile) resolve() error {
 		f.noteParquet(p.root)
 		p.opt.tellUnused(p.schema, f.cols)
 	}
-	var nodes []*parquetNode
-	var names []string
-	p.root.walk(nil, func(n *parquetNode, path []string) bool {
-		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
-		return true
-	})
-	columns, found := newColumnIndex(names, p.schema), false
+	columns, nodes := p.indexColumns(p.schema)
+	found := false
 	for i := range p.schema.Fields {
 		f := &p.schema.Fields[i]
 		c := locate(f, columns, nodes)
 		found = found || c.node != nil
-		partition, err := p.in.partitionValue(f, p.opt.Decode)
+		var partition *column.Vector
+		var err error
+		if c.node == nil && p.rows > 0 {
+			if partition, err = p.in.partitionValue(f, p.opt.Decode); err != nil {
+				return err
+			}
+		}
 		switch {
-		case err != nil:
-			return err
 		case partition == nil:
 			if c.standIn, err = defaultOf(f, p.opt.Decode); err == nil {
 				err = c.check(f)
 			}
-		case partition.IsNull(0):
-			c = parquetColumn{}
-		default:
-			c = parquetColumn{standIn: partition}
+		case !partition.IsNull(0):
+			c.standIn = partition
 		}
 		if err == nil && c.node == nil && c.standIn == nil && p.rows > 0 && p.required(i) {
 			err = fmt.Errorf("%w: the file has no such column, and the field must have a value", ErrMismatch)
@@ -154,6 +151,34 @@ func (p *ParquetFile) resolve() error {
 		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column has the name of a field", ErrMismatch)}
 	}
 	return nil
+}
+
+// indexColumns returns the nodes of the file and an index of their dotted names.
+func (p *ParquetFile) indexColumns(s *schema.Schema) (*columnIndex, []*parquetNode) {
+	var nodes []*parquetNode
+	var names []string
+	p.root.walk(nil, func(n *parquetNode, path []string) bool {
+		nodes, names = append(nodes, n), append(names, strings.Join(path, "."))
+		return true
+	})
+	return newColumnIndex(names, s), nodes
+}
+
+// HasColumns reports for each field of s whether the file has the column that the field reads.
+func (p *ParquetFile) HasColumns(s *schema.Schema) []bool {
+	columns, nodes := p.indexColumns(s)
+	has := make([]bool, len(s.Fields))
+	for i, f := range s.Fields {
+		keys, err := decode.OuterKeys(&f)
+		if err != nil {
+			continue
+		}
+		if f.Path != "" {
+			f.Path, _ = keyPath(keys) // The keys come from a path.
+		}
+		has[i] = len(keys) == 0 || locate(&f, columns, nodes).node != nil
+	}
+	return has
 }
 
 // locate finds the node that a field's path leads to, or the map that it leads into.

@@ -1,9 +1,7 @@
 package file
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
@@ -13,7 +11,7 @@ import (
 )
 
 // partitionValue returns, as a vector of one row, the value that the directories of the input
-// assign to a field. It returns nil if they assign none.
+// supply for a field that the file lacks. It returns nil if they supply none.
 func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vector, error) {
 	keys, err := decode.PathKeys(f)
 	if err != nil || len(keys) != 1 {
@@ -33,70 +31,71 @@ func (in Input) partitionValue(f *schema.Field, opt decode.Options) (*column.Vec
 	return fill.Finish(), nil
 }
 
-// partitionedReader replaces the columns of a reader that the file's directories assign.
-type partitionedReader struct {
-	Reader
-	values []*column.Vector // one row for each partition field, nil for the other fields
-	batch  column.Batch
+// keyCounts counts the top-level names in the sample of one file.
+type keyCounts struct {
+	records int            // the sampled JSON objects, or 1 for a schema or header
+	byName  map[string]int // in lower case
 }
 
-// openPartitioned opens an input that lies in partition directories.
-func openPartitioned(ctx context.Context, in Input, s *schema.Schema, opt Options) (Reader, error) {
-	r, inner := &partitionedReader{values: make([]*column.Vector, len(s.Fields))}, *s
-	inner.Fields = slices.Clone(s.Fields)
-	var err error
-	for i := range s.Fields {
-		f := &s.Fields[i]
-		if r.values[i], err = in.partitionValue(f, opt.Decode); err != nil {
-			return nil, err
-		} else if r.values[i] == nil {
+func (k *keyCounts) add(name string) {
+	if k.byName == nil {
+		k.byName = map[string]int{}
+	}
+	k.byName[strings.ToLower(name)]++
+}
+
+// lacks reports whether some sampled row of the file does not have a name.
+func (k *keyCounts) lacks(name string) bool { return k.byName[strings.ToLower(name)] < k.records }
+
+// lookPartitions notes the directory values that a load would use, and adds a column for each key
+// that no file has. sampled describes the first inputs.
+func (f *inferrer) lookPartitions(inputs []Input, sampled []keyCounts) {
+	inFiles, lacking := map[string]bool{}, map[string]bool{}
+	for _, keys := range sampled {
+		for name := range keys.byName {
+			inFiles[name] = true
+		}
+	}
+	fileColumns := map[string][]*found{}
+	for _, c := range f.cols {
+		name := strings.ToLower(c.name)
+		inFiles[name], fileColumns[name] = true, append(fileColumns[name], c)
+	}
+	for i, in := range inputs {
+		if in.Format == Pinot {
 			continue
 		}
-		// The file may have the column too. Its values are discarded, so they must not reject a row.
-		inner.Fields[i] = schema.Field{Name: f.Name, Path: f.Path, Type: schema.JSON}
-		if opt.Decode.TimeColumn == f.Name {
-			opt.Decode.TimeColumn = ""
-		}
-	}
-	in.Partitions = nil
-	if r.Reader, err = open(ctx, in, &inner, opt); err != nil {
-		return nil, err
-	}
-	return r, nil
-}
-
-// Next implements Reader.
-func (r *partitionedReader) Next(ctx context.Context) (*column.Batch, error) {
-	b, err := r.Reader.Next(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r.batch = column.Batch{N: b.N, Cols: append(r.batch.Cols[:0], b.Cols...)}
-	for i, v := range r.values {
-		if v != nil {
-			r.batch.Cols[i] = column.New(v.Type, b.N)
-			for range b.N {
-				r.batch.Cols[i].AppendFrom(v, 0)
-			}
-		}
-	}
-	return &r.batch, nil
-}
-
-// lookPartitions adds the partition keys of the inputs to the columns that the files have.
-func (f *inferrer) lookPartitions(inputs []Input) {
-	inFiles := map[string]bool{}
-	for _, c := range f.cols {
-		inFiles[strings.ToLower(c.name)] = true
-	}
-	for _, in := range inputs {
 		for _, p := range in.Partitions {
-			if inFiles[strings.ToLower(p.Key)] || in.Format == Pinot {
+			name := strings.ToLower(p.Key)
+			if !inFiles[name] {
+				f.column(p.Key).guess.partition(p.Value)
 				continue
 			}
-			if c := f.column(p.Key); p.Value != nil {
-				c.guess.cell(p.Value)
+			// A file outside the sample is assumed to lack the column if a sampled one does.
+			if i < len(sampled) && !sampled[i].lacks(name) || i >= len(sampled) && !lacking[name] {
+				continue
 			}
+			lacking[name] = true
+			for _, c := range fileColumns[name] {
+				if c.name == p.Key || c.name == name {
+					c.guess.partition(p.Value)
+				}
+			}
+		}
+	}
+}
+
+// partition notes the value of a partition directory, which is nil for NULL. A type that files
+// declare is kept if it accepts the value.
+func (g *guess) partition(value []byte) {
+	switch {
+	case value == nil:
+	case g.declared.ID == schema.TypeInvalid || g.mixed:
+		g.cell(value)
+	default:
+		fill, err := decode.NewFiller(&schema.Field{Type: g.declared}, decode.Options{})
+		if err != nil || fill.Partition(value) != "" {
+			g.declare(schema.Text)
 		}
 	}
 }

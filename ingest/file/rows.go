@@ -17,6 +17,7 @@ const batchRows = 8192
 type rowFiller struct {
 	in      Input
 	schema  *schema.Schema
+	opt     decode.Options
 	fillers []*decode.Filler
 	found   []bool // fields that the file has
 	batch   column.Batch
@@ -27,7 +28,7 @@ type rowFiller struct {
 }
 
 func newRowFiller(in Input, s *schema.Schema, opt Options) (*rowFiller, error) {
-	r := &rowFiller{in: in, schema: s, found: make([]bool, len(s.Fields)), rejected: opt.Rejected}
+	r := &rowFiller{in: in, schema: s, opt: opt.Decode, found: make([]bool, len(s.Fields)), rejected: opt.Rejected}
 	for i := range s.Fields {
 		f, err := decode.NewFiller(&s.Fields[i], opt.Decode)
 		if err != nil {
@@ -47,17 +48,33 @@ func (r *rowFiller) begin() {
 	}
 }
 
-// finish gives the fields that the file lacks NULL and returns the batch.
+// finish fills the fields that the file lacks and returns the batch.
 func (r *rowFiller) finish() (*column.Batch, error) {
 	for i, f := range r.fillers {
-		for !r.found[i] && f.Len() < r.batch.N {
-			if reason := f.Null(); reason != "" {
-				return nil, r.misfit(i, "the file has no such column: "+reason)
+		if !r.found[i] && r.batch.N > 0 {
+			if err := r.fillAbsent(i); err != nil {
+				return nil, err
 			}
 		}
 		r.batch.Cols[i] = f.Finish()
 	}
 	return &r.batch, nil
+}
+
+// fillAbsent gives a field that the file lacks the value of its partition directory, or else NULL.
+func (r *rowFiller) fillAbsent(field int) error {
+	partition, err := r.in.partitionValue(&r.schema.Fields[field], r.opt)
+	if err != nil {
+		return err
+	}
+	for f := r.fillers[field]; f.Len() < r.batch.N; {
+		if partition != nil {
+			f.Copy(partition, 0)
+		} else if reason := f.Null(); reason != "" {
+			return r.misfit(field, "the file has no such column: "+reason)
+		}
+	}
+	return nil
 }
 
 // refuse leaves the row at hand out for the value of a field, or fails for it.

@@ -13,7 +13,9 @@ import (
 // nullValue stands for NULL and for the empty string in a directory name.
 const nullValue = "__HIVE_DEFAULT_PARTITION__"
 
-// Partition is the value that a directory assigns to a column for all files below it.
+// Partition is the value that a directory supplies for a column that a file below it does not have.
+// A value in the file, even NULL, takes precedence, because writers encode directory names in
+// different and lossy ways.
 type Partition struct {
 	Key   string
 	Value []byte // nil for NULL

@@ -99,18 +99,34 @@ func prefixOf(path string) string {
 	return path + "/"
 }
 
-// Parquet implements session.Files.
-func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (session.FileRows, error) {
-	in := file.Input{
+// parquetInput describes an object to the file reader.
+func parquetInput(store objstore.Store, object objstore.Info) (file.Input, file.Options) {
+	bucket, _ := store.(copyBucket)
+	return file.Input{
 		Path: strings.TrimPrefix(store.URI(object.Key), "file://"), Format: file.Parquet, Bytes: object.Bytes,
 		Version: object.Version, ModifiedMicros: object.Modified.UnixMicro(),
-	}
-	bucket, _ := store.(copyBucket)
-	r, err := file.Open(ctx, in, s, file.Options{S3: bucket.opt})
+	}, file.Options{S3: bucket.opt}
+}
+
+// Parquet implements session.Files.
+func (c copyFiles) Parquet(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) (session.FileRows, error) {
+	in, opt := parquetInput(store, object)
+	r, err := file.Open(ctx, in, s, opt)
 	if err != nil {
 		return nil, copyError(err)
 	}
 	return copyRows{r}, nil
+}
+
+// ParquetColumns implements session.Files.
+func (c copyFiles) ParquetColumns(ctx context.Context, store objstore.Store, object objstore.Info, s *schema.Schema) ([]bool, error) {
+	in, opt := parquetInput(store, object)
+	p, err := file.OpenParquet(ctx, in, nil, opt)
+	if err != nil {
+		return nil, copyError(err)
+	}
+	defer p.Close()
+	return p.HasColumns(s), nil
 }
 
 // copyRows gives the errors of a file reader a SQLSTATE.

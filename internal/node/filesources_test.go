@@ -26,8 +26,13 @@ func ordersParquet(t *testing.T) string {
 		{Name: "items", Type: arrow.ListOf(arrow.StructOf(arrow.Field{Name: "sku", Type: text}))},
 		{Name: "half", Type: arrow.FixedWidthTypes.Float16},
 	}, nil)
-	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(
-		`[{"id":1,"ts":1700000000123,"attrs":[{"key":"color","value":"red"}],"items":[{"sku":"a"},{"sku":"b"}],"half":1}]`))
+	return parquetFromJSON(t, s,
+		`[{"id":1,"ts":1700000000123,"attrs":[{"key":"color","value":"red"}],"items":[{"sku":"a"},{"sku":"b"}],"half":1}]`)
+}
+
+func parquetFromJSON(t *testing.T, s *arrow.Schema, rows string) string {
+	t.Helper()
+	rec, _, err := array.RecordFromJSON(memory.DefaultAllocator, s, strings.NewReader(rows))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,6 +76,57 @@ func TestFileSourcesAgree(t *testing.T) {
 					FROM (SELECT concat_ws('|', id, ts, coalesce(region, '-'), paid::text, x) AS r FROM `+table+") AS q")
 				return got == tc.want, got
 			})
+		}
+	}
+
+	// A directory supplies only a column that the file lacks. The value of id= is never used.
+	cities := arrow.NewSchema([]arrow.Field{
+		{Name: "id", Type: arrow.PrimitiveTypes.Int32}, {Name: "city", Type: arrow.BinaryTypes.String, Nullable: true},
+	}, nil)
+	for format, files := range map[string][3]string{
+		"parquet": {
+			parquetFromJSON(t, cities, `[{"id":1,"city":"New York"}]`), parquetFromJSON(t, cities, `[{"id":2,"city":null}]`),
+			parquetFromJSON(t, arrow.NewSchema(cities.Fields()[:1], nil), `[{"id":3}]`),
+		},
+		"csv":  {"id,city\n1,New York\n", "id,city\n2,\n", "id\n3\n"},
+		"json": {`{"id":1,"city":"New York"}`, `{"id":2,"city":null}`, `{"id":3}`},
+	} {
+		for i, city := range []string{"New+York", "null", "Oslo"} {
+			c.s3.Put("in", fmt.Sprintf("%s/id=x/city=%s/day=05/a.%s", format, city, format), files[i])
+		}
+		dir, tables := "s3://in/"+format+"/", []string{"loaded_" + format, "streamed_" + format}
+		const columns = " (id int, city text, day int)"
+		c.exec("CREATE TABLE " + tables[0] + columns)
+		c.post("/ingestFromURI?"+url.Values{
+			"tableNameWithType": {tables[0] + "_OFFLINE"}, "sourceURIStr": {dir}, "batchConfigMapStr": {`{"inputFormat":"` + format + `"}`},
+		}.Encode(), "")
+		c.exec("CREATE TABLE " + tables[1] + columns + " WITH (stream = s3, stream.path = '" + dir + "')")
+		if options := map[string]string{"parquet": "FORMAT parquet", "csv": "FORMAT csv, HEADER MATCH"}[format]; options != "" {
+			tables = append(tables, "copied_"+format)
+			c.exec("CREATE TABLE " + tables[2] + columns)
+			c.exec(fmt.Sprintf("COPY %s FROM '%s' (%s)", tables[2], dir, options))
+		}
+		for _, table := range tables {
+			c.until("the rows of "+table, func() (bool, any) {
+				got := answer(c.conn, "SELECT string_agg(concat_ws('|', id, coalesce(city, '-'), day), ' ' ORDER BY id) FROM "+table)
+				return got == "1|New York|5 2|-|5 3|Oslo|5", got
+			})
+		}
+	}
+
+	// Without a header, the number of fields shows whether the file has the column.
+	c.s3.Put("in", "bare/day=x/a.csv", "1,7\n")
+	c.s3.Put("in", "bare/day=05/a.csv", "2\n")
+	c.exec("CREATE TABLE bare (id int, day int)")
+	c.exec("COPY bare FROM 's3://in/bare/' (FORMAT csv)")
+	if got := answer(c.conn, "SELECT string_agg(concat_ws('|', id, day), ' ' ORDER BY id) FROM bare"); got != "1|7 2|5" {
+		t.Errorf("COPY without a header: %s", got)
+	}
+	c.s3.Put("in", "bare/day=y/a.csv", "3\n")
+	c.s3.Put("in", "invalid/day=y/a.parquet", ordersParquet(t))
+	for _, from := range []string{"bare FROM 's3://in/bare/' (FORMAT csv)", "copied_csv FROM 's3://in/invalid/' (FORMAT parquet)"} {
+		if _, err := c.conn.Exec(t.Context(), "COPY "+from); err == nil || !strings.Contains(err.Error(), "22P02") {
+			t.Errorf("COPY %s with an invalid directory value: %v", from, err)
 		}
 	}
 

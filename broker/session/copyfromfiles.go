@@ -190,6 +190,12 @@ func (c *CopyIn) loadParquet(files Files, store objstore.Store, object objstore.
 		if c.partitionErr != nil {
 			return c.partitionErr
 		}
+		if b, err = c.chosen(b); err != nil {
+			return err
+		}
+		if b.N == 0 {
+			continue
+		}
 		out, err := c.ins.columns(c.r.fnCtx, b)
 		if err != nil {
 			return err

@@ -40,7 +40,12 @@ func (c *CopyIn) chosen(src *column.Batch) (*column.Batch, error) {
 	}
 	in := &column.Batch{N: src.N}
 	for _, f := range c.where.fields {
-		v := *src.Cols[slices.Index(c.cols, f)]
+		var v column.Vector
+		if i := slices.Index(c.cols, f); i >= 0 {
+			v = *src.Cols[i]
+		} else { // A partition directory supplies the column.
+			v = *column.NewConst(c.ins.fixed[f], src.N)
+		}
 		v.Type = c.ins.table.Schema.Fields[f].Type
 		in.Cols = append(in.Cols, &v)
 	}

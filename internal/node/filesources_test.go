@@ -105,6 +105,8 @@ func TestFileSourcesAgree(t *testing.T) {
 			tables = append(tables, "copied_"+format)
 			c.exec("CREATE TABLE " + tables[2] + columns)
 			c.exec(fmt.Sprintf("COPY %s FROM '%s' (%s)", tables[2], dir, options))
+			// WHERE sees the values of both the files and the directories, and no row satisfies it.
+			c.exec(fmt.Sprintf("COPY %s FROM '%s' (%s) WHERE city = 'New+York' OR day <> 5", tables[2], dir, options))
 		}
 		for _, table := range tables {
 			c.until("the rows of "+table, func() (bool, any) {
@@ -112,6 +114,12 @@ func TestFileSourcesAgree(t *testing.T) {
 				return got == "1|New York|5 2|-|5 3|Oslo|5", got
 			})
 		}
+	}
+
+	c.exec("CREATE TABLE filtered (id int, city text, day int)")
+	c.exec("COPY filtered FROM 's3://in/parquet/' (FORMAT parquet) WHERE city IS NOT NULL AND day = 5")
+	if got := answer(c.conn, "SELECT string_agg(city, '|' ORDER BY id) FROM filtered"); got != "New York|Oslo" {
+		t.Errorf("COPY with WHERE: %s", got)
 	}
 
 	// Without a header, the number of fields shows whether the file has the column.

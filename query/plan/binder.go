@@ -284,7 +284,10 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 		if err != nil {
 			return nil, err
 		}
-		if a.Type().ID == schema.TypeUnknown && x.Type().More != castTo[i].More {
+		if x.Type().More != castTo[i].More && !slices.Contains(anyDimensionOperators, name) {
+			if a.Type().ID != schema.TypeUnknown {
+				return nil, sqlerr.Unsupported("a multidimensional array as an argument of " + name).At(loc)
+			}
 			// The literal has more dimensions than the overload was chosen for.
 			if len(args) > 1 && i < len(f.Args) && f.Args[i] == castTo[i] {
 				return nil, sqlerr.New(codeArraySubscript, "wrong number of array subscripts").At(loc)
@@ -292,9 +295,6 @@ func (b *binder) call(name string, args []Expr, loc int) (Expr, error) {
 			typed := slices.Clone(args)
 			typed[i] = x
 			return b.call(name, typed, loc)
-		}
-		if x.Type().More != castTo[i].More && !slices.Contains(anyDimensionOperators, name) {
-			return nil, sqlerr.Unsupported("a multidimensional array as an argument of " + name).At(loc)
 		}
 		out[i], types[i] = x, x.Type()
 	}

@@ -137,7 +137,7 @@ func TestKeyChangeAcrossSegments(t *testing.T) {
 	l := newChangeLog(t, 0)
 	l.add(true, "c 1 1 a 0", "u 1 2 b 0", "d 1 ? - 1")
 	rule := *RuleOf(l.def)
-	if dropped, err := Replaced(rule, []segment.Segment{l.live.Snapshot()}); err != nil || fmt.Sprint(dropped[0]) != "{0}" {
+	if dropped, err := Replaced(rule, []segment.Segment{l.live.Snapshot()}, nil); err != nil || fmt.Sprint(dropped[0]) != "{0}" {
 		t.Errorf("compaction drops %v (error %v), want it to keep the deleted row", dropped, err)
 	}
 	var saved bytes.Buffer
@@ -184,11 +184,11 @@ func TestTruncateMarker(t *testing.T) {
 		t.Errorf("the restored index shows %q", got)
 	}
 	segs := []segment.Segment{l.live.Snapshot()}
-	if dropped, err := Replaced(rule, segs); err != nil || fmt.Sprint(dropped[0]) != "{0,1}" {
+	if dropped, err := Replaced(rule, segs, nil); err != nil || fmt.Sprint(dropped[0]) != "{0,1}" {
 		t.Errorf("compaction drops %v (error %v), want the rows before the marker", dropped, err)
 	}
 	gone := []*roaring.Bitmap{roaring.BitmapOf(2)}
-	if err := Purged(rule, segs, gone); err != nil || fmt.Sprint(gone[0]) != "{0,1,2}" {
+	if err := Purged(rule, segs, nil, gone); err != nil || fmt.Sprint(gone[0]) != "{0,1,2}" {
 		t.Errorf("a purge of the marker removes %v (error %v)", gone, err)
 	}
 }

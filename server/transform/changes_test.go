@@ -12,6 +12,7 @@ import (
 func changeTable(t *testing.T, columns, ingestion string, upsert *schema.UpsertConfig) *schema.Table {
 	tab := table(t, columns, ingestion)
 	tab.Config.Stream.Decoder, tab.Config.Upsert, tab.Schema.PrimaryKey = "debezium", upsert, []string{"id"}
+	tab.Schema.ColumnNulls = true // as in SQL, so that NOT NULL columns get no default
 	return tab
 }
 

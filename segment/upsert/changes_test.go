@@ -105,6 +105,9 @@ func TestMergeChanges(t *testing.T) {
 	f := func(sole bool, want string, rejected int, events ...string) {
 		t.Helper()
 		for size := 1; size <= len(events); size++ {
+			if size > 8 && size < len(events)-8 {
+				continue
+			}
 			l := newChangeLog(t, ttl)
 			for batch := range slices.Chunk(events, size) {
 				l.add(sole, batch...)
@@ -128,8 +131,11 @@ func TestMergeChanges(t *testing.T) {
 	f(false, "1a", 1, "c 1 9 a 0", "t - - - 1")
 	// Keys expire by the values of the rows that are stored, and by no others.
 	ttl = 10
-	f(true, "1a", 1, "c 1 1 a 0", "u 2 99 ? 0", "u 1 2 ? 0")
-	f(true, "1a", 1, "t - 99 - 1", "c 1 1 a 0", "u 1 2 ? 0")
+	repeat := func(n int, event string) []string { return slices.Repeat([]string{event}, n) }
+	insert, rejected, update := repeat(1, "c 1 1 a 0"), repeat(3, "u 3 99 ? 0"), repeat(1, "u 1 2 ? 0")
+	f(true, "2b 1a", 3, slices.Concat(insert, rejected, repeat(watermarkRows-2, "c 2 99 b 0"), update)...)
+	f(true, "1a 2b", 4, slices.Concat(insert, rejected, repeat(watermarkRows-1, "c 2 99 b 0"), update)...)
+	f(true, "1a", 1, slices.Concat(repeat(watermarkRows-1, "t - 99 - 1"), insert, update)...)
 }
 
 // A segment can end between the delete and the insert of a primary key change.

@@ -38,3 +38,36 @@ func (b *binder) size(e Expr) int {
 	}
 	return n
 }
+
+// maxCopiedNodes bounds the nodes that a rule may add to a query by replacing column references
+// with the expression that computes the column. Without a bound, n nested subqueries that each
+// compute x + x would yield 2^n nodes.
+const maxCopiedNodes = 4096
+
+// substitutedSize returns the number of nodes that e has once each column reference is replaced
+// with an expression of columnSize nodes.
+func substitutedSize(e Expr, columnSize func(*colVar) int) int {
+	n := 0
+	walk(e, func(x Expr) bool {
+		if v, ok := x.(*colVar); ok {
+			n += columnSize(v)
+		} else {
+			n++
+		}
+		return true
+	})
+	return n
+}
+
+func nodeCount(e Expr) int { return substitutedSize(e, func(*colVar) int { return 1 }) }
+
+// fitsOverLeaf reports whether overLeaf would add at most maxCopiedNodes to e.
+func fitsOverLeaf(leaf *Leaf, e Expr) bool {
+	added := 0
+	return !contains(e, func(x Expr) bool {
+		if c, ok := x.(*ColRef); ok && x != e { // a bare reference only moves the expression
+			added += nodeCount(leaf.Output[c.Index]) - 1
+		}
+		return added > maxCopiedNodes
+	})
+}

@@ -486,6 +486,9 @@ func (p *planner) leafProject(leaf *Leaf, exprs []Expr, out []OutCol) *Leaf {
 	l := *leaf
 	l.Output, l.Out, l.OutNames = make([]Expr, len(exprs)), out, nil
 	for i, e := range exprs {
+		if !fitsOverLeaf(leaf, e) {
+			return nil
+		}
 		if l.Output[i] = overLeaf(leaf, e); !leafSafe(l.Output[i], p.dialect) {
 			return nil
 		}

@@ -57,7 +57,7 @@ func emptyQuery() *query { return &query{body: &valuesBody{}} }
 
 // pullUp merges one level of the subqueries in FROM into the query, and reports whether it merged any.
 func pullUp(q *query, b *selectBody) bool {
-	p := puller{parent: q, body: b, subst: map[*relation]*selectBody{}}
+	p := puller{parent: q, body: b, subst: map[*relation]*selectBody{}, sizes: map[*relation][]int{}}
 	p.item(b.from, false)
 	if len(p.subst) == 0 {
 		return false
@@ -72,6 +72,8 @@ type puller struct {
 	parent *query
 	body   *selectBody // of parent
 	subst  map[*relation]*selectBody
+	sizes  map[*relation][]int // nodes of each output of a relation in subst, after substitution
+	uses   useCounts           // of parent; nil until needed
 	ctes   []*cteDef
 	// full is true once an output with a subquery is in subst, which ends the pass.
 	full bool
@@ -142,10 +144,35 @@ func (p *puller) mergeable(rel *relation, nullable bool) *selectBody {
 			return nil
 		}
 	}
-	if p.feedsVolatileKey(rel) {
+	if p.feedsVolatileKey(rel) || !p.fitsWhenCopied(rel, b) {
 		return nil
 	}
 	return b
+}
+
+// fitsWhenCopied reports whether the outputs of rel are small enough to be copied to each of their
+// uses. If so, it records their sizes, because a LATERAL subquery may copy them again.
+func (p *puller) fitsWhenCopied(rel *relation, b *selectBody) bool {
+	sizes := make([]int, len(b.targets))
+	for i, t := range b.targets {
+		sizes[i] = substitutedSize(t.expr, func(v *colVar) int {
+			if known := p.sizes[v.rel]; v.col < len(known) {
+				return known[v.col]
+			}
+			return 1
+		})
+		if sizes[i] == 1 {
+			continue
+		}
+		if p.uses == nil {
+			p.uses = countUses(p.parent)
+		}
+		if (p.uses.count(rel, i)-1)*sizes[i] > maxCopiedNodes {
+			return false
+		}
+	}
+	p.sizes[rel] = sizes
+	return true
 }
 
 // pinnedColumns returns the columns of rel that subqueries read after the parent has aggregated. They
@@ -247,10 +274,12 @@ func canPush(q *query, rel *relation, cond Expr) bool {
 	case *setBody:
 		return canPush(b.left, rel, cond) && canPush(b.right, rel, cond)
 	case *selectBody:
-		return !contains(cond, func(e Expr) bool {
+		pushable := !contains(cond, func(e Expr) bool {
 			v, ok := e.(*colVar)
 			return ok && !(pushableTarget(b, v.col) && b.keepsPartitions(b.targets[v.col].expr))
 		})
+		outputSize := func(v *colVar) int { return nodeCount(b.targets[v.col].expr) }
+		return pushable && substitutedSize(cond, outputSize)-nodeCount(cond) <= maxCopiedNodes
 	}
 	return false
 }

@@ -185,8 +185,10 @@ func (x *exprBinder) inline(list []*Function, call *pg.FuncCall) (Expr, error) {
 			}
 			out = &subExpr{kind: SubqueryScalar, query: q, typ: q.visibleCols()[0].typ}
 		}
-		out, err = x.coerce(out, f.Returns, true, -1)
-		return err
+		if out, err = x.coerce(out, f.Returns, true, -1); err != nil {
+			return err
+		}
+		return x.repeat(out, 1, -1) // the body may use an argument many times
 	})
 	return out, err
 }

@@ -164,3 +164,29 @@ func TestDisabledPlannerRules(t *testing.T) {
 		t.Errorf("an unknown rule: got %q", got)
 	}
 }
+
+// Each level doubles the uses of a column, so substituting all levels would never finish.
+func TestRewritesDoNotGrowExponentially(t *testing.T) {
+	s := openShop(t)
+	const levels = 50
+	nested := func(level string) string {
+		from := "(SELECT id - id AS x FROM sales) t"
+		for range levels {
+			from = "(" + level + " FROM " + from + ") t"
+		}
+		return from
+	}
+	lateral := "sales, LATERAL (SELECT id - id AS x) t0"
+	for i := range levels {
+		lateral += fmt.Sprintf(", LATERAL (SELECT t%d.x + t%[1]d.x AS x) t%d", i, i+1)
+	}
+	for _, sql := range []string{
+		"SELECT max(x) FROM " + nested("SELECT x + x AS x") + " WHERE x >= 0",
+		"SELECT max(x) FROM " + nested("SELECT DISTINCT x + x AS x") + " WHERE x >= 0",
+		fmt.Sprintf("SELECT max(t%d.x) FROM %s", levels, lateral),
+	} {
+		if rows, err := run(s, sql); err != nil || !slices.Equal(rows, []string{"0"}) {
+			t.Errorf("%.80s: got %v, %v; want 0", sql, rows, err)
+		}
+	}
+}

@@ -28,3 +28,9 @@ DROP FUNCTION scaled(int, int, int);
 > DROP FUNCTION
 DROP FUNCTION upto;
 > DROP FUNCTION
+CREATE FUNCTION doubled(a int) RETURNS int LANGUAGE sql IMMUTABLE AS 'SELECT a + a';
+> CREATE FUNCTION
+SELECT doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(doubled(x)))))))))))))))))))) FROM generate_series(0, 0) x;
+> ERROR 54001
+DROP FUNCTION doubled;
+> DROP FUNCTION

@@ -54,6 +54,10 @@ func parseTimeTZ(ctx *Context, s string) ([]byte, error) {
 			}
 		}
 		east = zoneNow(ctx, zone)
+		if p.have&haveDate == haveDate { // the date decides whether daylight saving time applies
+			wall := dayNumber(p.year, p.month, p.day)*usDay + local
+			east = (wall - fromLocal(zone, wall)) / usSecond
+		}
 	}
 	return appendTimeTZ(nil, local, east), nil
 }

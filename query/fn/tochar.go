@@ -56,8 +56,8 @@ type timeParts struct {
 }
 
 func (c *call) charOf(ts int64, template string, loc *time.Location, zoned bool) error {
-	if !finite(ts) {
-		return c.putStr("")
+	if !finite(ts) || template == "" {
+		return c.null()
 	}
 	p := timeParts{}
 	if zoned {
@@ -228,7 +228,9 @@ func (p *timeParts) dateField(t tplToken) string {
 	y := p.shownYear()
 	isoYear, week := int64(0), 0
 	if !p.interval {
-		isoYear, week = isoWeek(p.day)
+		if isoYear, week = isoWeek(p.day); isoYear <= 0 {
+			isoYear = 1 - isoYear // BC
+		}
 	}
 	switch t.field {
 	case "YYYY":
@@ -250,6 +252,9 @@ func (p *timeParts) dateField(t tplToken) string {
 	case "I":
 		return padNumber(isoYear%10, 1, t)
 	case "CC":
+		if y != p.y { // BC
+			return padNumber(-(y+99)/100, 2, t)
+		}
 		return padNumber((y+99)/100, 2, t)
 	case "MM":
 		return padNumber(int64(p.m), 2, t)

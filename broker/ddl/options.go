@@ -98,6 +98,7 @@ var streamOptions = map[string]string{
 	"flush_time": "realtime.segment.flush.threshold.time", "on_gap": "alluvium.on.gap",
 	"commit_rows": "alluvium.commit.rows", "commit_time": "alluvium.commit.time", "commit_marker": "alluvium.commit.marker", "op": "alluvium.op",
 	"writable": "alluvium.writable", "path": "stream.KIND.topic.name",
+	"topic.consumption.rate.limit": "topic.consumption.rate.limit",
 }
 
 func badOption(name, value, want string) error {

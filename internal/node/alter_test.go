@@ -62,4 +62,9 @@ func TestUnknownStreamOptions(t *testing.T) {
 			t.Errorf("%s: got %v, want an unrecognized parameter", options, err)
 		}
 	}
+	// The config parser sees the rate limit, although Pinot's key for it has no "stream." prefix.
+	_, err := conn.Exec(t.Context(), "CREATE TABLE limited (a int) WITH ("+kafka+`"stream.topic.consumption.rate.limit" = 'fast')`)
+	if err == nil || !strings.Contains(err.Error(), "records a second") {
+		t.Errorf("got %v, want an invalid rate", err)
+	}
 }

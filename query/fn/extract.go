@@ -264,7 +264,10 @@ func timestampField(f timeField, ts, offset int64) (int64, uint8) {
 		y, _ := isoWeek(day)
 		return displayYear(y), 0
 	case fieldJulian:
-		return day + 2440588, 0
+		if us == 0 {
+			return day + 2440588, 0
+		}
+		return (day+2440588)*1e10 + (us*100+432)/864, 10 // 10^10 units per day of 864 × 10^8 µs
 	case fieldZone:
 		return offset, 0
 	case fieldZoneHour:

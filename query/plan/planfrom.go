@@ -369,16 +369,20 @@ func (p *planner) pushesPastJoin(c Expr) bool {
 }
 
 // outerJoin plans LEFT, RIGHT and FULL JOIN, and an inner join that was not flattened. Conditions of
-// WHERE move to the side whose rows are kept, those of ON to the side whose rows are not.
+// WHERE move to the side whose rows are kept, those of ON to the side whose rows are not. In an
+// inner join, both kinds can become join keys or move to either side.
 func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, *layout, error) {
 	lrels, rrels := relsOf(j.left), relsOf(j.right)
 	all := lrels.union(rrels)
 	var lown, rown, on, above []Expr
+	conds, inner := slices.Clip(j.on), j.kind == JoinInner
 	for _, c := range where {
 		used := all.used(c)
 		switch {
 		case !p.pushesPastJoin(c):
 			above = append(above, c)
+		case inner && !hasSubExpr(c):
+			conds = append(conds, c)
 		case j.kind == JoinLeft && lrels.containsAll(used):
 			lown = append(lown, c)
 		case j.kind == JoinRight && rrels.containsAll(used):
@@ -387,14 +391,14 @@ func (p *planner) outerJoin(j *joinItem, where []Expr, outer *outerLink) (Node, 
 			above = append(above, c)
 		}
 	}
-	for _, c := range j.on {
+	for _, c := range conds {
 		used := all.used(c)
 		switch {
 		case len(used) == 0 || !p.pushesPastJoin(c):
 			on = append(on, c)
-		case j.kind == JoinLeft && rrels.containsAll(used):
+		case (inner || j.kind == JoinLeft) && rrels.containsAll(used):
 			rown = append(rown, c)
-		case j.kind == JoinRight && lrels.containsAll(used):
+		case (inner || j.kind == JoinRight) && lrels.containsAll(used):
 			lown = append(lown, c)
 		default:
 			on = append(on, c)

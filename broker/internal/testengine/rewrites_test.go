@@ -190,3 +190,16 @@ func TestRewritesDoNotGrowExponentially(t *testing.T) {
 		}
 	}
 }
+
+// A volatile ON clause stays in its join, but does not hold back the other predicates.
+func TestVolatileJoinKeepsItsKeys(t *testing.T) {
+	const sql = "SELECT count(*) FROM sales a JOIN sales b ON random() < 2 WHERE a.id = b.id AND b.qty > 10"
+	s := openShop(t)
+	if rows, err := run(s, sql); err != nil || !slices.Equal(rows, []string{"3"}) {
+		t.Errorf("got %v, %v; want 3", rows, err)
+	}
+	rows, err := run(s, "EXPLAIN "+sql)
+	if text := strings.Join(rows, "\n"); err != nil || strings.Contains(text, "Nested Loop") {
+		t.Errorf("want a hash join, got error %v and the plan\n%s", err, text)
+	}
+}

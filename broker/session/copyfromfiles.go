@@ -97,13 +97,13 @@ func (c *CopyIn) applyPartitions(inFile func(i int) bool) {
 }
 
 // applyLinePartitions calls applyPartitions for a text or CSV file whose first line is in c.parts.
-// A header names the columns of the file. Without one, the file has the partition columns only if
-// the line has a field for every column of the COPY.
+// The file has the partition columns if the line has a field for every column of the COPY, or if the
+// line is a header that names them.
 func (c *CopyIn) applyLinePartitions() {
 	first := c.parts
 	c.applyPartitions(func(i int) bool {
-		if !c.opt.Header {
-			return len(first) == len(c.cols)
+		if complete := len(first) == len(c.cols); complete || !c.opt.Header {
+			return complete
 		}
 		want := c.fields[i].field.Name
 		return slices.ContainsFunc(first, func(p part) bool {

@@ -18,7 +18,9 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
 	for divideAt, limit := range map[int]int64{0: 7 << 19, 1000: 6 << 20} {
-		e := New(Config{Workers: 1})
+		// One worker, because with two the outcome depends on scheduling: a worker can only flush its
+		// own groups, and fails if the other holds nearly all of the limit (docs/known-limitations.md).
+		e := New(Config{Workers: -1})
 		e.divideAt = divideAt
 		want := merged(t, e, leaf, segs)
 		if got := mergedWith(t, e, leaf, segs, Options{MemoryLimit: limit}); !slices.Equal(got, want) {

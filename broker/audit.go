@@ -24,7 +24,7 @@ func (b *Broker) newRecorder() *audit.Recorder {
 func (s *source) Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error) {
 	page, err := s.b.cfg.Controller.ReadAudit(ctx, r)
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the controllers do not give the audit trail: %w", err)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "could not fetch the audit log from the controllers: %w", err)
 	}
 	return page.Blocks, nil
 }
@@ -36,7 +36,7 @@ func (s *source) auditEntry(ctx context.Context, seq uint64) (*audit.Line, error
 		return nil, err
 	}
 	if len(blocks) == 0 {
-		return nil, sqlerr.New(sqlerr.UndefinedObject, "the audit trail has no entry %d", seq)
+		return nil, sqlerr.New(sqlerr.UndefinedObject, "audit log entry %d does not exist", seq)
 	}
 	line := &audit.Line{}
 	lines, err := audit.Lines(blocks[0])

@@ -208,7 +208,7 @@ func (b *Broker) syncedOnly(next http.Handler) http.Handler {
 		if !b.view.State().Synced {
 			w.Header().Set("Content-Type", "application/json")
 			w.WriteHeader(http.StatusServiceUnavailable)
-			io.WriteString(w, `{"code":503,"error":"this broker is starting and has not heard of the controllers yet"}`)
+			io.WriteString(w, `{"code":503,"error":"the broker is starting and has not yet connected to a controller"}`)
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -226,7 +226,7 @@ func (b *Broker) Start(l net.Listener) {
 	b.recorder.Start()
 	safego.Daemon(&b.wg, func() {
 		if err := b.pg.Serve(l); !errors.Is(err, pgwire.ErrServerClosed) {
-			b.cfg.Logger.Error("PostgreSQL listener ended", "err", err)
+			b.cfg.Logger.Error("PostgreSQL listener stopped", "err", err)
 		}
 	})
 }

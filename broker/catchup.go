@@ -52,8 +52,8 @@ func (b *Broker) catchUp(mode session.CatchUpMode) error {
 		return sqlerr.New(sqlerr.CannotConnectNow, "cannot write because no controller is reachable").
 			WithHint("Nothing was written. Retry the statement, or use another broker.")
 	case must:
-		return sqlerr.New(sqlerr.CannotConnectNow, "no controller tells what was committed last").
-			WithHint("SET read_consistency = latest reads what this broker knows in that case.")
+		return sqlerr.New(sqlerr.CannotConnectNow, "could not get the latest commit from any controller").
+			WithHint("Use SET read_consistency = latest to read the most recent state known to this broker.")
 	}
 	b.quiet.Store(time.Now().Add(quietTime).UnixNano())
 	return nil

@@ -59,7 +59,7 @@ func (d *definer) Abandon(table string) {
 	safego.BestEffort(&b.wg, func() {
 		_, err := b.cfg.Controller.Define(b.ctx, &pb.DefineRequest{ProtocolVersion: api.ProtocolVersion, Commands: session.DropTable(table)})
 		if err != nil && !errors.Is(err, api.ErrNotFound) && b.ctx.Err() == nil {
-			b.cfg.Logger.Warn("a table of a transaction that was rolled back is still there", "table", table, "err", err)
+			b.cfg.Logger.Warn("could not drop table created by a rolled-back transaction", "table", table, "err", err)
 		}
 	})
 }
@@ -123,7 +123,7 @@ func (b *Broker) dropOwnPending() {
 		if err == nil || b.ctx.Err() != nil {
 			return
 		}
-		b.cfg.Logger.Warn("tables of transactions that nobody can end are still there", "err", err)
+		b.cfg.Logger.Warn("could not drop tables created by abandoned transactions", "err", err)
 		select {
 		case <-time.After(10 * time.Second):
 		case <-b.ctx.Done():

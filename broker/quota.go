@@ -64,8 +64,8 @@ func (w *boundedWriter) room(t *schema.Table) error {
 		w.last.Store(full)
 	}
 	if why := full.why[t.ID]; why != "" {
-		return sqlerr.New(sqlerr.ConfigLimitExceeded, "there is no room for rows of table %q: %s", t.Name, why).
-			WithHint("Drop or truncate tables, or have the quota raised.")
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "cannot write to table %q: %s", t.Name, why).
+			WithHint("Drop or truncate tables, or ask an administrator to raise the storage quota.")
 	}
 	return nil
 }

@@ -343,7 +343,7 @@ func (s *source) ask(ctx context.Context, table string, row func(instance string
 			continue
 		}
 		if seen[id].State == api.InstanceSilent {
-			fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s is silent", id))
+			fail(id, sqlerr.New(sqlerr.ConnectionFailure, "server %s is unresponsive", id))
 			continue
 		}
 		safego.Go(&wg, func() error {

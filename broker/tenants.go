@@ -80,10 +80,10 @@ func answeredElsewhere(st *clusterview.State, t *pb.Table) error {
 		}
 	}
 	slices.Sort(who)
-	err := sqlerr.New(sqlerr.ObjectNotInState, "table %q belongs to the broker tenant %s: %w", t.Name, tenant, sqlerr.ErrTenant)
+	err := sqlerr.New(sqlerr.ObjectNotInState, "table %q belongs to broker tenant %s: %w", t.Name, tenant, sqlerr.ErrTenant)
 	if len(who) == 0 {
-		return err.WithHint("No broker carries the tag %s%s.", tenant, api.SuffixBroker)
+		return err.WithHint("No broker has the tag %s%s.", tenant, api.SuffixBroker)
 	}
 	const show = 5
-	return err.WithHint("Ask %s.", strings.Join(who[:min(len(who), show)], ", "))
+	return err.WithHint("Send the query to %s.", strings.Join(who[:min(len(who), show)], ", "))
 }

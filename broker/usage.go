@@ -12,8 +12,8 @@ import (
 func (s *source) Usage(ctx context.Context) ([]*pb.UsageRow, error) {
 	res, err := s.b.cfg.Controller.ReadUsage(ctx, &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the controllers do not tell the usage of tables: %w", err).
-			WithHint("They keep it: one must lead, and none may be of an older release.")
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "could not fetch table usage from the controllers: %w", err).
+			WithHint("Table usage requires a controller leader, and all controllers must have been upgraded.")
 	}
 	return res.Rows, nil
 }

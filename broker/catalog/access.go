@@ -149,8 +149,8 @@ func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation
 		}
 	}
 	if e.store == nil {
-		refused := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for materialized view %s: it is made of rows or values that you do not see", e.name)
-		return from, &plan.Relation{Refused: refused.WithHint("It can be read under a policy of its own; where the table has only masks, a mask will do.")}, nil
+		refused := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for materialized view %s: it is computed from rows or values that are hidden from you", e.name)
+		return from, &plan.Relation{Refused: refused.WithHint("Create a policy on the view itself. If the table has only masks, a mask on the view is sufficient.")}, nil
 	}
 	query, err = c.queryOf(e)
 	return from, query, err
@@ -192,7 +192,7 @@ type PolicyDefinition struct {
 func (c *Catalog) Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error) {
 	o, def := c.snapshot().objects[id], &PolicyDefinition{}
 	if o == nil {
-		return nil, nil, sqlerr.New(sqlerr.SerializationFailure, "a policy was dropped meanwhile")
+		return nil, nil, sqlerr.New(sqlerr.SerializationFailure, "a policy was concurrently dropped")
 	}
 	return o.SQLObject, def, json.Unmarshal(o.SQLObject.Definition, def)
 }
@@ -201,7 +201,7 @@ func (c *Catalog) Policy(id uint32) (*pb.SQLObject, *PolicyDefinition, error) {
 func (c *Catalog) Rule(p *access.Policy, text string, t *schema.Table) (*plan.RowRule, error) {
 	o := c.snapshot().objects[p.ID]
 	if o == nil {
-		return nil, sqlerr.New(sqlerr.SerializationFailure, "policy %q was dropped meanwhile", p.Name)
+		return nil, sqlerr.New(sqlerr.SerializationFailure, "policy %q was concurrently dropped", p.Name)
 	}
 	if rule, ok := o.rules.Load(text); ok {
 		return rule.(*plan.RowRule), nil
@@ -229,7 +229,7 @@ func mayScan(rights *access.Rights, d *relDef) error {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for view %s", d.name).
-		WithHint("It takes the privilege MONITOR on the database, which the role %s has.", access.Analyst)
+		WithHint("This view requires the MONITOR privilege on the database, which role %s has.", access.Analyst)
 }
 
 // ProtectedIn returns the objects of a kind in a schema.

@@ -41,7 +41,7 @@ func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func
 	return func(ctx *fn.Context, need []int, filter plan.Expr) (func() (*column.Batch, error), error) {
 		who, ok := ctx.Session.(Auditor)
 		if !ok {
-			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the audit trail")
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the audit log")
 		}
 		if err := who.ReadsAudit(); err != nil {
 			return nil, err
@@ -115,7 +115,7 @@ func (t *trail) next() (*column.Batch, error) {
 		text, l := t.lines[len(t.lines)-1], audit.Line{}
 		t.lines = t.lines[:len(t.lines)-1]
 		if err := json.Unmarshal(text, &l); err != nil {
-			return nil, sqlerr.New(sqlerr.DataCorrupted, "an entry of the audit trail cannot be read: %w", err)
+			return nil, sqlerr.New(sqlerr.DataCorrupted, "could not read audit log entry: %w", err)
 		}
 		addEntry(r, &l, text)
 	}

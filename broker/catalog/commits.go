@@ -35,7 +35,7 @@ type Commit struct {
 func ParseTag(o *pb.SQLObject) (*api.Tag, error) {
 	d := Definition{}
 	if err := json.Unmarshal(o.Definition, &d); err != nil || d.Tag == nil {
-		return nil, fmt.Errorf("tag %q cannot be read: %w", o.Name, err)
+		return nil, fmt.Errorf("could not read tag %q: %w", o.Name, err)
 	}
 	return d.Tag, nil
 }
@@ -120,7 +120,7 @@ func systemHolds(c *Catalog, _ *fn.Context, d *relDef) (*column.Batch, error) {
 	for _, o := range objects {
 		_, h := api.Names(o)
 		if h == nil {
-			return nil, fmt.Errorf("hold %q cannot be read", o.Name)
+			return nil, fmt.Errorf("could not read hold %q", o.Name)
 		}
 		to := any(nil)
 		if h.To > 0 {

@@ -137,7 +137,7 @@ func readObject(o *pb.SQLObject) *object {
 		return out
 	}
 	if err := json.Unmarshal(o.Definition, &out.Definition); err != nil {
-		out.parseErr = fmt.Errorf("%s %s cannot be read: %w", o.Kind, o.Name, err)
+		out.parseErr = fmt.Errorf("could not read %s %s: %w", o.Kind, o.Name, err)
 	}
 	return out
 }
@@ -150,7 +150,7 @@ func (o *object) statement() (*sql.Statement, error) {
 		}
 		list, err := sql.Parse(o.SQL, false)
 		if err != nil || len(list) != 1 {
-			o.parseErr = sqlerr.New(sqlerr.InternalError, "%s %s cannot be read: %v", o.Kind, o.SQLObject.Name, err)
+			o.parseErr = sqlerr.New(sqlerr.InternalError, "could not read %s %s: %v", o.Kind, o.SQLObject.Name, err)
 			return
 		}
 		o.stmt = &list[0]

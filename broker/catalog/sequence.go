@@ -179,9 +179,9 @@ func infoSequencesRows(c *Catalog, s *snapshot, d *relDef) *column.Batch {
 func ReadSequence(o *pb.SQLObject) (*Sequence, error) {
 	var d Definition
 	if err := json.Unmarshal(o.Definition, &d); err != nil || d.Sequence == nil {
-		return nil, fmt.Errorf("sequence %s cannot be read: %w", o.Name, cmp.Or(err, errNoDefinition))
+		return nil, fmt.Errorf("could not read sequence %s: %w", o.Name, cmp.Or(err, errNoDefinition))
 	}
 	return d.Sequence, nil
 }
 
-var errNoDefinition = errors.New("it has no definition")
+var errNoDefinition = errors.New("definition is missing")

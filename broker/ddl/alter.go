@@ -36,7 +36,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	case pg.AlterTableType_AT_SetNotNull:
 		return t.column(c, func(f *schema.Field) error {
 			if !f.NotNull && t.Type == schema.Realtime {
-				return sqlerr.New(sqlerr.FeatureNotSupported, "column %q cannot become NOT NULL: rows of the stream without a value may exist", f.Name)
+				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot set column %q to NOT NULL because rows ingested from the stream may contain null values", f.Name)
 			}
 			if !f.NotNull {
 				f.NotNull = true
@@ -84,7 +84,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 		return sqlerr.New(sqlerr.UndefinedObject, "constraint %q of relation %q does not exist", c.Name, t.Schema.Name)
 	case pg.AlterTableType_AT_ChangeOwner, pg.AlterTableType_AT_EnableRowSecurity, pg.AlterTableType_AT_DisableRowSecurity,
 		pg.AlterTableType_AT_ForceRowSecurity, pg.AlterTableType_AT_NoForceRowSecurity:
-		return sqlerr.Unsupported("OWNER TO or ROW LEVEL SECURITY beside other changes of a table").WithHint("Give it a statement of its own.")
+		return sqlerr.Unsupported("combining OWNER TO or ROW LEVEL SECURITY with other ALTER TABLE actions").WithHint("Run it as a separate statement.")
 	case pg.AlterTableType_AT_SetOptions, pg.AlterTableType_AT_ResetOptions:
 		return t.column(c, func(*schema.Field) error { return t.ignoreOptions(c.Def.GetList().GetItems(), columnParameters) })
 	case pg.AlterTableType_AT_SetStatistics, pg.AlterTableType_AT_SetStorage, pg.AlterTableType_AT_ClusterOn, pg.AlterTableType_AT_ReplicaIdentity,
@@ -92,7 +92,7 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 		pg.AlterTableType_AT_SetLogged, pg.AlterTableType_AT_SetUnLogged, pg.AlterTableType_AT_SetTableSpace, pg.AlterTableType_AT_SetAccessMethod,
 		pg.AlterTableType_AT_DropOids, pg.AlterTableType_AT_EnableTrigAll, pg.AlterTableType_AT_DisableTrigAll,
 		pg.AlterTableType_AT_EnableTrigUser, pg.AlterTableType_AT_DisableTrigUser:
-		t.notice("this command of ALTER TABLE has no effect")
+		t.notice("this ALTER TABLE action has no effect")
 		return nil
 	}
 	return sqlerr.Unsupported("ALTER TABLE … " + strings.TrimPrefix(c.Subtype.String(), "AT_"))
@@ -173,7 +173,7 @@ func (t *Table) identity(c *pg.AlterTableCmd, f *schema.Field) error {
 	for _, n := range c.Def.GetList().GetItems() {
 		d := n.GetDefElem()
 		if d.Defname != "generated" {
-			return sqlerr.Unsupported("changing the sequence of an identity column").WithHint("ALTER SEQUENCE changes it by its name.")
+			return sqlerr.Unsupported("changing the sequence of an identity column").WithHint("Use ALTER SEQUENCE instead.")
 		}
 		f.Identity = identities[string(d.Arg.GetInteger().GetIval())]
 	}
@@ -236,15 +236,15 @@ func (t *Table) dropColumn(c *pg.AlterTableCmd) error {
 	}
 	name := t.Schema.Fields[i].Name
 	if t.section("segmentsConfig")["timeColumnName"] == name {
-		return sqlerr.New(sqlerr.ObjectNotInState, "column %q is the time column of %q, by which its segments are divided", name, t.Schema.Name)
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is the time column of table %q", name, t.Schema.Name)
 	}
 	if x, _ := t.config["temporalConfig"].(map[string]any); x != nil {
 		if key, _ := x["keyColumns"].([]any); slices.Contains(key, any(name)) || x["validFrom"] == name || x["validTo"] == name {
-			return sqlerr.New(sqlerr.ObjectNotInState, "column %q stays: the rows of the temporal table %q are told apart by their key and valid time", name, t.Schema.Name)
+			return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is part of the key or valid time of temporal table %q", name, t.Schema.Name)
 		}
 	}
 	if len(t.Schema.Fields) == 1 {
-		return sqlerr.New(sqlerr.ObjectNotInState, "column %q is the only one of %q", name, t.Schema.Name)
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot drop column %q because it is the only column of table %q", name, t.Schema.Name)
 	}
 	if err := t.dropGenerated(name, c.Behavior == pg.DropBehavior_DROP_CASCADE); err != nil {
 		return err
@@ -298,11 +298,11 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 				WithHint("Add a column of the new type and fill it with UPDATE.")
 		}
 		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
-			return sqlerr.New(sqlerr.DatatypeMismatch, "column %q cannot be of type %s: %w", f.Name, next.Type, errors.Join(err)).
-				WithHint("Its rows cannot be written anew. Make a new table from a query that casts the column, and rename it.")
+			return sqlerr.New(sqlerr.DatatypeMismatch, "cannot change column %q to type %s: %w", f.Name, next.Type, errors.Join(err)).
+				WithHint("The rows of this table cannot be rewritten. Create a new table from a query that casts the column, then rename the new table.")
 		}
 		if t.keyed(f.Name) {
-			return sqlerr.Unsupported("a type of a column of a key that needs its values converted").
+			return sqlerr.Unsupported("a type change that rewrites a key column").
 				WithHint("Drop the constraint first, and add it again afterwards.")
 		}
 		return t.rewrite(f, &next, def.RawDefault)

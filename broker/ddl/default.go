@@ -87,7 +87,7 @@ func ExpressionText(n *pg.Node) (string, error) {
 	out, err := pg.Deparse(&pg.ParseResult{Stmts: []*pg.RawStmt{{Stmt: &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}}}})
 	text, ok := strings.CutPrefix(out, "SELECT ")
 	if err != nil || !ok {
-		return "", sqlerr.New(sqlerr.FeatureNotSupported, "this expression cannot be kept: %v", err)
+		return "", sqlerr.New(sqlerr.FeatureNotSupported, "could not store expression: %v", err)
 	}
 	return text, nil
 }
@@ -158,7 +158,7 @@ func (t *Table) checkRules() error {
 	}
 	for i := range t.Schema.Fields {
 		if f := &t.Schema.Fields[i]; f.Computed != "" && !Generated(f) {
-			return sqlerr.Unsupported("a DEFAULT that is computed, of a table with a stream").WithHint("Column %s: GENERATED ALWAYS AS (…) STORED computes it of the others.", f.Name)
+			return sqlerr.Unsupported("a non-constant DEFAULT on a stream table").WithHint("To compute column %s from other columns, use GENERATED ALWAYS AS (…) STORED.", f.Name)
 		}
 	}
 	if t.UniqueKey() && t.replaces() { // servers see to it
@@ -167,20 +167,20 @@ func (t *Table) checkRules() error {
 	if t.LooseKeys && len(t.Keys())+len(t.Schema.ForeignKeys)+len(t.Schema.UniqueIndexes) > 0 {
 		delete(t.config, "uniqueKey")
 		t.Schema.Uniques, t.Schema.UniqueIndexes, t.Schema.ForeignKeys, t.References = nil, nil, nil, nil
-		t.notice("the primary key is a description, and others are not kept: rows of streams are not checked")
+		t.notice("keys are not enforced on stream tables: the primary key is informational, and other keys are ignored")
 	}
 	switch {
 	case t.UniqueKey():
-		return sqlerr.Unsupported("a PRIMARY KEY of a table with a stream").WithHint("WITH (mode = upsert) has each row take the place of the one before it, mode = dedup leaves out repeated ones.")
+		return sqlerr.Unsupported("a PRIMARY KEY on a stream table").WithHint("Use WITH (mode = upsert) to keep the latest row for each key, or WITH (mode = dedup) to drop duplicates.")
 	case len(t.Schema.Uniques)+len(t.Schema.UniqueIndexes)+len(t.Schema.ForeignKeys) > 0:
-		return sqlerr.Unsupported("UNIQUE or FOREIGN KEY of a table with a stream").WithHint("SET enforce_constraints = off lets tables be made without it.")
+		return sqlerr.Unsupported("a UNIQUE or FOREIGN KEY constraint on a stream table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	case len(t.Numbered) > 0:
-		return sqlerr.Unsupported("a column that numbers rows, of a table with a stream").WithHint("Each row has a number in _seq.")
+		return sqlerr.Unsupported("a serial or identity column on a stream table").WithHint("Use the _seq column, which holds the sequence number of each row.")
 	case len(t.Schema.Checks) > 0 && t.LooseKeys:
 		t.Schema.Checks = nil
-		t.notice("CHECK constraints are not kept: rows of streams are not checked")
+		t.notice("CHECK constraints are ignored on stream tables")
 	case len(t.Schema.Checks) > 0:
-		return sqlerr.Unsupported("a CHECK constraint of a table with a stream").WithHint("SET enforce_constraints = off lets tables be made without it.")
+		return sqlerr.Unsupported("a CHECK constraint on a stream table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	}
 	return nil
 }

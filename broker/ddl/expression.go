@@ -82,7 +82,7 @@ func MutableGeneration(function string) *sqlerr.Error {
 // MutableIndex returns the error for an index expression or predicate that calls a mutable
 // function.
 func MutableIndex(function string) *sqlerr.Error {
-	return sqlerr.New(invalidObjectDefinition, "functions in an index must be marked IMMUTABLE").WithDetail("The result of %s can change.", function)
+	return sqlerr.New(invalidObjectDefinition, "functions in index expression must be marked IMMUTABLE").WithDetail("The result of %s can change.", function)
 }
 
 // indexText returns the text that an index expression or predicate is stored as.

@@ -116,7 +116,7 @@ func (t *Table) CreateIndex(x *pg.IndexStmt, name string) (*Index, error) {
 	switch {
 	case !x.Unique:
 		if x.WhereClause != nil {
-			t.notice("the index has all rows of the table, also those that its condition leaves out")
+			t.notice("the index covers all rows of the table, including rows that do not match its predicate")
 		}
 		return out, nil
 	case special != nil && t.constrained(name):
@@ -143,7 +143,7 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	case key == "":
 		return noMethod(x.Method)
 	case x.Unique && !f.Type.Keyable():
-		return sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be a part of a unique index", f.Name, f.Type)
+		return sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be part of a unique index", f.Name, f.Type)
 	}
 	x.Columns, x.IDs, x.Lists = append(x.Columns, f.Name), append(x.IDs, f.ID), append(x.Lists, key)
 	if x.Unique && f.Type.Kind() == schema.KindInterval {
@@ -159,12 +159,12 @@ func (t *Table) indexColumn(x *Index, name string) error {
 
 // noticeScanned reports that an index was accepted for a column that segments cannot index.
 func (t *Table) noticeScanned(f *schema.Field) {
-	t.notice("queries scan column " + f.Name + ": values of type " + f.Type.String() + " cannot be indexed")
+	t.notice("queries will scan column " + f.Name + " because values of type " + f.Type.String() + " cannot be indexed")
 }
 
 func noMethod(name string) error {
 	return sqlerr.New(sqlerr.UndefinedObject, "access method %q does not exist", name).
-		WithHint("The methods are btree, hash, inverted, range, bloom, json, gin, text and hnsw.")
+		WithHint("Available access methods are btree, hash, inverted, range, bloom, json, gin, text and hnsw.")
 }
 
 // KeyPart writes what an index is of as SQL: an expression or the name of a column.

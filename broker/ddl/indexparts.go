@@ -112,7 +112,7 @@ func (x *Index) Renumber(now map[uint32]uint32) (ok bool) {
 func (t *Table) serve(x *Index, part string) error {
 	fields := plan.ReferencedFields(t.Schema, part)
 	if len(fields) > 1 {
-		t.notice("queries compute " + part + " for each row: it depends on several columns, and indexes belong to single ones")
+		t.notice("queries will evaluate " + part + " for each row because an expression over multiple columns cannot be indexed")
 	}
 	if len(fields) != 1 {
 		return nil // The session rejects an expression without columns when it binds the expression.

@@ -25,7 +25,7 @@ var vectorOptions = map[string]string{"m": "maxCon", "ef_construction": "beamWid
 func (t *Table) createVectorIndex(x *pg.IndexStmt) (*Index, error) {
 	e := x.IndexParams[0].GetIndexElem()
 	if x.Unique || len(x.IndexParams) > 1 || e.Expr != nil || x.WhereClause != nil || len(x.IndexIncludingParams) > 0 {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "an index of the access method %q is of one column and all rows, and not unique", vectorMethod)
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "access method %q does not support unique, partial, expression or multicolumn indexes", vectorMethod)
 	}
 	i, err := t.Find(e.Name)
 	if err != nil {
@@ -43,7 +43,7 @@ func (t *Table) createVectorIndex(x *pg.IndexStmt) (*Index, error) {
 	field := t.fieldConfig(f.Name)
 	indexes, _ := field["indexes"].(map[string]any)
 	if indexes["vector"] != nil || strings.Contains(strings.ToUpper(fmt.Sprint(field["indexType"], field["indexTypes"])), "VECTOR") {
-		return nil, sqlerr.New(sqlerr.DuplicateObject, "column %q has a vector index already", f.Name).WithHint("A column has one, for one distance.")
+		return nil, sqlerr.New(sqlerr.DuplicateObject, "column %q already has a vector index", f.Name).WithHint("A column can have only one vector index, for one distance function.")
 	}
 	if indexes == nil {
 		indexes = map[string]any{}
@@ -59,7 +59,7 @@ func vectorSettings(x *Index, class, options []*pg.Node) (map[string]any, error)
 		name := class[len(class)-1].GetString_().GetSval()
 		if distance = vectorClasses[name]; distance == 0 {
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "operator class %q does not exist for access method %q", name, vectorMethod).
-				WithHint("There are vector_l2_ops, vector_cosine_ops and vector_ip_ops.")
+				WithHint("Available operator classes are vector_l2_ops, vector_cosine_ops and vector_ip_ops.")
 		}
 	}
 	out := map[string]any{"vectorIndexType": "HNSW", "vectorDistanceFunction": distance.String()}
@@ -67,7 +67,7 @@ func vectorSettings(x *Index, class, options []*pg.Node) (map[string]any, error)
 		d := n.GetDefElem()
 		name, value := strings.ToLower(d.Defname), OptionText(d.Arg)
 		if vectorOptions[name] == "" {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname).WithHint("There are m, ef_construction and dimensions.")
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "unrecognized parameter %q", d.Defname).WithHint("Valid parameters are m, ef_construction and dimensions.")
 		}
 		out[vectorOptions[name]], x.With = value, append(x.With, name+"='"+value+"'") // the config takes only numbers
 	}

@@ -33,7 +33,7 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q appears twice in %s", name, what).At(loc)
 		}
 		if f := &t.Schema.Fields[t.Schema.Index(name)]; !f.Type.Keyable() {
-			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be a part of %s", f.Name, f.Type, what).At(loc)
+			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be part of %s", f.Name, f.Type, what).At(loc)
 		}
 	}
 	return out, nil
@@ -74,7 +74,7 @@ func (t *Table) unique(c *pg.Constraint, f *schema.Field) error {
 	case c.NullsNotDistinct:
 		return sqlerr.Unsupported("UNIQUE NULLS NOT DISTINCT").At(loc)
 	case c.Indexname != "":
-		return sqlerr.Unsupported("UNIQUE USING INDEX").At(loc).WithHint("Name the columns, and drop the index afterwards.")
+		return sqlerr.Unsupported("UNIQUE USING INDEX").At(loc).WithHint("List the columns in the constraint, then drop the index.")
 	}
 	names, err := t.keyFields(c.Keys, f, "a unique constraint", loc)
 	if err != nil {
@@ -205,7 +205,7 @@ func (t *Table) foreign(c *pg.Constraint, f *schema.Field) error {
 	case c.FkMatchtype == "f" && len(c.FkAttrs) > 1:
 		return sqlerr.Unsupported("MATCH FULL").At(loc)
 	case len(c.FkDelSetCols) > 0:
-		return sqlerr.Unsupported("ON DELETE SET NULL of some columns").At(loc)
+		return sqlerr.Unsupported("ON DELETE SET NULL with a column list").At(loc)
 	}
 	names, err := t.keyFields(c.FkAttrs, f, "a foreign key", loc)
 	if err != nil {

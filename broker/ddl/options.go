@@ -31,7 +31,7 @@ var options = map[string]option{
 	"replication": {"on how many servers each row is", func(t *Table, v string) error {
 		n, err := strconv.Atoi(v)
 		if err != nil || n < 1 {
-			return badOption("replication", v, "a whole number from 1 on")
+			return badOption("replication", v, "a positive integer")
 		}
 		t.section("segmentsConfig")["replication"] = strconv.Itoa(n)
 		return nil
@@ -102,7 +102,7 @@ var streamOptions = map[string]string{
 }
 
 func badOption(name, value, want string) error {
-	return sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", name, value).WithHint("It is %s.", want)
+	return sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", name, value).WithHint("The value must be %s.", want)
 }
 
 func split(v string) (out []string) {
@@ -177,7 +177,7 @@ func (t *Table) ignoreOptions(list []*pg.Node, known []string) error {
 		if !slices.Contains(known, name) {
 			return unrecognized(name)
 		}
-		t.notice(fmt.Sprintf("the option %s has no effect", name))
+		t.notice(fmt.Sprintf("option %s has no effect", name))
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (t *Table) CheckStreamOptions(known func(cfg *schema.StreamConfig, key stri
 	for _, key := range slices.Sorted(maps.Keys(t.streamOptions)) {
 		// Properties holds the keys that the config parser has not consumed itself.
 		if _, left := cfg.Stream.Properties[key]; left && !known(cfg.Stream, key) {
-			return unrecognized(t.streamOptions[key]).WithDetail("A stream of type %s has no such option.", cfg.Stream.Kind)
+			return unrecognized(t.streamOptions[key]).WithDetail("Streams of type %s do not have this option.", cfg.Stream.Kind)
 		}
 	}
 	return nil
@@ -262,7 +262,7 @@ func (t *Table) setOption(name, value string) error {
 		return t.setStreamProperty(name, name, value)
 	}
 	if isStorageParameter(name) {
-		t.notice(fmt.Sprintf("the option %s has no effect", name))
+		t.notice(fmt.Sprintf("option %s has no effect", name))
 		return nil
 	}
 	e := unrecognized(name)
@@ -270,7 +270,7 @@ func (t *Table) setOption(name, value string) error {
 	if near, ok := sqlerr.Nearest(name, known); ok {
 		return e.WithHint("Did you mean %q?", near)
 	}
-	return e.WithHint("The options are %s.", strings.Join(known, ", "))
+	return e.WithHint("Valid options are %s.", strings.Join(known, ", "))
 }
 
 // OptionText returns the value of an option as it was written.
@@ -364,7 +364,7 @@ func (t *Table) setPaths(list string) error {
 	for _, one := range split(list) {
 		name, path, ok := strings.Cut(one, "=")
 		if !ok {
-			return badOption("paths", one, "a list of column = path")
+			return badOption("paths", one, "a list of column = path pairs")
 		}
 		i, err := t.Find(strings.TrimSpace(name))
 		if err != nil {
@@ -398,7 +398,7 @@ func (t *Table) setMode(mode string) error {
 func keyOption(option, key string) func(*Table, string) error {
 	return func(t *Table, name string) error {
 		if t.config["upsertConfig"] == nil {
-			return sqlerr.New(sqlerr.InvalidParameter, "option %q needs mode = upsert beside it", option)
+			return sqlerr.New(sqlerr.InvalidParameter, "option %q requires mode = upsert", option)
 		}
 		i, err := t.Find(name)
 		if err != nil {
@@ -426,7 +426,7 @@ func (t *Table) setStreamKey(key, value string) error {
 // setStreamProperty sets a key of streamConfigs on behalf of an option.
 func (t *Table) setStreamProperty(option, key, value string) error {
 	if kind, _ := t.streams()["streamType"].(string); kind == "" {
-		return sqlerr.New(sqlerr.InvalidParameter, "option %q needs stream = 'kafka', 'kinesis' or 's3' beside it", option)
+		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires stream = 'kafka', 'kinesis' or 's3'", option)
 	}
 	if t.streamOptions == nil {
 		t.streamOptions = map[string]string{}
@@ -457,7 +457,7 @@ func (t *Table) setTimeColumn(name string) error {
 		f.Format = schema.TimeFormat{Kind: schema.FormatEpoch, Unit: schema.UnitMillis, Size: 1}
 	default:
 		return sqlerr.New(sqlerr.DatatypeMismatch, "column %q of type %s cannot be the time column", f.Name, f.Type).
-			WithHint("It is a timestamp, a date, or a whole number since 1970.")
+			WithHint("The time column must be a timestamp, a date, or an integer that holds a Unix epoch time.")
 	}
 	f.Role = schema.DateTime
 	return nil
@@ -471,7 +471,7 @@ func (t *Table) setTimeFormat(text string) error {
 	name, _ := t.section("segmentsConfig")["timeColumnName"].(string)
 	i := t.Schema.Index(name)
 	if i < 0 {
-		return sqlerr.New(sqlerr.InvalidParameter, "option %q needs time_column beside it", "time_format")
+		return sqlerr.New(sqlerr.InvalidParameter, "option %q requires option time_column", "time_format")
 	}
 	t.Schema.Fields[i].Format = format
 	return nil
@@ -503,7 +503,7 @@ func (t *Table) setSnapshotRetention(text string) error {
 	n, err := strconv.Atoi(number)
 	size := snapshotUnits[strings.TrimSuffix(strings.TrimSpace(text[len(number):]), "s")]
 	if err != nil || n < 0 || size == 0 || n > int(schema.MaxSnapshotRetention/size) {
-		return badOption("snapshot_retention", text, "a number of seconds, minutes or hours up to a day, such as '15 min'")
+		return badOption("snapshot_retention", text, "a duration in seconds, minutes or hours of at most one day, such as '15 min'")
 	}
 	custom[schema.KeySnapshotRetention] = (time.Duration(n) * size).String()
 	return nil
@@ -530,7 +530,7 @@ func (t *Table) setRetention(text string) error {
 		count, word = 7*count, "DAYS"
 	}
 	if err != nil || count < 1 || word == "" {
-		return badOption("retention", text, "a number of minutes, hours, days or weeks, such as '30 days'")
+		return badOption("retention", text, "a duration in minutes, hours, days or weeks, such as '30 days'")
 	}
 	segments["retentionTimeValue"], segments["retentionTimeUnit"] = strconv.Itoa(count), word
 	return nil

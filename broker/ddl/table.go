@@ -160,15 +160,15 @@ const (
 func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table, error)) error {
 	switch {
 	case len(c.InhRelations) > 0 && c.Partbound != nil:
-		return sqlerr.Unsupported("PARTITION OF").WithHint("Tables are divided by time and partitions by themselves.")
+		return sqlerr.Unsupported("PARTITION OF").WithHint("Tables are split into segments by time and partition automatically.")
 	case len(c.InhRelations) > 0:
 		return sqlerr.Unsupported("INHERITS")
 	case c.Partspec != nil:
-		return sqlerr.Unsupported("PARTITION BY").WithHint("Tables are divided by time by themselves; WITH (time_column = …) says by which column.")
+		return sqlerr.Unsupported("PARTITION BY").WithHint("Tables are partitioned by time automatically. Use WITH (time_column = …) to choose the column.")
 	case c.OfTypename != nil:
 		return sqlerr.Unsupported("CREATE TABLE OF a type")
 	case c.Tablespacename != "":
-		t.notice("there are no tablespaces: the table's servers follow from its tenant")
+		t.notice("TABLESPACE has no effect: the tenant of a table determines its servers")
 	}
 	for _, n := range c.TableElts {
 		var err error
@@ -180,7 +180,7 @@ func (t *Table) Create(c *pg.CreateStmt, like func(*pg.RangeVar) (*schema.Table,
 		case *pg.Node_Constraint:
 			err = t.constraint(e.Constraint, nil)
 		default:
-			err = sqlerr.Unsupported("this part of CREATE TABLE")
+			err = sqlerr.Unsupported("this CREATE TABLE clause")
 		}
 		if err != nil {
 			return err
@@ -217,7 +217,7 @@ func (t *Table) like(l *pg.TableLikeClause, find func(*pg.RangeVar) (*schema.Tab
 		t.Schema.Checks = append(t.Schema.Checks, from.Schema.Checks...)
 	}
 	if l.Options == all {
-		t.notice("LIKE … INCLUDING ALL copies columns and their defaults; indexes and options are those of the new table")
+		t.notice("LIKE … INCLUDING ALL copies only columns and defaults, not indexes or table options")
 	}
 	return nil
 }
@@ -230,7 +230,7 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 		return err
 	}
 	if c.Colname == "" || len(c.Colname) > 63*4 {
-		return sqlerr.New(invalidName, "a column needs a name of at most 252 bytes").At(loc)
+		return sqlerr.New(invalidName, "column name must be between 1 and 252 bytes long").At(loc)
 	}
 	t.Schema.Fields = append(t.Schema.Fields, field)
 	f := &t.Schema.Fields[len(t.Schema.Fields)-1]
@@ -241,7 +241,7 @@ func (t *Table) Add(c *pg.ColumnDef) error {
 	}
 	if c.CollClause != nil {
 		if n := collationName(c.CollClause); n != "C" && n != "POSIX" && n != "default" && n != "ucs_basic" {
-			return sqlerr.Unsupported("the collation " + n).At(loc).WithHint("Texts are ordered by their bytes, as by the collation C.")
+			return sqlerr.Unsupported("collation " + n).At(loc).WithHint(`Strings are sorted in byte order, as in the "C" collation.`)
 		}
 	}
 	for _, n := range c.Constraints {
@@ -275,7 +275,7 @@ func (t *Table) setType(f *schema.Field, c *pg.ColumnDef) (err error) {
 	case len(c.TypeName.Typmods) > 1 || digits == nil || digits.Ival < 0:
 		return sqlerr.New(sqlerr.InvalidParameter, "invalid type modifier").At(loc)
 	case !f.Type.TakesTimePrecision():
-		return sqlerr.Unsupported("a precision of times in arrays of several dimensions").At(loc)
+		return sqlerr.Unsupported("a time precision on a multidimensional array").At(loc)
 	case digits.Ival > schema.MaxTimePrecision:
 		t.notice(fmt.Sprintf("precision of column %s reduced to maximum allowed, %d", f.Name, schema.MaxTimePrecision))
 	}
@@ -324,9 +324,9 @@ func (t *Table) nested(column string, typ schema.Type, loc int) (schema.Type, er
 	case err != nil:
 		return typ, err
 	case typ.ID == schema.TypeNumeric && typ.Precision > 0:
-		return typ, sqlerr.Unsupported("a precision of numbers in arrays of several dimensions").At(loc)
+		return typ, sqlerr.Unsupported("a numeric precision on a multidimensional array").At(loc)
 	case typ.Length > 0:
-		t.notice("column " + column + " does not limit the length of what its arrays hold")
+		t.notice("the length limit of column " + column + " is not enforced for array elements")
 	}
 	typ.More = more
 	return schema.NestedOf(typ), nil
@@ -360,12 +360,12 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 		if p, _ := typ.Digits(); p <= schema.MaxPrecision {
 			return typ, nil
 		}
-		return typ, sqlerr.Unsupported("a numeric column of more than 38 digits").At(loc).WithHint("numeric without a precision keeps them.")
+		return typ, sqlerr.Unsupported("a numeric column with a precision greater than 38").At(loc).WithHint("Use numeric without a precision instead.")
 	case schema.TypeChar:
 		if typ.Length > 0 {
 			return typ, nil
 		}
-		t.notice("column " + column + " is varchar: values are not filled up with blanks")
+		t.notice("column " + column + " is stored as varchar: values are not padded with spaces")
 		typ.ID = schema.TypeVarchar
 	case schema.TypeName, schema.TypeUnknown, schema.TypeInternalChar, schema.TypeRegclass, schema.TypeRegtype:
 		typ = schema.Type{ID: schema.TypeText, List: typ.List}
@@ -387,7 +387,7 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		f.NotNull = false
 	case pg.ConstrType_CONSTR_NOTNULL:
 		if f == nil {
-			return sqlerr.Unsupported("NOT NULL as a constraint of the table").At(loc).WithHint("Write it behind the column.")
+			return sqlerr.Unsupported("NOT NULL as a table constraint").At(loc).WithHint("Specify NOT NULL in the column definition.")
 		}
 		f.NotNull = true
 	case pg.ConstrType_CONSTR_DEFAULT:
@@ -405,19 +405,19 @@ func (t *Table) constraint(c *pg.Constraint, f *schema.Field) error {
 		return t.unique(c, f)
 	case pg.ConstrType_CONSTR_FOREIGN:
 		if t.LooseKeys {
-			t.notice("the foreign key is not enforced, and not kept")
+			t.notice("the foreign key is ignored: it is neither enforced nor stored")
 			return nil
 		}
 		return t.foreign(c, f)
 	case pg.ConstrType_CONSTR_EXCLUSION:
 		if t.LooseKeys {
-			t.notice("the constraint is not enforced, and not kept")
+			t.notice("the constraint is ignored: it is neither enforced nor stored")
 			return nil
 		}
-		return sqlerr.Unsupported("EXCLUDE").At(loc).WithHint("SET enforce_constraints = off lets tables be made without it.")
+		return sqlerr.Unsupported("EXCLUDE").At(loc).WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	case pg.ConstrType_CONSTR_ATTR_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_NOT_DEFERRABLE, pg.ConstrType_CONSTR_ATTR_DEFERRED, pg.ConstrType_CONSTR_ATTR_IMMEDIATE:
 	default:
-		return sqlerr.Unsupported("this constraint").At(loc)
+		return sqlerr.Unsupported("this type of constraint").At(loc)
 	}
 	return nil
 }

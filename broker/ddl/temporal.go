@@ -13,7 +13,8 @@ func (t *Table) Version(v *sql.Versioning) error {
 		return nil
 	}
 	if t.UniqueKey() {
-		return sqlerr.New(invalidDefinition, "a temporal table has a KEY, not a PRIMARY KEY: its rows tell of one key at several times").At(v.At)
+		return sqlerr.New(invalidDefinition, "a temporal table cannot have a PRIMARY KEY").At(v.At).
+			WithHint("Use KEY (columns) instead. A temporal table can have several rows per key, for different times.")
 	}
 	column := func(name string, needed bool) (string, error) {
 		i, err := t.Find(name)
@@ -68,7 +69,7 @@ func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
 		if term.Unit != "" {
 			unit, ok := schema.ParseGranularity(term.Unit)
 			if !ok {
-				return sqlerr.New(invalidDefinition, "PARTITION BY: %s is no unit of time", term.Unit).WithHint("The units are hour, day, week, month, quarter and year.").At(term.At)
+				return sqlerr.New(invalidDefinition, "invalid time unit %s in PARTITION BY", term.Unit).WithHint("Valid units are hour, day, week, month, quarter and year.").At(term.At)
 			}
 			out["granularity"] = unit.String()
 		}
@@ -84,7 +85,7 @@ func (t *Table) PartitionBy(terms []sql.PartitionTerm) error {
 func (t *Table) Retain(r sql.Retention) error {
 	config, _ := t.config["temporalConfig"].(map[string]any)
 	if config == nil {
-		return sqlerr.New(sqlerr.WrongObjectType, "%q is no temporal table: RETAIN is about the history of one", t.Schema.Name).WithHint("The option retention says how long rows of other tables are kept.")
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use RETAIN because %q is not a temporal table", t.Schema.Name).WithHint("Use the retention option to set how long other tables retain rows.")
 	}
 	for name, period := range map[string]*string{"retainSystemTime": r.System, "retainValidTime": r.Valid} {
 		if period == nil {

@@ -51,8 +51,8 @@ func tierConfigs(text string) (list []any, ok bool) {
 func (t *Table) setTiers(text string) error {
 	list, ok := tierConfigs(text)
 	if !ok {
-		return badOption("tiers", text, "a list such as '7 days: s3, 90 days: s3 GLACIER_IR': an age, local or s3, and perhaps a storage class and ON with a tag of servers, "+
-			"of which local needs one")
+		return badOption("tiers", text, "a list of tiers such as '7 days: s3, 90 days: s3 GLACIER_IR'. Each tier has an age, local or s3, an optional storage class, "+
+			"and ON with a server tag (required for local, otherwise optional)")
 	}
 	if delete(t.config, "tierConfigs"); list != nil {
 		t.config["tierConfigs"] = list

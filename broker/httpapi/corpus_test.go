@@ -220,7 +220,7 @@ func TestDefaultsKeepConditionsPlain(t *testing.T) {
 func TestChainsAreBounded(t *testing.T) {
 	h := shopHandler(t)
 	ones := strings.Repeat(", 1", 600) + ")"
-	if why := differs(t, h, "add(add(1"+ones+ones, "ERROR nests deeper"); why != "" {
+	if why := differs(t, h, "add(add(1"+ones+ones, "ERROR levels deep"); why != "" {
 		t.Error(why)
 	}
 	if why := differs(t, h, "add(1"+ones+" + add(1"+ones, "LONG 1202"); why != "" {
@@ -243,7 +243,7 @@ func TestRepeatedBindingIsBounded(t *testing.T) {
 				t.Errorf("%s fails", query)
 			}
 		}
-		if why := differs(t, h, query, "ERROR too deep within each other"); why != "" {
+		if why := differs(t, h, query, "ERROR are nested too deeply"); why != "" {
 			t.Error(why)
 		}
 	}

@@ -133,7 +133,7 @@ type flexibleBool bool
 func (b *flexibleBool) UnmarshalJSON(raw []byte) error {
 	v, err := strconv.ParseBool(strings.Trim(string(raw), `"`))
 	if err != nil {
-		return fmt.Errorf("%s is neither true nor false", raw)
+		return fmt.Errorf("%s must be true or false", raw)
 	}
 	*b = flexibleBool(v)
 	return nil
@@ -143,7 +143,7 @@ func (h *Handler) get(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()
 	text := q.Get("sql")
 	if text == "" {
-		httpError(w, http.StatusBadRequest, "parameter sql is missing")
+		httpError(w, http.StatusBadRequest, `parameter "sql" is missing`)
 		return
 	}
 	params, err := readParameters(q.Get("parameters"))
@@ -160,17 +160,17 @@ func (h *Handler) post(w http.ResponseWriter, r *http.Request) {
 	var large *http.MaxBytesError
 	switch {
 	case errors.As(err, &large):
-		httpError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("body is larger than %d bytes", large.Limit))
+		httpError(w, http.StatusRequestEntityTooLarge, fmt.Sprintf("request body is larger than %d bytes", large.Limit))
 		return
 	case err != nil:
-		httpError(w, http.StatusBadRequest, "reading the body: "+err.Error())
+		httpError(w, http.StatusBadRequest, "could not read request body: "+err.Error())
 		return
 	}
 	var req request
 	if !readPlain(body, &req) {
 		req = request{}
 		if err := json.Unmarshal(body, &req); err != nil {
-			h.refuse(w, r, "body is not the JSON of a query: "+jsontext.Explain(err))
+			h.refuse(w, r, "request body is not a valid JSON query: "+jsontext.Explain(err))
 			return
 		}
 	}
@@ -242,7 +242,7 @@ func (h *Handler) execute(ctx context.Context, r *http.Request, req request) (*r
 		return nil, err
 	}
 	if req.Trace {
-		a.warn("trace has no effect; EXPLAIN ANALYZE tells what a statement did")
+		a.warn("trace has no effect; use EXPLAIN ANALYZE for execution statistics")
 	}
 	resp, err := h.statements(ctx, r, s, &a, req)
 	if err != nil {
@@ -318,7 +318,7 @@ func (h *Handler) begin(ctx context.Context, s *session.Session, a *applied, stm
 		return nil, err
 	}
 	if a.cursor {
-		return nil, &optionError{`query option "getCursor" asks for pages of JSON, and the request for a stream of rows`}
+		return nil, &optionError{`query option "getCursor" cannot be used with a streaming response format`}
 	}
 	return s.Execute(ctx, p, params, session.ExecuteOptions{})
 }
@@ -393,7 +393,7 @@ func (h *Handler) cancel(w http.ResponseWriter, r *http.Request) {
 	case cancel(id, by):
 		writeJSON(w, http.StatusOK, map[string]string{"status": "Cancelled query: " + id})
 	case !h.elsewhere(w, r, at):
-		httpError(w, http.StatusNotFound, "no running query "+strconv.Quote(id))
+		httpError(w, http.StatusNotFound, "no running query with ID "+strconv.Quote(id))
 	}
 }
 

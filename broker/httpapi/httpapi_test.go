@@ -235,7 +235,7 @@ func TestOptions(t *testing.T) {
 	bad("nonsense=1", errorQueryValidation, `"nonsense" is not supported`)
 	bad("timeoutMs", errorQueryValidation, "no value")
 	bad("timeoutMs=soon", errorQueryExecution, "statement_timeout")
-	bad(17, errorQueryValidation, "neither text nor an object")
+	bad(17, errorQueryValidation, "must be a string or an object")
 	bad(sqlBody{"timeoutMs": []int{1}}, errorQueryValidation, "timeoutMs")
 	r := post(t, h, sqlBody{"sql": "SELECT 1", "trace": "true", "queryOptions": "clientQueryId=mine"})
 	if r.ClientRequestID == nil || *r.ClientRequestID != "mine" || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "trace") {

@@ -68,15 +68,15 @@ var optionIgnored = strings.Fields(strings.ToLower(`
 // optionRefused are Pinot's options that ask for another answer than is given here, unless they
 // are false, with what to do instead.
 var optionRefused = map[string]string{
-	"skipupsert":                          "rows that later ones replaced cannot be read",
-	"skipupsertdelete":                    "rows that delete their key cannot be read",
-	"filteredaggregationsskipemptygroups": "write the conditions of the aggregations into WHERE too, joined by OR",
-	"autorewriteaggregationtype":          "write MINLONG, MAXLONG, SUMLONG, MINSTRING or MAXSTRING",
-	"jsonindexdistinctskipmissingpath":    "add the condition that the value IS NOT NULL",
-	"enablemulticlusterrouting":           "a broker knows one cluster",
-	"sampler":                             "write TABLESAMPLE behind the table",
-	"vectordistancethreshold":             "compare the distance in WHERE",
-	"dropresults":                         "EXPLAIN ANALYZE runs a query without giving its rows",
+	"skipupsert":                          "rows superseded by an upsert cannot be read",
+	"skipupsertdelete":                    "rows that mark a key as deleted cannot be read",
+	"filteredaggregationsskipemptygroups": "add the aggregation filters to the WHERE clause, combined with OR",
+	"autorewriteaggregationtype":          "use MINLONG, MAXLONG, SUMLONG, MINSTRING or MAXSTRING",
+	"jsonindexdistinctskipmissingpath":    "add an IS NOT NULL predicate on the value",
+	"enablemulticlusterrouting":           "a broker can query only one cluster",
+	"sampler":                             "use TABLESAMPLE after the table name",
+	"vectordistancethreshold":             "filter on the distance in the WHERE clause",
+	"dropresults":                         "use EXPLAIN ANALYZE to run a query without returning its rows",
 }
 
 // optionClientID names the option whose value the response repeats.
@@ -112,13 +112,13 @@ func parseOptions(raw json.RawMessage) (map[string]string, error) {
 	}
 	var obj map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &obj); err != nil {
-		return nil, &optionError{"queryOptions is neither text nor an object"}
+		return nil, &optionError{"queryOptions must be a string or an object"}
 	}
 	out := make(map[string]string, len(obj))
 	for k, v := range obj {
 		value, err := scalarText(v)
 		if err != nil {
-			return nil, &optionError{fmt.Sprintf("query option %q is neither text, number nor Boolean", k)}
+			return nil, &optionError{fmt.Sprintf("query option %q must be a string, a number or a Boolean", k)}
 		}
 		out[k] = value
 	}
@@ -173,13 +173,13 @@ func (a *applied) apply(s *session.Session, opts map[string]string) error {
 		case low == "cursornumrows":
 			var err error
 			if a.pageRows, err = strconv.ParseInt(opts[k], 10, 64); err != nil || a.pageRows < 0 {
-				return &optionError{fmt.Sprintf("query option %q is no number of rows", k)}
+				return &optionError{fmt.Sprintf("query option %q must be a non-negative integer", k)}
 			}
 		case low == "enablenullhandling" || low == "usemultistageengine" || low == "getcursor":
 			on, err := strconv.ParseBool(strings.ToLower(opts[k]))
 			switch {
 			case err != nil:
-				return &optionError{fmt.Sprintf("query option %q is neither true nor false", k)}
+				return &optionError{fmt.Sprintf("query option %q must be true or false", k)}
 			case low == "enablenullhandling":
 				a.rules.Defaults = !on
 			case low == "getcursor":
@@ -203,7 +203,7 @@ func (a *applied) apply(s *session.Session, opts map[string]string) error {
 // checkDatabase refuses another of Pinot's databases than the only one: a table of the same name would answer for its.
 func checkDatabase(name string) error {
 	if name != "" && name != "default" {
-		return &optionError{fmt.Sprintf("there is no database %q: all tables are in \"default\"", name)}
+		return &optionError{fmt.Sprintf(`database %q does not exist; all tables are in database "default"`, name)}
 	}
 	return nil
 }

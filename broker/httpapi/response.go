@@ -94,8 +94,8 @@ func (r *response) addRows(res *session.Result, maxRows, limit int64) error {
 			break
 		}
 		if r.NumRowsResultSet += int64(b.N); r.NumRowsResultSet > maxRows {
-			return sqlerr.New(sqlerr.ConfigLimitExceeded, "the answer has more than %d rows", maxRows).
-				WithHint("Add a LIMIT, or use the PostgreSQL interface, which streams.")
+			return sqlerr.New(sqlerr.ConfigLimitExceeded, "the result has more than %d rows", maxRows).
+				WithHint("Add a LIMIT, or use the PostgreSQL protocol, which streams results.")
 		}
 		if err := r.table.rows.add(res.FnContext(), b); err != nil {
 			return err

@@ -71,7 +71,7 @@ func pageWanted(r *http.Request) (skip, rows int64, err error) {
 	}{{"offset", &skip}, {"numRows", &rows}} {
 		if text := q.Get(p.name); text != "" {
 			if *p.value, err = strconv.ParseInt(text, 10, 64); err != nil || *p.value < 0 {
-				return 0, 0, &optionError{p.name + " is no number of rows: " + strconv.Quote(text)}
+				return 0, 0, &optionError{p.name + " must be a non-negative integer: " + strconv.Quote(text)}
 			}
 		}
 	}
@@ -124,9 +124,9 @@ func (k *keptResponse) page(skip, n, most, memory int64) (*response, error) {
 	case k.answer == nil:
 		return nil, errNotKept
 	case n > most:
-		return nil, &optionError{"a page has at most " + strconv.FormatInt(most, 10) + " rows"}
+		return nil, &optionError{"page size cannot exceed " + strconv.FormatInt(most, 10) + " rows"}
 	case skip > 0 && skip >= k.answer.Count():
-		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is behind the last of " + strconv.FormatInt(k.answer.Count(), 10) + " rows"}
+		return nil, &optionError{"offset " + strconv.FormatInt(skip, 10) + " is past the end of the result, which has " + strconv.FormatInt(k.answer.Count(), 10) + " rows"}
 	}
 	start := time.Now()
 	resp, at := k.resp, *k.resp.cursorPage
@@ -140,7 +140,7 @@ func (k *keptResponse) page(skip, n, most, memory int64) (*response, error) {
 	return &resp, err
 }
 
-var errNotKept = sqlerr.New(sqlerr.InvalidCursorName, "the answer is no longer kept").WithHint("Run the query again.")
+var errNotKept = sqlerr.New(sqlerr.InvalidCursorName, "the stored result is no longer available").WithHint("Run the query again.")
 
 // add keeps an answer until its time is over.
 func (s *responseStore) add(k *keptResponse) error {
@@ -153,8 +153,8 @@ func (s *responseStore) add(k *keptResponse) error {
 		}
 	}
 	if own >= maxKept {
-		return sqlerr.New(sqlerr.ConfigLimitExceeded, "%d answers are kept for user %q, which is the limit", own, k.user).
-			WithHint("DELETE /responseStore/{requestId} drops one that is no longer wanted.")
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many stored results: the limit of %d has been reached for user %q", own, k.user).
+			WithHint("Use DELETE /responseStore/{requestId} to delete a result that you no longer need.")
 	}
 	if s.kept == nil {
 		s.kept = map[string]*keptResponse{}
@@ -239,7 +239,7 @@ func (h *Handler) kept(f func(w http.ResponseWriter, r *http.Request, k *keptRes
 			return
 		}
 		if !h.elsewhere(w, r, session.PIDOf(id)) {
-			httpError(w, http.StatusNotFound, "no answer is kept for query "+strconv.Quote(id)+"; run it again")
+			httpError(w, http.StatusNotFound, "no stored result for query "+strconv.Quote(id)+"; run the query again")
 		}
 	}
 }

@@ -59,8 +59,8 @@ func (r *rowBlocks) begin() error {
 
 func (r *rowBlocks) check() error {
 	if r.limit > 0 && r.held > r.limit {
-		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the answer takes more than the query's limit of %d bytes (memory_limit)", r.limit).
-			WithHint("Add a LIMIT, raise memory_limit, or use the PostgreSQL interface, which streams.")
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the result exceeds the query memory limit of %d bytes (memory_limit)", r.limit).
+			WithHint("Add a LIMIT, raise memory_limit, or use the PostgreSQL protocol, which streams results.")
 	}
 	return nil
 }

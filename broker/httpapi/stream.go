@@ -75,7 +75,7 @@ func streamFormat(r *http.Request) (*rowFormat, error) {
 		}
 	}
 	if !found {
-		return nil, fmt.Errorf("answers cannot be %s, but one of application/json, %s", accepted, strings.Join(streamNames, ", "))
+		return nil, fmt.Errorf("unsupported response format %s; supported formats are application/json, %s", accepted, strings.Join(streamNames, ", "))
 	}
 	return best, nil
 }
@@ -340,7 +340,7 @@ func (f *rowFormat) send(out *streamed, res *session.Result, warnings []string, 
 	}
 	if st := res.Stats(); len(st.Missing) > 0 {
 		return sqlerr.New(sqlerr.PartialResult, "partial result: missing %s", strings.Join(st.Missing, ", ")).
-			WithHint("Streams are whole or broken off; ask for application/json to get a part.")
+			WithHint("Streaming formats cannot return partial results. Request application/json instead.")
 	}
 	if st := res.Stats(); st.Snapshot != nil { // known only now: it comes behind the rows
 		h.Set(http.TrailerPrefix+"Alluvium-Snapshot", st.Snapshot.String())
@@ -376,7 +376,7 @@ func statusOf(err error) int {
 // statement has for them.
 func parameters(ctx *fn.Context, p *session.Prepared, given []json.RawMessage) ([]column.Value, error) {
 	if len(given) != len(p.ParamTypes) {
-		return nil, sqlerr.New(sqlerr.UndefinedParameter, "the statement has %d parameters, and the request gives %d", len(p.ParamTypes), len(given))
+		return nil, sqlerr.New(sqlerr.UndefinedParameter, "the statement requires %d parameters, but the request supplies %d", len(p.ParamTypes), len(given))
 	}
 	out := make([]column.Value, len(given))
 	for i, raw := range given {
@@ -433,7 +433,7 @@ func listText(raw []byte) ([]byte, error) {
 		}
 		text, err := scalarText(item)
 		if err != nil {
-			return nil, errors.New("an array holds texts, numbers, Booleans and null")
+			return nil, errors.New("array elements must be strings, numbers, Booleans or null")
 		}
 		out = append(out, '"')
 		for _, c := range []byte(text) {
@@ -453,7 +453,7 @@ func readParameters(text string) (out []json.RawMessage, err error) {
 		return nil, nil
 	}
 	if err := json.Unmarshal([]byte(text), &out); err != nil {
-		return nil, errors.New("parameters is no JSON array: " + strconv.Quote(text))
+		return nil, errors.New(`"parameters" must be a JSON array: ` + strconv.Quote(text))
 	}
 	return out, nil
 }

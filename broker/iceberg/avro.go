@@ -14,7 +14,7 @@ import (
 var avroMagic = []byte("Obj\x01")
 
 // errForeign is returned for a file that another program wrote.
-var errForeign = errors.New("the file has another schema")
+var errForeign = errors.New("unexpected Avro schema")
 
 // encoder appends values in Avro's binary form.
 type encoder []byte
@@ -93,7 +93,7 @@ func (d *decoder) long() int64 {
 
 func (d *decoder) fail() {
 	if d.err == nil {
-		d.err = errors.New("an Avro file ends early")
+		d.err = errors.New("unexpected end of Avro file")
 	}
 	d.b = nil
 }

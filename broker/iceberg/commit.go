@@ -42,12 +42,12 @@ func (w *Writer) Has(ctx context.Context, s *Snapshot) (rows int64, ok bool, err
 		return 0, false, err
 	}
 	if w.shape.Partition != nil && old.Summary[propertySpec] != strconv.Itoa(int(w.layout.Spec.ID)) {
-		return 0, false, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot %d at %s is there, and divided in another way", s.ID, t.meta.Location).
-			WithHint("Leave out partition_by, or name another address. Later snapshots can be divided as you like.")
+		return 0, false, sqlerr.New(sqlerr.ObjectNotInState, "snapshot %d already exists at %s with different partitioning", s.ID, t.meta.Location).
+			WithHint("Omit partition_by, or use a different location. Later snapshots can use different partitioning.")
 	}
 	rows, err = strconv.ParseInt(old.Summary["total-records"], 10, 64)
 	if err != nil {
-		return 0, false, sqlerr.New(sqlerr.DataCorrupted, "the snapshot %d at %s does not tell its rows: %w", s.ID, t.meta.Location, err)
+		return 0, false, sqlerr.New(sqlerr.DataCorrupted, "could not read the row count of snapshot %d at %s: %w", s.ID, t.meta.Location, err)
 	}
 	return rows, true, t.update(ctx, func(m *metadata) (bool, error) { return m.tag(s.Tags), nil })
 }
@@ -58,8 +58,8 @@ func (m *metadata) has(s *Snapshot) (*snapshot, error) {
 		return nil, nil
 	}
 	if old.Summary[propertyMark] != s.Mark {
-		return nil, sqlerr.New(duplicateFile, "the table at %s has another state of the number %d", m.Location, s.ID).
-			WithHint("It is of another history. Name another address.")
+		return nil, sqlerr.New(duplicateFile, "the Iceberg table at %s already has a different snapshot with ID %d", m.Location, s.ID).
+			WithHint("That snapshot comes from a different commit history. Use a different location.")
 	}
 	return old, nil
 }
@@ -84,7 +84,7 @@ func (w *Writer) Commit(ctx context.Context, s *Snapshot) error {
 		if l, err := m.arrange(w.shape); err != nil {
 			return false, err
 		} else if !reflect.DeepEqual(l, w.layout) {
-			return false, sqlerr.New(sqlerr.SerializationFailure, "another one has changed the columns of the table at %s meanwhile", m.Location)
+			return false, sqlerr.New(sqlerr.SerializationFailure, "the columns of the Iceberg table at %s were concurrently modified", m.Location)
 		}
 		list, changed, err := w.snapshot(ctx, m, s, before)
 		if changed {
@@ -191,8 +191,8 @@ func (w *Writer) compare(old map[string]*entry, id int64) (all []*entry, c count
 			continue
 		}
 		if w.old[stemOf(f.path)] == f.path {
-			return nil, c, sqlerr.New(sqlerr.SerializationFailure, "another one has changed the table at %s meanwhile", w.table.meta.Location).
-				WithHint("Do it again.")
+			return nil, c, sqlerr.New(sqlerr.SerializationFailure, "the Iceberg table at %s was concurrently modified", w.table.meta.Location).
+				WithHint("Retry the statement.")
 		}
 		c.added, c.addedRows, c.addedBytes = c.added+1, c.addedRows+f.rows, c.addedBytes+f.bytes
 		all = append(all, &entry{fileAdded, id, 0, f})
@@ -280,7 +280,7 @@ func (t *Table) files(ctx context.Context, m *metadata, s *snapshot) (map[string
 		}
 		spec := m.spec(x.spec)
 		if spec == nil {
-			return nil, sqlerr.New(sqlerr.DataCorrupted, "%s names the partition spec %d, which there is not", s.List, x.spec)
+			return nil, sqlerr.New(sqlerr.DataCorrupted, "%s references partition spec %d, which does not exist", s.List, x.spec)
 		}
 		kinds := m.kinds(spec)
 		err = t.read(ctx, x.path, schemaOf(spec, kinds), func(d *decoder) {

@@ -53,7 +53,7 @@ func (m *metadata) arrange(s *Shape) (*layout, error) {
 		if was == "" {
 			was = "another program"
 		}
-		return nil, sqlerr.New(duplicateFile, "the table at %s is of %s, not of %s", m.Location, was, s.Source).WithHint("Name another address.")
+		return nil, sqlerr.New(duplicateFile, "the Iceberg table at %s was written from %s, not from %s", m.Location, was, s.Source).WithHint("Use a different location.")
 	}
 	m.Properties[propertySource] = s.Source
 	l := &layout{}
@@ -83,7 +83,7 @@ func (m *metadata) setSchema(s *Shape, l *layout) error {
 	ids := map[string]int32{}
 	if text := m.Properties[propertyColumns]; text != "" {
 		if err := json.Unmarshal([]byte(text), &ids); err != nil {
-			return sqlerr.New(sqlerr.DataCorrupted, "the property %s of the table at %s: %w", propertyColumns, m.Location, err)
+			return sqlerr.New(sqlerr.DataCorrupted, "invalid property %s of the Iceberg table at %s: %w", propertyColumns, m.Location, err)
 		}
 	}
 	newID := func() int32 {
@@ -161,7 +161,7 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 		for _, f := range old.Fields {
 			i := slices.IndexFunc(l.Schema.Fields, func(c field) bool { return c.ID == f.Source })
 			if i < 0 {
-				return sqlerr.New(sqlerr.InvalidParameter, "the table at %s is divided by %s, which there is no more", m.Location, f.Name).WithHint("Say partition_by.")
+				return sqlerr.New(sqlerr.InvalidParameter, "the Iceberg table at %s is partitioned by %s, which no longer exists", m.Location, f.Name).WithHint("Specify partition_by.")
 			}
 			l.Partitions = append(l.Partitions, Partition{i, f.Transform})
 		}
@@ -245,7 +245,7 @@ func ParsePartition(text string, columns []string) (Partition, error) {
 	if word, rest, ok := strings.Cut(text, "("); ok && strings.HasSuffix(rest, ")") && !slices.Contains(columns, text) {
 		p.Transform, name = strings.ToLower(strings.TrimSpace(word)), strings.TrimSpace(strings.TrimSuffix(rest, ")"))
 		if _, ok := transforms[p.Transform]; !ok {
-			return p, sqlerr.Unsupported("partition_by " + text).WithHint("It is a column, or year, month, day or hour of one, such as 'month(day)'.")
+			return p, sqlerr.Unsupported("partition_by " + text).WithHint("Specify a column, or the year, month, day or hour of a column, such as 'month(day)'.")
 		}
 	}
 	if p.Column = slices.Index(columns, name); p.Column < 0 {

@@ -176,7 +176,7 @@ func parseMetadata(name string, data []byte) (*metadata, error) {
 		return nil, sqlerr.New(sqlerr.DataCorrupted, "%s: %w", name, err)
 	}
 	if m.FormatVersion != 2 {
-		return nil, sqlerr.Unsupported(fmt.Sprintf("a table of Iceberg in the format version %d", m.FormatVersion))
+		return nil, sqlerr.Unsupported(fmt.Sprintf("Iceberg format version %d", m.FormatVersion))
 	}
 	if m.Current != nil && *m.Current == -1 {
 		m.Current = nil
@@ -221,8 +221,8 @@ func (m *metadata) latest() (int64, error) {
 		case s != nil && s.Summary["operation"] == "replace" && s.Parent != nil:
 			id = *s.Parent
 		default:
-			return 0, sqlerr.New(sqlerr.ObjectNotInState, "another program has changed the rows of the table at %s (snapshot %d)", m.Location, *m.Current).
-				WithHint("COPY would take that back. Name another address.")
+			return 0, sqlerr.New(sqlerr.ObjectNotInState, "the rows of the Iceberg table at %s were modified by another program (snapshot %d)", m.Location, *m.Current).
+				WithHint("COPY would overwrite those changes. Use a different location.")
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (p Partition) check(c Column) error {
 		ok = ok && c.Type.ID != schema.TypeDate
 	}
 	if !ok {
-		return sqlerr.Unsupported("partition_by " + p.Transform + " of the column " + c.Name + ", which is of the type " + c.Type.String())
+		return sqlerr.Unsupported("partition_by " + p.Transform + " on column " + c.Name + " of type " + c.Type.String())
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (t *Table) load(ctx context.Context) error {
 		t.version, err = t.newest(ctx)
 	case err == nil:
 		if t.hint, err = strconv.Atoi(strings.TrimSpace(string(text))); err != nil {
-			return sqlerr.New(sqlerr.DataCorrupted, "%s has no number", t.store.URI(t.prefix+hintFile))
+			return sqlerr.New(sqlerr.DataCorrupted, "%s does not contain a version number", t.store.URI(t.prefix+hintFile))
 		}
 		t.version = max(t.version, t.hint)
 	}
@@ -155,7 +155,7 @@ func (t *Table) update(ctx context.Context, change func(m *metadata) (bool, erro
 			return err
 		}
 	}
-	return sqlerr.New(sqlerr.SerializationFailure, "others change the table at %s all the time", t.meta.Location).WithHint("Try again later.")
+	return sqlerr.New(sqlerr.SerializationFailure, "could not commit to the Iceberg table at %s because of repeated concurrent updates", t.meta.Location).WithHint("Try again later.")
 }
 
 // point brings the hint up to date. Others may do so at the same time, and be late: who finds a later document

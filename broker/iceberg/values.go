@@ -132,12 +132,12 @@ func (f form) check(c column.Int128) error {
 	if limit.Lo > 0 && c.Cmp(limit) < 0 && c.Cmp(limit.Neg()) > 0 || limit.Lo == 0 && f.fits(c) {
 		return nil
 	}
-	return sqlerr.New(sqlerr.NumericOutOfRange, "a number does not fit %s of Iceberg", f.name).WithHint("Cast the column to a numeric with more digits.")
+	return sqlerr.New(sqlerr.NumericOutOfRange, "value is out of range for Iceberg type %s", f.name).WithHint("Cast the column to a numeric type with a higher precision.")
 }
 
 func (f form) decimal(d column.Decimal) (parquet.FixedLenByteArray, error) {
 	if d.IsSpecial() || d.Scale == column.DecimalWide {
-		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "%s of Iceberg has neither NaN nor infinity", f.name).WithHint("Cast the column to text or double precision.")
+		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "Iceberg type %s cannot represent NaN or infinity", f.name).WithHint("Cast the column to text or double precision.")
 	}
 	d, err := d.Rescale(uint8(f.scale))
 	if err == nil {

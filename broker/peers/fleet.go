@@ -24,9 +24,9 @@ import (
 var (
 	// ErrNoPing is returned for a server that cannot be pinged: it counts as alive, and
 	// after a failure it is asked again a little later.
-	ErrNoPing = errors.New("the server knows no ping")
+	ErrNoPing = errors.New("the server does not support ping")
 	// ErrGone is returned for an instance that is no longer in the cluster.
-	ErrGone = errors.New("the instance is gone")
+	ErrGone = errors.New("the instance is no longer in the cluster")
 )
 
 const (

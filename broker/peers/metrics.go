@@ -13,16 +13,16 @@ type metrics struct {
 func newMetrics(reg prometheus.Registerer) *metrics {
 	m := &metrics{
 		times: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "alluvium_broker_server_seconds", Help: "Time until a server answered its part of a query.",
+			Name: "alluvium_broker_server_seconds", Help: "Time that servers took to respond to query fragments.",
 			Buckets: prometheus.ExponentialBuckets(250e-6, 4, 10)}, []string{"server"}),
 		won: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_hedges_won_total", Help: "Parts of queries that a second server answered before the first."}),
+			Name: "alluvium_broker_hedges_won_total", Help: "Hedged query fragments for which the second server responded first."}),
 		silent: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_servers_silent_total", Help: "Times that a server stopped answering."}),
+			Name: "alluvium_broker_servers_silent_total", Help: "Number of times that a server became unresponsive."}),
 	}
 	again := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "alluvium_broker_parts_again_total",
-		Help: "Parts of queries that were asked of another server: because one failed, is silent, or is slow."}, []string{"reason"})
+		Help: "Query fragments resent to another server because the first one failed, was unresponsive or was slow."}, []string{"reason"})
 	for why := range m.again {
 		m.again[why] = again.WithLabelValues(Reason(why).String())
 	}

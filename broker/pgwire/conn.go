@@ -92,7 +92,7 @@ func (c *conn) notifications() bool {
 		c.out.send(&pgproto3.NotificationResponse{PID: uint32(n.PID), Channel: n.Channel, Payload: n.Payload})
 	}
 	if lost > 0 {
-		c.out.notice("WARNING", sqlerr.ConfigLimitExceeded, fmt.Sprintf("%d notifications were lost: the client did not read them", lost))
+		c.out.notice("WARNING", sqlerr.ConfigLimitExceeded, fmt.Sprintf("%d notifications were dropped because the client did not read them", lost))
 	}
 	return len(list)+lost > 0
 }
@@ -189,7 +189,7 @@ func (c *conn) farewell(err error) {
 			level = slog.LevelDebug // anybody could fill the log with these
 		}
 	}
-	c.srv.cfg.Logger.Log(c.ctx, level, "connection refused or ended", "remote", c.raw.RemoteAddr().String(), "err", err)
+	c.srv.cfg.Logger.Log(c.ctx, level, "connection rejected or terminated", "remote", c.raw.RemoteAddr().String(), "err", err)
 	c.fatal(err)
 }
 

@@ -34,7 +34,7 @@ func (c *conn) parse(m *pgproto3.Parse) error {
 		}
 		t, ok := schema.TypeByOID(oid)
 		if !ok {
-			return sqlerr.New(sqlerr.UndefinedObject, "type with OID %d is not known", oid)
+			return sqlerr.New(sqlerr.UndefinedObject, "type with OID %d does not exist", oid)
 		}
 		types[i] = t
 	}

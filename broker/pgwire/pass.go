@@ -162,7 +162,7 @@ func (c *conn) handlePassed(packet []byte) {
 func (c *conn) sendActivities() {
 	text, err := json.Marshal(c.srv.cfg.Engine.Activities())
 	if err != nil {
-		c.srv.cfg.Logger.Error("the list of sessions cannot be sent", "err", err)
+		c.srv.cfg.Logger.Error("could not send session list", "err", err)
 		return
 	}
 	c.net.Write(listCipher(c.srv.cfg.Secret).Seal([]byte{1}, nil, text, nil)) // who asked may be gone

@@ -117,7 +117,7 @@ func (s *Server) Serve(l net.Listener) error {
 			return err
 		default: // such as too many open files, which passes
 			pause = min(max(2*pause, minAcceptPause), maxAcceptPause)
-			s.cfg.Logger.Warn("a connection could not be accepted", "err", err, "pause", pause)
+			s.cfg.Logger.Warn("could not accept connection", "err", err, "pause", pause)
 			time.Sleep(pause)
 		}
 	}
@@ -231,9 +231,9 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		connections: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "alluvium_broker_pg_connections_open", Help: "Open PostgreSQL connections."}),
 		authFailures: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_pg_auth_failures_total", Help: "Refused PostgreSQL logins."}),
+			Name: "alluvium_broker_pg_auth_failures_total", Help: "Rejected PostgreSQL logins."}),
 		protocolErrors: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_pg_protocol_errors_total", Help: "Connections ended for a malformed message."}),
+			Name: "alluvium_broker_pg_protocol_errors_total", Help: "Connections closed because of a malformed message."}),
 		messages: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alluvium_broker_pg_messages_total", Help: "Messages received from PostgreSQL clients."}),
 	}

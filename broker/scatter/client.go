@@ -168,7 +168,7 @@ func (r *remote) receive(ctx context.Context, req *pb.QueryRequest, emit func(*c
 	for {
 		chunk, err := stream.Recv()
 		if errors.Is(err, io.EOF) {
-			return st, errors.New("the answer ended early")
+			return st, errors.New("the response ended unexpectedly")
 		}
 		if err != nil {
 			return st, r.refusal(err)
@@ -202,7 +202,7 @@ func (r *remote) refusal(err error) error {
 	case codes.InvalidArgument, codes.FailedPrecondition, codes.Unimplemented:
 		return r.refused(s.Message())
 	case codes.Unauthenticated, codes.PermissionDenied, codes.ResourceExhausted:
-		return sqlerr.New(sqlerr.InternalError, "the server at %s refuses the fragment: %s", r.inst.GrpcAddr, s.Message())
+		return sqlerr.New(sqlerr.InternalError, "the server at %s rejected the query fragment: %s", r.inst.GrpcAddr, s.Message())
 	}
 	return api.Plain(err)
 }
@@ -220,9 +220,9 @@ func (r *remote) refused(why string) error {
 	if release == "" {
 		release = "unknown"
 	}
-	return &refusedError{sqlerr.New(sqlerr.FeatureNotSupported, "server %s at %s (release %s) does not understand this query: %s",
+	return &refusedError{sqlerr.New(sqlerr.FeatureNotSupported, "server %s at %s (release %s) does not support this query: %s",
 		r.inst.Id, r.inst.GrpcAddr, release, why).
-		WithHint("While a cluster is upgraded, queries that use what is new wait until all servers are.")}
+		WithHint("During a rolling upgrade, new features are unavailable until all servers have been upgraded.")}
 }
 
 func reported(e *pb.QueryError) error {

@@ -16,9 +16,9 @@ func (r *runner) inService(t *schema.Table) error {
 	}
 	name, _, _ := strings.Cut(t.Name, "~") // the table with the rows of a view is called after it
 	err := sqlerr.New(sqlerr.ObjectNotInState, "%s", api.Paused(name, tab.Disabled())).
-		WithHint("An administrator can enable it: PUT /tables/%s/state?state=enable at a controller.", t.Name)
+		WithHint("An administrator can enable the table by sending PUT /tables/%s/state?state=enable to a controller.", t.Name)
 	if tab.Disabled().Code == api.TableLocked {
-		err = err.WithHint("No row is lost: the table comes back by itself when the key can be used again. See system.keys.")
+		err = err.WithHint("No data is lost. The table becomes available automatically when its encryption key is accessible again. See system.keys.")
 	}
 	err.Err = sqlerr.ErrDisabled
 	return err

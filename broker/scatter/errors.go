@@ -27,7 +27,7 @@ type unserved []string
 func (u unserved) Error() string             { return unavailable(u, nil).Error() }
 func (u unserved) MissingSegments() []string { return u }
 
-const partialHint = "SET allow_partial = on returns what is there."
+const partialHint = "Use SET allow_partial = on to get a partial result from the available segments."
 
 // unavailable is what a client sees of segments that could not be read.
 func unavailable(names []string, cause error) error {
@@ -98,5 +98,5 @@ func outage(err error) error {
 // answers were outstanding.
 func slow(instances []string) error {
 	return sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout").
-		WithDetail("No complete answer yet from %s.", listed(instances))
+		WithDetail("Still waiting for a complete response from %s.", listed(instances))
 }

@@ -300,7 +300,7 @@ func (x *gatherRun) watch() {
 			if !known {
 				silent[instance] = time.Now()
 			} else if time.Since(since) >= x.patienceWith(instance) {
-				x.fail(sqlerr.New(sqlerr.IOError, "server %s does not answer", instance), false)
+				x.fail(sqlerr.New(sqlerr.IOError, "server %s is not responding", instance), false)
 				return
 			}
 		}

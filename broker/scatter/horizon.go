@@ -29,7 +29,7 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 	if c := t.Asked.System; c != nil && c.PerRow {
 		// The rows of the other side are held against the horizon of when the statement began (plan, mustRemember).
 		if then, ok := c.To.Expr.(*plan.Const); !ok || uint64(then.Value.I) < h.Commit {
-			return nil, sqlerr.New(sqlerr.PastForgotten, "table %q has just forgotten what was known before commit %d", leaf.Table.Name, h.Commit).
+			return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q before commit %d expired during the query", leaf.Table.Name, h.Commit).
 				WithHint("Run the statement again.")
 		}
 	}
@@ -46,8 +46,8 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 		t.Known, t.Valid = known, known
 	case t.Valid.From < known.From || t.Valid.From >= known.To || !t.Valid.AsOf && t.Valid.To > known.To:
 		typ := leaf.Table.ValidType()
-		return nil, sqlerr.New(sqlerr.PastForgotten, "table %q does not know any more what was true at that time", leaf.Table.Name).
-			WithDetail("As of that commit it knows what was true from %s to %s.", validText(ctx, typ, known.From), validText(ctx, typ, known.To))
+		return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q has expired for the requested valid time", leaf.Table.Name).
+			WithDetail("As of that commit, valid time from %s to %s is retained.", validText(ctx, typ, known.From), validText(ctx, typ, known.To))
 	default:
 		t.Known = known
 	}
@@ -99,8 +99,8 @@ func knownAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Hori
 // forgotten is the error of who asks for a commit before the horizon.
 func forgotten(leaf *plan.Leaf, st *clusterview.State, h *pb.Horizon, commit uint64) error {
 	at := time.UnixMicro(st.CommitMicros(h.Commit)).UTC().Format(time.RFC3339)
-	return sqlerr.New(sqlerr.PastForgotten, "table %q has forgotten what was known as of commit %d: the earliest that can be read is commit %d, of %s", leaf.Table.Name, commit, h.Commit, at).
-		WithHint("RETAIN SYSTEM_TIME says for how long the past is kept. Tags and holds keep single states of it.")
+	return sqlerr.New(sqlerr.PastForgotten, "the history of table %q as of commit %d has expired: the earliest readable commit is %d (%s)", leaf.Table.Name, commit, h.Commit, at).
+		WithHint("RETAIN SYSTEM_TIME sets how long history is retained. Use tags or holds to retain individual versions.")
 }
 
 // heldAt returns the valid time that a hold keeps of the keys that a leaf reads, as of a commit before the

@@ -125,7 +125,7 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 		return l.together(route)
 	case len(l.own().Blocks) > 0 && l.leaf.Table.Config.Replaces():
 		return nil, sqlerr.Unsupported("reading table " + l.leaf.Table.Name + " in a transaction that has written to it").
-			WithHint("Rows of a table with a stream take the place of others when they are committed.")
+			WithHint("Upserts to a stream table take effect only when the transaction commits.")
 	}
 	return l.withOwn(route), nil
 }

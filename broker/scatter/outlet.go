@@ -19,7 +19,7 @@ const (
 )
 
 // errOutrun ends an attempt in whose place another one gave the answer.
-var errOutrun = errors.New("another replica answered first")
+var errOutrun = errors.New("another replica responded first")
 
 // outlet takes what one attempt at a part brings. It is held back until all of it is
 // there, so that the part can be asked for again, or of two servers at once, and no

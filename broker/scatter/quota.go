@@ -34,8 +34,8 @@ func (q *quotas) take(t *schema.Table) error {
 	if q.passes(t.ID, limit/float64(n)) {
 		return nil
 	}
-	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "table %q has had its quota of %g queries per second", t.Name, limit).
-		WithHint("Try again in a moment. The quota is quota.maxQueriesPerSecond of the table's config.")
+	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "table %q has exceeded its quota of %g queries per second", t.Name, limit).
+		WithHint("Retry later, or raise quota.maxQueriesPerSecond in the table config.")
 	err.Err = sqlerr.ErrQuota
 	return err
 }

@@ -251,7 +251,7 @@ func TestOutageIsNamed(t *testing.T) {
 	}
 	f("connection", errors.New("connection refused"), sqlerr.ConnectionFailure, "server b: connection refused")
 	f("segment", lacks{"s2"}, sqlerr.IOError, "s2")
-	f("partition", &missingError{"partition 3 is not yet where it was", []string{"s2"}, true}, sqlerr.IOError, "partition 3 is not yet")
+	f("partition", &missingError{"partition 3 is still catching up", []string{"s2"}, true}, sqlerr.IOError, "partition 3 is still catching up")
 	f("query error", sqlerr.New(sqlerr.DivisionByZero, "division by zero"), sqlerr.DivisionByZero, "division by zero")
 }
 

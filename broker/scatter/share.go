@@ -232,7 +232,7 @@ func (l *leafRun) try(ctx *fn.Context, st *clusterview.State, p *routing.Assignm
 // and what is thought of that.
 func (l *leafRun) choice(st *clusterview.State, p *routing.Assignment, why string) string {
 	if why != "" {
-		return "asked because " + why
+		return "queried because " + why
 	}
 	h := l.r.s.fleet.Health()
 	var others []string

@@ -274,7 +274,7 @@ func TestTraceNamesReplicas(t *testing.T) {
 		g, _ := twoReplicas(t)
 		g.servers["a"].execute = frozen
 		g.servers["a"].setPing(frozenPing)
-		for _, want := range []string{"asked because a is s", "other replicas: a silent"} {
+		for _, want := range []string{"queried because a is s", "other replicas: a silent"} {
 			_, st, err := g.run(t.Context(), session.LeafOptions{Trace: true})
 			if err != nil {
 				t.Fatal(err)

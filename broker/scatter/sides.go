@@ -54,8 +54,8 @@ func (l *leafRun) encoder(p *routing.Assignment) func(limit int) ([][]byte, erro
 				return nil, err
 			}
 			if limit -= len(raw); limit < 0 {
-				err := sqlerr.New(sqlerr.ConfigLimitExceeded, "the rows that %q is joined with are too many to be sent to servers", l.leaf.Table.Name).
-					WithHint("SET leaf_joins = off has the broker join them.")
+				err := sqlerr.New(sqlerr.ConfigLimitExceeded, "the build side of the join with %q is too large to send to the servers", l.leaf.Table.Name).
+					WithHint("Use SET leaf_joins = off to run the join on the broker.")
 				err.Err = plan.ErrSideTooLarge
 				return nil, err
 			}

@@ -72,7 +72,7 @@ func (r *runner) reach(ctx context.Context, st *clusterview.State, index uint64)
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot is of entry %d of the cluster's log, and this broker knows those up to %d", index, st.Index)
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot requires cluster log entry %d, but this broker has only reached entry %d", index, st.Index)
 }
 
 // fixed returns what a leaf is to read of its table, nil for all that is there.
@@ -121,8 +121,8 @@ func tableOf(snap *snapshot.Snapshot, st *clusterview.State, t *schema.Table) (*
 	if tab := st.Tables[t.ID]; tab != nil && len(tab.Partitions) == 0 {
 		return &snapshot.Table{ID: t.ID, Index: snap.Index()}, nil
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not tell how far table %q went, since its statement did not read it", t.Name).
-		WithHint("Take the snapshot of a statement that reads all the tables, or of a transaction of the level REPEATABLE READ that has.")
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot does not cover table %q because the statement that created it did not read that table", t.Name).
+		WithHint("Use a snapshot from a statement or REPEATABLE READ transaction that read all of the required tables.")
 }
 
 // positions finds out how far a table goes now. Tables of a transaction are as of its first
@@ -265,9 +265,9 @@ func tooOld(st *clusterview.State, t *schema.Table, at *snapshot.Table) error {
 	h := st.Tables[t.ID].History()
 	oldest := snapshot.New(st.ClusterID, oldestOf(st.Tables[t.ID], h, at))
 	since := time.UnixMicro(h.FromMicros).UTC().Format("2006-01-02 15:04:05.000Z07:00")
-	return sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: what table %q had before %s is gone", t.Name, since).
-		WithDetail("The oldest snapshot of the table that can be read is %s", oldest).
-		WithHint("Read the present, or raise the option snapshot_retention of the table before the next time.")
+	return sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: versions of table %q before %s are no longer retained", t.Name, since).
+		WithDetail("The oldest readable snapshot of the table is %s", oldest).
+		WithHint("Query the current data. To retain future snapshots longer, raise the table option snapshot_retention.")
 }
 
 // oldestOf is the first snapshot of a table's history. Streams are in it up to the segment that

@@ -42,7 +42,7 @@ func (s *Scatter) TableAt(ctx *fn.Context, def *schema.Table, at plan.TimePoint)
 	}
 	then, err := t.Then(uint64(commit))
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "the columns of %s as of commit %d: %w", def.Name, commit, err)
+		return nil, sqlerr.New(sqlerr.InternalError, "could not determine the columns of %s as of commit %d: %w", def.Name, commit, err)
 	}
 	if then == t.Def { // def may be that of an open transaction
 		return def, nil
@@ -140,7 +140,7 @@ func (r *runner) noteErased(t *schema.Table, st *clusterview.State, commit uint6
 	if len(by) == 0 {
 		return
 	}
-	note := fmt.Sprintf("table %s as of commit %d may lack rows, which ERASE took away by commit %d", t.Name, commit, by[len(by)-1])
+	note := fmt.Sprintf("table %s as of commit %d may be missing rows that ERASE removed in or before commit %d", t.Name, commit, by[len(by)-1])
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !slices.Contains(r.erased, note) {
@@ -225,7 +225,7 @@ func (m *moments) ordered(c *plan.TimeClause) error {
 }
 
 func emptyRange(c *plan.TimeClause) error {
-	return sqlerr.New(sqlerr.InvalidPeriod, "the range of time is empty: %s", c)
+	return sqlerr.New(sqlerr.InvalidPeriod, "the time range is empty: %s", c)
 }
 
 // commit returns the commit that stood at a moment, or before moments earlier.
@@ -234,7 +234,7 @@ func (m *moments) commit(p plan.TimePoint, before int64) (int64, error) {
 	case sql.PointVersion:
 		n, err := m.value(p, schema.Int64)
 		if err == nil && (n < 0 || n > int64(m.now)) {
-			err = sqlerr.New(sqlerr.UnknownCommit, "there is no commit %d: the latest is %d", n, m.now)
+			err = sqlerr.New(sqlerr.UnknownCommit, "commit %d does not exist: the latest commit is %d", n, m.now)
 		}
 		return n - before, err
 	case sql.PointTag:
@@ -269,7 +269,7 @@ func (m *moments) valid(c *plan.TimeClause, t schema.Type) (r plan.TimeSpan, err
 		return plan.TimeSpan{AsOf: true, From: v.I}, err
 	}
 	if c.From.Kind == sql.PointVersion {
-		return r, sqlerr.New(sqlerr.SyntaxError, "VERSION is a moment of system time, not of valid time")
+		return r, sqlerr.New(sqlerr.SyntaxError, "VERSION can only be used with system time, not with valid time")
 	}
 	if r.From, err = m.value(c.From, t); err != nil {
 		return r, err
@@ -295,9 +295,9 @@ func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	c, ok := p.Expr.(*plan.Const)
 	switch {
 	case !ok:
-		return 0, sqlerr.Unsupported("a time that is not the same for all rows")
+		return 0, sqlerr.Unsupported("a time expression that varies by row")
 	case c.Value.Null:
-		return 0, sqlerr.New(sqlerr.InvalidParameter, "the time of a table is NULL")
+		return 0, sqlerr.New(sqlerr.InvalidParameter, "the time in a FOR SYSTEM_TIME or FOR VALID_TIME clause must not be null")
 	case c.Value.Type == t:
 		return c.Value.I, nil
 	}
@@ -315,7 +315,7 @@ func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
 func (m *moments) tag(p plan.TimePoint) (*api.Tag, error) {
 	c, ok := p.Expr.(*plan.Const)
 	if !ok || c.Value.Null {
-		return nil, sqlerr.Unsupported("a tag whose name is not the same for all rows")
+		return nil, sqlerr.Unsupported("a tag name that varies by row")
 	}
 	name := string(c.Value.B)
 	for _, o := range m.st.Objects {
@@ -323,7 +323,7 @@ func (m *moments) tag(p plan.TimePoint) (*api.Tag, error) {
 			return catalog.ParseTag(o)
 		}
 	}
-	return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("system.tags lists those that do.")
+	return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
 }
 
 // together has one server read all segments of a temporal table: which of its rows count is told by
@@ -341,8 +341,8 @@ func (l *leafRun) together(route *routing.Route) (*routing.Route, error) {
 	default:
 		one, ok := l.gathered(out.Parts)
 		if !ok {
-			return nil, sqlerr.Unsupported("reading a temporal table whose segments lie on several servers").
-				WithHint("Raise the replication of table %q to the number of its servers, or give it a tenant of one.", l.leaf.Table.Name)
+			return nil, sqlerr.Unsupported("reading a temporal table whose segments are spread across multiple servers").
+				WithHint("Raise the replication of table %q to match its number of servers, or assign it to a tenant with a single server.", l.leaf.Table.Name)
 		}
 		out.Parts = []routing.Assignment{one}
 	}

@@ -14,7 +14,7 @@ import (
 // and keep the lock's holder from running the statement that releases it.
 func (s *Session) acquire(wait bool, request func(*locks.Holder, *locks.Wait) (bool, error)) (bool, error) {
 	if s.eng.cfg.Locks == nil {
-		return false, sqlerr.Unsupported("locking at this server")
+		return false, sqlerr.Unsupported("locking on this server")
 	}
 	if err := s.mayChange(); err != nil {
 		return false, err
@@ -45,7 +45,7 @@ func advisoryOf(l fn.AdvisoryLock) locks.Advisory {
 func (f sessionFuncs) AdvisoryLock(ctx context.Context, l fn.AdvisoryLock, wait bool) (bool, error) {
 	if f.s.opt.SingleRequest && !l.Transaction {
 		return false, sqlerr.Unsupported("a session-level advisory lock over HTTP").
-			WithHint("The session ends with the request. Use pg_advisory_xact_lock, or the PostgreSQL protocol.")
+			WithHint("An HTTP session ends with its request. Use pg_advisory_xact_lock, or connect with the PostgreSQL protocol.")
 	}
 	return f.s.acquire(wait, func(h *locks.Holder, w *locks.Wait) (bool, error) {
 		return h.LockAdvisory(ctx, advisoryOf(l), l.Transaction, w)

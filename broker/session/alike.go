@@ -102,7 +102,7 @@ func constantTypes(list []sql.Constant) []schema.Type {
 }
 
 // errOwnPlan tells that a constant has no fixed value as a parameter.
-var errOwnPlan = errors.New("session: the constant needs a plan of its own")
+var errOwnPlan = errors.New("session: the constant requires a custom plan")
 
 // constants returns constants as values of the parameters that stand for them.
 func (s *Session) constants(ctx context.Context, list []sql.Constant, types []schema.Type) ([]column.Value, error) {

@@ -44,7 +44,7 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 	case k.Store != nil && a.Objtype == pg.ObjectType_OBJECT_MATVIEW:
 		k = &catalog.Known{ID: k.Store.ID, Raw: k.Store.Name, Table: k.Store}
 	case k.Object != nil:
-		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("CREATE OR REPLACE VIEW changes a view.")
+		return tag, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", a.Relation.Relname).WithHint("Use CREATE OR REPLACE VIEW to change a view.")
 	}
 	var t *ddl.Table
 	var lost []*pb.Command
@@ -234,7 +234,7 @@ func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known,
 		}
 		now := s.catalog().ByID(k.ID)
 		if now == nil || now.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "the changed table %q is not known", k.Raw)
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after altering it", k.Raw)
 		}
 		if err := s.makeSequences(ctx, r, t, now); err != nil {
 			return err

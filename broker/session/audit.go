@@ -132,7 +132,7 @@ func unrecorded(err error) error {
 	if err == nil {
 		return nil
 	}
-	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement is refused rather than left out of it. See docs/security/audit-log.md.")
+	return sqlerr.New(sqlerr.SystemError, "%w", err).WithHint("The statement was rejected because it could not be recorded in the audit log. See docs/security/audit-log.md.")
 }
 
 // auditStarted is called when a statement has been carried out, or has begun to give or take rows.
@@ -162,7 +162,7 @@ func (r *Result) auditDone() {
 		e.Action = r.tag
 	}
 	if err := w.record(e); err != nil {
-		r.notice("WARNING", sqlerr.SystemError, "the statement was carried out, and its outcome waits: "+err.Error())
+		r.notice("WARNING", sqlerr.SystemError, "the statement was executed, but its outcome is not yet in the audit log: "+err.Error())
 	}
 }
 

@@ -25,17 +25,17 @@ func (s *Session) prepareRepeat(ctx context.Context, p *Prepared, seq uint64) er
 		return err
 	}
 	if s.eng.cfg.AuditEntry == nil {
-		return sqlerr.Unsupported("REPEAT AUDIT at this server")
+		return sqlerr.Unsupported("REPEAT AUDIT on this server")
 	}
 	line, err := s.eng.cfg.AuditEntry(ctx, seq)
 	switch {
 	case err != nil:
 		return err
 	case line.AnswerHash == "":
-		return sqlerr.New(sqlerr.ObjectNotInState, "entry %d of the audit trail tells of no whole answer", seq).WithHint("Those that do have an answer_hash.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "audit log entry %d does not record a complete result", seq).WithHint("Only entries that have an answer_hash can be repeated.")
 	case line.Context == nil || line.Snapshot == "":
-		return sqlerr.New(sqlerr.ObjectNotInState, "the statement of entry %d of the audit trail cannot be repeated", seq).
-			WithHint("It must be a SELECT that has read tables, and be kept as it was written.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
+			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")
 	}
 	x := repetition{line}
 	then, query, err := x.open(ctx, s)
@@ -92,7 +92,7 @@ func (x repetition) prepare(ctx context.Context, then *Session) (*Prepared, erro
 		return nil, err
 	}
 	if len(stmts) != 1 || stmts[0].Node.GetSelectStmt() == nil || kindOf(&stmts[0]) != audit.Query {
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of entry %d of the audit trail is no query", x.Seq)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the statement of audit log entry %d is not a query", x.Seq)
 	}
 	if err := then.set("transaction_read_only", "on"); err != nil {
 		return nil, err
@@ -173,14 +173,14 @@ func (x *repeatedRows) Next() (*column.Batch, error) {
 	}
 	of, hash := x.of, x.digest.String()
 	if hash != of.AnswerHash {
-		why := "The statement may leave open which rows it gives, policies may show others to you, or columns have changed."
+		why := "The statement may be nondeterministic, policies may show you different rows, or columns may have changed."
 		for _, erased := range x.answer.Stats().Erased {
 			why = erased
 		}
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "these are not the rows of entry %d of the audit trail", of.Seq).
-			WithDetail("It tells of %d rows with the hash %s; these are %d with %s.", *cmp.Or(of.Rows, new(int64)), of.AnswerHash, x.digest.rows, hash).WithHint("%s", why)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "the result does not match audit log entry %d", of.Seq).
+			WithDetail("The entry records %d rows with hash %s, but the result has %d rows with hash %s.", *cmp.Or(of.Rows, new(int64)), of.AnswerHash, x.digest.rows, hash).WithHint("%s", why)
 	}
-	x.r.notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("these are the %d rows that %s was given at %s: hash %s",
+	x.r.notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the result matches the %d rows returned to %s at %s (hash %s)",
 		x.digest.rows, of.User, of.At.Format(time.RFC3339), hash))
 	return nil, nil
 }

@@ -44,7 +44,7 @@ func (s *Session) authorsOf(objects []uint32) (authors []*access.Rights) {
 // A row policy can depend on the identity and attributes of a session, so it cannot be evaluated
 // for an author who is not logged in. The table is rejected instead.
 func (g *guard) limitToAuthor(x *plan.Restriction, o access.Object, author *access.Rights, inView bool) error {
-	rejected := denied(o).WithDetail("The statement runs SQL written by another user, who may not read this data.")
+	rejected := denied(o).WithDetail("The statement runs SQL written by another user, who is not allowed to read this data.")
 	if !inView && (mayUse(author, o) != nil || !author.OnAnyColumn(o).Has(access.Select)) {
 		return rejected
 	}
@@ -85,7 +85,7 @@ func (g *guard) SideEffect(call *plan.Call, within []uint32) error {
 	for _, author := range g.s.authorsOf(within) {
 		if !ofSequence || !g.s.mayUseSequence(author, call.Args[0], need) {
 			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for function %s", call.Fn.Name).
-				WithDetail("SQL written by another user may change nothing, except to draw from a sequence that its author may use.")
+				WithDetail("SQL written by another user cannot modify data, except to advance a sequence that its author is allowed to use.")
 		}
 	}
 	return nil

@@ -164,13 +164,13 @@ func (s *Session) preparePart(ctx context.Context, stmt *Statement, given []sche
 	sel := stmt.Node.GetSelectStmt()
 	switch {
 	case stmt.Node.GetMergeStmt() != nil:
-		return nil, sqlerr.Unsupported("MERGE beside other statements that write")
+		return nil, sqlerr.Unsupported("MERGE combined with other data-modifying statements")
 	case sel == nil && writesInWith(stmt.Node):
 		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "WITH clause containing a data-modifying statement must be at the top level")
 	case sel == nil:
 		return s.prepare(ctx, stmt, given)
 	case len(sel.LockingClause) > 0:
-		return nil, sqlerr.Unsupported("FOR UPDATE beside other statements that write")
+		return nil, sqlerr.Unsupported("FOR UPDATE combined with data-modifying statements")
 	}
 	q, err := s.plan(ctx, stmt, given, s.settings.known().keepSubqueries)
 	if err != nil {
@@ -195,7 +195,7 @@ func (p *Prepared) writes() *schema.Table {
 // mayWrite refuses tables of which parts cannot see what there was before the first of them.
 func (c *combined) mayWrite(s *Session, t *schema.Table) error {
 	if s.temps.of(t) != nil {
-		return sqlerr.Unsupported("writing to temporary table " + t.Name + " beside other statements that write")
+		return sqlerr.Unsupported("writing to temporary table " + t.Name + " together with other data-modifying statements")
 	}
 	if t.Temporal() != nil && slices.ContainsFunc(c.parts, func(x *withPart) bool { o := x.writes(); return o != nil && o.ID == t.ID }) {
 		return sqlerr.Unsupported("writing twice to temporal table " + nameIn(t.Name) + " in one statement")
@@ -238,7 +238,7 @@ func (s *Session) names() plan.Catalog {
 
 // write implements writing. Where others were faster, a statement outside of a block does all anew.
 func (c *combined) write(ctx context.Context, s *Session, r *Result, p *Prepared, params []column.Value) error {
-	if err := s.readsPresent("a statement that writes in WITH"); err != nil {
+	if err := s.readsPresent("a data-modifying statement in WITH"); err != nil {
 		return err
 	}
 	s.arm(ctx, r, p.Text(), false)

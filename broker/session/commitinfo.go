@@ -53,8 +53,8 @@ func (s *Session) inform(t *Transaction, cmds []*pb.Command) error {
 		}
 	}
 	if c := s.tx.clause; !found && c != nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "the transaction has written to no temporal table: there is no commit that could have a message, a token or a condition").
-			WithHint("COMMIT without them publishes it.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot commit with a message, token or condition because the transaction has not written to a temporal table").
+			WithHint("Use a plain COMMIT instead.")
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func (s *Session) commitInfo() (*pb.CommitInfo, error) {
 	if v, _ := s.settings.get("commit_if_head"); v != "" {
 		n, err := strconv.ParseUint(v, 10, 63)
 		if err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).WithHint("It is the number of a commit, or empty.")
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for parameter %q: %q", "commit_if_head", v).WithHint("The value must be a commit number or an empty string.")
 		}
 		info.HasHead, info.IfHead = true, n
 	}

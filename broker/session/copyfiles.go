@@ -50,13 +50,13 @@ func (s *Session) mayCopyFiles(c *pg.CopyStmt) error {
 	}
 	switch {
 	case !strings.HasPrefix(c.Filename, "s3://") && !strings.HasPrefix(c.Filename, "file://"):
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY %s a file of the server is not allowed", direction).
-			WithHint("%s", `COPY … `+strings.ToUpper(direction)+` 's3://bucket/prefix/' reaches S3; psql's \copy, or STDIN and STDOUT, files of the client.`)
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY %s a file on the server is not allowed", direction).
+			WithHint("%s", "Use COPY … "+strings.ToUpper(direction)+` 's3://bucket/prefix/' for S3. For files on the client, use psql's \copy, or STDIN and STDOUT.`)
 	case !s.rights().Can(access.Administer):
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to COPY %s %s", direction, c.Filename).
-			WithHint("Only administrators may do that. Everybody may COPY to STDOUT.")
+			WithHint("Only administrators can COPY to or from files. Anyone can COPY to STDOUT.")
 	case s.eng.cfg.Files == nil:
-		return sqlerr.Unsupported("COPY " + direction + " files at this server")
+		return sqlerr.Unsupported("COPY " + direction + " files on this server")
 	}
 	return nil
 }

@@ -29,10 +29,10 @@ type copyIn struct {
 func (s *Session) prepareCopyFrom(ctx context.Context, p *Prepared, c *pg.CopyStmt) (err error) {
 	switch {
 	case c.IsProgram:
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY from a program is not allowed: this server runs none").
-			WithHint("COPY … FROM STDIN takes the rows from the client.")
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY from a program is not allowed").
+			WithHint("Use COPY … FROM STDIN to send rows from the client.")
 	case c.Relation != nil && p.stmt.TimesOf(int(c.Relation.Location)) != nil:
-		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM writes to the present: it takes no clause about time").At(p.stmt.TimesOf(int(c.Relation.Location)).At)
+		return sqlerr.New(sqlerr.SyntaxError, "COPY FROM does not accept a FOR SYSTEM_TIME or FOR VALID_TIME clause").At(p.stmt.TimesOf(int(c.Relation.Location)).At)
 	}
 	k := &copyIn{address: c.Filename}
 	if k.opt, err = copyOptions(c); err != nil {
@@ -43,7 +43,7 @@ func (s *Session) prepareCopyFrom(ctx context.Context, p *Prepared, c *pg.CopySt
 			return err
 		}
 		if k.opt.Format == "binary" {
-			return sqlerr.Unsupported("COPY from files in the binary format")
+			return sqlerr.Unsupported("COPY from files in binary format")
 		}
 	}
 	if k.ins.table, err = s.target(ctx, p, c.Relation, access.Insert, c.Attlist); err != nil {

@@ -32,7 +32,7 @@ func (c *CopyIn) load(files Files) error {
 		return fileError(c.address, err)
 	}
 	if len(objects) == 0 {
-		return sqlerr.New(undefinedFile, "%s has no files", c.address)
+		return sqlerr.New(undefinedFile, "no files found at %s", c.address)
 	}
 	whole := c.copyIn
 	for _, object := range objects {

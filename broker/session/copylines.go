@@ -34,7 +34,7 @@ func (c *CopyIn) takeLines(data []byte, last bool) (used int, err error) {
 		if end < 0 {
 			if !last {
 				if len(rest) > maxCopyLine {
-					return 0, c.wrong(sqlerr.ConfigLimitExceeded, "a line of more than %d bytes", maxCopyLine)
+					return 0, c.wrong(sqlerr.ConfigLimitExceeded, "line is longer than %d bytes", maxCopyLine)
 				}
 				return used, nil
 			}

@@ -55,28 +55,28 @@ func (r *copyReader) option(d *pg.DefElem) error {
 	case "format":
 		value = strings.ToLower(value)
 		if (value == "parquet" || value == "iceberg") && !r.files {
-			return sqlerr.Unsupported("COPY with the client in the format " + value).At(int(d.Location)).
-				WithHint("COPY to files, such as 's3://bucket/prefix/', has it.")
+			return sqlerr.Unsupported("COPY to or from the client in format " + value).At(int(d.Location)).
+				WithHint("This format is available for COPY with files, such as 's3://bucket/prefix/'.")
 		}
 		if value == "iceberg" && r.from {
-			return sqlerr.Unsupported("COPY FROM a table of Iceberg").At(int(d.Location)).WithHint("FORMAT parquet reads the files of its folder data.")
+			return sqlerr.Unsupported("COPY FROM an Iceberg table").At(int(d.Location)).WithHint("Use FORMAT parquet to read the files in the table's data directory.")
 		}
 		if !slices.Contains([]string{"text", "csv", "binary", "parquet", "iceberg"}, value) {
 			return sqlerr.New(sqlerr.InvalidParameter, "COPY format %q not recognized", defValue(d)).At(int(d.Location))
 		}
 	case "encoding":
 		if e := strings.ToUpper(strings.NewReplacer("-", "", "_", "").Replace(value)); e != "UTF8" && e != "UNICODE" {
-			return sqlerr.Unsupported("COPY in the encoding " + value).At(int(d.Location))
+			return sqlerr.Unsupported("COPY with encoding " + value).At(int(d.Location))
 		}
 	case "delimiter", "null", "quote", "escape", "header", "freeze":
 	case "force_quote", "force_not_null", "force_null":
 		r.lists[slices.Index(listOptions, name)] = listedColumns(d)
 	case "partition_by":
 		if r.from || !r.files {
-			return sqlerr.New(sqlerr.InvalidParameter, "partition_by is an option of COPY TO files").At(int(d.Location))
+			return sqlerr.New(sqlerr.InvalidParameter, "partition_by can only be used with COPY TO files").At(int(d.Location))
 		}
 		if d.Arg.GetList() == nil {
-			return sqlerr.New(sqlerr.SyntaxError, "partition_by needs columns in parentheses").At(int(d.Location))
+			return sqlerr.New(sqlerr.SyntaxError, "partition_by requires a parenthesized list of columns").At(int(d.Location))
 		}
 		r.lists[slices.Index(listOptions, name)] = listedColumns(d)
 	default:

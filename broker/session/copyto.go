@@ -19,8 +19,8 @@ import (
 func (s *Session) prepareCopyTo(ctx context.Context, p *Prepared, c *pg.CopyStmt) (err error) {
 	switch {
 	case c.IsProgram:
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY to a program is not allowed: this server runs none").
-			WithHint("COPY … TO STDOUT sends the rows to the client.")
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "COPY to a program is not allowed").
+			WithHint("Use COPY … TO STDOUT to send the rows to the client.")
 	case c.Filename != "":
 		if err := s.mayCopyFiles(c); err != nil {
 			return err
@@ -44,7 +44,7 @@ func (s *Session) prepareCopyTo(ctx context.Context, p *Prepared, c *pg.CopyStmt
 	case p.inner.Columns == nil:
 		return sqlerr.New(sqlerr.FeatureNotSupported, "COPY query must have a RETURNING clause")
 	case p.inner.writing != nil && c.Filename != "":
-		return sqlerr.Unsupported("COPY of a statement that writes to files").WithHint("COPY … TO STDOUT sends its rows to the client.")
+		return sqlerr.Unsupported("copying the result of a data-modifying statement to files").WithHint("Use COPY … TO STDOUT to send the rows to the client.")
 	}
 	for _, name := range p.copy.ForceQuote {
 		if name != "*" && !slices.ContainsFunc(p.inner.Columns, func(c plan.OutCol) bool { return c.Name == name }) {

@@ -39,7 +39,7 @@ type copyToFiles struct {
 func newCopyToFiles(address string, o *CopyOptions, query *Prepared) (*copyToFiles, error) {
 	k := &copyToFiles{address: address, opt: o, query: query}
 	if o.Format == "binary" {
-		return nil, sqlerr.Unsupported("COPY to files in the binary format")
+		return nil, sqlerr.Unsupported("COPY to files in binary format")
 	}
 	for _, name := range o.PartitionBy {
 		i := slices.IndexFunc(query.Columns, func(c plan.OutCol) bool { return c.Name == name })
@@ -49,7 +49,7 @@ func newCopyToFiles(address string, o *CopyOptions, query *Prepared) (*copyToFil
 		k.by = append(k.by, i)
 	}
 	if len(k.by) >= len(query.Columns) {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "partition_by leaves no column for the files")
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot use all columns in partition_by")
 	}
 	return k, nil
 }
@@ -114,7 +114,7 @@ type fileOut struct {
 // all writes the rows of a result, and behind them the mark that all are there.
 func (o *filesOut) all(r *Result) (n int64, err error) {
 	err = o.store.List(o.ctx, o.prefix, func(i objstore.Info) error {
-		return sqlerr.New(duplicateFile, "%s is not empty: there is %s", o.address, i.Key).WithHint("Name another prefix, or delete what is there.")
+		return sqlerr.New(duplicateFile, "%s is not empty: found %s", o.address, i.Key).WithHint("Use a different prefix, or delete the existing files.")
 	})
 	if err != nil {
 		return 0, fileError(o.address, err)

@@ -120,15 +120,15 @@ const validTo = "_valid_to"
 func (s *Session) copiedCommit(stmt *Statement, r *pg.RangeVar) (sql.TimePoint, error) {
 	if k := s.settings.known(); k.systemTime != nil || k.validTime != nil {
 		return sql.TimePoint{}, sqlerr.New(sqlerr.ObjectNotInState, "cannot copy a temporal table to Iceberg while system_time or valid_time is set").
-			WithHint("RESET them. COPY %s FOR SYSTEM_TIME AS OF … names a commit.", r.Relname)
+			WithHint("Reset both settings. Use COPY %s FOR SYSTEM_TIME AS OF … to choose a commit.", r.Relname)
 	}
 	t := stmt.TimesOf(int(r.Location))
 	switch {
 	case t == nil:
 		return sql.TimePoint{}, nil
 	case t.Valid != nil || t.System.Kind != sql.TimeAsOf || t.System.Current:
-		return sql.TimePoint{}, sqlerr.Unsupported("COPY of anything but FOR SYSTEM_TIME AS OF a commit to Iceberg").At(t.At).
-			WithHint("COPY (SELECT …) TO copies the rows of a query.")
+		return sql.TimePoint{}, sqlerr.Unsupported("COPY to Iceberg with a time clause other than FOR SYSTEM_TIME AS OF").At(t.At).
+			WithHint("Use COPY (SELECT …) TO to copy the result of a query.")
 	}
 	return t.System.From, nil
 }
@@ -253,7 +253,7 @@ func (k *copyToIceberg) text(s *Session, shape *iceberg.Shape, by []iceberg.Part
 func (k *copyToIceberg) commit(s *Session, r *Result) (*iceberg.Snapshot, *schema.Table, error) {
 	log := s.eng.cfg.Writer
 	if log == nil {
-		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg at this server")
+		return nil, nil, sqlerr.Unsupported("COPY of a temporal table to Iceberg on this server")
 	}
 	to := s.base()
 	if k.known.Node != nil {
@@ -297,7 +297,7 @@ func (k *copyToIceberg) commit(s *Session, r *Result) (*iceberg.Snapshot, *schem
 	}
 	switch {
 	case state.ID == 0 && k.known.Node != nil:
-		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "table %q has no commit up to %d", nameIn(k.table.Name), to)
+		return nil, nil, sqlerr.New(sqlerr.UnknownCommit, "table %q has no commit at or before commit %d", nameIn(k.table.Name), to)
 	case state.ID == 0:
 		return state, k.table, nil
 	}

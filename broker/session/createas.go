@@ -96,7 +96,7 @@ func (s *Session) tableFrom(ctx context.Context, r *Result, into *pg.IntoClause,
 		}
 		k, err := s.catalog().Find(ctx, nil, at.space, at.name)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "the new table %q is not known: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.name, err)
 		}
 		tag, err = s.load(r, k.Table, source, into.SkipData)
 		return err

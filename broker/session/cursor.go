@@ -81,12 +81,12 @@ func (s *Session) declare(ctx context.Context, r *Result, p *Prepared, d *pg.Dec
 	switch {
 	case !hold && !s.inBlock():
 		return sqlerr.New(sqlerr.NoActiveTransaction, "DECLARE CURSOR can only be used in transaction blocks").
-			WithHint("Begin a block first, or declare the cursor WITH HOLD.")
+			WithHint("Start a transaction block first, or declare the cursor WITH HOLD.")
 	case s.cursors[d.Portalname] != nil:
 		return sqlerr.New(sqlerr.DuplicateCursor, "cursor %q already exists", d.Portalname)
 	case len(s.cursors) >= maxCursors:
-		return sqlerr.New(sqlerr.ConfigLimitExceeded, "the session has %d open cursors, which is the limit", maxCursors).
-			WithHint("CLOSE ALL closes them.")
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many open cursors: the limit is %d per session", maxCursors).
+			WithHint("Use CLOSE or CLOSE ALL to close cursors.")
 	}
 	query, err := s.Execute(ctx, p.inner, params, ExecuteOptions{Paused: true})
 	if err != nil {
@@ -246,7 +246,7 @@ func (c *cursor) suspend() {
 }
 
 func (c *cursor) unusable() error {
-	return sqlerr.New(sqlerr.ObjectNotInState, "cursor %q cannot be used any more, since its query failed", c.name)
+	return sqlerr.New(sqlerr.ObjectNotInState, "cannot use cursor %q because its query failed", c.name)
 }
 
 // pull reads the next batch of the query, or ends it.

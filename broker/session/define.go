@@ -98,7 +98,7 @@ func definitionOf(n *pg.Node) definition {
 // runDefinition carries out a statement that changes definitions.
 func (s *Session) runDefinition(ctx context.Context, r *Result, p *Prepared) error {
 	if s.eng.cfg.Definer == nil {
-		return sqlerr.Unsupported("changing definitions at this server")
+		return sqlerr.Unsupported("DDL on this server")
 	}
 	s.arm(ctx, r, p.Text(), false)
 	if wait := s.catchUp(r); wait != nil { // what others have defined
@@ -117,7 +117,7 @@ func (s *Session) runDefinition(ctx context.Context, r *Result, p *Prepared) err
 // mayDefine refuses changes of the cluster's definitions, and some commands among them; temporary tables are anybody's.
 func (s *Session) mayDefine(cmds ...*pb.Command) error {
 	if s.settings.known().readOnly {
-		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot change definitions in a read-only transaction")
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute DDL in a read-only transaction")
 	}
 	return s.authorize(cmds)
 }
@@ -242,9 +242,9 @@ func definitionError(err error, whenTaken string) error {
 	out := sqlerr.New(code, "%s", e.Message)
 	switch code {
 	case sqlerr.CannotConnectNow:
-		return out.WithHint("The change may have been made: look before you try again.")
+		return out.WithHint("Check whether the change was applied before you retry.")
 	case sqlerr.SerializationFailure:
-		return out.WithHint("Another session was first. Run the statement, or the whole transaction, again.")
+		return out.WithHint("Another session made a conflicting change. Retry the statement or the whole transaction.")
 	}
 	return out
 }
@@ -271,7 +271,7 @@ func (s *Session) newPlace(schemaName, name string, loc int) (place, error) {
 	}
 	switch _, known := s.catalog().LookupRegnamespace(quoteIdent(schemaName)); {
 	case schemaName == "pg_temp":
-		return place{}, sqlerr.Unsupported("creating this kind of object in the schema pg_temp").At(loc)
+		return place{}, sqlerr.Unsupported("creating this kind of object in schema pg_temp").At(loc)
 	case !known:
 		return place{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", schemaName).At(loc)
 	case isSystemSchema(schemaName):

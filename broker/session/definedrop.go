@@ -175,7 +175,7 @@ func (x *dropping) schema(name string) error {
 	}
 	if n := len(tables) + len(objects); n > 0 && !x.yes {
 		return sqlerr.New(dependentObjects, "cannot drop schema %s because other objects depend on it", name).
-			WithDetail("%d tables, views and functions are in it.", n).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
+			WithDetail("The schema contains %d tables, views or functions.", n).WithHint("Use DROP ... CASCADE to drop the dependent objects too.")
 	}
 	for _, o := range objects {
 		if err := x.table(o.Id, o.Name, o); err != nil {
@@ -222,5 +222,5 @@ func (x *dropping) index(ctx context.Context, name []string) error {
 		return nil
 	}
 	return sqlerr.New(sqlerr.UndefinedObject, "index %q does not exist", v.Relname).
-		WithHint("Indexes of a table's config go with ALTER TABLE … SET (inverted = …).")
+		WithHint("To remove an index defined in the table config, use ALTER TABLE … SET (inverted = …).")
 }

@@ -34,7 +34,7 @@ func (s *Session) createFunction(ctx context.Context, r *Result, p *Prepared) (s
 	}
 	name := rangeVarOf(texts(c.Funcname))
 	if low := strings.ToLower(name.Relname); fn.Exists(low, fn.Postgres) || agg.Exists(low) || window.Exists(low) {
-		return tag, sqlerr.New(duplicateFunction, "function %q is built in", name.Relname)
+		return tag, sqlerr.New(duplicateFunction, "%q is a built-in function", name.Relname)
 	}
 	at, err := s.newPlace(name.Schemaname, name.Relname, -1)
 	if err != nil {
@@ -58,7 +58,7 @@ func (s *Session) createFunction(ctx context.Context, r *Result, p *Prepared) (s
 		return tag, sqlerr.New(duplicateFunction, "function %q already exists with same argument types", at.name)
 	}
 	if old != nil && slices.Contains(uses(rec.refs), old.Id) {
-		return tag, sqlerr.Unsupported("a function that calls itself")
+		return tag, sqlerr.Unsupported("a recursive function")
 	}
 	next := &pb.SQLObject{Id: old.GetId(), Version: old.GetVersion(), Kind: catalog.KindFunction, Name: at.raw, Uses: uses(rec.refs), Owner: s.opt.User}
 	return tag, s.replaceObject(ctx, r, next, def, duplicateFunction)
@@ -97,7 +97,7 @@ func (s *Session) functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definit
 		case pg.FunctionParameterMode_FUNC_PARAM_TABLE:
 			def.Columns, def.Set = append(def.Columns, col), true
 		default:
-			return nil, sqlerr.Unsupported("a parameter that is OUT, INOUT or VARIADIC").At(int(a.Location)).WithHint("RETURNS TABLE (…) names several columns.")
+			return nil, sqlerr.Unsupported("an OUT, INOUT or VARIADIC parameter").At(int(a.Location)).WithHint("Use RETURNS TABLE (…) to return multiple columns.")
 		}
 	}
 	if c.ReturnType != nil && len(def.Columns) == 0 {
@@ -128,22 +128,22 @@ func functionOptions(c *pg.CreateFunctionStmt, def *catalog.Definition) error {
 			def.SQL = strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(d.Arg.GetList().GetItems()[0].GetString_().GetSval()), ";"))
 		case "strict":
 			if d.Arg.GetBoolean().GetBoolval() {
-				return sqlerr.Unsupported("STRICT").WithHint("CASE WHEN x IS NOT NULL THEN … END in the body says the same.")
+				return sqlerr.Unsupported("STRICT").WithHint("Use CASE WHEN x IS NOT NULL THEN … END in the function body instead.")
 			}
 		case "security":
 			if d.Arg.GetBoolean().GetBoolval() {
-				return sqlerr.Unsupported("SECURITY DEFINER").WithHint("A view reads with the privileges of its owner.")
+				return sqlerr.Unsupported("SECURITY DEFINER").WithHint("Use a view to read data with the privileges of its owner.")
 			}
 		case "leakproof", "volatility", "parallel", "cost", "rows":
 		default:
-			return sqlerr.Unsupported("the option " + strings.ToUpper(d.Defname) + " of a function")
+			return sqlerr.Unsupported("function option " + strings.ToUpper(d.Defname))
 		}
 	}
 	switch {
 	case language != "sql" && (language != "" || c.SqlBody == nil):
-		return sqlerr.Unsupported("a function in the language " + language).WithHint("LANGUAGE sql makes functions of queries.")
+		return sqlerr.Unsupported("function language " + language).WithHint("Use LANGUAGE sql.")
 	case c.SqlBody != nil:
-		return sqlerr.Unsupported("a function whose body is no text").WithHint("Write it as AS $$ SELECT … $$.")
+		return sqlerr.Unsupported("a function body that is not a string constant").WithHint("Write the body as AS $$ SELECT … $$.")
 	}
 	return nil
 }

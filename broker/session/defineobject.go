@@ -51,7 +51,7 @@ func (s *Session) createSchema(ctx context.Context, r *Result, p *Prepared) (str
 		name = c.Authrole.GetRolename()
 	}
 	if len(c.SchemaElts) > 0 {
-		return tag, sqlerr.Unsupported("CREATE SCHEMA with its objects")
+		return tag, sqlerr.Unsupported("CREATE SCHEMA with schema elements")
 	}
 	if _, known := s.catalog().LookupRegnamespace(quoteIdent(name)); known {
 		if c.IfNotExists {
@@ -195,7 +195,7 @@ func (s *Session) moveToSchema(ctx context.Context, r *Result, p *Prepared) (str
 	n := p.stmt.Node.GetAlterObjectSchemaStmt()
 	tag := "ALTER " + objectName(n.ObjectType)
 	if n.Relation == nil {
-		return tag, sqlerr.Unsupported("SET SCHEMA of this kind of object")
+		return tag, sqlerr.Unsupported("SET SCHEMA for this kind of object")
 	}
 	k, err := s.knownOr(ctx, r, n.Relation, n.MissingOk)
 	if k == nil && err == nil {
@@ -205,7 +205,7 @@ func (s *Session) moveToSchema(ctx context.Context, r *Result, p *Prepared) (str
 		return tag, err
 	}
 	if k.ID >= firstTempID {
-		return tag, sqlerr.Unsupported("moving a temporary relation into a schema")
+		return tag, sqlerr.Unsupported("moving a temporary relation to another schema")
 	}
 	_, name := schema.SplitSchema(k.Raw)
 	at, err := s.newPlace(n.Newschema, name, -1)
@@ -289,7 +289,7 @@ func (s *Session) comment(ctx context.Context, r *Result, p *Prepared) (string, 
 		return tag, err
 	}
 	if about == 0 {
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "comments on this kind of object are not kept")
+		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "comments on this kind of object are not stored")
 		return tag, nil
 	}
 	raw := itoa(about) + "." + itoa(column)

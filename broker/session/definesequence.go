@@ -127,7 +127,7 @@ func (s *Session) sequenceOptions(ctx context.Context, q *catalog.Sequence, list
 			return false, nil
 		}
 		if *into, err = strconv.ParseInt(ddl.OptionText(d.Arg), 10, 64); err != nil {
-			return false, sqlerr.New(sqlerr.InvalidParameter, "invalid value for %s of a sequence", strings.ToUpper(name))
+			return false, sqlerr.New(sqlerr.InvalidParameter, "invalid value for sequence option %s", strings.ToUpper(name))
 		}
 		return true, nil
 	}
@@ -173,7 +173,7 @@ func (s *Session) sequenceOptions(ctx context.Context, q *catalog.Sequence, list
 	case q.Cache < 1:
 		return sqlerr.New(sqlerr.InvalidParameter, "CACHE (%d) must be greater than zero", q.Cache)
 	case q.Min < least || q.Max > most:
-		return sqlerr.New(sqlerr.InvalidParameter, "the bounds %d and %d are out of range for sequence data type %s", q.Min, q.Max, typ)
+		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) or MAXVALUE (%d) is out of range for sequence data type %s", q.Min, q.Max, typ)
 	case q.Min >= q.Max:
 		return sqlerr.New(sqlerr.InvalidParameter, "MINVALUE (%d) must be less than MAXVALUE (%d)", q.Min, q.Max)
 	case q.Start < q.Min || q.Start > q.Max:
@@ -276,7 +276,7 @@ func (s *Session) makeNumbered(ctx context.Context, r *Result, t *ddl.Table, at 
 		}
 		k, err := s.catalog().Find(ctx, nil, at.space, at.name)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "the new table %q is not known: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find table %q after creating it: %v", at.name, err)
 		}
 		return s.makeSequences(ctx, r, t, k)
 	})

@@ -99,7 +99,7 @@ func (s *Session) createTable(ctx context.Context, r *Result, p *Prepared) (stri
 		return tag, s.createTemporary(ctx, r, c, like)
 	}
 	if c.Relation.Relpersistence == "u" {
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "UNLOGGED has no effect: rows are as durable as others")
+		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "UNLOGGED has no effect: the table is as durable as any other")
 	}
 	at, taken, err := s.freePlace(ctx, r, c.Relation, c.IfNotExists)
 	if err != nil || taken {
@@ -169,7 +169,7 @@ func (s *Session) makePending(ctx context.Context, r *Result, t *ddl.Table, at p
 	}
 	made := madeTable(res, hidden)
 	if made == nil {
-		return sqlerr.New(sqlerr.InternalError, "the controller does not say which table it made")
+		return sqlerr.New(sqlerr.InternalError, "the controller did not return the ID of the new table")
 	}
 	before := len(s.tx.writes.changes)
 	err = s.renameTable(ctx, r, made.Id, made.Version, at.raw)
@@ -319,14 +319,14 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	case err != nil:
 		return tag, err
 	case k.Temporary:
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "temporary tables have no indexes: the index has no effect")
+		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "the index has no effect because temporary tables do not use indexes")
 		return tag, nil
 	case k.Store != nil:
 		k = &catalog.Known{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
 	case k.Object != nil && k.Object.Kind == catalog.KindMaterialized:
-		text := "segments keep the groups of this view in order: the index has no effect"
+		text := "the index has no effect because this view is stored pre-aggregated in the segments of its table"
 		if x.Unique {
-			text += ", and REFRESH … CONCURRENTLY needs none"
+			text += ", and REFRESH … CONCURRENTLY does not require an index"
 		}
 		r.notice("NOTICE", sqlerr.SuccessfulCompletion, text)
 		return tag, nil
@@ -389,7 +389,7 @@ func (s *Session) readIndexParts(ctx context.Context, k *catalog.Known, x *ddl.I
 			return err
 		}
 		if len(e.fields) == 0 {
-			return sqlerr.New("42P17", "an index of %s, which depends on no column, finds nothing", part)
+			return sqlerr.New("42P17", "index expression %s does not reference any column", part)
 		}
 	}
 	if x.Where == "" {

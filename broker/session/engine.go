@@ -281,7 +281,7 @@ func (e *Engine) forget(s *Session) {
 }
 
 var (
-	errSessionClosed = sqlerr.New(sqlerr.QueryCanceled, "canceling statement because its session ends")
+	errSessionClosed = sqlerr.New(sqlerr.QueryCanceled, "canceling statement because its session is terminating")
 	errCanceled      = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to user request")
 	errTimeout       = sqlerr.New(sqlerr.QueryCanceled, "canceling statement due to statement timeout")
 )

@@ -105,7 +105,7 @@ func parseExplain(e *pg.ExplainStmt) (*explainOptions, error) {
 		switch name := strings.ToLower(d.Defname); name {
 		case "analyze":
 			if !isBool {
-				return nil, sqlerr.New(sqlerr.InvalidParameter, "EXPLAIN option ANALYZE needs a Boolean")
+				return nil, sqlerr.New(sqlerr.InvalidParameter, "EXPLAIN option ANALYZE requires a Boolean value")
 			}
 			opt.analyze = on
 		case "format":
@@ -115,7 +115,7 @@ func parseExplain(e *pg.ExplainStmt) (*explainOptions, error) {
 			}
 		case "costs":
 			if !isBool {
-				return nil, sqlerr.New(sqlerr.InvalidParameter, "EXPLAIN option COSTS needs a Boolean")
+				return nil, sqlerr.New(sqlerr.InvalidParameter, "EXPLAIN option COSTS requires a Boolean value")
 			}
 			opt.noCosts = !on
 		case "verbose", "timing", "summary", "settings", "buffers", "wal", "generic_plan", "memory", "serialize":

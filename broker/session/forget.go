@@ -40,7 +40,7 @@ type Forgetter interface {
 func (s *Session) forgetter(what string) (Forgetter, error) {
 	f := s.eng.cfg.Writer
 	if f == nil {
-		return nil, sqlerr.Unsupported(what + " at this server")
+		return nil, sqlerr.Unsupported(what + " on this server")
 	}
 	return f, nil
 }
@@ -52,7 +52,7 @@ func (s *Session) alterTemporal(r *Result, c *sql.Command) error {
 		return err
 	}
 	if k.Table.Temporal() == nil || k.Object != nil {
-		return sqlerr.New(sqlerr.WrongObjectType, "%q is no temporal table", c.Table.Relname).At(int(c.Table.Location))
+		return sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", c.Table.Relname).At(int(c.Table.Location))
 	}
 	return s.editTable(r.ctx, r, k, func(t *ddl.Table) error {
 		if err := t.PartitionBy(c.PartitionBy); err != nil {
@@ -79,7 +79,7 @@ func (s *Session) expireTable(r *Result, c *sql.Command) error {
 	}
 	old, due := f.Horizons(t)
 	if due == nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "table %q keeps its whole past", nameIn(t.Name)).WithHint("ALTER TABLE … RETAIN SYSTEM_TIME '7 years' says for how long it is to be kept.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "table %q has no history retention period", nameIn(t.Name)).WithHint("Set one with, for example, ALTER TABLE … RETAIN SYSTEM_TIME '7 years'.")
 	}
 	next := api.NextHorizon(old, due, t.ID, f.Objects())
 	if next == nil {
@@ -172,11 +172,11 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 			return err
 		}
 		if leaf == nil || leaf.Filter == nil || len(leaf.Joins) > 0 {
-			return sqlerr.New(sqlerr.InvalidParameter, "the condition is not one by which some keys of %q differ from others", nameIn(t.Name))
+			return sqlerr.New(sqlerr.InvalidParameter, "the condition must filter on the key columns of table %q", nameIn(t.Name))
 		}
 		for _, c := range leaf.Cols {
 			if !t.Temporal().InKey(c.Name) {
-				return sqlerr.New(sqlerr.InvalidParameter, "the condition is about %s, which is no column of the key of %q", c.Name, nameIn(t.Name)).
+				return sqlerr.New(sqlerr.InvalidParameter, "the condition references %s, which is not a key column of table %q", c.Name, nameIn(t.Name)).
 					WithHint("The key is %s.", strings.Join(t.Temporal().Key, ", "))
 			}
 		}
@@ -185,10 +185,10 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 	}
 	switch {
 	case words[0] != words[1]:
-		return sqlerr.New(sqlerr.InvalidParameter, "the condition would mean other keys at another time")
+		return sqlerr.New(sqlerr.InvalidParameter, "the condition must not depend on the current time")
 	case foreign:
-		return sqlerr.New(sqlerr.InvalidParameter, "the condition would mean other keys in a session with another time zone or date style").
-			WithHint("Compare the columns themselves, with dates such as '2024-01-31' and times that name their zone: '2024-01-31 09:00+01'.")
+		return sqlerr.New(sqlerr.InvalidParameter, "the condition must not depend on the session's time zone or date style").
+			WithHint("Compare the columns directly with ISO dates such as '2024-01-31', or with timestamps that include a time zone, such as '2024-01-31 09:00+01'.")
 	}
 	return nil
 }
@@ -259,5 +259,5 @@ func held(o *pb.SQLObject, what string) error {
 	if hold != nil {
 		reason = hold.Reason
 	}
-	return sqlerr.New(sqlerr.RowsHeld, "the hold %q keeps rows: %s cannot go", o.Name, what).WithDetail("Its reason: %s", reason).WithHint("DROP HOLD ends it.")
+	return sqlerr.New(sqlerr.RowsHeld, "hold %q prevents the removal of %s", o.Name, what).WithDetail("Reason for the hold: %s", reason).WithHint("Use DROP HOLD to release the hold.")
 }

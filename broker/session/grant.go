@@ -91,7 +91,7 @@ func (s *Session) objectsNamed(ctx context.Context, typ pg.ObjectType, names []*
 				err = sqlerr.New(sqlerr.InvalidCatalogName, "database %q does not exist", name)
 			}
 		default:
-			err = sqlerr.Unsupported("an owner or a privilege of a " + strings.ToLower(objectName(typ)))
+			err = sqlerr.Unsupported("setting the owner or privileges of a " + strings.ToLower(objectName(typ)))
 		}
 		if err != nil {
 			return nil, err
@@ -109,7 +109,7 @@ func (s *Session) protectedRelation(ctx context.Context, v *pg.RangeVar, sequenc
 	o, ok := s.catalog().Protected(catalog.OID(k.ID))
 	switch {
 	case !ok:
-		return o, sqlerr.Unsupported("a privilege or policy of the temporary relation " + v.Relname)
+		return o, sqlerr.Unsupported("a privilege or policy on temporary relation " + v.Relname)
 	case sequence && o.Kind != access.Sequence:
 		return o, sqlerr.New(sqlerr.WrongObjectType, "%q is not a sequence", v.Relname)
 	}
@@ -127,7 +127,7 @@ func (s *Session) protectedSchema(name string) (access.Object, error) {
 		return access.Object{}, sqlerr.New(sqlerr.InvalidSchemaName, "schema %q does not exist", name)
 	}
 	if isSystemSchema(name) {
-		return access.Object{}, sqlerr.Unsupported("a privilege on the schema " + name).WithHint("Everybody may use it. MONITOR on the database shows more of system.")
+		return access.Object{}, sqlerr.Unsupported("a privilege on schema " + name).WithHint("All users can use this schema. Grant MONITOR on the database for more access to the system schema.")
 	}
 	return s.rights().Model().Schema(name), nil
 }
@@ -294,7 +294,7 @@ func (s *Session) alterDefaults(ctx context.Context, r *Result, p *Prepared) (st
 	a := p.stmt.Node.GetAlterDefaultPrivilegesStmt()
 	kind, known := grantedKinds[a.Action.Objtype]
 	if !known {
-		return tag, sqlerr.Unsupported("default privileges of types")
+		return tag, sqlerr.Unsupported("ALTER DEFAULT PRIVILEGES on types")
 	}
 	roles, spaces, err := s.defaultsAbout(a, kind)
 	if err != nil {
@@ -352,7 +352,7 @@ func (s *Session) defaultsAbout(a *pg.AlterDefaultPrivilegesStmt, kind access.Ki
 func (s *Session) ownedBy(list []*pg.Node) ([]string, error) {
 	roles, err := s.rolesNamed(list, false)
 	if i := slices.IndexFunc(roles, func(role string) bool { return !s.rights().Has(role) }); i >= 0 {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the objects of role %q", roles[i])
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for objects owned by role %q", roles[i])
 	}
 	return roles, err
 }

@@ -74,7 +74,7 @@ func (g *guard) Barrier(v *plan.View) (bool, error) {
 	owns := rights.Owns(o) && rights.Author() == nil && len(rights.Filters()) == 0
 	if ok && !owns && g.s.explaining == explainedAndRun {
 		return true, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of view %s", o.Name).
-			WithHint("Its statistics would reveal the rows that the view hides. EXPLAIN alone shows the plan.")
+			WithHint("Its statistics would reveal the rows that the view hides. Use EXPLAIN without ANALYZE to see the plan.")
 	}
 	return true, nil
 }
@@ -121,10 +121,10 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case err != nil:
 		return nil, err
 	case dividesLogical(r, use, x):
-		return nil, sqlerr.Unsupported("the time boundary of a logical table over hidden rows or times of " + o.Name)
+		return nil, sqlerr.Unsupported("computing the time boundary of a logical table from hidden rows or masked times of " + o.Name)
 	case hides && g.s.explaining == explainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
-			WithHint("Its figures would tell of rows and values that policies keep from you. EXPLAIN alone shows the plan.")
+			WithHint("Its statistics would reveal rows and values that policies hide from you. Use EXPLAIN without ANALYZE to see the plan.")
 	case !hides && x.Column == nil && x.Instead == nil:
 		return nil, nil
 	}
@@ -134,7 +134,7 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 // unprotected refuses a stored relation that the catalog does not know any more. Others are the system's or the session's.
 func (g *guard) unprotected(r *plan.Relation) error {
 	if r.OID != 0 && (r.Table != nil || r.View != nil && r.View.Schema != tempSchema) {
-		return sqlerr.New(sqlerr.SerializationFailure, "a relation of the statement was dropped meanwhile")
+		return sqlerr.New(sqlerr.SerializationFailure, "a relation used by the statement was concurrently dropped")
 	}
 	return nil
 }
@@ -226,7 +226,7 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 			rule.Own, err = true, g.seesColumns(x, o, rule)
 		}
 		if err != nil {
-			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token's filter for %s cannot be used: %v", o.Name, err)
+			return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: could not apply the token's row filter for %s: %v", o.Name, err)
 		}
 		rule.What, rule.Catalog = "the token's filter", plan.OneTable{Table: t}
 		x.Rows = append(x.Rows, []*plan.RowRule{rule})
@@ -238,7 +238,7 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.s.rights().On(o, id).Has(access.Select) {
-			return fmt.Errorf("the column %s is masked for its maker, or not granted", rule.Reads[id])
+			return fmt.Errorf("column %s is masked for, or not granted to, the creator of the token", rule.Reads[id])
 		}
 	}
 	return nil
@@ -330,8 +330,8 @@ type watched struct {
 func (s *Session) watch(r *Result, q *plan.Query) error {
 	a, k := s.acts(), s.settings.known()
 	if q.PolicyReads && (k.snapshot != "" || k.systemTime != nil || k.validTime != nil) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a policy reads other tables, which must not be read as of another time").
-			WithHint("Put AS OF SNAPSHOT or FOR SYSTEM_TIME behind the tables in the statement, in the place of the setting.")
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: cannot use a time travel setting with a policy that reads other tables").
+			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.hides = r.hides || q.Hides
 	if r.watched == nil && s.eng.cfg.Catalog != nil && r.prepared.writing == nil && r.prepared.define == nil {
@@ -357,7 +357,7 @@ func (w *watched) stillAllowed() error {
 		changed = changed || ok && !now.Superuser() && w.rights.Fingerprint(o) != now.Fingerprint(o)
 	}
 	if changed {
-		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Run it again.")
+		w.ended = sqlerr.New(sqlerr.InsufficientPrivilege, "privileges or policies have changed since the statement began").WithHint("Retry the statement.")
 	}
 	return w.ended
 }
@@ -381,7 +381,7 @@ func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privil
 	}
 	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.stmt, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
-			WithHint("Under policies rows are written by INSERT, COPY, UPDATE and DELETE, in tables that are neither temporal nor replace rows by their key.")
+			WithHint("With policies, rows can be written only by INSERT, COPY, UPDATE and DELETE, and not in temporal or upsert tables.")
 	}
 	if rights.On(o, 0).Has(need) {
 		return nil
@@ -438,7 +438,7 @@ func checkPolicy(ctx *fn.Context, policy *plan.Query, t *schema.Table, rows *col
 	if err != nil {
 		return err
 	}
-	x, err := rowExprOf(root, "a policy for rows that are written", "it has a subquery", t.Schema.IndexID)
+	x, err := rowExprOf(root, "a policy on written rows", "it contains a subquery", t.Schema.IndexID)
 	if err != nil {
 		return err
 	}

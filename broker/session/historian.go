@@ -22,7 +22,7 @@ func (f sessionFuncs) ErasuresSinceTag(name string) ([]uint64, error) {
 	}
 	tag, _ := api.Names(f.s.catalog().ObjectNamed(catalog.KindTag, name))
 	if tag == nil {
-		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("system.tags lists those that do.")
+		return nil, sqlerr.New(sqlerr.UnknownCommit, "tag %q does not exist", name).WithHint("Query system.tags to list the existing tags.")
 	}
 	return w.Erasures(tag.Table, tag.Commit), nil
 }

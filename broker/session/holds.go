@@ -25,7 +25,7 @@ func (s *Session) createHold(r *Result, c *sql.Command) error {
 		h.From = now.GetCommit()
 	}
 	if h.To > 0 && h.To < h.From {
-		return sqlerr.New(sqlerr.InvalidPeriod, "the hold ends with commit %d, before it begins", h.To)
+		return sqlerr.New(sqlerr.InvalidPeriod, "the hold cannot end at commit %d, which is before its start", h.To)
 	}
 	if h.Where != "" {
 		if err := s.keyCondition(r, t, h.Where); err != nil {
@@ -49,14 +49,14 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 	var ends [2]int64
 	for i, p := range []sql.TimePoint{c.Valid, c.Until} {
 		if p.Node == nil || p.Kind != sql.PointTime {
-			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a hold is FROM a TO b, two dates or timestamps")
+			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a hold must be FROM a TO b, where a and b are dates or timestamps")
 		}
 		v, err := s.ask(r, "SELECT (x)::"+t.ValidType().String(), p.Node)
 		if err != nil {
 			return err
 		}
 		if v.Null {
-			return sqlerr.New(sqlerr.InvalidParameter, "the valid time of a hold is NULL")
+			return sqlerr.New(sqlerr.InvalidParameter, "the valid time of a hold must not be null")
 		}
 		ends[i] = v.I
 		if i > 0 {
@@ -69,7 +69,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 		h.Valid += text
 	}
 	if ends[0] >= ends[1] {
-		return sqlerr.New(sqlerr.InvalidPeriod, "the valid time of the hold is empty: %s", h.Valid)
+		return sqlerr.New(sqlerr.InvalidPeriod, "the valid time range of the hold is empty: %s", h.Valid)
 	}
 	h.ValidFrom, h.ValidTo = &ends[0], &ends[1]
 	return nil
@@ -78,7 +78,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 // holdTag makes a tag together with a hold of its name, which keeps its state.
 func (s *Session) holdTag(r *Result, c *sql.Command, tag *api.Tag) error {
 	if tag.Table == 0 {
-		return sqlerr.New(sqlerr.SyntaxError, "a tag with a hold needs ON and a table")
+		return sqlerr.New(sqlerr.SyntaxError, "a tag with a hold requires ON and a table name")
 	}
 	if s.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(duplicateObject, "hold %q already exists", c.Tag)
@@ -102,7 +102,7 @@ func (s *Session) holdTag(r *Result, c *sql.Command, tag *api.Tag) error {
 func (s *Session) dropHold(r *Result, c *sql.Command) error {
 	o := s.catalog().ObjectNamed(catalog.KindHold, c.Tag)
 	if o == nil || o.Name != c.Tag {
-		return sqlerr.New(sqlerr.UndefinedObject, "hold %q does not exist", c.Tag).WithHint("system.holds lists those that do.")
+		return sqlerr.New(sqlerr.UndefinedObject, "hold %q does not exist", c.Tag).WithHint("Query system.holds to list the existing holds.")
 	}
 	return s.define(r.ctx, r, dependentObjects, dropObject(o))
 }

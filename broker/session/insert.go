@@ -69,17 +69,17 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 	case rel.Virtual != nil && rel.Virtual.Schema == tempSchema:
 		return s.temps.find(rel.Virtual.Name).table, nil
 	case isMaterialized(s.catalog(), rel):
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to the tables that it reads.")
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
 	case rel.View != nil:
-		return nil, sqlerr.Unsupported("writing to the view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to the table that it reads.")
+		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
 	case rel.Table == nil:
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "relation %q cannot be written to: its rows are made when they are asked for", r.Relname).At(loc)
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it is a virtual table", r.Relname).At(loc)
 	}
 	if err := s.mayWriteTo(p, rel, need, columns); err != nil {
 		return nil, err
 	}
 	if rel.Offline != nil || rel.Table.Config.Consumes() {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "relation %q takes its rows from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it ingests from a stream", r.Relname).At(loc).WithHint("%s", streamHint(rel.Table))
 	}
 	return rel.Table, nil
 }
@@ -88,13 +88,13 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 func streamHint(t *schema.Table) string {
 	u := t.Config.Upsert
 	if u == nil {
-		return "Send them to the stream, or write to a table without one."
+		return "Send the rows to the stream, or write to a table that has no stream."
 	}
 	gone := ""
 	if u.Deleted != "" {
-		gone = "; one where " + u.Deleted + " is true takes it away"
+		gone = ", or deletes that row if " + u.Deleted + " is true"
 	}
-	return "A record of the stream takes the place of the row with its primary key" + gone + ". A table that was made WITH (stream.writable = true) takes rows by SQL as well."
+	return "A stream record replaces the row with the same primary key" + gone + ". Tables created WITH (stream.writable = true) also accept SQL writes."
 }
 
 func isMaterialized(c Catalog, rel *plan.Relation) bool {
@@ -116,7 +116,7 @@ func columnsOf(stmt *Statement, t *schema.Table, list []*pg.Node) ([]int, error)
 		if c := n.GetResTarget(); c != nil {
 			id.Name, loc = c.Name, int(c.Location)
 			if len(c.Indirection) > 0 {
-				return nil, sqlerr.Unsupported("writing to a part of a column").At(loc)
+				return nil, sqlerr.Unsupported("assigning to an element or field of a column").At(loc)
 			}
 			if ids := stmt.Idents(loc); len(ids) > 0 {
 				id = ids[0]
@@ -171,7 +171,7 @@ func (s *Session) prepareInsert(ctx context.Context, p *Prepared, n *pg.InsertSt
 		given, ins.values = 0, &valueRows{rows: [][]cell{nil}}
 	case plainValues(sel) && valuesReturnSet(sel):
 		if len(sel.ValuesLists) > 1 {
-			return sqlerr.Unsupported("a set-returning function in VALUES with several rows")
+			return sqlerr.Unsupported("a set-returning function in a multi-row VALUES list")
 		}
 		if slices.ContainsFunc(sel.ValuesLists[0].GetList().GetItems(), func(v *pg.Node) bool { return v.GetSetToDefault() != nil }) {
 			return sqlerr.Unsupported("DEFAULT in VALUES with a set-returning function")
@@ -255,7 +255,7 @@ func (ins *insertion) prepareQuery(ctx context.Context, s *Session, p *Prepared,
 	own := &pg.SelectStmt{}
 	copySelect(own, sel)
 	if with != nil && own.WithClause != nil {
-		return 0, sqlerr.Unsupported("WITH both before INSERT and in its query").At(int(with.Location))
+		return 0, sqlerr.Unsupported("using WITH both before INSERT and in its query").At(int(with.Location))
 	} else if with != nil {
 		own.WithClause = with
 	}

@@ -271,7 +271,7 @@ func (v *valueRows) compute(s *Session, r *Result, params []column.Value) ([]col
 			return nil, err
 		}
 		if b == nil {
-			return nil, sqlerr.New(sqlerr.InternalError, "the expressions of VALUES gave no row")
+			return nil, sqlerr.New(sqlerr.InternalError, "the VALUES expressions returned no row")
 		}
 		if b.N == 0 {
 			continue

@@ -124,7 +124,7 @@ func (k *intake) add(b *column.Batch) error {
 func (k *intake) admit(b *column.Batch) (_ *column.Batch, err error) {
 	if k.private == nil {
 		if k.private, err = privacy.Columns(k.table.Config, k.table.Schema); err != nil {
-			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).WithHint("Brokers need the keys of the tables that SQL writes to.")
+			return nil, sqlerr.New(sqlerr.ObjectNotInState, "%w", err).WithHint("Brokers need access to the encryption keys of the tables that are written with SQL.")
 		}
 	}
 	if len(k.private) > 0 {
@@ -143,7 +143,7 @@ func (k *intake) admit(b *column.Batch) (_ *column.Batch, err error) {
 func (k *intake) check(b *column.Batch) error {
 	for i, v := range b.Cols {
 		if k.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "a numeric of more than 38 digits cannot be stored").WithDetail("Column %s.", k.table.Schema.Fields[i].Name)
+			return sqlerr.New(sqlerr.NumericOutOfRange, "cannot store a numeric value with more than 38 digits").WithDetail("Column %s.", k.table.Schema.Fields[i].Name)
 		}
 	}
 	return nil

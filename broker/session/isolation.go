@@ -105,8 +105,8 @@ func (s *Session) mayReplace(verb string) error {
 	if s.settings.known().snapshot == "" {
 		return nil
 	}
-	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while a snapshot is set: it says which rows there were, not which there are", verb).
-		WithHint("RESET snapshot returns to the present.")
+	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while a snapshot is set", verb).
+		WithHint("Use RESET snapshot to return to the current data.")
 }
 
 // changesPresent refuses the change of a table that is named as of a snapshot.
@@ -114,5 +114,5 @@ func changesPresent(stmt *Statement, r *pg.RangeVar, verb string) error {
 	if stmt.SnapshotOf(int(r.Location)) == "" && stmt.SnapshotOf(-1) == "" {
 		return nil
 	}
-	return sqlerr.Unsupported(verb + " of rows AS OF SNAPSHOT").WithHint("Its subqueries may read snapshots.")
+	return sqlerr.Unsupported(verb + " on a table AS OF SNAPSHOT").WithHint("AS OF SNAPSHOT can be used in subqueries of the statement.")
 }

@@ -20,7 +20,7 @@ type Kept struct {
 // Keep runs a query to its end and keeps the rows: the first in memory, the others in a file.
 func (s *Session) Keep(ctx context.Context, p *Prepared, params []column.Value) (*Kept, error) {
 	if !p.Reads() {
-		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the answers of queries are kept")
+		return nil, sqlerr.New(sqlerr.FeatureNotSupported, "only the results of read-only queries can be stored")
 	}
 	query, err := s.Execute(ctx, p, params, ExecuteOptions{})
 	if err != nil {

@@ -37,7 +37,7 @@ type keptBlock struct {
 const memoryOfKept = 256 << 10
 
 // errNotKept tells that memory is not enough for rows that are kept only there.
-var errNotKept = errors.New("session: the rows of the cursor are no longer kept")
+var errNotKept = errors.New("session: the rows of the cursor have been released")
 
 // add keeps the rows of a batch, the first of which has the number first.
 func (k *keptRows) add(b *column.Batch, first int64) error {
@@ -64,7 +64,7 @@ func (k *keptRows) add(b *column.Batch, first int64) error {
 func (k *keptRows) write(data []byte) (at int64, err error) {
 	if k.file == nil {
 		if k.spill == nil {
-			return 0, sqlerr.New(sqlerr.DiskFull, "the rows of the cursor are kept until it is closed, and there is no folder for temporary files").
+			return 0, sqlerr.New(sqlerr.DiskFull, "cannot store the rows of the cursor because no directory for temporary files is configured").
 				WithHint("Set --spill-bytes, or declare the cursor WITHOUT HOLD and NO SCROLL.")
 		}
 		if k.file, err = k.spill.Create("cursor"); err != nil {

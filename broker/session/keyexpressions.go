@@ -34,7 +34,7 @@ func (s *Session) readKeyRule(ctx context.Context, t *schema.Table, x *schema.Un
 			return nil, err
 		}
 		if typ := e.expr.Type(); !typ.Keyable() {
-			return nil, sqlerr.New(sqlerr.UndefinedObject, "%s of type %s cannot be a part of a unique index", part, typ)
+			return nil, sqlerr.New(sqlerr.UndefinedObject, "%s of type %s cannot be part of a unique index", part, typ)
 		}
 		out.parts = append(out.parts, *e)
 	}

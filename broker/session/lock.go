@@ -19,7 +19,7 @@ func (s *Session) lockTables(n *pg.LockStmt) error {
 		return sqlerr.New(sqlerr.NoActiveTransaction, "LOCK TABLE can only be used in transaction blocks")
 	}
 	if n.Mode > rowExclusive {
-		return sqlerr.Unsupported("LOCK TABLE in a mode that keeps others from writing")
+		return sqlerr.Unsupported("LOCK TABLE in a mode that blocks writers")
 	}
 	for _, t := range n.Relations {
 		v := t.GetRangeVar()

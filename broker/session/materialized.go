@@ -48,11 +48,11 @@ func (s *Session) createMaterialized(ctx context.Context, r *Result, p *Prepared
 			return tag, s.createRollup(ctx, r, at, v, tree)
 		}
 		if kind == "live" {
-			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot follow its table: %v", at.name, why).
-				WithHint("WITH (refresh = manual) keeps its rows as they are until REFRESH MATERIALIZED VIEW.")
+			return tag, sqlerr.New(sqlerr.FeatureNotSupported, "materialized view %q cannot be maintained incrementally: %v", at.name, why).
+				WithHint("Use WITH (refresh = manual) and update the view with REFRESH MATERIALIZED VIEW.")
 		}
 		if why != nil {
-			r.notice("NOTICE", sqlerr.SuccessfulCompletion, "the rows of the view change by REFRESH MATERIALIZED VIEW alone: "+why.Error())
+			r.notice("NOTICE", sqlerr.SuccessfulCompletion, "the view will be updated only by REFRESH MATERIALIZED VIEW: "+why.Error())
 		}
 	}
 	return s.createStored(ctx, r, at, v, options)
@@ -67,7 +67,7 @@ func rollupOption(list []*pg.Node) (kind string, others []*pg.Node, err error) {
 			continue
 		}
 		if kind = strings.ToLower(ddl.OptionText(d.Arg)); kind != "live" && kind != "manual" {
-			return "", nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", kind).WithHint("It is live or manual.")
+			return "", nil, sqlerr.New(sqlerr.InvalidParameter, "invalid value for option %q: %q", "refresh", kind).WithHint("Valid values are live and manual.")
 		}
 	}
 	return kind, others, nil
@@ -132,7 +132,7 @@ func (s *Session) createStored(ctx context.Context, r *Result, at place, v *view
 		}
 		k, err := s.catalog().Find(ctx, nil, own.space, own.name)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "the table of view %q is not known: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find the table of view %q: %v", at.name, err)
 		}
 		source, err := s.viewSource(ctx, v.stmt, v.reads, 0)
 		if err != nil {
@@ -200,7 +200,7 @@ func (s *Session) refresh(ctx context.Context, r *Result, p *Prepared) (string, 
 // refill writes the rows of a view anew.
 func (s *Session) refill(ctx context.Context, r *Result, store *schema.Table, d *catalog.Defined, none bool, cmds []*pb.Command) error {
 	if store == nil {
-		return sqlerr.New(sqlerr.InternalError, "the rows of view %s have no table", d.Name)
+		return sqlerr.New(sqlerr.InternalError, "materialized view %s has no storage table", d.Name)
 	}
 	if err := s.mayRefill(d); err != nil && !none {
 		return err

@@ -36,7 +36,8 @@ func (ins *insertion) meets(stmt *Statement, n *pg.InsertStmt) error {
 		return nil
 	}
 	if stmt.Puts() {
-		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO has no conflicts: it says what is true from now on, whatever was known before").At(int(c.Location))
+		return sqlerr.New(sqlerr.SyntaxError, "PUT INTO does not accept ON CONFLICT").At(int(c.Location)).
+			WithDetail("PUT INTO always replaces the existing values for the given key and valid time.")
 	}
 	if named := c.Infer.GetIndexElems(); c.Infer != nil && (t.Temporal() != nil || c.Infer.Conname != schema.PrimaryKeyName(t.Name)) {
 		var key []string
@@ -46,7 +47,7 @@ func (ins *insertion) meets(stmt *Statement, n *pg.InsertStmt) error {
 			}
 		}
 		if slices.Sort(key); !slices.Equal(key, slices.Sorted(slices.Values(identityOf(t).key))) {
-			return sqlerr.New("42P10", "rows of table %q meet by its key alone", nameIn(t.Name)).At(int(c.Location))
+			return sqlerr.New("42P10", "the ON CONFLICT target must be the key of table %q", nameIn(t.Name)).At(int(c.Location))
 		}
 	}
 	ins.checked = false

@@ -158,7 +158,7 @@ func whenOf(c *pg.MergeWhenClause, present *pg.Node) (*pg.Node, error) {
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_TARGET:
 		test.Nulltesttype = pg.NullTestType_IS_NULL
 	case pg.MergeMatchKind_MERGE_WHEN_NOT_MATCHED_BY_SOURCE:
-		return nil, sqlerr.Unsupported("WHEN NOT MATCHED BY SOURCE").WithHint("DELETE … WHERE NOT EXISTS finds these rows.")
+		return nil, sqlerr.Unsupported("WHEN NOT MATCHED BY SOURCE").WithHint("Use DELETE … WHERE NOT EXISTS instead.")
 	}
 	out := &pg.Node{Node: &pg.Node_NullTest{NullTest: test}}
 	if c.Condition == nil {

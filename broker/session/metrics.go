@@ -28,19 +28,19 @@ func newMetrics(reg prometheus.Registerer, spill *resource.Spill) *metrics {
 		rows: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "alluvium_broker_rows_returned_total", Help: "Rows sent to clients."}),
 		planHits: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_plan_cache_hits_total", Help: "Statements whose plan was cached."}),
+			Name: "alluvium_broker_plan_cache_hits_total", Help: "Statements that used a cached plan."}),
 		planMiss: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "alluvium_broker_plan_cache_misses_total", Help: "Statements that were planned."}),
+			Name: "alluvium_broker_plan_cache_misses_total", Help: "Statements that were planned because no cached plan was available."}),
 	}
 	phase := prometheus.NewHistogramVec(prometheus.HistogramOpts{
-		Name: "alluvium_broker_query_phase_seconds", Help: "Time of the phases of a statement.",
+		Name: "alluvium_broker_query_phase_seconds", Help: "Duration of each phase of a statement.",
 		Buckets: prometheus.ExponentialBuckets(25e-6, 2, 20)}, []string{"phase"})
 	m.ok, m.plan, m.total = m.queries.WithLabelValues("ok"), phase.WithLabelValues("plan"), phase.WithLabelValues("total")
 	if reg != nil {
 		reg.MustRegister(m.queries, phase, m.rows, m.planHits, m.planMiss)
 		if spill != nil {
 			reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-				Name: "alluvium_broker_spill_bytes", Help: "Temporary files of statements that do not fit in memory."},
+				Name: "alluvium_broker_spill_bytes", Help: "Temporary files of statements that spilled to disk."},
 				func() float64 { return float64(spill.Used()) }))
 		}
 	}

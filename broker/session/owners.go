@@ -72,8 +72,8 @@ func (s *Session) mayMakeIn(cmd *pb.Command, in access.Object) error {
 	case !rights.On(in, 0).Has(access.Create):
 		return denied(in)
 	case cmd.Owner == "":
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %s is no role of the cluster and cannot own anything", s.opt.User).
-			WithHint("SET ROLE to one of your roles first.")
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: %s is not a role in this cluster and cannot own objects", s.opt.User).
+			WithHint("Use SET ROLE to switch to one of your roles first.")
 	}
 	return nil
 }
@@ -127,7 +127,7 @@ func (s *Session) mayConfigure(before, after []byte) error {
 				need = access.Keys
 			}
 			if !s.rights().Can(need) {
-				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set %s of a table", name).WithHint("It takes the privilege %s on the database.", need)
+				return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to set table option %s", name).WithHint("This requires the %s privilege on the database.", need)
 			}
 		}
 	}
@@ -176,7 +176,7 @@ func (s *Session) mayPut(cmd *pb.Command, o *pb.SQLObject) error {
 func (s *Session) mayDrop(o *pb.SQLObject) error {
 	switch o.GetKind() {
 	case "":
-		return sqlerr.New(sqlerr.SerializationFailure, "an object was dropped meanwhile")
+		return sqlerr.New(sqlerr.SerializationFailure, "an object was concurrently dropped")
 	case access.KindACL, catalog.KindSettings: // see grant.go and rolesettings.go
 		return nil
 	case catalog.KindTag, catalog.KindHold:
@@ -204,7 +204,7 @@ func (s *Session) mayAlter(ctx context.Context, n *pg.Node) error {
 		return err
 	}
 	if o, _ := s.catalog().Protected(catalog.OID(k.ID)); s.rights().Restricted(o) && !aboutAccess(n.GetAlterTableStmt()) {
-		return denied(o).WithHint("Its policies hide rows or values from its owner. ALTER TABLE … NO FORCE ROW LEVEL SECURITY lets you change it.")
+		return denied(o).WithHint("Policies hide rows or values of the table from its owner. Use ALTER TABLE … NO FORCE ROW LEVEL SECURITY first.")
 	}
 	return nil
 }
@@ -218,8 +218,8 @@ func (s *Session) mayRefill(d *catalog.Defined) error {
 	if owner == s.rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies keep some of what it reads from its owner", nameIn(d.Name)).
-		WithHint("SET ROLE %s first.", quoteIdent(owner))
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of its source data from its owner", nameIn(d.Name)).
+		WithHint("Run SET ROLE %s first.", quoteIdent(owner))
 }
 
 // commandNeeds says what the commands about temporal tables take, beside a table that may be read.
@@ -261,7 +261,7 @@ func (s *Session) changeOwner(ctx context.Context, r *Result, o access.Object, s
 	owner, err := s.roleNamed(spec, false)
 	switch {
 	case err != nil && spec.Rolename == "postgres" && rights.Superuser(): // as dumps of PostgreSQL name its administrator
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, `there is no role "postgres": the owner stays`)
+		r.notice("NOTICE", sqlerr.SuccessfulCompletion, `role "postgres" does not exist, so the owner is unchanged`)
 		return nil
 	case err != nil:
 		return err
@@ -297,7 +297,7 @@ func (s *Session) alterOwner(ctx context.Context, r *Result, p *Prepared) (strin
 	case err != nil:
 		return tag, err
 	case list[0].Kind == access.Database:
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "the database is the administrators'")
+		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "changing the owner of the database has no effect: it always belongs to the administrators")
 		return tag, s.require(access.Administer)
 	}
 	return tag, s.changeOwner(ctx, r, list[0], a.Newowner)
@@ -330,7 +330,7 @@ func (s *Session) alterAccess(ctx context.Context, r *Result, k *catalog.Known, 
 		case c.Subtype == pg.AlterTableType_AT_ChangeOwner:
 			owner = c.Newowner
 		case !ok || k.Table == nil:
-			return sqlerr.New(sqlerr.WrongObjectType, "%q is no table of the cluster: only these have policies", a.Relation.Relname)
+			return sqlerr.New(sqlerr.WrongObjectType, "cannot use row-level security on %q because it is not a regular table", a.Relation.Relname)
 		default:
 			rowSecurityChanges[c.Subtype](edits.of(o))
 		}

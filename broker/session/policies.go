@@ -33,7 +33,7 @@ func (s *Session) policyTable(ctx context.Context, v *pg.RangeVar) (policyTable,
 	}
 	k := s.catalog().ByID(o.ID)
 	if k == nil || k.Table == nil {
-		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the tables that a view reads hold in the view.")
+		return policyTable{}, sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", v.Relname).WithHint("The policies of the underlying tables also apply when they are read through a view.")
 	}
 	return policyTable{o, k.Table}, s.mustOwn(o.ID, k.Raw)
 }
@@ -67,7 +67,7 @@ func (s *Session) createPolicy(ctx context.Context, r *Result, p *Prepared) (str
 		return tag, err
 	}
 	if acl, _ := s.rights().Model().ACL(t.Object); !acl.RowSecurity {
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy counts after ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
+		r.notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("the policy has no effect until you run ALTER TABLE %s ENABLE ROW LEVEL SECURITY", c.Table.Relname))
 	}
 	return tag, nil
 }
@@ -215,7 +215,7 @@ const sharedSalt = "all"
 func mayMask(t *schema.Table, f *schema.Field, kind access.MaskKind) error {
 	switch x := t.Temporal(); {
 	case x != nil && (f.Name == x.ValidFrom || f.Name == x.ValidTo):
-		return sqlerr.New(sqlerr.FeatureNotSupported, "valid time cannot be masked: FOR VALID_TIME would tell it")
+		return sqlerr.New(sqlerr.FeatureNotSupported, "cannot mask a valid time column because FOR VALID_TIME would reveal its values")
 	case kind == access.MaskTruncate && (!f.Type.IsText() || f.Type.List), kind == access.MaskHash && hashText(f.Type, "") == "NULL":
 		return sqlerr.New(sqlerr.DatatypeMismatch, "column %q of type %s cannot be masked AS %s", f.Name, f.Type, strings.ToUpper(string(kind))).
 			WithHint("AS (expression) and AS NULL work for all types.")
@@ -277,7 +277,7 @@ func (s *Session) keepsPolicies(k *catalog.Known, rewrites []ddl.Rewrite) error 
 		for _, p := range s.rights().Model().Policies(k.ID) {
 			if i >= 0 && p.Reads[k.Table.Schema.Fields[i].ID] != "" {
 				return sqlerr.New(sqlerr.FeatureNotSupported, "cannot alter type of a column used in a policy definition").
-					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), k.Raw, x.Column).WithHint("Drop it, and make it again for the new type.")
+					WithDetail("%s of table %s depends on column %q.", catalog.PolicyTitle(p), k.Raw, x.Column).WithHint("Drop it, then create it again for the new type.")
 			}
 		}
 	}

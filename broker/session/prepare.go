@@ -173,7 +173,7 @@ func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.T
 	}
 	refused := sqlerr.Unsupported(writtenName(stmt)).At(stmt.Offset)
 	if stmt.Node.GetCreateEnumStmt() != nil || stmt.Node.GetCreateDomainStmt() != nil {
-		refused = refused.WithHint("A column with a CHECK, such as CHECK (state IN ('new', 'done')), holds the same values.")
+		refused = refused.WithHint("Use a text column with a CHECK constraint instead, such as CHECK (state IN ('new', 'done')).")
 	}
 	return nil, refused
 }
@@ -316,8 +316,8 @@ func (s *Session) makeRoom(name string) error {
 		return sqlerr.New(sqlerr.DuplicatePreparedStmt, "prepared statement %q already exists", name)
 	}
 	if len(s.stored) >= maxStored {
-		return sqlerr.New(sqlerr.ConfigLimitExceeded, "the session has %d prepared statements, which is the limit", maxStored).
-			WithHint("DEALLOCATE ALL removes them.")
+		return sqlerr.New(sqlerr.ConfigLimitExceeded, "too many prepared statements: the limit is %d per session", maxStored).
+			WithHint("Use DEALLOCATE or DEALLOCATE ALL to remove prepared statements.")
 	}
 	return nil
 }

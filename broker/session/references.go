@@ -182,7 +182,7 @@ func (s *Session) referredTable(ctx context.Context, of *schema.Table, f *schema
 	}
 	k, err := s.catalog().Find(ctx, nil, space, name)
 	if err == nil && (k == nil || k.Table == nil) {
-		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist, to which foreign key %q refers", f.Table, f.Name)
+		err = sqlerr.New(sqlerr.UndefinedTable, "relation %q referenced by foreign key %q does not exist", f.Table, f.Name)
 	}
 	if err != nil {
 		return nil, err
@@ -204,7 +204,7 @@ func (s *Session) settleReferences(ctx context.Context, t *ddl.Table, raw string
 		case k == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
 		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Config.Stream != nil:
-			return sqlerr.New(sqlerr.WrongObjectType, "referenced relation %q has no keys that are enforced", ref.To.Relname).At(loc)
+			return sqlerr.New(sqlerr.WrongObjectType, "referenced relation %q has no enforced keys", ref.To.Relname).At(loc)
 		default:
 			f.Table, keys, other = k.Raw, k.Table.Keys(), k.Table.Schema
 		}

@@ -51,7 +51,7 @@ func (x *replacement) endsKeys(s *Session, name string, sel *pg.SelectStmt) {
 // mayMerge refuses clauses of MERGE that end keys which others may refer to.
 func (x *replacement) mayMerge(s *Session) error {
 	if x.endsKeys(s, "", &pg.SelectStmt{}); len(x.frees) > 0 {
-		return sqlerr.Unsupported("MERGE that ends keys to which foreign keys refer").WithHint("DELETE and UPDATE can.")
+		return sqlerr.Unsupported("MERGE that deletes or updates keys referenced by a foreign key").WithHint("Use DELETE or UPDATE instead.")
 	}
 	return nil
 }

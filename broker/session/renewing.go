@@ -25,7 +25,7 @@ func (s *Session) prepareRenewal(ctx context.Context, p *Prepared, verb string, 
 		return err
 	}
 	if t.Config.Upsert.Partial && len(returning) > 0 {
-		return sqlerr.Unsupported(verb + " with RETURNING of a partial upsert table").WithHint("Its rows are completed after they are written. SELECT shows them.")
+		return sqlerr.Unsupported(verb + " with RETURNING on a partial upsert table").WithHint("Partial rows are merged after they are written. Use SELECT to read the merged rows.")
 	}
 	values, err := renewedValues(p.stmt, verb, t, set)
 	if err != nil {
@@ -84,11 +84,11 @@ func renewedValues(stmt *Statement, verb string, t *schema.Table, set []*pg.Node
 		name, at := t.Schema.Fields[c].Name, int(set[i].GetResTarget().GetLocation())
 		switch {
 		case slices.Contains(t.Schema.PrimaryKey, name):
-			return nil, sqlerr.Unsupported("UPDATE of column " + name + ", which is part of the primary key by which rows of a stream replace others").At(at).
-				WithHint("DELETE the row, and INSERT another one in its place.")
+			return nil, sqlerr.Unsupported("UPDATE of primary key column " + name + " of an upsert table").At(at).
+				WithHint("Delete the row and insert a new one instead.")
 		case u.Partial && how[c] != "" && how[c] != schema.Overwrite && how[c] != schema.ForceOverwrite:
-			return nil, sqlerr.Unsupported("UPDATE of column " + name + ", to which rows contribute by " + string(how[c])).At(at).
-				WithHint("INSERT a row with the key and what it is to contribute.")
+			return nil, sqlerr.Unsupported("UPDATE of column " + name + " with partial upsert strategy " + string(how[c])).At(at).
+				WithHint("Insert a row with the key and the value to merge instead.")
 		}
 		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
 			return nil, err
@@ -101,8 +101,8 @@ func renewedValues(stmt *Statement, verb string, t *schema.Table, set []*pg.Node
 func goneColumn(t *schema.Table) (int, error) {
 	name := t.Config.Upsert.Deleted
 	if name == "" {
-		return 0, sqlerr.Unsupported("DELETE from a table with a stream that has no deleted_by").
-			WithHint("WITH (deleted_by = column) names a BOOLEAN column: a row where it is true takes its key away.")
+		return 0, sqlerr.Unsupported("DELETE from a stream table without the deleted_by option").
+			WithHint("Use WITH (deleted_by = column) to name a BOOLEAN column that marks a key as deleted.")
 	}
 	return t.Schema.Index(name), nil
 }
@@ -134,7 +134,7 @@ func (ins *insertion) lacks() {
 // checkMerge refuses a MERGE into a table of which it would write rows that are to be completed.
 func checkMerge(t *schema.Table) error {
 	if t.Config.Replaces() && t.Config.Upsert.Partial {
-		return sqlerr.Unsupported("MERGE into a partial upsert table with a stream").WithHint("INSERT adds to rows that are there, and UPDATE changes them.")
+		return sqlerr.Unsupported("MERGE into a partial upsert stream table").WithHint("Use INSERT to merge values into existing rows, or UPDATE to change them.")
 	}
 	return nil
 }

@@ -156,7 +156,7 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 	}
 	row := m.Source.GetRowExpr()
 	if row == nil {
-		return nil, sqlerr.Unsupported("UPDATE ... SET (columns) = (subquery)").WithHint("Set each column by a subquery of its own, or join the query by FROM.")
+		return nil, sqlerr.Unsupported("UPDATE ... SET (columns) = (subquery)").WithHint("Use a separate subquery for each column, or join the query in a FROM clause.")
 	}
 	if len(row.Args) != int(m.Ncolumns) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "number of columns does not match number of values").At(int(row.Location))

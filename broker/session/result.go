@@ -285,7 +285,7 @@ func joinLimited(items []string, limit int) string {
 	out := ""
 	for i, it := range items {
 		if i == limit {
-			return out + ", … (" + strconv.Itoa(len(items)) + " in all)"
+			return out + ", … (" + strconv.Itoa(len(items)) + " total)"
 		}
 		if i > 0 {
 			out += ", "

@@ -41,7 +41,7 @@ type revisedRows struct {
 func (s *Session) prepareRevision(ctx context.Context, p *Prepared, verb string, t *schema.Table, r *pg.RangeVar, sel *pg.SelectStmt, set, returning []*pg.Node) error {
 	times, valid := p.stmt.TimesOf(int(r.Location)), t.Temporal()
 	if times != nil && (!times.Portion || times.System != nil) {
-		return sqlerr.New(sqlerr.SyntaxError, "%s changes what is known now", verb).At(times.At).WithHint("FOR PORTION OF VALID_TIME FROM a TO b says for which time.")
+		return sqlerr.New(sqlerr.SyntaxError, "the only time clause allowed in %s is FOR PORTION OF VALID_TIME", verb).At(times.At).WithHint("Use FOR PORTION OF VALID_TIME FROM a TO b to choose the period to change.")
 	}
 	values, err := revisedValues(p.stmt, t, set)
 	if err != nil {
@@ -96,8 +96,8 @@ func revisedValues(stmt *Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node
 	}
 	for i, c := range cols {
 		if f := t.Schema.Fields[c].Name; valid.InKey(f) || f == valid.ValidFrom || f == valid.ValidTo {
-			return nil, sqlerr.Unsupported("UPDATE of column " + f + ", which is part of the key or of the valid time").At(int(set[i].GetResTarget().GetLocation())).
-				WithHint("DELETE the row, and PUT another one in its place.")
+			return nil, sqlerr.Unsupported("UPDATE of key or valid time column " + f).At(int(set[i].GetResTarget().GetLocation())).
+				WithHint("Delete the row and write a new one with PUT INTO instead.")
 		}
 		if values[c], err = assigned(set[i].GetResTarget().GetVal()); err != nil {
 			return nil, err

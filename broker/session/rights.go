@@ -105,9 +105,9 @@ func (s *Session) require(a access.Action) error {
 	}
 	err := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for %s", s.acts().user)
 	if a == access.Administer {
-		return err.WithHint("Only administrators may do that.")
+		return err.WithHint("Only administrators can perform this operation.")
 	}
-	return err.WithHint("It takes the privilege %s on the database.", a)
+	return err.WithHint("This requires the %s privilege on the database.", a)
 }
 
 func denied(o access.Object) *sqlerr.Error {
@@ -126,7 +126,7 @@ func mayUse(rights *access.Rights, o access.Object) error {
 	return nil
 }
 
-var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only and may change nothing")
+var errReadsOnly = sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the request is read-only")
 
 // mayChange refuses sessions that only read whatever they are granted: those of tokens with filters, and of dashboards.
 func (s *Session) mayChange() error {
@@ -134,7 +134,7 @@ func (s *Session) mayChange() error {
 		return errReadsOnly
 	}
 	if len(s.rights().Filters()) > 0 {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters only reads")
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: a token with row filters is read-only")
 	}
 	return nil
 }
@@ -210,7 +210,7 @@ func (s *Session) filtersOf(ctx context.Context, o access.Object) (out []string,
 		case err != nil:
 			return nil, err
 		case k == nil || k.Table == nil:
-			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token has a filter for %q, which is no table", name)
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: the token has a row filter for %q, which is not a table", name)
 		case k.ID == o.ID:
 			out = append(out, cond)
 		}

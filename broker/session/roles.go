@@ -72,7 +72,7 @@ func (e *roleEdits) join(member string, m *pb.Membership) error {
 	case !made && !e.s.rights().Administers(m.Role):
 		return mustAdminister(m.Role)
 	case slices.Contains(access.Reach(e.find, []string{m.Role}, access.AnyMembership), member):
-		return sqlerr.New(invalidGrant, "role %q is a member of role %q", m.Role, member).WithHint("Roles cannot form a circle.")
+		return sqlerr.New(invalidGrant, "role %q is a member of role %q", m.Role, member).WithHint("Role memberships cannot be circular.")
 	case !access.Join(u, m):
 		e.r.notice("NOTICE", sqlerr.SuccessfulCompletion, fmt.Sprintf("role %q is already a member of role %q", member, m.Role))
 	}
@@ -81,7 +81,7 @@ func (e *roleEdits) join(member string, m *pb.Membership) error {
 
 func mustAdminister(role string) error {
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to grant or revoke role %q", role).
-		WithDetail("Only administrators and roles with the ADMIN option on it may do that.")
+		WithDetail("Only administrators and roles with the ADMIN option on this role may grant or revoke it.")
 }
 
 // leave ends a membership, or some of its options.
@@ -224,7 +224,7 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 			err = e.members(u, d, add)
 		case "createdb", "isreplication":
 			if on {
-				e.r.notice("NOTICE", sqlerr.SuccessfulCompletion, "CREATEDB and REPLICATION allow nothing here: there is one database, and no replication protocol")
+				e.r.notice("NOTICE", sqlerr.SuccessfulCompletion, "CREATEDB and REPLICATION have no effect: there is only one database and no replication protocol")
 			}
 		case "connectionlimit":
 			limit := int(d.Arg.GetInteger().GetIval())
@@ -233,7 +233,7 @@ func (e *roleEdits) options(ctx context.Context, u *pb.User, options []*pg.Node,
 			}
 			access.SetConnectionLimit(u, limit)
 		default:
-			err = sqlerr.Unsupported("the option " + strings.ToUpper(d.Defname) + " of a role")
+			err = sqlerr.Unsupported("role option " + strings.ToUpper(d.Defname))
 		}
 		if err != nil {
 			return err
@@ -264,7 +264,7 @@ func verifierOf(password string) (string, error) {
 		return "", nil
 	}
 	if len(password) == len("md5")+32 && strings.HasPrefix(password, "md5") {
-		return "", sqlerr.Unsupported("a password as an MD5 hash").WithHint("Give it as it is typed, or as a SCRAM-SHA-256 verifier.")
+		return "", sqlerr.Unsupported("an MD5-hashed password").WithHint("Specify the password in plain text or as a SCRAM-SHA-256 verifier.")
 	}
 	verifier, err := access.Verifier(password)
 	if err != nil {

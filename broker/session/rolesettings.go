@@ -90,7 +90,7 @@ func (s *Session) changeSettings(list map[string]string, v *pg.VariableSetStmt) 
 		list[name] = value
 		return err
 	}
-	return sqlerr.Unsupported("SET " + v.Name + " of a role or database")
+	return sqlerr.Unsupported("SET " + v.Name + " for a role or database")
 }
 
 // applyStored takes over what the database, then the user, has settings for. One that is no
@@ -102,7 +102,7 @@ func (s *Session) applyStored() {
 	for _, list := range s.eng.cfg.Catalog.SettingsOf(s.opt.User) {
 		for name, value := range list {
 			if err := s.settings.set(name, value, "user"); err != nil {
-				s.eng.cfg.Logger.Warn("a stored setting does not apply", "user", s.opt.User, "setting", strings.ToLower(name), "err", err)
+				s.eng.cfg.Logger.Warn("could not apply stored setting", "user", s.opt.User, "setting", strings.ToLower(name), "err", err)
 			}
 		}
 	}

@@ -159,7 +159,7 @@ func (r *rules) readGenerated(ctx context.Context, s *Session, t *schema.Table, 
 		err = mayStore(f, x.expr.Type(), -1)
 	}
 	if err == nil && plan.AsSessionSays(&plan.Cast{Arg: x.expr, Typ: f.Type}) {
-		err = sqlerr.New("42P17", "generation expression is not immutable").WithDetail("It depends on settings of the session, such as its time zone.")
+		err = sqlerr.New("42P17", "generation expression is not immutable").WithDetail("The expression depends on session settings, such as the time zone.")
 	}
 	if err != nil {
 		return inColumn(err, f)
@@ -202,7 +202,7 @@ func onlyExpression(n plan.Node) (plan.Expr, error) {
 			return p.Exprs[0], nil
 		}
 	}
-	return nil, sqlerr.Unsupported("a DEFAULT that is more than an expression")
+	return nil, sqlerr.Unsupported("a DEFAULT that is not a simple expression")
 }
 
 // readCheck reads a CHECK constraint.
@@ -249,12 +249,12 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 func rowExprOf(root plan.Node, what, text string, place func(id uint32) int) (*rowExpr, error) {
 	leaf, ok := root.(*plan.Leaf)
 	if !ok || leaf.Aggregate || len(leaf.Joins) > 0 || len(leaf.Output) != 1 {
-		return nil, sqlerr.Unsupported(what + " that depends on more than the row: " + text)
+		return nil, sqlerr.Unsupported(what + " that depends on data outside the row (" + text + ")")
 	}
 	out := &rowExpr{expr: leaf.Output[0]}
 	for i := range leaf.Cols {
 		if leaf.Cols[i].Pseudo != "" {
-			return nil, sqlerr.Unsupported(what + " of " + leaf.Cols[i].Name)
+			return nil, sqlerr.Unsupported(what + " that references " + leaf.Cols[i].Name)
 		}
 		out.fields = append(out.fields, place(leaf.Cols[i].ID))
 	}

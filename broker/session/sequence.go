@@ -80,7 +80,7 @@ func drawError(err error) error {
 	if errors.As(err, &e) {
 		return definitionError(err, sqlerr.SequenceLimit)
 	}
-	return sqlerr.New(sqlerr.CannotConnectNow, "no controller gave numbers of the sequence: %w", err)
+	return sqlerr.New(sqlerr.CannotConnectNow, "could not allocate sequence values from any controller: %w", err)
 }
 
 func numberOf(name string, q *catalog.Sequence, n uint64) (int64, error) {
@@ -158,7 +158,7 @@ func (s *Session) mayDraw(function string) error {
 	case on == "on":
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s() in a read-only transaction", function)
 	case s.eng.cfg.Definer == nil:
-		return sqlerr.Unsupported("sequences at this server")
+		return sqlerr.Unsupported("using sequences on this server")
 	}
 	return s.mayChange()
 }

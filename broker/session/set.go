@@ -145,7 +145,7 @@ func settingArg(n *pg.Node) (string, error) {
 	case *pg.A_Const_Boolval:
 		return onOff(v.Boolval.Boolval), nil
 	}
-	return "", sqlerr.New(sqlerr.SyntaxError, "SET needs constants")
+	return "", sqlerr.New(sqlerr.SyntaxError, "SET requires constant values")
 }
 
 // offsetZone returns the time zone that is an interval east of UTC, in POSIX's form, which
@@ -158,7 +158,7 @@ func offsetZone(interval string) (string, error) {
 	}
 	v = sign + strings.TrimLeft(v, "+-")
 	if _, err := fn.LoadZone(v); err != nil {
-		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid interval for time zone: %q", interval).WithHint("Hours and minutes are needed, such as '+02:00'.")
+		return "", sqlerr.New(sqlerr.InvalidParameter, "invalid interval for time zone: %q", interval).WithHint("Specify hours and minutes, such as '+02:00'.")
 	}
 	return v, nil
 }

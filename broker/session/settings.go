@@ -298,7 +298,7 @@ func (d *setting) normalise(v string) (string, error) {
 	norm, err := d.read(v)
 	if err == nil && d.only != nil && !slices.Contains(d.only, norm) {
 		return "", sqlerr.New(sqlerr.FeatureNotSupported, "%s = %q is not supported", d.name, v).
-			WithHint("Only %q is.", d.only[len(d.only)-1])
+			WithHint("Only %q is supported.", d.only[len(d.only)-1])
 	}
 	return norm, err
 }
@@ -320,7 +320,7 @@ func (d *setting) read(v string) (string, error) {
 		return onOff(b), nil
 	case settingInt:
 		if _, err := strconv.Atoi(strings.TrimSpace(v)); err != nil {
-			return bad("A whole number is needed.")
+			return bad("The value must be an integer.")
 		}
 		return strings.TrimSpace(v), nil
 	case settingMillis:

@@ -52,14 +52,14 @@ func (s *Session) readsPresent(verb string) error {
 	if k := s.settings.known(); k.systemTime == nil && k.validTime == nil {
 		return nil
 	}
-	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while system_time or valid_time is set: it changes what is known now", verb).
-		WithHint("RESET system_time and RESET valid_time return to the present. PUT INTO reads nothing.")
+	return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot execute %s while system_time or valid_time is set", verb).
+		WithHint("Run RESET system_time and RESET valid_time first, or use PUT INTO, which does not read the table.")
 }
 
 // checkPut refuses PUT INTO for tables that keep no history.
 func checkPut(stmt *Statement, t *schema.Table, n *pg.InsertStmt) error {
 	if t.Temporal() == nil && stmt.Puts() {
-		return sqlerr.New(sqlerr.WrongObjectType, "PUT INTO is for temporal tables, and %q is none", nameIn(t.Name)).At(int(n.Relation.Location)).WithHint("INSERT adds rows.")
+		return sqlerr.New(sqlerr.WrongObjectType, "cannot use PUT INTO because %q is not a temporal table", nameIn(t.Name)).At(int(n.Relation.Location)).WithHint("Use INSERT instead.")
 	}
 	return nil
 }
@@ -85,8 +85,8 @@ func periodsOf(ctx *fn.Context, t *schema.Table, rows *column.Batch) error {
 	}
 	to := rows.Cols[at]
 	if row := firstEmpty(from.Flatten(), to.Flatten()); row >= 0 {
-		return sqlerr.New(sqlerr.InvalidPeriod, "the valid time of a row for %q ends at %s, and does not begin before that, but at %s", nameIn(t.Name),
-			fn.FormatValue(ctx, to.Value(row)), fn.FormatValue(ctx, from.Value(row))).WithHint("The end is not part of it. A row without an end is true until another one says otherwise.")
+		return sqlerr.New(sqlerr.InvalidPeriod, "invalid valid time period for table %q: end %s is not after start %s", nameIn(t.Name),
+			fn.FormatValue(ctx, to.Value(row)), fn.FormatValue(ctx, from.Value(row))).WithHint("The end of a period is exclusive. A row without an end is valid until another row supersedes it.")
 	}
 	return nil
 }
@@ -144,12 +144,12 @@ func (s *Session) checkFree(r *Result, t *schema.Table, rows *column.Batch) erro
 	}
 	taken := func(row int) error {
 		_, name := schema.SplitSchema(t.Name)
-		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q has a value at that time", describeKey(r.fnCtx, key.keys[0].Columns, key.keys[0].cols, row), name).
-			WithHint("PUT INTO replaces it, and keeps what was known before.")
+		e := sqlerr.New(sqlerr.PeriodTaken, "%s of table %q already has a value for that valid time", describeKey(r.fnCtx, key.keys[0].Columns, key.keys[0].cols, row), name).
+			WithHint("Use PUT INTO to replace the value. The previous value remains in the history.")
 		if x.Forward {
-			return e.WithDetail("The row begins at %s.", fn.FormatValue(r.fnCtx, from.Value(row)))
+			return e.WithDetail("The row is valid from %s.", fn.FormatValue(r.fnCtx, from.Value(row)))
 		}
-		return e.WithDetail("The row is of %s to %s.", fn.FormatValue(r.fnCtx, from.Value(row)), fn.FormatValue(r.fnCtx, to.Value(row)))
+		return e.WithDetail("The row is valid from %s to %s.", fn.FormatValue(r.fnCtx, from.Value(row)), fn.FormatValue(r.fnCtx, to.Value(row)))
 	}
 	earlier := newTimesOf(t, rows)
 	for i := range rows.N {

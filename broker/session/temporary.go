@@ -282,10 +282,10 @@ func (s *Session) createTemporary(ctx context.Context, r *Result, c *pg.CreateSt
 		return err
 	}
 	if len(t.References) > 0 {
-		return sqlerr.Unsupported("a foreign key of a temporary table").WithHint("SET enforce_constraints = off leaves it out.")
+		return sqlerr.Unsupported("a foreign key on a temporary table").WithHint("Use SET enforce_constraints = off to create the table without the constraint.")
 	}
 	if len(t.Numbered) > 0 {
-		return sqlerr.Unsupported("a column of a temporary table that numbers rows").WithHint("row_number() numbers them when they are written.")
+		return sqlerr.Unsupported("a serial or identity column in a temporary table").WithHint("Use row_number() to number the rows when you insert them.")
 	}
 	if err := s.bindDefinition(ctx, t, nil); err != nil {
 		return err
@@ -387,7 +387,7 @@ func (s *Session) alterTemporary(ctx context.Context, r *Result, k *catalog.Know
 	for _, n := range a.Cmds {
 		c := n.GetAlterTableCmd()
 		if c.Subtype == pg.AlterTableType_AT_AlterColumnType {
-			return sqlerr.Unsupported("changing the type of a column of a temporary table").WithHint("CREATE TEMPORARY TABLE … AS SELECT casts it.")
+			return sqlerr.Unsupported("changing the type of a column of a temporary table").WithHint("Use CREATE TEMPORARY TABLE … AS SELECT with a cast instead.")
 		}
 		if err := t.Alter(c); err != nil {
 			return err
@@ -400,7 +400,7 @@ func (s *Session) alterTemporary(ctx context.Context, r *Result, k *catalog.Know
 	// reshape stores constants and evaluates no expression.
 	computed := slices.ContainsFunc(fields, func(f schema.Field) bool { return f.Computed != "" && slices.Contains(t.Fill, f.Name) })
 	if len(x.blocks) > 0 && (computed || len(t.Rechecks()) > 0) {
-		return sqlerr.Unsupported("adding a column with a computed default or a CHECK constraint to a temporary table that has rows")
+		return sqlerr.Unsupported("adding a column with a non-constant default or a CHECK constraint to a non-empty temporary table")
 	}
 	if err := s.bindDefinition(ctx, t, x.table); err != nil {
 		return err

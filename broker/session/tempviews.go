@@ -89,8 +89,8 @@ func (t *temporaries) dropReaders(id uint32) {
 func (t *temporaries) unread(x *temporary) error {
 	for _, o := range t.views {
 		if slices.Contains(o.Uses, catalog.ObjectID(x.oid)) {
-			return sqlerr.New(dependentObjects, "cannot change the columns of temporary table %q because view %q reads them", x.table.Name, nameIn(o.Name)).
-				WithHint("DROP VIEW and make it again afterwards.")
+			return sqlerr.New(dependentObjects, "cannot alter the columns of temporary table %q because view %q depends on them", x.table.Name, nameIn(o.Name)).
+				WithHint("Drop the view first, and create it again afterwards.")
 		}
 	}
 	return nil

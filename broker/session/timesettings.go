@@ -32,7 +32,7 @@ func readMoment(v string) (*plan.TimeClause, error) {
 	case "version":
 		n, err := strconv.ParseInt(rest, 10, 64)
 		if err != nil || n < 0 {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "%q is no number of a commit", rest)
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "%q is not a valid commit number", rest)
 		}
 		c.From = plan.TimePoint{Kind: sql.PointVersion, Expr: &plan.Const{Value: column.IntValue(schema.Int64, n)}}
 		return c, nil
@@ -43,7 +43,7 @@ func readMoment(v string) (*plan.TimeClause, error) {
 		v = unquoted(rest)
 	}
 	if _, err := fn.ParseText(&fn.Context{Context: context.Background()}, []byte(v), schema.TimestampTZ); err != nil {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "%q is no moment", v).WithHint("It is VERSION n, TAG 'name', or a date or timestamp.")
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "%q is not a valid point in time", v).WithHint("Specify VERSION n, TAG 'name', a date or a timestamp.")
 	}
 	c.From = plan.TimePoint{Expr: text(v)}
 	return c, nil

@@ -31,7 +31,7 @@ func (s *Session) prepareTruncate(ctx context.Context, p *Prepared, n *pg.Trunca
 			return err
 		}
 		if t.Config.Replaces() {
-			return sqlerr.Unsupported("TRUNCATE of a table with a stream").WithHint("DELETE takes rows away until the stream brings newer ones.")
+			return sqlerr.Unsupported("TRUNCATE of a stream table").WithHint("Use DELETE instead. A deleted key reappears if the stream delivers a newer row for it.")
 		}
 		tables = append(tables, t)
 	}

@@ -46,7 +46,7 @@ func (u *units) parse(v string) (n int64, hint string) {
 	}
 	num, err := strconv.ParseFloat(v[:end], 64)
 	if err != nil {
-		return 0, "A number with an optional unit is needed. " + u.hint
+		return 0, "The value must be a number with an optional unit. " + u.hint
 	}
 	size, ok := u.size(strings.TrimSpace(v[end:]))
 	if !ok {

@@ -35,12 +35,12 @@ var verifyColumns = []plan.OutCol{{Name: "commit", Type: schema.Int64}, {Name: "
 // What VERIFY says of a commit.
 const (
 	verified        = "ok"
-	brokenChain     = "its record does not follow from the one before"
-	otherRows       = "its rows are not those that were written"
-	changedColumns  = "the columns were changed in it: only its record was checked"
-	withoutContents = "its rows have no digest: only its record was checked"
-	partlyGone      = "ok, without %d rows that have gone"
-	partlyChecked   = "%d of its rows have gone: VERIFY of all commits proves the rest"
+	brokenChain     = "commit record does not match the previous record in the hash chain"
+	otherRows       = "rows do not match the digest recorded at commit"
+	changedColumns  = "only the commit record was verified: the commit changed columns"
+	withoutContents = "only the commit record was verified: its rows have no digest"
+	partlyGone      = "ok, excluding %d removed rows"
+	partlyChecked   = "%d rows were removed: run VERIFY on all commits to verify the remaining rows"
 )
 
 // verifyTable carries out VERIFY: it makes the chain of hashes of all commits anew, and compares the rows
@@ -52,7 +52,7 @@ func (s *Session) verifyTable(r *Result, c *sql.Command) error {
 	}
 	log := s.eng.cfg.Writer
 	if log == nil {
-		return sqlerr.Unsupported("VERIFY at this server")
+		return sqlerr.Unsupported("VERIFY on this server")
 	}
 	for attempt := 1; ; attempt++ {
 		v, err := s.verify(r, t, c, log)

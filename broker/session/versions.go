@@ -68,7 +68,7 @@ func (s *Session) temporalTable(r *Result, v *pg.RangeVar) (*schema.Table, error
 	case err != nil:
 		return nil, err
 	case k.Table.Temporal() == nil:
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is no temporal table", v.Relname).At(int(v.Location))
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", v.Relname).At(int(v.Location))
 	}
 	return k.Table, nil
 }
@@ -88,7 +88,7 @@ func (s *Session) commitAt(r *Result, p sql.TimePoint) (uint64, error) {
 		return 0, err
 	}
 	if v.Null {
-		return 0, sqlerr.New(sqlerr.UnknownCommit, "there is no such commit or tag").At(int(p.Node.GetAConst().GetLocation())).WithHint("system.commits and system.tags list them.")
+		return 0, sqlerr.New(sqlerr.UnknownCommit, "commit or tag does not exist").At(int(p.Node.GetAConst().GetLocation())).WithHint("Query system.commits and system.tags to list the existing commits and tags.")
 	}
 	return uint64(v.I), nil
 }
@@ -147,14 +147,14 @@ func (s *Session) createTag(r *Result, c *sql.Command) error {
 	}
 	if c.Valid.Node != nil {
 		if c.Valid.Kind != sql.PointTime {
-			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a tag is a date or timestamp").At(int(c.Valid.Node.GetAConst().GetLocation()))
+			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a tag must be a date or timestamp").At(int(c.Valid.Node.GetAConst().GetLocation()))
 		}
 		if tag.Valid, err = s.validTimeOf(r, c.Valid.Node, typ); err != nil {
 			return err
 		}
 	}
 	if s.catalog().ObjectNamed(catalog.KindTag, c.Tag) != nil {
-		return sqlerr.New(duplicateObject, "tag %q already exists", c.Tag).WithHint("A tag always names the same state. DROP TAG makes its name free.")
+		return sqlerr.New(duplicateObject, "tag %q already exists", c.Tag).WithHint("A tag cannot be moved. Use DROP TAG first to reuse its name.")
 	}
 	if c.Hold {
 		return s.holdTag(r, c, tag)
@@ -192,7 +192,7 @@ func (s *Session) validTimeOf(r *Result, x *pg.Node, typ schema.Type) (string, e
 	case err != nil:
 		return "", err
 	case v.Null:
-		return "", sqlerr.New(sqlerr.InvalidParameter, "the valid time of a tag is NULL")
+		return "", sqlerr.New(sqlerr.InvalidParameter, "the valid time of a tag must not be null")
 	}
 	return fn.FormatValue(&fn.Context{Context: r.ctx}, v), nil
 }

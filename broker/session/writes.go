@@ -250,7 +250,7 @@ func (s *Session) mayWrite() error {
 		return sqlerr.New(sqlerr.ReadOnlyTransaction, "cannot write in a read-only transaction")
 	}
 	if s.eng.cfg.Writer == nil {
-		return sqlerr.New(sqlerr.ReadOnlyTransaction, "this server takes no writes")
+		return sqlerr.New(sqlerr.ReadOnlyTransaction, "this server does not accept writes")
 	}
 	return nil
 }

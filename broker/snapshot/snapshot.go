@@ -114,7 +114,7 @@ func (t *Table) append(dst []byte) []byte {
 // Check refuses the snapshot of another cluster.
 func (s *Snapshot) Check(cluster string) error {
 	if s.key != clusterKey(cluster) {
-		return sqlerr.New(sqlerr.InvalidParameter, "the snapshot is of another cluster")
+		return sqlerr.New(sqlerr.InvalidParameter, "the snapshot belongs to a different cluster")
 	}
 	return nil
 }
@@ -122,7 +122,7 @@ func (s *Snapshot) Check(cluster string) error {
 // Parse reads the name of a snapshot.
 func Parse(name string) (*Snapshot, error) {
 	bad := sqlerr.New(sqlerr.InvalidParameter, "invalid snapshot identifier: %q", name).
-		WithHint("SHOW last_snapshot tells that of the latest answer.")
+		WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
 	raw, err := base64.RawURLEncoding.DecodeString(name)
 	if err != nil || len(raw) < 13 || raw[0] != version {
 		return nil, bad

@@ -53,7 +53,7 @@ func (o *oldCommits) commits(ctx context.Context, ctl api.Controller, r *pb.Comm
 			if ctx.Err() != nil {
 				return nil, ctx.Err()
 			}
-			return nil, sqlerr.New(sqlerr.IOError, "the records of commits %d to %d cannot be read: %w", r.First, r.Last, err)
+			return nil, sqlerr.New(sqlerr.IOError, "could not read the records of commits %d to %d: %w", r.First, r.Last, err)
 		}
 		data = res.Data
 	}

@@ -34,8 +34,8 @@ func (w *Writer) send(ctx context.Context, t *schema.Table, b *pb.WriteBlock, da
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return sqlerr.New(sqlerr.IOError, "rows for table %q could not be written: %w", t.Name, err).
-		WithHint("Nothing of them was kept. The statement can be repeated.")
+	return sqlerr.New(sqlerr.IOError, "could not write rows to table %q: %w", t.Name, err).
+		WithHint("No rows were written. Retry the statement.")
 }
 
 // stageCopies calls stage concurrently until it has succeeded on need servers, including a

@@ -64,7 +64,7 @@ func (w *Writer) OwnCommits(table uint32) func(id uint32, commit uint64) bool {
 func (w *Writer) TableThen(id uint32, commit uint64) (*schema.Table, error) {
 	t := w.view.State().Tables[id]
 	if t == nil {
-		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %d was dropped meanwhile", id)
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "table %d was concurrently dropped", id)
 	}
 	return t.Then(commit)
 }
@@ -132,7 +132,7 @@ func (w *Writer) Erased(ctx context.Context, job uint64) (rows uint64, err error
 	case err != nil:
 		return 0, err
 	case j.GetStatus() == pb.JobStatus_JOB_FAILED || j.GetStatus() == pb.JobStatus_JOB_CANCELLED:
-		return 0, sqlerr.New(sqlerr.ObjectNotInState, "not all rows are erased: %s", j.Error).WithHint("The statement can be repeated.")
+		return 0, sqlerr.New(sqlerr.ObjectNotInState, "could not erase all rows: %s", j.Error).WithHint("Retry the statement.")
 	}
 	return progress.Rows, nil
 }

@@ -103,10 +103,10 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 	data, err := rowblock.Append((*buf)[:0], rows)
 	*buf = data
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "rows for table %q: %w", t.Name, err)
+		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "could not encode rows for table %q: %w", t.Name, err)
 	}
 	if len(data) > api.MaxMessageBytes-1<<16 {
-		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "%d rows for table %q take %d bytes, which is more than a block has", rows.N, t.Name, len(data))
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "%d rows for table %q take %d bytes, which exceeds the maximum block size", rows.N, t.Name, len(data))
 	}
 	seg, err := w.place(ctx, t)
 	if err != nil {
@@ -154,7 +154,7 @@ func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error
 	}
 	st, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool { return len(st.Tables[t.ID].WriteSegment().GetReplicas()) > 0 })
 	if err != nil {
-		return nil, sqlerr.New(sqlerr.IOError, "no server takes rows of table %q", t.Name).WithHint("alluvium instance list shows the servers.")
+		return nil, sqlerr.New(sqlerr.IOError, "no server is available to accept writes to table %q", t.Name).WithHint(`Run "alluvium instance list" to check the servers.`)
 	}
 	return st.Tables[t.ID].WriteSegment(), nil
 }
@@ -202,7 +202,7 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 			ctx, cancel := context.WithTimeout(w.ctx, stageTime)
 			defer cancel()
 			if err := k.DropBlocks(ctx, list); err != nil {
-				w.log.Debug("staged rows could not be dropped yet", "server", server, "err", err)
+				w.log.Debug("could not drop staged rows yet", "server", server, "err", err)
 			}
 		})
 	}
@@ -263,7 +263,7 @@ func (w *Writer) propose(cmd *pb.Command) error {
 		return nil
 	}
 	if _, err := w.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index }); err != nil {
-		w.log.Warn("a commit is done, and this broker does not see it yet", "index", res.Index)
+		w.log.Warn("commit succeeded but is not yet visible on this broker", "index", res.Index)
 	}
 	return nil
 }
@@ -286,11 +286,11 @@ func refusal(err error) error {
 	}
 	switch e.Code {
 	case api.HeadMoved:
-		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Look at what was committed since, and begin anew.")
+		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the commits made since then, and retry the transaction.")
 	case api.TokenReused:
-		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Give each commit a token of its own; the same rows with the same token are committed once.")
+		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
 	case api.Forgotten:
-		return sqlerr.New(sqlerr.PastForgotten, "%w", err).WithHint("A query can still read what a tag or a hold keeps.")
+		return sqlerr.New(sqlerr.PastForgotten, "%w", err).WithHint("Versions retained by a tag or a hold can still be queried.")
 	case http.StatusNotFound:
 		return sqlerr.New(sqlerr.UndefinedTable, "%w", err)
 	case api.StillReferred:
@@ -308,6 +308,6 @@ func refusal(err error) error {
 }
 
 func unknown(err error) error {
-	return sqlerr.New(sqlerr.TransactionUnknown, "it is not known whether the transaction was committed: %w", err).
-		WithHint("No controller answered. Look for the rows before you write them again.")
+	return sqlerr.New(sqlerr.TransactionUnknown, "could not determine whether the transaction was committed: %w", err).
+		WithHint("No controller responded. Check whether the rows were written before you retry.")
 }

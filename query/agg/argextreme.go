@@ -153,7 +153,7 @@ func (a *argExtreme) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if states[0].IsNull(i) != states[1].IsNull(i) {
-			return fmt.Errorf("%w: half a row of %s", ErrCorruptState, a.spec.Name)
+			return fmt.Errorf("%w: incomplete row in %s", ErrCorruptState, a.spec.Name)
 		}
 	}
 	return a.Update(groups, n, states)

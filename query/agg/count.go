@@ -70,7 +70,7 @@ func (a *count) Merge(groups []uint32, n int, states []*column.Vector) error {
 	v := flat(states[0])
 	for i := range n {
 		if v.IsNull(i) || v.Int64s[i] < 0 {
-			return fmt.Errorf("%w: count %d", ErrCorruptState, v.Int64s[i])
+			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, v.Int64s[i])
 		}
 		a.n[group(groups, i)] += v.Int64s[i]
 	}

@@ -50,9 +50,9 @@ func histogramParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	width := f[1] - f[0]
 	switch {
 	case !(width > 0) || math.IsInf(width, 0):
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "the bounds of histogram are not finite and ascending")
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "histogram bounds must be finite and ascending")
 	case f[2] != math.Trunc(f[2]) || !(f[2] >= 1 && f[2] <= maxBins):
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "the number of bins of histogram is a whole number from 1 to %d", maxBins)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the number of histogram bins must be an integer between 1 and %d", maxBins)
 	}
 	return []column.Value{
 		column.FloatValue(schema.Float64, f[0]), column.FloatValue(schema.Float64, f[1]), column.IntValue(schema.Int32, int64(f[2])),

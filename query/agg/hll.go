@@ -53,7 +53,7 @@ func hllParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	}
 	f, ok := floatOf(params[0])
 	if !ok || len(params) > 1 || f != math.Trunc(f) || f < hllMin || f > hllMax {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "the precision of %s is a whole number from %d to %d", s.Name, hllMin, hllMax)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the precision of %s must be an integer between %d and %d", s.Name, hllMin, hllMax)
 	}
 	return []column.Value{column.IntValue(schema.Int32, int64(f))}, nil
 }

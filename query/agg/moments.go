@@ -92,7 +92,7 @@ func (a *momentSums) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if !(s[0][i] >= 0) {
-			return fmt.Errorf("%w: count %v", ErrCorruptState, s[0][i])
+			return fmt.Errorf("%w: invalid count %v", ErrCorruptState, s[0][i])
 		}
 		a.st[group(groups, i)].add(powerSums{s[0][i], s[1][i], s[2][i], s[3][i], s[4][i]})
 	}

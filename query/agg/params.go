@@ -62,7 +62,7 @@ func (s *Spec) SetParams(params []column.Value) error {
 // badParams is the error for parameters of a number or a type that the
 // aggregation does not take.
 func badParams(s *Spec) error {
-	return sqlerr.New(sqlerr.UndefinedFunction, "%s does not take such constant arguments", s.Name)
+	return sqlerr.New(sqlerr.UndefinedFunction, "invalid constant arguments for %s", s.Name)
 }
 
 // floatOf returns a constant as a float.

@@ -21,7 +21,7 @@ var (
 		open: func([]column.Value) raw.Sketch { return raw.NewQDigest() }}
 )
 
-var errTooMany = fmt.Errorf("%w: together they count more than %d values", raw.ErrMalformed, maxCount)
+var errTooMany = fmt.Errorf("%w: the combined count exceeds %d values", raw.ErrMalformed, maxCount)
 
 func wholeOrFloat(t schema.Type) (schema.Type, bool) {
 	if t.IsInteger() {

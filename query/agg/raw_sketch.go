@@ -125,7 +125,7 @@ func plusParams(s *Spec, params []column.Value) ([]column.Value, error) {
 func frequentParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	p, err := sizeParams("maxMapSize", raw.MinMapSize, raw.MaxMapSize)(s, params)
 	if err == nil && len(p) > 0 && bits.OnesCount64(uint64(p[0].I)) != 1 {
-		err = sqlerr.New(sqlerr.InvalidParameter, "the maxMapSize of %s is a power of two", s.Name)
+		err = sqlerr.New(sqlerr.InvalidParameter, "the maxMapSize of %s must be a power of two", s.Name)
 	}
 	return p, err
 }
@@ -156,7 +156,7 @@ func withSettings(s *Spec, params []column.Value, size func(entries int) int) (o
 		switch n, err := strconv.Atoi(value); {
 		case name == "accumulatorthreshold" || name == "resizefactor" || name == "" && !named:
 		case err != nil || named && name != "nominalentries":
-			return nil, sqlerr.Unsupported("the parameter '" + setting + "' of " + s.Name)
+			return nil, sqlerr.Unsupported("parameter '" + setting + "' of " + s.Name)
 		case named:
 			out = []column.Value{column.IntValue(schema.Int64, int64(size(n)))}
 		default:
@@ -241,7 +241,7 @@ func (a *rawSketches) Entries() int { return a.made }
 
 func (a *rawSketches) Update(groups []uint32, n int, args []*column.Vector) error {
 	if err := a.fold(groups, n, args[0], a.spec.Args[0] == schema.Bytea); err != nil {
-		return sqlerr.New(sqlerr.InvalidParameter, "a value of BYTES in %s: %w", a.spec.Name, err)
+		return sqlerr.New(sqlerr.InvalidParameter, "invalid BYTES value in %s: %w", a.spec.Name, err)
 	}
 	return nil
 }
@@ -261,7 +261,7 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 // and mostExpanded times its own bytes.
 const unannouncedBytes, mostExpanded = 256 << 20, 128
 
-var errTooLarge = errors.New("the sketches are far larger than the parameters of the aggregation say")
+var errTooLarge = errors.New("the sketches are much larger than the aggregation parameters allow")
 
 func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded bool) error {
 	most := int64(math.MaxInt64)

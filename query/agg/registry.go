@@ -224,7 +224,7 @@ func Names() []string {
 func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec *Spec, castTo []schema.Type, err error) {
 	low := strings.ToLower(name)
 	if slices.Contains(unsupported, low) && (d != fn.Pinot || byName(low) == nil) {
-		return nil, nil, sqlerr.Unsupported("the aggregation " + low)
+		return nil, nil, sqlerr.Unsupported("aggregate function " + low)
 	}
 	if slices.Contains(distinctCounts, low) {
 		low, distinct = "count", true
@@ -244,7 +244,7 @@ func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec
 		return nil, nil, undefined(name, args)
 	}
 	if distinct && len(args) == 0 {
-		return nil, nil, sqlerr.New(sqlerr.SyntaxError, "DISTINCT needs an argument in %s", low)
+		return nil, nil, sqlerr.New(sqlerr.SyntaxError, "DISTINCT requires an argument in %s", low)
 	}
 	spec = &Spec{ID: def.id, Name: def.names[0], Args: castTo, Dialect: d}
 	spec.Distinct = distinct && !def.ignoresDistinct
@@ -311,18 +311,18 @@ func (s *Spec) New() Accumulator {
 func (s *Spec) Validate() error {
 	def := byID(s.ID)
 	if def == nil {
-		return fmt.Errorf("agg: no aggregation %d (%q)", s.ID, s.Name)
+		return fmt.Errorf("agg: unknown aggregation %d (%q)", s.ID, s.Name)
 	}
 	castTo, ok := def.bind(s.Args, s.Dialect)
 	if !ok || !slices.Equal(castTo, s.Args) {
-		return fmt.Errorf("agg: %s does not take %v", s.Name, s.Args)
+		return fmt.Errorf("agg: %s does not accept %v", s.Name, s.Args)
 	}
 	if s.Distinct && len(s.Args) == 0 {
 		return fmt.Errorf("agg: %s(DISTINCT) without an argument", s.Name)
 	}
 	if def.params != nil {
 		if _, err := def.params(s, s.Params); err != nil {
-			return fmt.Errorf("agg: parameters of %s: %w", s.Name, err)
+			return fmt.Errorf("agg: invalid parameters for %s: %w", s.Name, err)
 		}
 	}
 	return nil

@@ -154,7 +154,7 @@ func (a *regression) Merge(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i := range n {
 		if count[i] < 0 {
-			return fmt.Errorf("%w: count %d", ErrCorruptState, count[i])
+			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, count[i])
 		}
 		a.st[group(groups, i)].merge(pairSums{
 			x:   moments{n: count[i], sx: f[0][i], sxx: f[2][i]},

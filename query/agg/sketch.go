@@ -97,7 +97,7 @@ func (a *sketches[S, P]) at(g int) *S { return &a.st[g] }
 func sizeParam(s *Spec, v column.Value, what string, lo, hi int) (column.Value, error) {
 	f, ok := floatOf(v)
 	if !ok || f != float64(int(f)) || f < float64(lo) || f > float64(hi) {
-		return v, sqlerr.New(sqlerr.InvalidParameter, "the %s of %s is a whole number from %d to %d", what, s.Name, lo, hi)
+		return v, sqlerr.New(sqlerr.InvalidParameter, "the %s of %s must be an integer between %d and %d", what, s.Name, lo, hi)
 	}
 	return column.IntValue(schema.Int32, int64(f)), nil
 }

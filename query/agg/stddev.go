@@ -124,7 +124,7 @@ func (a *floatSpread) Merge(groups []uint32, n int, states []*column.Vector) err
 	count, sx, sxx := flat(states[0]), flat(states[1]), flat(states[2])
 	for i := range n {
 		if count.Int64s[i] < 0 {
-			return fmt.Errorf("%w: count %d", ErrCorruptState, count.Int64s[i])
+			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, count.Int64s[i])
 		}
 		a.st[group(groups, i)].merge(moments{n: count.Int64s[i], sx: sx.Float64s[i], sxx: sxx.Float64s[i]})
 	}
@@ -246,7 +246,7 @@ func (a *exactSpread) Merge(groups []uint32, n int, states []*column.Vector) err
 	count, sum, sq := flat(states[0]), flat(states[1]), flat(states[2])
 	for i := range n {
 		if count.Int64s[i] < 0 {
-			return fmt.Errorf("%w: count %d", ErrCorruptState, count.Int64s[i])
+			return fmt.Errorf("%w: invalid count %d", ErrCorruptState, count.Int64s[i])
 		}
 		o := exactSums{n: count.Int64s[i], sum: sum.Decimals[i], sq: sq.Decimals[i]}
 		if o.sum.IsWide() || o.sq.IsWide() {

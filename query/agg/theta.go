@@ -51,7 +51,7 @@ const (
 // thetaParams takes a number, or Pinot's 'nominalEntries=…'.
 func thetaParams(s *Spec, params []column.Value) ([]column.Value, error) {
 	if len(params) > 1 {
-		return nil, sqlerr.Unsupported("the predicates of " + s.Name)
+		return nil, sqlerr.Unsupported("using predicates in " + s.Name)
 	}
 	params, err := withSettings(s, params, func(entries int) int { return entries })
 	if err != nil {

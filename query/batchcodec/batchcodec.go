@@ -69,7 +69,7 @@ func Encode(b *column.Batch) ([]byte, error) {
 		}
 		cols = append(cols, array.MakeFromData(data))
 		if d := digitsOf(v); len(d) > math.MaxInt32 {
-			return nil, fmt.Errorf("%w: a column of %d bytes of digits", ErrTooLarge, len(d))
+			return nil, fmt.Errorf("%w: decimal column has %d bytes of digits", ErrTooLarge, len(d))
 		} else if len(d) > 0 && b.N > 0 {
 			meta := arrow.NewMetadata([]string{typeKey}, []string{digitsType})
 			fields = append(fields, arrow.Field{Name: strconv.Itoa(i), Type: arrow.BinaryTypes.Binary, Metadata: meta})
@@ -81,10 +81,10 @@ func Encode(b *column.Batch) ([]byte, error) {
 	out.Grow(encodedBytes(cols))
 	w := ipc.NewWriter(&out, ipc.WithSchema(s))
 	if err := w.Write(array.NewRecord(s, cols, int64(b.N))); err != nil {
-		return nil, fmt.Errorf("encoding a batch: %w", err)
+		return nil, fmt.Errorf("could not encode batch: %w", err)
 	}
 	if err := w.Close(); err != nil {
-		return nil, fmt.Errorf("encoding a batch: %w", err)
+		return nil, fmt.Errorf("could not encode batch: %w", err)
 	}
 	return out.Bytes(), nil
 }
@@ -141,7 +141,7 @@ func arrowType(t schema.Type) (arrow.DataType, error) {
 		}
 		return arrow.ListOf(elem), nil
 	}
-	return nil, fmt.Errorf("encoding a batch: no encoding for type %s", t)
+	return nil, fmt.Errorf("could not encode batch: no encoding for type %s", t)
 }
 
 // maxMore is how many dimensions an array has beyond its first.

@@ -44,7 +44,7 @@ type boundedAllocator struct {
 
 func (a *boundedAllocator) take(n int) {
 	if n < 0 || n > a.left {
-		panic("a length beyond the data")
+		panic("length exceeds the available data")
 	}
 	a.left -= n
 }
@@ -76,7 +76,7 @@ func (m *messages) Message() (*ipc.Message, error) {
 		return nil, io.EOF
 	}
 	if binary.LittleEndian.Uint32(m.rest) != continuation {
-		return nil, fmt.Errorf("%w: no continuation mark", ErrMalformed)
+		return nil, fmt.Errorf("%w: missing continuation marker", ErrMalformed)
 	}
 	n := binary.LittleEndian.Uint32(m.rest[4:])
 	if n == 0 {
@@ -101,7 +101,7 @@ func (m *messages) Message() (*ipc.Message, error) {
 func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 	b := &column.Batch{N: int(rec.NumRows())}
 	if b.N < 0 || b.N > math.MaxInt32 || rec.NumCols() > 0 && b.N > 8*size {
-		return nil, fmt.Errorf("%w: %d rows", ErrMalformed, rec.NumRows())
+		return nil, fmt.Errorf("%w: invalid row count %d", ErrMalformed, rec.NumRows())
 	}
 	for i, f := range rec.Schema().Fields() {
 		text, _ := f.Metadata.GetValue(typeKey)
@@ -133,7 +133,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 			v = v.Elems
 		}
 		if !v.CheckWide() {
-			return nil, fmt.Errorf("%w: column %d without its digits", ErrMalformed, i)
+			return nil, fmt.Errorf("%w: column %d is missing its digits", ErrMalformed, i)
 		}
 	}
 	return b, nil
@@ -290,7 +290,7 @@ func decodeOffsets(d arrow.ArrayData, v *column.Vector, limit int) error {
 	last := uint32(0)
 	for _, o := range v.Offsets {
 		if o < last || int64(o) > int64(limit) {
-			return fmt.Errorf("%w: offset %d", ErrMalformed, o)
+			return fmt.Errorf("%w: invalid offset %d", ErrMalformed, o)
 		}
 		last = o
 	}

@@ -56,7 +56,7 @@ func verify(meta []byte) error {
 		v.bad = true
 	}
 	if v.bad {
-		return fmt.Errorf("%w: metadata", ErrMalformed)
+		return fmt.Errorf("%w: invalid metadata", ErrMalformed)
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ type call struct {
 
 func compileCall(e *plan.Call, h scope) (node, error) {
 	if e.Fn.Set {
-		return nil, sqlerr.Unsupported("set-returning function " + e.Fn.Name + " here")
+		return nil, sqlerr.Unsupported("set-returning function " + e.Fn.Name + " in this context")
 	}
 	args, err := compileAll(e.Args, h)
 	if err != nil {

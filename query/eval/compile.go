@@ -24,7 +24,7 @@ func compile(e plan.Expr, h scope) (node, error) {
 	case *plan.Const:
 		return newConstant(e.Value), nil
 	case *plan.Param:
-		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no value for parameter $%d", e.N)
+		return nil, sqlerr.New(sqlerr.UndefinedParameter, "no value found for parameter $%d", e.N)
 	case *plan.Call:
 		return compileCall(e, h)
 	case *plan.Cast:
@@ -81,7 +81,7 @@ type colRef struct{ index int }
 
 func (x *colRef) eval(fr *frame) (*column.Vector, error) {
 	if x.index >= len(fr.in.Cols) {
-		return nil, fmt.Errorf("eval: column %d of %d", x.index, len(fr.in.Cols))
+		return nil, fmt.Errorf("eval: column %d out of range (%d columns)", x.index, len(fr.in.Cols))
 	}
 	return fr.in.Cols[x.index], nil
 }
@@ -172,7 +172,7 @@ type outer struct {
 
 func compileOuter(e *plan.OuterRef, h scope) (node, error) {
 	if h.hooks == nil {
-		return nil, sqlerr.Unsupported("a reference to an outer query here")
+		return nil, sqlerr.Unsupported("a reference to an outer query in this context")
 	}
 	return &outer{ref: e, h: h.hooks}, nil
 }
@@ -194,7 +194,7 @@ type subquery struct {
 
 func compileSubquery(e *plan.Subquery, h scope) (node, error) {
 	if h.hooks == nil {
-		return nil, sqlerr.Unsupported("a subquery here")
+		return nil, sqlerr.Unsupported("a subquery in this context")
 	}
 	x := &subquery{sq: e, h: h.hooks}
 	if e.Arg == nil {

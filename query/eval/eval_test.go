@@ -153,8 +153,8 @@ func TestEval(t *testing.T) {
 	f(apply(div, num(9), num(2)), "4 4 4 4 4 4 4")
 	f(apply(div, num(9), a), "division by zero")
 	f(apply(div, num(9), num(0)), "division by zero")
-	f(&plan.Param{N: 3, Typ: schema.Int32}, "there is no value for parameter $3")
-	f(&plan.OuterRef{Depth: 1, Typ: schema.Int32}, "a reference to an outer query here is not supported")
+	f(&plan.Param{N: 3, Typ: schema.Int32}, "no value found for parameter $3")
+	f(&plan.OuterRef{Depth: 1, Typ: schema.Int32}, "a reference to an outer query in this context is not supported")
 }
 
 // TestErrorsOnlyForWantedRows guards divisions in every way that SQL has.

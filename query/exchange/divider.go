@@ -126,7 +126,7 @@ func (d *Divider) bySplit(b *column.Batch) error {
 		return err
 	}
 	if k := v.Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
-		return sqlerr.New(sqlerr.InternalError, "rows divided by ranges of %v", v.Type)
+		return sqlerr.New(sqlerr.InternalError, "cannot range-partition rows by type %v", v.Type)
 	}
 	for i := range b.N {
 		owner := d.split.Owners[0]

@@ -14,7 +14,7 @@ import (
 
 // ErrEnough tells a sender that its receiver wants no more rows: it has ended, or needs none
 // to give its answer.
-var ErrEnough = errors.New("no more rows are wanted")
+var ErrEnough = errors.New("the receiver needs no more rows")
 
 // Hub has the stages that run in a process and get rows from others. It is safe for
 // concurrent use; the zero value is ready.
@@ -58,7 +58,7 @@ func (h *Hub) Open(ctx context.Context, id string, cfg Config) (*Stage, error) {
 	defer h.mu.Unlock()
 	if h.stages[id] != nil {
 		s.wake()
-		return nil, sqlerr.New(sqlerr.InternalError, "stage %s runs already", id)
+		return nil, sqlerr.New(sqlerr.InternalError, "stage %s is already running", id)
 	}
 	if h.stages == nil {
 		h.stages = map[string]*Stage{}
@@ -103,7 +103,7 @@ func (h *Hub) Inlet(ctx context.Context, stage string, port int, from string) (*
 		return nil, ErrEnough
 	}
 	if port < 0 || port >= len(s.Ports) {
-		return nil, sqlerr.New(sqlerr.InternalError, "port %d of a stage that has %d", port, len(s.Ports))
+		return nil, sqlerr.New(sqlerr.InternalError, "port %d is out of range for a stage with %d ports", port, len(s.Ports))
 	}
 	p := s.Ports[port]
 	return &Inlet{ctx: ctx, port: p, wake: context.AfterFunc(ctx, p.wake), from: from}, nil
@@ -117,7 +117,7 @@ func (i *Inlet) Put(r Rows) error { return i.port.put(i.ctx, r) }
 func (i *Inlet) End(err error) {
 	i.wake()
 	if err != nil {
-		err = sqlerr.New(sqlerr.ConnectionFailure, "the rows from %s broke off: %w", i.from, err)
+		err = sqlerr.New(sqlerr.ConnectionFailure, "the row stream from %s was interrupted: %w", i.from, err)
 	}
 	i.port.end(err)
 }

@@ -177,7 +177,7 @@ func (p *Port) read() (*Rows, error) {
 	}
 	n := int64(binary.LittleEndian.Uint32(size[:]))
 	if p.at += 4; p.at+n > p.file.Size() {
-		return nil, sqlerr.New(sqlerr.DataCorrupted, "a temporary file ends in the middle of a batch")
+		return nil, sqlerr.New(sqlerr.DataCorrupted, "unexpected end of temporary file in the middle of a batch")
 	}
 	r := &Rows{Encoded: make([]byte, n)} // the batch refers to these bytes
 	_, err := p.file.ReadAt(r.Encoded, p.at)

@@ -49,7 +49,7 @@ func TestDividedGroups(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(stats.Segments) > 0 && strings.HasSuffix(stats.Segments[0].Method, "in parts") {
+			if len(stats.Segments) > 0 && strings.HasSuffix(stats.Segments[0].Method, "(partitioned)") {
 				divided++
 			}
 		}

@@ -35,7 +35,7 @@ func newFirsts(q *query, emit func(*column.Batch) error) *firsts {
 }
 
 // Method implements operator.
-func (op *firsts) Method() string { return "first of each" }
+func (op *firsts) Method() string { return "top-N per partition" }
 
 // orderMorsels leaves them in their order: no block can be skipped for the others.
 func (op *firsts) orderMorsels([]morsel) {}

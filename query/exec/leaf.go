@@ -144,10 +144,10 @@ func (q *query) check() error {
 			return sqlerr.New(sqlerr.InternalError, "%w", err)
 		}
 		if len(a.OrderBy) > 0 {
-			return sqlerr.Unsupported("ORDER BY inside an aggregate on a server")
+			return sqlerr.Unsupported("ORDER BY inside an aggregate that runs on a server")
 		}
 		if q.opt.Settings["float_sum"] == "exact" && a.Spec.FloatSum() {
-			return sqlerr.Unsupported("float_sum = exact").WithHint("SET float_sum = fast adds floats in the order in which they come.")
+			return sqlerr.Unsupported("float_sum = exact").WithHint("Use SET float_sum = fast, which adds floating-point values in arrival order.")
 		}
 	}
 	return probe.Check(q.Leaf)

@@ -277,7 +277,7 @@ func (q *query) readRows(segs []segment.Segment) error {
 		segs, most = segs[n:], min(max(2*most, 1), len(segs))
 	}
 	for _, seg := range segs {
-		q.countUnread(seg, "not needed for the limit")
+		q.countUnread(seg, "pruned by limit")
 	}
 	return nil
 }

@@ -85,7 +85,7 @@ func TestSpansOfKeys(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if len(stats.Segments) > 0 && strings.HasSuffix(stats.Segments[0].Method, "by spans") {
+			if len(stats.Segments) > 0 && strings.HasSuffix(stats.Segments[0].Method, "(streaming)") {
 				made++
 			}
 		}

@@ -326,7 +326,7 @@ func fitNumeric(n column.Numeric, t schema.Type) (column.Value, error) {
 		return column.Value{}, sqlerr.New(sqlerr.NumericOutOfRange, "numeric field overflow").
 			WithDetail("A field with precision %d, scale %d cannot hold an infinite value.", precision, scale)
 	case n.IsSpecial() && t.Kind() == schema.KindInt64:
-		return column.Value{}, sqlerr.New(sqlerr.FeatureNotSupported, "%s cannot hold NaN", t)
+		return column.Value{}, sqlerr.New(sqlerr.FeatureNotSupported, "type %s cannot represent NaN", t)
 	case t.Precision == 0 || n.IsSpecial():
 		return column.NumericValue(t, n), nil
 	}

@@ -49,7 +49,7 @@ func registerAdministration(r *registry) {
 			if name, _ := s.Setting("last_snapshot"); name != "" {
 				return c.putStr(name)
 			}
-			return sqlerr.New(sqlerr.ObjectNotInState, "the session has read no table yet, of which there were a snapshot")
+			return sqlerr.New(sqlerr.ObjectNotInState, "no snapshot is available because the session has not read a table yet")
 		})
 	})
 	r.row("pg_current_wal_lsn() pg_lsn stable", func(c *call, i int) error { return c.putI64(0) })

@@ -21,7 +21,7 @@ func registerEncoding(r *registry) {
 		case "UTF8", "UNICODE", "SQLASCII":
 			return nil
 		}
-		return sqlerr.Unsupported("the encoding " + name)
+		return sqlerr.Unsupported("encoding " + name)
 	}
 	r.row("convert_to(text,name) bytea", func(c *call, i int) error {
 		if err := isUTF8(c.str(1, i)); err != nil {

@@ -154,7 +154,7 @@ func fieldReader(t schema.Type) fieldFunc {
 		case schema.TypeInterval:
 			iv := c.iv(1, i)
 			if days := 30.4375*float64(iv.Months) + float64(iv.Days) + float64(iv.Micros/usDay); f == fieldEpoch && math.Abs(days) > maxEpochDays {
-				return 0, 0, 0, sqlerr.Unsupported("the epoch of an interval of more than 290,000 years")
+				return 0, 0, 0, sqlerr.Unsupported("extracting the epoch of an interval longer than 290,000 years")
 			}
 			x, scale := intervalField(f, iv)
 			return x, scale, 0, nil

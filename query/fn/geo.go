@@ -45,7 +45,7 @@ func registerGeoMakers(r *registry) {
 	r.row("st_polygon(text) bytea", func(c *call, i int) error {
 		g, err := parseWKT(c.str(0, i))
 		if err == nil && g.Kind != geo.KindPolygon {
-			err = sqlerr.New(sqlerr.InvalidParameter, "st_polygon needs a polygon, not a %s", g.Kind)
+			err = sqlerr.New(sqlerr.InvalidParameter, "st_polygon requires a polygon, not a %s", g.Kind)
 		}
 		if err != nil {
 			return err
@@ -200,7 +200,7 @@ func (c *call) point(k, i int) (p geo.Point, ok bool, err error) {
 	case err != nil:
 		return p, false, err
 	case g.Kind != geo.KindPoint:
-		return p, false, sqlerr.New(sqlerr.InvalidParameter, "a point is needed, not a %s", g.Kind)
+		return p, false, sqlerr.New(sqlerr.InvalidParameter, "expected a point, not a %s", g.Kind)
 	case g.Empty():
 		return p, false, nil
 	}

@@ -22,14 +22,14 @@ const MustKnow = "_must_know"
 func registerHistory(r *registry) {
 	r.row(MustKnow+"(int8,int8) bool null", func(c *call, i int) error {
 		if !c.isNull(0, i) && c.i64(0, i) < c.i64(1, i) {
-			return forgotten("commit %d is forgotten: the earliest that can be read is commit %d", c.i64(0, i), c.i64(1, i))
+			return forgotten("the history at commit %d has expired: the earliest readable commit is %d", c.i64(0, i), c.i64(1, i))
 		}
 		return c.putBool(true)
 	})
 	r.row(MustKnow+"(timestamptz,timestamptz) bool null", func(c *call, i int) error {
 		if !c.isNull(0, i) && c.i64(0, i) < c.i64(1, i) {
 			text := func(arg int) string { return time.UnixMicro(c.i64(arg, i)).UTC().Format(time.RFC3339Nano) }
-			return forgotten("what was known at %s is forgotten: the earliest time that can be read is %s", text(0), text(1))
+			return forgotten("the history at %s has expired: the earliest readable time is %s", text(0), text(1))
 		}
 		return c.putBool(true)
 	})
@@ -49,5 +49,5 @@ func registerHistory(r *registry) {
 
 func forgotten(message string, args ...any) error {
 	return sqlerr.New(sqlerr.PastForgotten, message, args...).
-		WithHint("The table is read as of a time that each row of the other side tells. WHERE can leave out rows of before that.")
+		WithHint("The table is read as of a time taken from each row on the other side of the join. Use WHERE to exclude rows with earlier times.")
 }

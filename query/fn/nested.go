@@ -8,15 +8,15 @@ import (
 
 // ErrDimensions refuses an array with other dimensions than its column is made for.
 func ErrDimensions() error {
-	return sqlerr.Unsupported("an array with other dimensions than the column is made for").
-		WithHint("Columns of type integer[][] hold arrays of two dimensions: ALTER TABLE … ALTER COLUMN … TYPE integer[][] makes one of them.")
+	return sqlerr.Unsupported("an array whose number of dimensions differs from that of the column").
+		WithHint("To store two-dimensional arrays, change the column type, for example with ALTER TABLE … ALTER COLUMN … TYPE integer[][].")
 }
 
 // parseNested reads an array for a column of several dimensions.
 func parseNested(ctx *Context, s []byte, t schema.Type) (column.Value, error) {
 	array, ok := t.Array()
 	if !ok {
-		return column.Value{}, sqlerr.Unsupported("an array without a type")
+		return column.Value{}, sqlerr.Unsupported("an array of unknown type")
 	}
 	read := LiteralType(s, array.Base().AsList())
 	v, err := parseList(ctx, string(s), read)

@@ -302,7 +302,7 @@ func lookupReg(ctx *Context, name string, id schema.TypeID) (uint32, error) {
 		if id == schema.TypeRegtype {
 			return 0, sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", name)
 		}
-		return 0, sqlerr.Unsupported("a look-up of " + strconv.Quote(name) + " in the catalog here")
+		return 0, sqlerr.Unsupported("looking up " + strconv.Quote(name) + " in the catalog in this context")
 	}
 	var oid uint32
 	var ok bool
@@ -317,7 +317,7 @@ func lookupReg(ctx *Context, name string, id schema.TypeID) (uint32, error) {
 		oid, ok = lookupRole(ctx, name)
 		code, what = sqlerr.UndefinedObject, "role"
 	case schema.TypeRegoper, schema.TypeRegoperator, schema.TypeRegcollation, schema.TypeRegconfig, schema.TypeRegdictionary:
-		return 0, sqlerr.Unsupported("a look-up of " + strconv.Quote(name) + " as " + schema.Type{ID: id}.String())
+		return 0, sqlerr.Unsupported("looking up " + strconv.Quote(name) + " as " + schema.Type{ID: id}.String())
 	case schema.TypeRegproc, schema.TypeRegprocedure:
 		oid, ok = ctx.Session.LookupRegproc(name)
 		code, what = sqlerr.UndefinedFunction, "function"

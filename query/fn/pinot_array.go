@@ -186,7 +186,7 @@ func sliceElements(c *call, i int) error {
 	v, from, to := c.span(0, i)
 	start, end := int(c.i32(1, i)), int(c.i32(2, i))
 	if start < 0 || start > end || start > to-from {
-		return sqlerr.New("2202E", "an array of %d elements has no slice from %d to %d", to-from, start, end)
+		return sqlerr.New("2202E", "array of %d elements cannot be sliced from %d to %d", to-from, start, end)
 	}
 	if err := c.listRoom(end - start); err != nil {
 		return err
@@ -229,7 +229,7 @@ func generateArray(c *call, i int) error {
 		n = float64((end.I-x.I)/step.I + 1)
 	}
 	if !(n >= 0) || math.IsInf(n, 0) {
-		return sqlerr.New(sqlerr.InvalidParameter, "the steps do not lead to the end of the array")
+		return sqlerr.New(sqlerr.InvalidParameter, "the step does not lead from the start value to the end value")
 	}
 	if err := c.listRoom(int(min(n, math.MaxInt32))); err != nil {
 		return err

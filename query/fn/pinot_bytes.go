@@ -37,7 +37,7 @@ func registerPinotBytes(r *registry) {
 	for _, sig := range []string{"frombase64(text) bytea", "base64decode(bytea) bytea"} {
 		r.pinotRow(sig, func(c *call, i int) (err error) {
 			if c.out.Data, err = base64.RawStdEncoding.AppendDecode(c.out.Data, bytes.TrimRight(c.bytes(0, i), "=")); err != nil {
-				return sqlerr.New(sqlerr.InvalidText, "%.200q is not in Base64", c.bytes(0, i))
+				return sqlerr.New(sqlerr.InvalidText, "%.200q is not valid Base64", c.bytes(0, i))
 			}
 			return c.endRow()
 		})
@@ -93,7 +93,7 @@ func (c *call) putEncoded(b []byte, charset string) error {
 		b = below(b, 0x100, '?')
 	}
 	if charsets[charset] == nil {
-		return sqlerr.Unsupported(fmt.Sprintf("the charset %.50q", charset))
+		return sqlerr.Unsupported(fmt.Sprintf("charset %.50q", charset))
 	}
 	b, _ = charsets[charset].NewEncoder().Bytes(b) // it has all characters that are left
 	return c.putBytes(b)
@@ -108,7 +108,7 @@ func (c *call) putDecoded(b []byte, charset string) error {
 	case charsets[charset] != nil:
 		b, _ = charsets[charset].NewDecoder().Bytes(b) // what is malformed becomes U+FFFD
 	default:
-		return sqlerr.Unsupported(fmt.Sprintf("the charset %.50q", charset))
+		return sqlerr.Unsupported(fmt.Sprintf("charset %.50q", charset))
 	}
 	return c.putBytes(wellFormed(b))
 }
@@ -117,7 +117,7 @@ func (c *call) putDecoded(b []byte, charset string) error {
 func decimalToBytes(c *call, i int) error {
 	n := c.num(0, i)
 	if n.IsSpecial() {
-		return sqlerr.New(sqlerr.NumericOutOfRange, "%s is no BIG_DECIMAL", n)
+		return sqlerr.New(sqlerr.NumericOutOfRange, "%s is not a valid BIG_DECIMAL", n)
 	}
 	magnitude := n.Coef
 	if n.Coef.Sign() < 0 {
@@ -134,7 +134,7 @@ func decimalToBytes(c *call, i int) error {
 func bytesToDecimal(c *call, i int) error {
 	b := c.bytes(0, i)
 	if len(b) < 3 || len(b) > math.MaxInt16 {
-		return sqlerr.New(sqlerr.InvalidParameter, "%d bytes are no BIG_DECIMAL", len(b))
+		return sqlerr.New(sqlerr.InvalidParameter, "a value of %d bytes is not a valid BIG_DECIMAL", len(b))
 	}
 	n := column.Numeric{Coef: new(big.Int).SetBytes(b[2:]), Scale: int(int16(binary.BigEndian.Uint16(b)))}
 	if b[2] >= 0x80 {
@@ -211,5 +211,5 @@ func uuidTimestamp(c *call, u uuid.UUID) error {
 	case 7:
 		return c.putI64(int64(front >> 16))
 	}
-	return sqlerr.New(sqlerr.InvalidParameter, "a UUID of version %d has no time", u.Version())
+	return sqlerr.New(sqlerr.InvalidParameter, "a version %d UUID does not contain a timestamp", u.Version())
 }

@@ -43,7 +43,7 @@ func registerPinotCasts(r *registry) {
 	r.pinotRow("bytestohex(bytea) text", func(c *call, i int) error { return c.putHex(c.bytes(0, i)) })
 	r.pinotRow("hextobytes(text) bytea", func(c *call, i int) (err error) {
 		if c.out.Data, err = hex.AppendDecode(c.out.Data, c.bytes(0, i)); err != nil {
-			return badValue(c.bytes(0, i), "BYTES, which are written in hexadecimal")
+			return badValue(c.bytes(0, i), "BYTES (expected hexadecimal digits)")
 		}
 		return c.endRow()
 	})
@@ -55,7 +55,7 @@ func (c *call) putHex(b []byte) error {
 }
 
 func badValue(text []byte, of string) error {
-	return sqlerr.New(sqlerr.InvalidText, "%.200q is no value of type %s", text, of)
+	return sqlerr.New(sqlerr.InvalidText, "%.200q is not a valid value of type %s", text, of)
 }
 
 func javaInt(x float64) int32 {

@@ -75,7 +75,7 @@ type funnel struct {
 func newFunnel(c *call, i int) (*funnel, error) {
 	f := &funnel{ctx: c.ctx, length: c.i64(1, i), steps: c.i32(2, i)}
 	if c.isNull(1, i) || f.length <= 0 || c.isNull(2, i) || f.steps < 1 || f.steps > MaxFunnelSteps {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "a funnel needs a window above 0, and 1 to %d steps", MaxFunnelSteps)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "a funnel requires a window greater than 0 and between 1 and %d steps", MaxFunnelSteps)
 	}
 	for k := 3; k < len(c.args); k++ {
 		if err := f.set(c.str(k, i)); err != nil {
@@ -121,7 +121,7 @@ func (f *funnel) set(option string) error {
 			f.increasing = true
 		case "KEEP_ALL": // it says which rows are events
 		default:
-			return sqlerr.New(sqlerr.InvalidParameter, "%.100q is no mode of a funnel", option)
+			return sqlerr.New(sqlerr.InvalidParameter, "%.100q is not a valid funnel mode", option)
 		}
 	}
 	return nil
@@ -202,7 +202,7 @@ func (f *funnel) durations() (byStep [][]int64, most int32) {
 // without it, a funnel that nobody has finished has no statistics.
 func stepDurationStats(c *call, f *funnel) error {
 	if len(f.stats) == 0 {
-		return sqlerr.New(sqlerr.InvalidParameter, "funnelStepDurationStats needs 'durationFunctions=…'")
+		return sqlerr.New(sqlerr.InvalidParameter, "funnelStepDurationStats requires 'durationFunctions=…'")
 	}
 	if err := c.work(times(len(f.stats), 32*int(f.steps))); err != nil {
 		return err
@@ -213,7 +213,8 @@ func stepDurationStats(c *call, f *funnel) error {
 		for _, name := range f.stats {
 			x, ok := durationStat(name, times, step < int(most))
 			if !ok {
-				return sqlerr.New(sqlerr.InvalidParameter, "%.100q is none of COUNT, AVG, MEDIAN, MIN, MAX and PERCENTILE0 to PERCENTILE100", name)
+				return sqlerr.New(sqlerr.InvalidParameter, "unrecognized duration function %.100q", name).
+					WithHint("Valid functions are COUNT, AVG, MEDIAN, MIN, MAX and PERCENTILE0 to PERCENTILE100.")
 			}
 			if shown {
 				c.out.Elems.Append(column.FloatValue(schema.Float64, x))

@@ -57,7 +57,7 @@ func (b *geoBox) halve(axis, bit int) { b[axis][1-bit] = b.middle(axis) }
 func encodeGeoHash(c *call, i int) error {
 	place, length := [2]float64{c.f64(1, i), c.f64(0, i)}, int(c.i32(2, i))
 	if length < 1 || length > 12 {
-		return sqlerr.New(sqlerr.InvalidParameter, "a geohash has 1 to 12 digits, not %d", length)
+		return sqlerr.New(sqlerr.InvalidParameter, "geohash length must be between 1 and 12, not %d", length)
 	}
 	box, digit := wholeEarth, 0
 	for k := range 5 * length {

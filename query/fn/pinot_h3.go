@@ -23,7 +23,7 @@ func registerPinotH3(r *registry) {
 				return err
 			}
 			if p, ok = firstPoint(g); !ok {
-				return sqlerr.New(sqlerr.InvalidParameter, "an empty geometry is in no cell")
+				return sqlerr.New(sqlerr.InvalidParameter, "cannot compute the H3 cell of an empty geometry")
 			}
 		}
 		return c.putCell(p, c.i32(1, i))
@@ -61,7 +61,7 @@ func (c *call) putCell(p geo.Point, resolution int32) error {
 func gridDisk(c *call, i int) error {
 	k := int(c.i32(1, i))
 	if k < 0 || k > maxDiskRadius {
-		return sqlerr.New(sqlerr.InvalidParameter, "the radius of gridDisk must be from 0 to %d", maxDiskRadius)
+		return sqlerr.New(sqlerr.InvalidParameter, "the radius of gridDisk must be between 0 and %d", maxDiskRadius)
 	}
 	if err := c.work(96 * 3 * k * (k + 1)); err != nil {
 		return err

@@ -27,7 +27,7 @@ func idSetOf(c *call, i int) error {
 		return err
 	}
 	if t := c.args[0].Type.Elem(); !SketchCounts(t) {
-		return sqlerr.Unsupported("a set of ids of " + t.String())
+		return sqlerr.Unsupported("an ID set of type " + t.String())
 	}
 	values := c.args[0].Elems.Slice(0, 0)
 	if !c.isNull(0, i) {
@@ -60,12 +60,12 @@ func parseIDSetOptions(text string) (sketch.IDSetOptions, error) {
 		case name == "fpp" && x > 0 && x < 1:
 			o.FalsePositives = x
 		default:
-			return o, sqlerr.New(sqlerr.InvalidParameter, "%.100q is no parameter of idSet", setting).
-				WithHint("It takes sizeThresholdInBytes, expectedInsertions from 1 on, and fpp between 0 and 1.")
+			return o, sqlerr.New(sqlerr.InvalidParameter, "invalid idSet parameter %.100q", setting).
+				WithHint("Valid parameters are sizeThresholdInBytes, expectedInsertions (at least 1) and fpp (between 0 and 1).")
 		}
 	}
 	if o.FilterBytes() > maxValueBytes/2 {
-		return o, sqlerr.New(sqlerr.InvalidParameter, "the Bloom filter of idSet would have %d bytes", o.FilterBytes())
+		return o, sqlerr.New(sqlerr.InvalidParameter, "the Bloom filter of idSet is too large (%d bytes)", o.FilterBytes())
 	}
 	return o, nil
 }
@@ -97,7 +97,7 @@ func (d *decodedIDs) become(ctx *Context, text []byte, of schema.Type) (err erro
 	}
 	if err != nil {
 		d.set = nil
-		return sqlerr.New(sqlerr.InvalidParameter, "the second argument of inIdSet: %w", err)
+		return sqlerr.New(sqlerr.InvalidParameter, "invalid second argument of inIdSet: %w", err)
 	}
 	return nil
 }

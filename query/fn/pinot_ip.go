@@ -11,7 +11,7 @@ import (
 )
 
 func badAddress(text []byte, what string) error {
-	return sqlerr.New(sqlerr.InvalidText, "%.200q is no %s", text, what)
+	return sqlerr.New(sqlerr.InvalidText, "%.200q is not a valid %s", text, what)
 }
 
 // addrFunc makes a function of the address in argument 0, which has so many bits; any for 0.
@@ -66,7 +66,7 @@ func registerPinotIP(r *registry) {
 	r.pinotRow("ipmasklen(text) int4", subnetFunc(func(c *call, _ int, p netip.Prefix) error { return c.putI32(int32(p.Bits())) }))
 	r.pinotRow("ipv4cidrtorange(text) text[]", subnetFunc(func(c *call, i int, p netip.Prefix) error {
 		if !p.Addr().Is4() {
-			return badAddress(c.bytes(0, i), "subnet of IPv4")
+			return badAddress(c.bytes(0, i), "IPv4 subnet")
 		}
 		return c.putTexts([]string{p.Addr().String(), masked(p, lastAddress)})
 	}))
@@ -97,7 +97,7 @@ func registerPinotIP(r *registry) {
 	r.pinotRow("ipprefix(text,int4) text", addrFunc(0, func(c *call, i int, a netip.Addr) error {
 		p, err := a.Prefix(int(c.i32(1, i)))
 		if err != nil {
-			return sqlerr.New(sqlerr.InvalidParameter, "%s has no prefix of %d bits", a, c.i32(1, i))
+			return sqlerr.New(sqlerr.InvalidParameter, "invalid prefix length for %s: %d", a, c.i32(1, i))
 		}
 		return c.putStr(p.String())
 	}))
@@ -114,14 +114,14 @@ func registerIPConversions(r *registry) {
 	r.pinotRow("longtoipv4(int8) text", func(c *call, i int) error {
 		x := c.i64(0, i)
 		if x < 0 || x > math.MaxUint32 {
-			return sqlerr.New(sqlerr.NumericOutOfRange, "%d is no IPv4 address", x)
+			return sqlerr.New(sqlerr.NumericOutOfRange, "%d is not a valid IPv4 address", x)
 		}
 		c.out.Data = netip.AddrFrom4([4]byte{byte(x >> 24), byte(x >> 16), byte(x >> 8), byte(x)}).AppendTo(c.out.Data)
 		return c.endRow()
 	})
 	r.pinotRow("bytestoipv6(bytea) text", func(c *call, i int) error {
 		if len(c.bytes(0, i)) != 16 {
-			return sqlerr.New(sqlerr.InvalidParameter, "an IPv6 address has 16 bytes, not %d", len(c.bytes(0, i)))
+			return sqlerr.New(sqlerr.InvalidParameter, "an IPv6 address must have 16 bytes, not %d", len(c.bytes(0, i)))
 		}
 		return c.putStr(addrText(netip.AddrFrom16([16]byte(c.bytes(0, i)))))
 	})

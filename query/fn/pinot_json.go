@@ -58,8 +58,8 @@ func PinotTyped(name, arg string) (string, error) {
 		return name, err
 	}
 	if _, ok := PinotType(arg); !ok {
-		return "", sqlerr.New(sqlerr.InvalidParameter, "%s has no results of type %q", name, arg).
-			WithHint("The types are INT, LONG, FLOAT, DOUBLE, BIG_DECIMAL, BOOLEAN, TIMESTAMP, STRING, JSON and BYTES, and these with _ARRAY.")
+		return "", sqlerr.New(sqlerr.InvalidParameter, "%s does not support result type %q", name, arg).
+			WithHint("Valid types are INT, LONG, FLOAT, DOUBLE, BIG_DECIMAL, BOOLEAN, TIMESTAMP, STRING, JSON and BYTES, each with an optional _ARRAY suffix.")
 	}
 	return extractName(arg), nil
 }
@@ -372,7 +372,7 @@ func parseKeyOptions(text string) (depth int, dotted bool, err error) {
 			err = strconv.ErrSyntax
 		}
 		if err != nil {
-			return 0, false, sqlerr.New(sqlerr.InvalidParameter, "invalid parameter %q of jsonExtractKey", part)
+			return 0, false, sqlerr.New(sqlerr.InvalidParameter, "invalid jsonExtractKey parameter %q", part)
 		}
 	}
 	return depth, dotted, nil

@@ -57,7 +57,7 @@ func parseDollarPath(text string) (*dollarPath, error) {
 		}
 	}
 	return nil, sqlerr.New(sqlerr.InvalidParameter, "JSON path %.200q is malformed or not supported", text).
-		WithHint("Paths have names, positions, *, slices, .., filters with comparisons, && and ||, and length().")
+		WithHint("A path can contain names, indexes, *, slices, .., filters with comparisons, && and ||, and length().")
 }
 
 func parseSteps(rest string) (*dollarPath, bool) {
@@ -253,7 +253,7 @@ func (w *pathWalk) walk(steps []pathStep, v []byte, place string, depth int) {
 	case w.err != nil || len(v) == 0:
 		return
 	case depth > maxPathDepth:
-		w.err = sqlerr.New(sqlerr.StatementTooComplex, "JSON nests deeper than %d levels", maxPathDepth)
+		w.err = sqlerr.New(sqlerr.StatementTooComplex, "JSON is nested more than %d levels deep", maxPathDepth)
 		return
 	case len(steps) == 0:
 		w.add(v, place)

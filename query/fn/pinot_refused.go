@@ -15,10 +15,10 @@ type PinotRefusal struct {
 
 // PinotRefusals are all of them.
 var PinotRefusals = []PinotRefusal{
-	{"inSubquery inPartitionedSubquery", "Write x IN (SELECT …)."},
-	{"groovy", "Groovy is never run: write the expression in SQL."},
+	{"inSubquery inPartitionedSubquery", "Use x IN (SELECT …) instead."},
+	{"groovy", "Groovy scripts cannot be run. Write the expression in SQL instead."},
 	{"brokerId cid endTime queryEngine reqId stageId startTime workerId avgReduce scalar sleep fourthMoment timeSeriesAggregate timeSeriesBucket clpEncodedVarsMatch",
-		"It belongs to the inside of Pinot's engine."},
+		"This function is internal to Pinot's query engine."},
 }
 
 var pinotRefused = sync.OnceValue(func() map[string]string {
@@ -34,7 +34,7 @@ var pinotRefused = sync.OnceValue(func() map[string]string {
 // PinotRefuses returns the error for a function of PinotRefusals, nil for another name.
 func PinotRefuses(name string) error {
 	if why, refused := pinotRefused()[PinotName(name)]; refused {
-		return sqlerr.Unsupported("the function "+name).WithHint("%s", why)
+		return sqlerr.Unsupported("function "+name).WithHint("%s", why)
 	}
 	return nil
 }

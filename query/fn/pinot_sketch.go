@@ -60,7 +60,7 @@ func registerTupleFunctions(r *registry) {
 		r.pinotRow(sig, func(c *call, i int) error {
 			s := sketch.NewTuple(1, sketch.Sum)
 			if t := c.args[0].Type; !SketchCounts(t) {
-				return sqlerr.Unsupported("a sketch of " + t.String())
+				return sqlerr.Unsupported("a sketch of type " + t.String())
 			}
 			if !c.isNull(0, i) && !c.isNull(1, i) {
 				s.AddValue(c.args[0], i, c.i32(1, i))
@@ -78,7 +78,7 @@ func registerTupleFunctions(r *registry) {
 		r.pinotRow(name+"union(any,any) bytea null", combineSketches(of(sketch.DefaultTupleEntries), (*sketch.Tuple).Merge, putSketch))
 		r.pinotRow(name+"union(int4,any,any) bytea null", func(c *call, i int) error {
 			if c.isNull(0, i) || c.i32(0, i) < 1 {
-				return sqlerr.New(sqlerr.InvalidParameter, "the nominal entries of a union must be above 0")
+				return sqlerr.New(sqlerr.InvalidParameter, "the number of nominal entries of a union must be greater than 0")
 			}
 			s := of(1 << bits.Len32(uint32(c.i32(0, i)-1)))()
 			if err := cmp.Or(c.withSketch(1, i, s.Merge), c.withSketch(2, i, s.Merge)); err != nil {
@@ -103,11 +103,11 @@ func (r *registry) sketchMaker(name, sizeName string, least, usual, most int, op
 				size = int(c.i32(1, i))
 			}
 			if size < least || size > most {
-				return sqlerr.New(sqlerr.InvalidParameter, "%s must be from %d to %d", sizeName, least, most)
+				return sqlerr.New(sqlerr.InvalidParameter, "%s must be between %d and %d", sizeName, least, most)
 			}
 			s := open(size)
 			if v := c.args[0]; !SketchCounts(v.Type) {
-				return sqlerr.Unsupported("a sketch of " + v.Type.String())
+				return sqlerr.Unsupported("a sketch of type " + v.Type.String())
 			} else if !v.IsNull(i) {
 				s.Add(v, i)
 			}
@@ -133,7 +133,7 @@ func SketchCounts(t schema.Type) bool {
 }
 
 func badSketch(k int, err error) error {
-	return sqlerr.New(sqlerr.InvalidParameter, "argument %d is no such sketch: %w", k+1, err)
+	return sqlerr.New(sqlerr.InvalidParameter, "argument %d is not a valid sketch of the expected type: %w", k+1, err)
 }
 
 // withSketch gives use the sketch in argument k. NULL is an empty one.

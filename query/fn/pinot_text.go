@@ -411,7 +411,7 @@ const maxEditCells = 1 << 26
 func levenshtein(c *call, i int) error {
 	a, b := c.bytes(0, i), bytes.Runes(c.bytes(1, i))
 	if times(len(a), len(b)) > maxEditCells {
-		return sqlerr.New("54000", "the texts are too long for levenshteinDistance")
+		return sqlerr.New("54000", "the strings are too long for levenshteinDistance")
 	}
 	if len(b) > len(a) && len(b) > smallBytes { // the row is as long as b
 		a, b = c.bytes(1, i), bytes.Runes(a)

@@ -32,7 +32,7 @@ func registerPinotTime(r *registry) {
 	r.pinotRow("fromiso8601(text) int8", func(c *call, i int) error {
 		us, ok := timetext.ParseTimestamp(c.bytes(0, i), time.UTC)
 		if !ok {
-			return sqlerr.New(sqlerr.InvalidDatetime, "%.200q is no time of ISO 8601", c.bytes(0, i))
+			return sqlerr.New(sqlerr.InvalidDatetime, "%.200q is not a valid ISO 8601 timestamp", c.bytes(0, i))
 		}
 		return c.putI64(floorDiv(us, 1000))
 	})

@@ -36,7 +36,7 @@ func unionOf(c *call, i int) error {
 			return err
 		}
 		if parts[k] = *g; g.Geography != parts[0].Geography {
-			return sqlerr.New(sqlerr.InvalidParameter, "geometries and geographies cannot be united")
+			return sqlerr.New(sqlerr.InvalidParameter, "cannot compute the union of geometries and geographies")
 		}
 	}
 	if len(parts) == 0 {
@@ -64,7 +64,7 @@ func unite(ctx *Context, parts []geo.Geometry) (*geo.Geometry, error) {
 	for k := range parts {
 		var err error
 		if shapes[k], err = geom.UnmarshalWKB(parts[k].AppendWKB(nil, false)); err != nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "a geometry cannot be united: %w", err)
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid geometry in union: %w", err)
 		}
 	}
 	union, err := layOver(shapes)
@@ -82,7 +82,7 @@ func unite(ctx *Context, parts []geo.Geometry) (*geo.Geometry, error) {
 func layOver(shapes []geom.Geometry) (union geom.Geometry, err error) {
 	defer func() {
 		if why := recover(); why != nil || err != nil {
-			err = sqlerr.New(sqlerr.InvalidParameter, "the geometries cannot be united: %v", cmp.Or[any](why, err))
+			err = sqlerr.New(sqlerr.InvalidParameter, "could not compute the union of the geometries: %v", cmp.Or[any](why, err))
 		}
 	}()
 	return geom.UnionMany(shapes)

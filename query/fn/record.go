@@ -46,7 +46,7 @@ func (c *call) putRecord(i int) error {
 		// so a row whose text would not fit is rejected here.
 		size, _ := textSize(column.BytesValue(RecordType, b))
 		if size > maxValueBytes {
-			return sqlerr.New("54000", "row is nested too deeply").WithDetail("Its text would exceed %d bytes.", maxValueBytes)
+			return sqlerr.New("54000", "row is nested too deeply").WithDetail("Its text representation would exceed %d bytes.", maxValueBytes)
 		}
 		if err := c.ctx.Room(int64(size) * workFactor); err != nil {
 			return err

@@ -30,8 +30,8 @@ const (
 // ErrWide is returned when the rows of a batch are too wide to be computed
 // together. Who evaluates expressions computes fewer at a time then; one row
 // alone never fails so.
-var ErrWide = sqlerr.New(sqlerr.OutOfMemory, "out of memory: the rows are too wide to be computed together").
-	WithHint("Let the query make shorter values.")
+var ErrWide = sqlerr.New(sqlerr.OutOfMemory, "out of memory: the rows are too wide to process in one batch").
+	WithHint("Reduce the size of the values that the query computes.")
 
 // Canceled returns the error of a statement that was cancelled or is out of
 // time, nil while it may go on.
@@ -91,7 +91,7 @@ func (c *call) room(n int) error {
 		return err
 	}
 	if size > maxValueBytes {
-		return sqlerr.New("54000", "requested length too large").WithDetail("A value has at most %d bytes.", maxValueBytes)
+		return sqlerr.New("54000", "requested length too large").WithDetail("The maximum size of a value is %d bytes.", maxValueBytes)
 	}
 	c.out.Data = slices.Grow(c.out.Data, size-have)
 	return nil

@@ -23,7 +23,7 @@ func sequences(ctx *Context) (Sequences, error) {
 			return s, nil
 		}
 	}
-	return nil, sqlerr.Unsupported("sequences in this place")
+	return nil, sqlerr.Unsupported("using sequences in this context")
 }
 
 // SequenceState is that of the session.

@@ -59,7 +59,7 @@ func registerSession(r *registry) {
 // withSession calls f with the session, which only a broker has.
 func (c *call) withSession(f func(Session) error) error {
 	if c.ctx == nil || c.ctx.Session == nil {
-		return sqlerr.Unsupported("a function of the session here")
+		return sqlerr.Unsupported("calling a session function in this context")
 	}
 	return f(c.ctx.Session)
 }
@@ -149,7 +149,7 @@ func registerBackend(r *registry) {
 		return c.withSession(func(s Session) error {
 			n, ok := s.(Notifier)
 			if !ok {
-				return sqlerr.Unsupported("pg_notify here")
+				return sqlerr.Unsupported("pg_notify in this context")
 			}
 			if err := n.Notify(text(0), text(1)); err != nil {
 				return err

@@ -12,7 +12,7 @@ import (
 // maxSetRows bounds the rows that one call of a set-returning function gives.
 const maxSetRows = 10_000_000
 
-var errSetRows = sqlerr.New(sqlerr.OutOfMemory, "a set-returning function would give more than %d rows", maxSetRows)
+var errSetRows = sqlerr.New(sqlerr.OutOfMemory, "set-returning function would return more than %d rows", maxSetRows)
 
 // registerSets makes the functions that return rows.
 func registerSets(r *registry) {

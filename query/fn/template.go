@@ -41,7 +41,7 @@ const maxTemplates = 1000
 // checkTemplate refuses a template that is too long.
 func checkTemplate(s string) error {
 	if len(s) > maxTemplate {
-		return sqlerr.New("54000", "a template of %d bytes is too long: at most %d are allowed", len(s), maxTemplate)
+		return sqlerr.New("54000", "format template is too long (%d bytes, maximum %d)", len(s), maxTemplate)
 	}
 	return nil
 }

@@ -48,7 +48,7 @@ func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
 			return b, sqlerr.New(sqlerr.InvalidParameter, "month intervals cannot have day or time component")
 		}
 		if us%(usDay/b.unit) != 0 {
-			return b, sqlerr.New(sqlerr.InvalidParameter, "buckets of dates must be whole days")
+			return b, sqlerr.New(sqlerr.InvalidParameter, "the bucket width for dates must be a whole number of days")
 		}
 	}
 	if b.size < 0 || b.months < 0 || b.size == 0 && b.months == 0 {

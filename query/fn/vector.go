@@ -55,13 +55,13 @@ func registerVectors(r *registry) {
 
 // MisplacedSimilarity is the error for a VECTOR_SIMILARITY that is asked of single rows, which cannot tell.
 func MisplacedSimilarity() error {
-	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY is a condition in WHERE on a real[] column of a stored table, with a constant vector and number").
-		WithHint("ORDER BY l2_distance(…) LIMIT k finds the nearest of any rows.")
+	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, on a real[] column of a stored table, with a constant vector and row count").
+		WithHint("Use ORDER BY l2_distance(…) LIMIT k to find the nearest neighbors in other cases.")
 }
 
 // DimensionsDiffer is the error for vectors of two lengths.
 func DimensionsDiffer(a, b int) error {
-	return sqlerr.New(sqlerr.InvalidParameter, "the vectors have %d and %d dimensions", a, b)
+	return sqlerr.New(sqlerr.InvalidParameter, "different vector dimensions %d and %d", a, b)
 }
 
 func twoVectors(c *call, i int) (a, b []float32, err error) {

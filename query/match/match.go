@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	errNotCondition = errors.New("it is not one condition about the rows of the table")
+	errNotCondition = errors.New("expected a single predicate on the rows of the table")
 	errAllRows      = errors.New("the condition is true for every row")
 )
 

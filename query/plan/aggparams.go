@@ -24,7 +24,7 @@ func (x *exprBinder) constArgs(nodes []*pg.Node, name string) ([]Expr, error) {
 			continue
 		}
 		if !constantAtBind(e) {
-			return nil, sqlerr.Unsupported("a direct argument of " + name + " that is not constant").At(nodeLoc(n))
+			return nil, sqlerr.Unsupported("a non-constant direct argument of " + name).At(nodeLoc(n))
 		}
 		if e.Type().ID == schema.TypeUnknown {
 			if e, err = x.coerce(e, agg.ParamType(name, i), true, nodeLoc(n)); err != nil {
@@ -104,7 +104,7 @@ func bindAggParams(list []AggCall) error {
 		}
 		for _, e := range c.Params {
 			if _, ok := e.(*Const); !ok {
-				return sqlerr.Unsupported("a direct argument of " + c.Spec.Name + " that is not constant")
+				return sqlerr.Unsupported("a non-constant direct argument of " + c.Spec.Name)
 			}
 		}
 		spec := *c.Spec

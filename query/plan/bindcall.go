@@ -42,7 +42,7 @@ func (x *exprBinder) callArgs(f *pg.FuncCall, name string) ([]Expr, error) {
 			continue
 		}
 		if defaults[i] == "" {
-			return nil, sqlerr.New(sqlerr.UndefinedFunction, "function %s needs the argument %s", name, names[i]).At(int(f.Location))
+			return nil, sqlerr.New(sqlerr.UndefinedFunction, "function %s requires argument %s", name, names[i]).At(int(f.Location))
 		}
 		out[i] = &Const{Value: column.BytesValue(schema.Unknown, []byte(defaults[i]))}
 	}

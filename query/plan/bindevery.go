@@ -19,7 +19,7 @@ func (x *exprBinder) validAtSample(f *pg.FuncCall) (Expr, error) {
 		return &Const{Value: column.BoolValue(true)}, nil
 	case code == sqlerr.UndefinedColumn:
 		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a view or subquery that hides the valid time of a temporal table").
-			WithHint("Select _valid_from and _valid_to in it, or read the table FOR VALID_TIME AS OF one time.")
+			WithHint("Include _valid_from and _valid_to in its select list, or read the table with FOR VALID_TIME AS OF.")
 	case code == sqlerr.UndefinedTable:
 		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a table that is hidden by a join")
 	default:

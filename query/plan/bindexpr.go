@@ -549,7 +549,7 @@ func (x *exprBinder) valueFunction(f *pg.SQLValueFunction) (Expr, error) {
 	loc := int(f.Location)
 	v, ok := valueFunctions[f.Op]
 	if !ok {
-		return nil, sqlerr.Unsupported("this keyword as a function").At(loc)
+		return nil, sqlerr.Unsupported("using this keyword as a function").At(loc)
 	}
 	e, err := x.call(v.call, nil, loc)
 	if err != nil || v.cast == "" {

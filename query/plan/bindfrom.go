@@ -54,10 +54,10 @@ func (b *binder) rangeVar(r *pg.RangeVar, sc *scope) (fromItem, []*nsItem, error
 	if r.Schemaname == "" && r != b.stmt.Target {
 		if c := sc.lookupCTE(r.Relname); c != nil {
 			if b.stmt.SnapshotOf(loc) != "" {
-				return nil, nil, sqlerr.Unsupported("AS OF SNAPSHOT behind a common table expression").At(loc).WithHint("Put it behind the tables in it, or at the end of the statement.")
+				return nil, nil, sqlerr.Unsupported("AS OF SNAPSHOT on a common table expression").At(loc).WithHint("Put the clause after the table names inside the expression, or at the end of the statement.")
 			}
 			if t := b.stmt.TimesOf(loc); t != nil {
-				return nil, nil, sqlerr.Unsupported("a time of a common table expression").At(t.At).WithHint("Put it behind the tables in it.")
+				return nil, nil, sqlerr.Unsupported("FOR SYSTEM_TIME or FOR VALID_TIME on a common table expression").At(t.At).WithHint("Put the clause after the table names inside the expression.")
 			}
 			return b.cteItem(c, r)
 		}
@@ -132,7 +132,7 @@ func (b *binder) relationAt(found *Relation, loc int) (*relation, error) {
 		}
 		b.past = b.past || b.asOf != ""
 	} else if own != "" {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q has no snapshots: only tables have", found.name())
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot use AS OF SNAPSHOT on %q because it is not a table", found.name())
 	}
 	return rel, nil
 }
@@ -183,7 +183,7 @@ func (b *binder) undefinedTable(r *pg.RangeVar, id identifier, schemaName string
 	}
 	e := sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", name).At(int(r.Location))
 	if schemaName == "" && !b.searchesPublic() {
-		return e.WithHint("Tables are in the schema public, which is not in search_path.")
+		return e.WithHint("Tables are in schema public, which is not in search_path.")
 	}
 	if near, ok := sqlerr.Nearest(id.Name, b.opt.Catalog.RelationNames()); ok {
 		return e.WithHint("Did you mean %q?", near)

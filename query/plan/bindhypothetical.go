@@ -22,7 +22,7 @@ func isHypothetical(f *pg.FuncCall, name string) bool {
 // hypothetical writes such a call as counts of the rows that come before.
 func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 	if len(f.Args) != len(f.AggOrder) {
-		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s needs as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, hasColumnRef) {
 		return nil, sqlerr.Unsupported(name + " WITHIN GROUP of a column with grouping sets").At(int(f.Location))

@@ -65,7 +65,7 @@ func (x *exprBinder) castToRow(c *pg.TypeCast) (Expr, error) {
 		out.nullable = row.nullable
 		if len(row.fields) != len(t.cols) {
 			return nil, sqlerr.New(codeCannotCoerce, "cannot cast type record to %s", strings.Join(names(c.TypeName.Names), ".")).At(loc).
-				WithDetail("Input has %d columns, the type %d.", len(row.fields), len(t.cols))
+				WithDetail("Input has %d columns, but the type has %d.", len(row.fields), len(t.cols))
 		}
 	} else if err := x.repeat(e, len(t.cols), loc); err != nil {
 		return nil, err

@@ -80,7 +80,7 @@ func (b *binder) sampleNumber(n *pg.Node, sc *scope, code, null string) (float64
 	c, ok := fold(b.ctx, e, false).(*Const)
 	switch {
 	case !ok:
-		return 0, sqlerr.Unsupported("an argument of TABLESAMPLE that is no constant").At(nodeLoc(n))
+		return 0, sqlerr.Unsupported("a non-constant TABLESAMPLE argument").At(nodeLoc(n))
 	case c.Value.Null:
 		return 0, sqlerr.New(code, "%s", null).At(nodeLoc(n))
 	}
@@ -106,7 +106,7 @@ func (w *encoder) sample(s *Sample) {
 	switch {
 	case s == nil:
 	case w.version < sampleFragment:
-		w.err = sqlerr.Unsupported("TABLESAMPLE while servers of an older release are among the others")
+		w.err = sqlerr.Unsupported("TABLESAMPLE before all servers have been upgraded")
 	default:
 		w.uvarint(math.Float64bits(s.Share))
 		w.bool(s.Blocks)
@@ -120,7 +120,7 @@ func (d *decoder) sample() *Sample {
 	}
 	s := &Sample{Share: math.Float64frombits(d.uvarint()), Blocks: d.bool(), Seed: d.uvarint()}
 	if !(s.Share >= 0 && s.Share <= 1) {
-		d.fail("a sample of %g", s.Share)
+		d.fail("invalid sample fraction %g", s.Share)
 	}
 	return s
 }

@@ -109,7 +109,7 @@ func (x *exprBinder) rowCount(n *pg.Node) (Expr, error) {
 		return nil, err
 	}
 	if contains(e, func(e Expr) bool { _, ok := e.(*colVar); return ok }) {
-		return nil, sqlerr.Unsupported("a column of an outer query in " + x.clause).At(nodeLoc(n))
+		return nil, sqlerr.Unsupported("a reference to a column of an outer query in " + x.clause).At(nodeLoc(n))
 	}
 	if e.Type() == schema.Int64 {
 		return e, nil
@@ -124,7 +124,7 @@ func (x *exprBinder) limitOffset(e sql.Extension) (Expr, error) {
 		return &Const{Value: column.IntValue(schema.Int64, n)}, nil
 	}
 	if _, err := fmt.Sscanf(e.Text, "$%d", &n); err != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "LIMIT needs whole numbers").At(e.Start)
+		return nil, sqlerr.New(sqlerr.SyntaxError, "argument of LIMIT must be an integer").At(e.Start)
 	}
 	p, err := x.param(int(n), e.Start)
 	if err != nil {

@@ -115,7 +115,7 @@ func (b *binder) setColumn(q *query, n *pg.Node) (int, error) {
 	c := n.GetColumnRef()
 	if c == nil || len(c.Fields) != 1 || c.Fields[0].GetAStar() != nil {
 		return 0, sqlerr.Unsupported("an expression in ORDER BY of a set operation or VALUES").At(nodeLoc(n)).
-			WithHint("Name or number an output column, or move the query into FROM.")
+			WithHint("Use the name or position of an output column, or move the query into a FROM clause.")
 	}
 	id := b.idents(c)[0]
 	i, m := findName(len(q.cols), func(i int) (string, bool) { return q.cols[i].name, true }, id)
@@ -291,7 +291,7 @@ func (b *binder) with(w *pg.WithClause, sc *scope) error {
 		c := n.GetCommonTableExpr()
 		for _, later := range w.Ctes[i+1:] {
 			if w.Recursive && Mentions(c.Ctequery, later.GetCommonTableExpr().GetCtename()) {
-				return sqlerr.Unsupported("a reference to a later query of WITH RECURSIVE").At(int(c.Location))
+				return sqlerr.Unsupported("a forward reference in WITH RECURSIVE").At(int(c.Location))
 			}
 		}
 		for _, o := range sc.ctes {
@@ -310,10 +310,10 @@ func (b *binder) cte(c *pg.CommonTableExpr, recursive bool, sc *scope) error {
 	loc := int(c.Location)
 	sel := c.Ctequery.GetSelectStmt()
 	if sel == nil {
-		return sqlerr.Unsupported("a data-modifying statement in this WITH").At(loc).WithHint("It can stand in the WITH of a whole statement that the client sends.")
+		return sqlerr.Unsupported("a data-modifying statement in this WITH clause").At(loc).WithHint("Data-modifying statements are allowed only in the WITH clause of a top-level statement.")
 	}
 	if c.SearchClause != nil || c.CycleClause != nil {
-		return sqlerr.Unsupported("SEARCH and CYCLE").At(loc)
+		return sqlerr.Unsupported("a SEARCH or CYCLE clause").At(loc)
 	}
 	def := &cteDef{name: c.Ctename, materialized: c.Ctematerialized == pg.CTEMaterialize_CTEMaterializeAlways}
 	defer func(before int) { def.periodScans = b.periodScans - before }(b.periodScans)
@@ -356,7 +356,7 @@ func (b *binder) recursiveCTE(def *cteDef, c *pg.CommonTableExpr, sel *pg.Select
 		return sqlerr.New(codeInvalidRecursion, "recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", def.name).At(loc)
 	}
 	if len(sel.SortClause) > 0 || sel.LimitCount != nil || sel.LimitOffset != nil {
-		return sqlerr.Unsupported("ORDER BY, LIMIT and OFFSET in a recursive query").At(loc)
+		return sqlerr.Unsupported("ORDER BY, LIMIT or OFFSET in a recursive query").At(loc)
 	}
 	inner := sc
 	if sel.WithClause != nil {

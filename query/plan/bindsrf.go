@@ -36,7 +36,7 @@ func (sb *selectBinder) settleSets() error {
 	grouped := sb.hasAggs || sb.body.grouped || sb.hasWindows
 	calls := sb.innermostSets()
 	if n := len(calls) + len(sb.setRels); n > 1 && len(sb.setRels) > 0 || grouped && len(sb.setRels) > 0 {
-		return sqlerr.Unsupported("several set-returning functions in a select list, or one beside aggregates,")
+		return sqlerr.Unsupported("combining this set-returning function with aggregates or other set-returning functions in a select list")
 	}
 	if len(sb.body.on) > 0 && len(calls)+len(sb.setRels) > 0 && !sb.sortsBySet() {
 		// PostgreSQL would expand the functions after DISTINCT ON.
@@ -128,7 +128,7 @@ func (sb *selectBinder) groupedSets() error {
 		return nil
 	case 1:
 	default:
-		return sqlerr.Unsupported("GROUP BY several set-returning functions")
+		return sqlerr.Unsupported("GROUP BY with multiple set-returning functions")
 	}
 	rel := newFunctionRelation(calls[0].Fn.Name, calls[0], false)
 	sb.body.from.items = append(sb.body.from.items, &relItem{rel})
@@ -165,7 +165,7 @@ func (sb *selectBinder) replace(old, now Expr) {
 func (sb *selectBinder) checkSets() error {
 	for _, t := range sb.body.targets {
 		if hasInnerSet(t.expr) {
-			return sqlerr.Unsupported("a set-returning function within an expression beside others")
+			return sqlerr.Unsupported("a set-returning function nested in an expression alongside other set-returning functions")
 		}
 	}
 	return nil

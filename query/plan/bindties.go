@@ -16,13 +16,13 @@ func (b *binder) withTies(q *query) error {
 	case isSelect && len(body.order) == 0, !isSelect && len(q.order) == 0:
 		return sqlerr.New(sqlerr.SyntaxError, "WITH TIES cannot be specified without ORDER BY clause")
 	case !isSelect || body.unique || body.on != nil || body.sets != nil:
-		return sqlerr.Unsupported("WITH TIES behind DISTINCT, grouping sets, VALUES and set operations").WithHint("Put the query into a subquery of FROM.")
+		return sqlerr.Unsupported("WITH TIES with DISTINCT, grouping sets, VALUES or set operations").WithHint("Move the query into a subquery in FROM.")
 	case q.limit == nil:
 		return nil
 	case body.qualify != nil || body.clauses()&clauseSetFunction != 0 || slices.ContainsFunc(body.order, sortsByWindow):
 		// The rank would be computed before these, and must be computed after them.
 		return sqlerr.Unsupported("WITH TIES together with QUALIFY, several set-returning functions or a window function in ORDER BY").
-			WithHint("Put the query into a subquery of FROM.")
+			WithHint("Move the query into a subquery in FROM.")
 	case hasVolatile(q.limit) || hasVolatile(q.offset):
 		return sqlerr.Unsupported("WITH TIES with a volatile row count")
 	}

@@ -9,11 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-var errOldHorizon = sqlerr.Unsupported("this question to a temporal table that has forgotten a part of its past, while servers of an older release are among the others")
+var errOldHorizon = sqlerr.Unsupported("running this query on a temporal table with expired history before all servers have been upgraded")
 
 var errOldPerCommit = sqlerr.Unsupported("FOR SYSTEM_TIME AS OF a column before all servers have been upgraded")
 
-var errOldTemporal = sqlerr.Unsupported("reading temporal tables while servers of an older release are among the others")
+var errOldTemporal = sqlerr.Unsupported("reading temporal tables before all servers have been upgraded")
 
 // times are clauses about time around what is bound: those of a view are of the temporal tables in
 // it that have none.
@@ -41,7 +41,7 @@ func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*re
 	row := perRow(own)
 	switch {
 	case row != nil && found.Table.Temporal() == nil:
-		return nil, sqlerr.Unsupported("a column in FOR SYSTEM_TIME of anything but a temporal table").At(own.At)
+		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME on a relation that is not a temporal table").At(own.At)
 	case row != nil:
 		t.system = &TimeClause{Kind: sql.TimeAll, From: TimePoint{Kind: row.Kind}, PerRow: true}
 	case own.System != nil:
@@ -61,8 +61,8 @@ func (b *binder) withTimes(found *Relation, loc int, sc *scope, bind func() (*re
 		err = b.knownAt(rel, *row, sc)
 	}
 	if err == nil && !t.used {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is no temporal table", rel.name).At(own.At).
-			WithHint("CREATE TABLE … WITH SYSTEM VERSIONING makes one. AS OF SNAPSHOT reads the recent past of any table.")
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", rel.name).At(own.At).
+			WithHint("Use CREATE TABLE … WITH SYSTEM VERSIONING to create a temporal table, or AS OF SNAPSHOT to read a recent version of any table.")
 	}
 	if outer != nil {
 		outer.used = outer.used || t.used
@@ -111,7 +111,7 @@ func (b *binder) timeClause(c *sql.TimeClause, typ schema.Type, what string) (*T
 		switch code := sqlerr.Code(err); {
 		case err == nil:
 		case code == sqlerr.UndefinedColumn || code == sqlerr.UndefinedTable || strings.HasPrefix(code, "XX"):
-			return nil, sqlerr.Unsupported("a column in " + what).At(loc).WithHint("A literal, a parameter or a function says the time of all rows of a table.")
+			return nil, sqlerr.Unsupported("a column reference in " + what).At(loc).WithHint("Specify the time with a literal, a parameter or a function call.")
 		default:
 			return nil, err
 		}

@@ -45,7 +45,7 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 		return t, sqlerr.Unsupported("a value of type " + name).At(loc)
 	}
 	if !ok && parts[0] == "information_schema" && slices.Contains(informationSchemaDomains, name) {
-		return t, sqlerr.Unsupported("the domain information_schema." + name).At(loc)
+		return t, sqlerr.Unsupported("domain information_schema." + name).At(loc)
 	}
 	if !ok {
 		e := sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", strings.Join(parts, ".")).At(loc)

@@ -198,7 +198,7 @@ func (d *decoder) byte() byte {
 func (d *decoder) bool() bool {
 	b := d.byte()
 	if b > 1 {
-		d.fail("boolean %d", b)
+		d.fail("invalid boolean %d", b)
 	}
 	return b == 1
 }
@@ -226,7 +226,7 @@ func (d *decoder) varint() int64 {
 func (d *decoder) uint32() uint32 {
 	v := d.uvarint()
 	if v > 1<<32-1 {
-		d.fail("number %d", v)
+		d.fail("invalid number %d", v)
 	}
 	return uint32(v)
 }
@@ -235,7 +235,7 @@ func (d *decoder) uint32() uint32 {
 func (d *decoder) length(size int) int {
 	v := d.uvarint()
 	if v > uint64(len(d.src)/size) {
-		d.fail("length %d", v)
+		d.fail("invalid length %d", v)
 		return 0
 	}
 	return int(v)
@@ -340,7 +340,7 @@ func (d *decoder) expr() Expr {
 	case tagArray:
 		return d.array()
 	default:
-		d.fail("expression tag %d", tag)
+		d.fail("unknown expression tag %d", tag)
 		return nullExpr
 	}
 }
@@ -358,7 +358,7 @@ func (d *decoder) colRef() Expr {
 func (d *decoder) boolean() Expr {
 	e := d.expr()
 	if d.err == nil && e.Type() != schema.Bool {
-		d.fail("a condition of type %v", e.Type())
+		d.fail("invalid condition type %v", e.Type())
 	}
 	return e
 }
@@ -366,11 +366,11 @@ func (d *decoder) boolean() Expr {
 func (d *decoder) booleans(least int) []Expr {
 	list := d.exprs()
 	if len(list) < least {
-		d.fail("a condition of %d arguments", len(list))
+		d.fail("invalid condition with %d arguments", len(list))
 	}
 	for _, e := range list {
 		if e.Type() != schema.Bool {
-			d.fail("a condition of type %v", e.Type())
+			d.fail("invalid condition type %v", e.Type())
 		}
 	}
 	return list
@@ -389,7 +389,7 @@ func (d *decoder) call() Expr {
 		return nullExpr
 	}
 	if f.NeedsSession || f.Set {
-		d.fail("function %s does not run on servers", name)
+		d.fail("function %s cannot run on servers", name)
 		return nullExpr
 	}
 	return &Call{Fn: f, Args: args, Typ: t}
@@ -401,14 +401,14 @@ func (d *decoder) in() Expr {
 	t := d.typ()
 	n := d.length(1)
 	if flags > inHasNull|inNegated || t.Kind() == schema.KindInvalid || d.err == nil && e.Arg.Type().Kind() != t.Kind() {
-		d.fail("membership in a list of %v", t)
+		d.fail("invalid IN list of type %v", t)
 		return nullExpr
 	}
 	e.List = column.New(t, min(n, 1024))
 	for range n {
 		v, size, err := column.DecodeValueOf(d.src, t)
 		if err != nil || v.Null {
-			d.fail("list value")
+			d.fail("invalid list value")
 			return nullExpr
 		}
 		d.src = d.src[size:]
@@ -437,7 +437,7 @@ func (d *decoder) array() Expr {
 	e := &Array{Typ: d.typ()}
 	e.Elems = d.exprs()
 	if d.err == nil && e.Typ.Kind() != schema.KindList {
-		d.fail("array of type %v", e.Typ)
+		d.fail("invalid array type %v", e.Typ)
 	}
 	return e
 }
@@ -460,11 +460,11 @@ func (d *decoder) aggs() []AggCall {
 		}
 		spec, castTo, err := agg.Resolve(name, types, distinct, d.dialect)
 		if err != nil || uint64(spec.ID) != id || !slices.Equal(castTo, types) || len(c.Args) > len(types) {
-			d.fail("this release has no aggregation %s for such arguments", name)
+			d.fail("this release does not support aggregate function %s with these arguments", name)
 			return nil
 		}
 		if err := spec.SetParams(params); err != nil {
-			d.fail("parameters of aggregation %s", name)
+			d.fail("invalid parameters for aggregate function %s", name)
 			return nil
 		}
 		c.Spec = spec

@@ -259,7 +259,7 @@ func detailLines(n Node) []string {
 			d.add("Nearest: %s %s %s", ExprString(n.Asof.Left), n.Asof.Op, ExprString(n.Asof.Right))
 		}
 		if n.BuildLeft {
-			d.add("In Memory: left side")
+			d.add("Build Side: left")
 		}
 		if n.NullAware {
 			d.add("Null Aware: NOT IN")
@@ -336,9 +336,9 @@ func (d *details) wanted(w *Wanted) {
 	d.expr("Wanted", w.Having)
 	if w.Limit >= 0 {
 		if len(w.OrderBy) > 0 {
-			d.add("Wanted Order: %s", keysString(w.OrderBy))
+			d.add("Top-N Order: %s", keysString(w.OrderBy))
 		}
-		d.add("Wanted First: %d", w.Limit)
+		d.add("Top-N Limit: %d", w.Limit)
 	}
 }
 
@@ -379,7 +379,7 @@ func (d *details) leaf(l *Leaf) {
 	}
 	d.expr("Filter After Joins", l.After)
 	if f := l.First; f != nil {
-		d.add("First Rows of Each: %d", f.Rows)
+		d.add("Rows Per Partition: %d", f.Rows)
 	}
 	if l.Limit >= 0 {
 		if len(l.OrderBy) > 0 {

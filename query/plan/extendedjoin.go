@@ -137,6 +137,6 @@ func (j *Join) nearest() error {
 			return nil
 		}
 	}
-	return sqlerr.New(sqlerr.SyntaxError, "ASOF JOIN needs an inequality between columns of both sides").
+	return sqlerr.New(sqlerr.SyntaxError, "ASOF JOIN requires an inequality between columns of both sides").
 		WithHint("For example: ON a.symbol = b.symbol AND a.at >= b.at.")
 }

@@ -104,7 +104,7 @@ type Fence struct {
 
 // ErrFenced is wrapped by the errors of servers that refuse a fragment for what it was
 // planned with. Another replica may answer it, or the same one a little later.
-var ErrFenced = errors.New("the server does not have the state that the query was planned with")
+var ErrFenced = errors.New("the server does not have the cluster state that the query was planned with")
 
 // SnapshotMark ends a partition at a row sequence number: rows with _seq >= Seq
 // are not visible.
@@ -186,7 +186,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 	}
 	d.dialect = fn.Dialect(d.byte())
 	if d.dialect > fn.Pinot {
-		d.fail("dialect %d", d.dialect)
+		d.fail("unknown dialect %d", d.dialect)
 	}
 	f := &Fragment{Version: version, Dialect: d.dialect}
 	if raw := d.take(d.length(1)); len(raw) > 0 || version < exchangeFragment {
@@ -209,7 +209,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 	f.Snapshot = d.marks()
 	if d.bool() && d.err == nil {
 		if f.Leaf == nil {
-			d.fail("wanted groups without a leaf")
+			d.fail("top-N pushdown without a leaf")
 			return nil, d.err
 		}
 		f.Wanted = d.wanted(f.Leaf)
@@ -221,7 +221,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 		d.inputs(f)
 	}
 	if len(d.src) != 0 {
-		d.fail("%d bytes follow", len(d.src))
+		d.fail("%d trailing bytes", len(d.src))
 	}
 	if d.err != nil {
 		return nil, d.err
@@ -232,7 +232,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 // join takes over the error of a decoder for a part, which must be used up.
 func (d *decoder) join(part *decoder) {
 	if part.err == nil && len(part.src) != 0 {
-		part.fail("%d bytes follow the leaf", len(part.src))
+		part.fail("%d trailing bytes after the leaf", len(part.src))
 	}
 	if part.err != nil && d.err == nil {
 		d.err = part.err

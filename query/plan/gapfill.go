@@ -62,7 +62,7 @@ func (sb *selectBinder) gapFill() error {
 	}
 	if b.gaps == nil {
 		if len(sb.fills) > 0 {
-			return sqlerr.New(sqlerr.FeatureNotSupported, "%s without OVER needs %s in GROUP BY", sb.fills[0].name, fn.GapBucket).At(sb.fills[0].loc)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "%s without OVER requires %s in GROUP BY", sb.fills[0].name, fn.GapBucket).At(sb.fills[0].loc)
 		}
 		return sb.noGapBucket()
 	}

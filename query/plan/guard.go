@@ -303,7 +303,7 @@ func (b *binder) rowCondition(rel *relation, rows [][]*RowRule) (Expr, error) {
 	}
 	// Only a plain policy is sure to be in the leaf's filter, ahead of what can fail.
 	if len(own) > 0 && !leakproof(foldLogic(own, false), foldsAtBind) && !b.plainPolicy(foldLogic(slices.Clone(all), false)) {
-		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: under the policies of %s a token's filter may only compare columns with constants", rel.table.name())
+		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: because %s has policies, a token's row filter can only compare columns with constants", rel.table.name())
 	}
 	return foldLogic(append(all, own...), false), nil
 }
@@ -316,7 +316,7 @@ func (b *binder) bindRule(rel *relation, rule *RowRule, bind func(*exprBinder, *
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		i := rel.table.Definition().Schema.IndexID(id)
 		if i < 0 {
-			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "%s of table %s needs the column %q, which is not there", rule.What, name, rule.Reads[id]).
+			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "%s of table %s references column %q, which does not exist", rule.What, name, rule.Reads[id]).
 				WithHint("The owner of the table or an administrator can change or drop it.")
 		}
 		row.cols = append(row.cols, nsCol{rule.Reads[id], rel.ref(rel.storedColumn(i), -1)})
@@ -391,7 +391,7 @@ func ReadRule(text string, t *schema.Table) (rule *RowRule, simple bool, err err
 		return nil, false, err
 	}
 	if len(list) != 1 || list[0].Node.GetSelectStmt() == nil || !sql.Balanced(text) {
-		return nil, false, sqlerr.New(sqlerr.SyntaxError, "this is not one expression: %s", text)
+		return nil, false, sqlerr.New(sqlerr.SyntaxError, "expected a single expression: %s", text)
 	}
 	rule, simple = &RowRule{Stmt: &list[0], Reads: map[uint32]string{}}, true
 	walkSyntax(list[0].Node.ProtoReflect(), func(m protoreflect.Message) {

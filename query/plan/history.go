@@ -24,7 +24,7 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 	loc := int(f.Location)
 	table := names(f.Args[0].GetColumnRef().Fields)
 	if len(table) == 0 || len(table) > 2 {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "%s needs the name of a table", strings.ToUpper(parts[0])).At(loc)
+		return nil, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", strings.ToUpper(parts[0])).At(loc)
 	}
 	space := ""
 	if len(table) == 2 {
@@ -37,7 +37,7 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 	case found == nil:
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", strings.Join(table, ".")).At(loc)
 	case found.Table.Temporal() == nil:
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is no temporal table", found.name()).At(loc)
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "%q is not a temporal table", found.name()).At(loc)
 	}
 	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {
 		space = schema.PublicSchema
@@ -72,7 +72,7 @@ func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""
 // historyText shows all that was ever known, with the commits between which it was, and who said so.
 func (b *binder) historyText(t *schema.Table, from string, f *pg.FuncCall) (string, error) {
 	if len(f.Args) != 1 {
-		return "", sqlerr.New(sqlerr.SyntaxError, "HISTORY takes a table")
+		return "", sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
 	}
 	cols := ""
 	for i := range t.Schema.Fields {
@@ -107,7 +107,7 @@ func askedOf(d *sql.Diff) string {
 func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string, error) {
 	d := b.stmt.DiffOf(int(f.Location))
 	if d == nil {
-		return "", sqlerr.New(sqlerr.SyntaxError, "DIFF takes a table and two moments: DIFF(t, VERSION 1, VERSION 2)")
+		return "", sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
 	}
 	x := t.Temporal()
 	// The table's columns are renamed to _k0_, _v0_ and so on where the table is read, and get their

@@ -38,7 +38,7 @@ func (w *encoder) inputs(f *Fragment, version uint32) {
 	}
 	if version < sidesFragment {
 		if f.Inputs != nil || near != nil {
-			w.err = olderThan(sidesFragment, "build sides that servers send each other")
+			w.err = olderThan(sidesFragment, "build sides exchanged between servers")
 		}
 		return
 	}
@@ -79,7 +79,7 @@ func (d *decoder) inputs(f *Fragment) {
 				s.Types = append(s.Types, d.typ())
 			}
 			if d.err == nil && (f.Leaf == nil || s.Join >= len(f.Leaf.Joins) || slices.ContainsFunc(f.Leaf.Joins[s.Join].BuildKeys, func(k int) bool { return k >= len(s.Types) })) {
-				d.fail("rows for join %d", s.Join)
+				d.fail("invalid input for join %d", s.Join)
 			}
 			f.Inputs.Sides = append(f.Inputs.Sides, s)
 		}
@@ -89,7 +89,7 @@ func (d *decoder) inputs(f *Fragment) {
 		return
 	}
 	if f.Send == nil || f.Leaf == nil || n != len(f.Send.To) {
-		d.fail("rows near %d receivers", n)
+		d.fail("invalid local receiver count %d", n)
 		return
 	}
 	for range n {
@@ -113,7 +113,7 @@ func (d *decoder) near(cols []OutCol) *Near {
 		return 1
 	})
 	if d.err == nil && (n.Col >= len(cols) || !wholeNumbers(cols[n.Col].Type) || !apart) {
-		d.fail("rows near the values of column %d", n.Col)
+		d.fail("invalid co-location column %d", n.Col)
 	}
 	return n
 }

@@ -84,7 +84,7 @@ func (p *planner) lower(e Expr, l *layout) (Expr, error) {
 		switch x := x.(type) {
 		case *colVar:
 			if y, failed = l.outerRef(x); failed != nil {
-				failed = fmt.Errorf("plan: column %s.%s has no place in the plan", x.rel.name, x.rel.cols[x.col].name)
+				failed = fmt.Errorf("plan: could not resolve column %s.%s", x.rel.name, x.rel.cols[x.col].name)
 			}
 		case *groupRef:
 			y, failed = l.outerRef(x)
@@ -93,7 +93,7 @@ func (p *planner) lower(e Expr, l *layout) (Expr, error) {
 		case *subExpr:
 			y, failed = p.subquery(x, l)
 		case *aggExpr, *windowExpr, *recordExpr, *groupingExpr, setNumber:
-			failed = fmt.Errorf("plan: %T has no place in the plan", x)
+			failed = fmt.Errorf("plan: unexpected expression %T", x)
 		default:
 			return x
 		}
@@ -131,7 +131,7 @@ func (l *layout) outerRef(v Expr) (Expr, error) {
 			return &OuterRef{Depth: depth, Index: i, Typ: v.Type()}, nil
 		}
 	}
-	return nil, errors.New("plan: a column has no place in the plan")
+	return nil, errors.New("plan: could not resolve a column")
 }
 
 // subqueryKey names a subquery at a place. An expression that occurs twice,

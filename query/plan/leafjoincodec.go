@@ -16,7 +16,7 @@ func (w *encoder) joins(l *Leaf) {
 		return
 	}
 	if w.version < joinFragment {
-		w.err = fmt.Errorf("%w: joins are written from version %d on", ErrFragment, joinFragment)
+		w.err = fmt.Errorf("%w: joins require version %d or later", ErrFragment, joinFragment)
 		return
 	}
 	w.uvarint(uint64(len(l.Joins)) + 1)
@@ -48,7 +48,7 @@ func (d *decoder) joins(l *Leaf) {
 	for i := range l.Cols {
 		c := &l.Cols[i]
 		if c.Join, c.BuildCol = d.uint32(), d.uint32(); c.Join > uint32(n-1) || c.Join > 0 && (c.ID != 0 || c.Pseudo != "") {
-			d.fail("column of join %d of %d", c.Join, n-1)
+			d.fail("column refers to join %d of %d", c.Join, n-1)
 		}
 	}
 	for range n - 1 {
@@ -61,7 +61,7 @@ func (d *decoder) joins(l *Leaf) {
 			return
 		}
 		if j.Kind > JoinAnti {
-			d.fail("kind %d of a join", j.Kind)
+			d.fail("unknown join type %d", j.Kind)
 		}
 		l.Joins = append(l.Joins, j)
 	}
@@ -72,7 +72,7 @@ func (d *decoder) joins(l *Leaf) {
 func (d *decoder) condition() Expr {
 	e := d.optional()
 	if e != nil && d.err == nil && e.Type() != schema.Bool {
-		d.fail("a condition of type %v", e.Type())
+		d.fail("invalid condition type %v", e.Type())
 	}
 	return e
 }

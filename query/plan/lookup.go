@@ -15,8 +15,8 @@ import (
 // join like others. So it sees one state of the table throughout, whatever is loaded meanwhile. The table's
 // columns get names that no value could mean. Of several rows with one key any counts.
 func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
-	bad := sqlerr.New(sqlerr.InvalidParameter, "lookup takes the names of a table and of a column, then names of keys, each with its value").
-		WithHint("Write lookup('teams', 'name', 'id', team).").At(int(f.Location))
+	bad := sqlerr.New(sqlerr.InvalidParameter, "lookup requires a table name, a column name, and pairs of key name and value").
+		WithHint("For example: lookup('teams', 'name', 'id', team).").At(int(f.Location))
 	if len(f.Args) < 4 || len(f.Args)%2 != 0 || f.Over != nil || f.AggDistinct || f.AggFilter != nil {
 		return nil, bad
 	}

@@ -142,8 +142,8 @@ const maxRepeats = 4 * fn.MaxFunnelSteps
 // bindTimes notes that what is bound from now on is bound n times, until setRepeats.
 func (b *binder) bindTimes(n, loc int) error {
 	if b.repeats = max(b.repeats, 1) * n; b.repeats > maxRepeats {
-		return sqlerr.New(sqlerr.StatementTooComplex, "funnels and ranges lie too deep within each other").At(loc).
-			WithHint("Compute the inner ones in FROM or WITH.")
+		return sqlerr.New(sqlerr.StatementTooComplex, "funnel and range aggregates are nested too deeply").At(loc).
+			WithHint("Compute the inner aggregates in a subquery or a WITH clause.")
 	}
 	return nil
 }
@@ -202,7 +202,7 @@ func (x *exprBinder) mode(f *pg.FuncCall) (Expr, error) {
 		case "MAX":
 			order.SortbyDir = pg.SortByDir_SORTBY_DESC
 		default:
-			return nil, sqlerr.Unsupported("mode with another second argument than 'MIN' or 'MAX'").At(nodeLoc(f.Args[1]))
+			return nil, sqlerr.Unsupported("mode with a second argument other than 'MIN' or 'MAX'").At(nodeLoc(f.Args[1]))
 		}
 	}
 	c := callOf(f, "mode")

@@ -98,7 +98,7 @@ func (x *exprBinder) pinotCall(f *pg.FuncCall, written string) (Expr, error) {
 		if pinotOperators[name] != "" {
 			defer func(before int) { x.chained = before }(x.chained)
 			if x.chained += len(f.Args) - 1; x.chained > maxChained {
-				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", maxChained).At(loc)
+				return nil, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxChained).At(loc)
 			}
 		}
 		if pinotOperators[name] == "/" {
@@ -128,7 +128,7 @@ func (x *exprBinder) typedCall(f *pg.FuncCall, name string) (Expr, error) {
 	}
 	says := constText(fold(x.ctx, args[fn.PinotTypedArg], false))
 	if says == "" {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of %s must be a constant text", fn.PinotTypedArg+1, name).At(loc)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of %s must be a string constant", fn.PinotTypedArg+1, name).At(loc)
 	}
 	typed, err := fn.PinotTyped(name, says)
 	if err != nil {

@@ -41,7 +41,7 @@ func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 	x := &exprBinder{binder: b, sc: &scope{items: []*nsItem{element}}, clause: "filterMv"}
 	cond, err := x.quotedExpr(textNode(strings.TrimPrefix(name, keepPrefix), -1), func(n *pg.Node) (Expr, error) {
 		if bindsRepeatedly(n) {
-			return nil, sqlerr.Unsupported("a subquery or filterMv in a condition of filterMv")
+			return nil, sqlerr.Unsupported("a subquery or nested filterMv in a filterMv predicate")
 		}
 		return x.condition(n, "filterMv")
 	})
@@ -49,7 +49,7 @@ func keepFunc(name string, list schema.Type) (*fn.Func, error) {
 		return nil, err
 	}
 	if len(b.params) > 0 || !leafSafe(cond, fn.Pinot) || contains(cond, func(e Expr) bool { c, ok := e.(*Call); return ok && c.Fn.Volatility != fn.Immutable }) {
-		return nil, sqlerr.Unsupported("a condition of filterMv that depends on more than the element")
+		return nil, sqlerr.Unsupported("a filterMv predicate that depends on anything other than the array element")
 	}
 	return &fn.Func{
 		Name: name, Args: []schema.Type{list}, Ret: list,

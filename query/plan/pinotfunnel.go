@@ -33,7 +33,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 		n = int(f.Args[2].GetAConst().GetIval().GetIval())
 	}
 	if n < 1 || n > min(fn.MaxFunnelSteps, len(f.Args)-3) {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s takes a time, a window, the number of steps (1 to %d) and a condition for each", name, fn.MaxFunnelSteps).At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "%s requires a timestamp, a window, the number of steps (1 to %d) and a predicate for each step", name, fn.MaxFunnelSteps).At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
 	if err := x.bindTimes(2, int(f.Location)); err != nil { // the steps are also the filter
@@ -51,7 +51,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
 		if text == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "%s has more than %d steps, or a mode that is no constant text", name, n).At(nodeLoc(m))
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "%s has more than %d steps, or a mode that is not a string constant", name, n).At(nodeLoc(m))
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}
@@ -69,7 +69,7 @@ func withFields(event *pg.FuncCall, args []*pg.Node) (*pg.FuncCall, []*pg.Node, 
 		n = int(args[0].GetAConst().GetIval().Ival)
 	}
 	if n < 0 || n >= len(args) {
-		return nil, nil, sqlerr.New(sqlerr.InvalidParameter, "funnelEventsFunctionEval takes behind the steps the number of fields, and as many values").At(int(event.Location))
+		return nil, nil, sqlerr.New(sqlerr.InvalidParameter, "funnelEventsFunctionEval requires the number of fields after the steps, followed by that many values").At(int(event.Location))
 	}
 	if n > 0 {
 		event = scalarCall("funnelfields", event.Location, append([]*pg.Node{callNode(event)}, args[1:1+n]...)...)
@@ -88,7 +88,7 @@ func (x *exprBinder) funnelCount(f *pg.FuncCall) (Expr, error) {
 	delete(parts, "settings")
 	steps, by := parts["steps"], parts["correlateby"]
 	if len(parts) != 2 || len(steps) == 0 || len(steps) > fn.MaxFunnelSteps || len(by) != 1 {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "funnelCount takes STEPS(conditions), CORRELATE_BY(one column) and perhaps SETTINGS(…)").At(int(f.Location))
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "funnelCount requires STEPS(predicates) and CORRELATE_BY(column), optionally followed by SETTINGS(…)").At(int(f.Location))
 	}
 	defer x.setRepeats(x.repeats)
 	if err := x.bindTimes(len(steps), int(f.Location)); err != nil {

@@ -38,9 +38,9 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 	case x.sel == nil || !x.windows || x.inWindow:
 		return nil, sqlerr.New(sqlerr.SyntaxError, "GAPFILL is not allowed in %s", x.clause).At(loc)
 	case x.sel.body.filled != nil:
-		return nil, sqlerr.Unsupported("a second GAPFILL").At(loc)
+		return nil, sqlerr.Unsupported("more than one GAPFILL").At(loc)
 	case len(f.Args) < 6:
-		return nil, sqlerr.New(sqlerr.UndefinedFunction, "GAPFILL needs a time, its format, start, end, granularity and TIMESERIESON").At(loc)
+		return nil, sqlerr.New(sqlerr.UndefinedFunction, "GAPFILL requires a time expression, a time format, a start, an end, a granularity and TIMESERIESON").At(loc)
 	}
 	time, err := x.expr(f.Args[0])
 	if err != nil {
@@ -50,7 +50,7 @@ func (x *exprBinder) pinotGapFill(f *pg.FuncCall) (Expr, error) {
 	for i := range words {
 		c := f.Args[1+i].GetAConst()
 		if c.GetSval() == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of GAPFILL must be a text", i+2).At(loc)
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "argument %d of GAPFILL must be a string", i+2).At(loc)
 		}
 		words[i] = c.GetSval().Sval
 	}
@@ -103,7 +103,7 @@ func (x *exprBinder) gapColumns(g *pinotGaps, args []*pg.Node) error {
 	for _, n := range args {
 		f := n.GetFuncCall()
 		if f == nil {
-			return sqlerr.Unsupported("GAPFILL with a granularity for the aggregation after it").At(nodeLoc(n))
+			return sqlerr.Unsupported("GAPFILL with a post-aggregation granularity").At(nodeLoc(n))
 		}
 		name, err := x.funcName(f)
 		if err != nil {
@@ -126,11 +126,11 @@ func (x *exprBinder) gapColumns(g *pinotGaps, args []*pg.Node) error {
 				fills = append(fills, e)
 			}
 		default:
-			return sqlerr.New(sqlerr.InvalidParameter, "GAPFILL takes FILL and TIMESERIESON, not %s", name).At(nodeLoc(n))
+			return sqlerr.New(sqlerr.InvalidParameter, "GAPFILL accepts FILL and TIMESERIESON, not %s", name).At(nodeLoc(n))
 		}
 	}
 	if g.series == 0 {
-		return sqlerr.New(sqlerr.InvalidParameter, "GAPFILL needs TIMESERIESON").At(g.loc)
+		return sqlerr.New(sqlerr.InvalidParameter, "GAPFILL requires TIMESERIESON").At(g.loc)
 	}
 	g.exprs = append(g.exprs, fills...)
 	return nil
@@ -141,7 +141,7 @@ func (x *exprBinder) gapColumns(g *pinotGaps, args []*pg.Node) error {
 func (x *exprBinder) fillColumn(f *pg.FuncCall) (Expr, error) {
 	loc := int(f.Location)
 	if len(f.Args) != 2 || f.Args[1].GetAConst().GetSval() == nil {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "FILL takes a column and how to fill it").At(loc)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "FILL requires a column and a fill mode").At(loc)
 	}
 	e, err := x.expr(f.Args[0])
 	if err != nil {
@@ -153,8 +153,8 @@ func (x *exprBinder) fillColumn(f *pg.FuncCall) (Expr, error) {
 	case "FILL_DEFAULT_VALUE":
 		return nil, nil
 	default:
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid mode %q of FILL", mode).At(loc).
-			WithHint("FILL_PREVIOUS_VALUE and FILL_DEFAULT_VALUE exist.")
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "invalid FILL mode %q", mode).At(loc).
+			WithHint("Valid modes are FILL_PREVIOUS_VALUE and FILL_DEFAULT_VALUE.")
 	}
 }
 

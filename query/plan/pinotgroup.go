@@ -24,7 +24,7 @@ func elementOf(list Expr) Expr {
 	return &Call{Args: []Expr{list}, Typ: t.Elem(), Fn: &fn.Func{
 		Name: elementName, Args: []schema.Type{t}, Ret: t.Elem(), Volatility: fn.Volatile,
 		Eval: func(*fn.Context, []*column.Vector, int, column.Bitmap, *column.Vector) error {
-			return sqlerr.Unsupported("an element of a multi-value column outside of its groups")
+			return sqlerr.Unsupported("using an element of a multi-value column outside of its GROUP BY")
 		},
 	}}
 }
@@ -70,7 +70,7 @@ func (sb *selectBinder) groupByElements() error {
 	case sb.elements == nil:
 		return nil
 	case sb.body.sets != nil || sb.hasSets || sb.body.filled != nil || sb.body.lends != nil:
-		return sqlerr.Unsupported("GROUP BY a multi-value column beside grouping sets, GAPFILL or set-returning functions")
+		return sqlerr.Unsupported("grouping by a multi-value column together with grouping sets, GAPFILL or set-returning functions")
 	}
 	sb.body.targets, sb.cols, sb.nodes, sb.body.groupBy, sb.groups = nil, nil, nil, nil, exprIndex{}
 	if err := sb.targets(); err != nil {
@@ -94,11 +94,11 @@ func (p *planner) aggregateElements(n Node, keys []Expr, calls []AggCall, out []
 			cols[i].Type = lists[i].Type()
 		}
 		if contains(lists[i], isElement) {
-			return nil, sqlerr.Unsupported("GROUP BY a multi-value column and an expression over it")
+			return nil, sqlerr.Unsupported("grouping by both a multi-value column and an expression over it")
 		}
 	}
 	if slices.ContainsFunc(calls, func(c AggCall) bool { return len(c.OrderBy) > 0 }) {
-		return nil, sqlerr.Unsupported("an aggregation with ORDER BY beside GROUP BY a multi-value column")
+		return nil, sqlerr.Unsupported("an aggregate with ORDER BY when grouping by a multi-value column")
 	}
 	partial := Node(&Aggregate{Input: n, GroupBy: lists, Aggs: calls, Partial: true, Out: cols})
 	grouped := lists

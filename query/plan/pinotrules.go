@@ -107,7 +107,7 @@ func (x *exprBinder) virtualColumn(c *pg.ColumnRef) (Expr, error) {
 		return e, at(err, loc)
 	}
 	if name == "hostname" {
-		return nil, sqlerr.Unsupported("the column $hostName").At(loc).WithHint("system.segments tells which servers have a segment.")
+		return nil, sqlerr.Unsupported("column $hostName").At(loc).WithHint("Query system.segments to see which servers host a segment.")
 	}
 	v, ok := virtualColumns[name]
 	if !ok {

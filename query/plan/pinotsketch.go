@@ -14,10 +14,10 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (Expr, error
 	text := arg.GetAConst().GetSval().GetSval()
 	stmts, err := sql.Parse("SELECT "+text, true)
 	if err != nil || len(stmts) != 1 || len(stmts[0].Node.GetSelectStmt().GetTargetList()) != 1 || stmts[0].Node.GetSelectStmt().FromClause != nil {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a constant text with an expression").At(nodeLoc(arg))
+		return nil, sqlerr.New(sqlerr.SyntaxError, "the argument must be a string constant that contains an expression").At(nodeLoc(arg))
 	}
 	if !ReadsOnly("SELECT " + text) { // who asked that of the statement saw a constant here
-		return nil, sqlerr.Unsupported("an expression in a text that changes something").At(nodeLoc(arg))
+		return nil, sqlerr.Unsupported("an expression with side effects in a string argument").At(nodeLoc(arg))
 	}
 	rules := x.opt.Pinot
 	err = x.within(&stmts[0], x.opt.Catalog, "'"+text+"'", func(sel *pg.SelectStmt) (err error) {
@@ -33,7 +33,7 @@ func (x *exprBinder) quotedExpr(arg *pg.Node, bind func(n *pg.Node) (Expr, error
 func (x *exprBinder) thetaOfSets(f *pg.FuncCall, raw bool) (Expr, error) {
 	loc, last := int(f.Location), len(f.Args)-1
 	if f.Over != nil {
-		return nil, sqlerr.Unsupported("a theta sketch with conditions over a window").At(loc)
+		return nil, sqlerr.Unsupported("a theta sketch with predicates as a window function").At(loc)
 	}
 	own := f.Args[:2]
 	if own[1].GetAConst().GetSval().GetSval() == "" {
@@ -80,7 +80,7 @@ func (x *exprBinder) thetaSet(n *pg.Node, sketches []Expr) (Expr, error) {
 	}
 	name := thetaOperations[cmp.Or(names(n.GetFuncCall().GetFuncname())...)]
 	if name == "" {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "sets are $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "a set expression can only use $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
 	}
 	var args []Expr
 	for _, a := range n.GetFuncCall().Args {

@@ -17,7 +17,7 @@ func prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Query, error) 
 	}
 	sel := node.GetSelectStmt()
 	if sel == nil {
-		return nil, sqlerr.Unsupported("planning of a statement other than a query").At(stmt.Offset)
+		return nil, sqlerr.Unsupported("planning a statement other than a query").At(stmt.Offset)
 	}
 	c := foldContext(ctx)
 	c.Dialect = opt.Dialect
@@ -33,10 +33,10 @@ func prepare(ctx *fn.Context, stmt *sql.Statement, opt Options) (*Query, error) 
 		return nil, err
 	}
 	if len(b.known) > 0 {
-		return nil, sqlerr.Unsupported("a column in FOR SYSTEM_TIME outside of a JOIN").At(stmt.Offset).WithHint("Write the temporal table behind JOIN, and ON with the rest of the condition.")
+		return nil, sqlerr.Unsupported("a column reference in FOR SYSTEM_TIME outside of a JOIN").At(stmt.Offset).WithHint("Put the temporal table on the right side of a JOIN, with the rest of the condition in ON.")
 	}
 	if b.asOf != "" && !b.past {
-		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT in a statement that reads no table").At(stmt.Offset)
+		return nil, sqlerr.New(sqlerr.WrongObjectType, "AS OF SNAPSHOT requires a statement that reads a table").At(stmt.Offset)
 	}
 	if err := b.applyRestrictions(q); err != nil {
 		return nil, err

@@ -32,7 +32,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 	}
 	sel := stmts[0].Node.GetSelectStmt()
 	if len(stmts) != 1 || sel == nil || loneExpr(sel) == nil || !sql.Balanced(text) {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "it is not one expression about one row")
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single row-level expression")
 	}
 	e := &RowExpr{dialect: d, stmt: &stmts[0], root: loneExpr(sel)}
 	b, words := e.binder(nil), map[*pg.Node]bool{}
@@ -40,7 +40,7 @@ func ParseRowExpr(text string, d fn.Dialect) (*RowExpr, error) {
 		n, _ := m.Interface().(*pg.Node)
 		switch f, c := n.GetFuncCall(), n.GetColumnRef(); {
 		case n.GetSubLink() != nil || n.GetParamRef() != nil || strings.EqualFold(strings.Join(names(f.GetFuncname()), ""), "lookup"):
-			err = sqlerr.Unsupported("a subquery, lookup or parameter in an expression about one row")
+			err = sqlerr.Unsupported("a subquery, lookup or parameter in a row-level expression")
 		case unitArgument(f) != nil:
 			words[f.Args[0]] = true
 		case c != nil && !words[n]:
@@ -88,7 +88,7 @@ func (e *RowExpr) binder(types []schema.Type) *exprBinder {
 	for i, t := range types {
 		b.args = append(b.args, &ColRef{Index: i, Name: e.Names[i].Name, Typ: t})
 	}
-	return &exprBinder{binder: b, sc: &scope{}, clause: "an expression about one row"}
+	return &exprBinder{binder: b, sc: &scope{}, clause: "a row-level expression"}
 }
 
 // looseTypes are tried in turn for a value that has no type and makes no sense as a text.
@@ -229,7 +229,7 @@ func checkFixed(e Expr) (err error) {
 		f := c.Fn
 		clock := len(c.Args) == 0 || f.Name == "ago" || f.Name == "agomv" || f.Name == "age" && len(c.Args) == 1
 		if f.Volatility == fn.Volatile || f.NeedsSession || f.Volatility == fn.Stable && clock {
-			err = sqlerr.New("42P17", "%s() may have another value when the record is read again or on another replica; the time of a record is %srecordTimestamp", f.Name, schema.MetaPrefix)
+			err = sqlerr.New("42P17", "cannot use %s() because its result can differ between replicas or when a record is replayed; use %srecordTimestamp for the time of a record", f.Name, schema.MetaPrefix)
 		}
 		return true
 	})

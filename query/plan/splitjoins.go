@@ -8,7 +8,7 @@ import (
 
 // ErrSideTooLarge is wrapped by the errors of leaves whose build sides cannot be sent to
 // servers. The plan that WithoutLeafJoins returns has none.
-var ErrSideTooLarge = errors.New("the build side of a join is too large for a message")
+var ErrSideTooLarge = errors.New("the build side of a join exceeds the maximum message size")
 
 // WithoutLeafJoins returns a plan with the same answer whose leaves join nothing: what
 // they would join, and do after that, is done at the broker. Servers of older releases

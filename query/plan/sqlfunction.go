@@ -91,7 +91,7 @@ func (x *exprBinder) functionArgs(list []*Function, f *pg.FuncCall) (*Function, 
 	loc := int(f.Location)
 	name := list[0].Name
 	if f.AggStar || f.AggDistinct || f.AggFilter != nil || len(f.AggOrder) > 0 || f.Over != nil || f.FuncVariadic {
-		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s is no aggregate function", name).At(loc)
+		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "%s is not an aggregate function", name).At(loc)
 	}
 	given, names, err := x.namedArgs(f.Args)
 	if err != nil {
@@ -112,7 +112,7 @@ func (x *exprBinder) functionArgs(list []*Function, f *pg.FuncCall) (*Function, 
 			return nil, nil, err
 		}
 		if hasVolatile(args[i]) {
-			return nil, nil, sqlerr.Unsupported("a volatile argument of a function in SQL, which would be computed for each use,").At(loc)
+			return nil, nil, sqlerr.Unsupported("passing a volatile argument to a SQL function that would evaluate it more than once").At(loc)
 		}
 	}
 	return fun, args, nil
@@ -139,7 +139,7 @@ func (x *exprBinder) namedArgs(list []*pg.Node) (args []Expr, names []string, er
 // defaultArg binds the default of a parameter.
 func (x *exprBinder) defaultArg(f *Function, i int) (out Expr, err error) {
 	err = x.withinFunction(f, f.Args[i].Default, func(sel *pg.SelectStmt) error {
-		value := exprBinder{binder: x.binder, sc: &scope{}, clause: "the default of a parameter"}
+		value := exprBinder{binder: x.binder, sc: &scope{}, clause: "a parameter default"}
 		out, err = value.expr(sel.TargetList[0].GetResTarget().Val)
 		return err
 	})
@@ -164,7 +164,7 @@ func (x *exprBinder) inline(list []*Function, call *pg.FuncCall) (Expr, error) {
 		return nil, err
 	}
 	if f.Set {
-		return nil, sqlerr.Unsupported("a function that returns rows outside of FROM").At(int(call.Location))
+		return nil, sqlerr.Unsupported("calling a set-returning SQL function outside of FROM").At(int(call.Location))
 	}
 	var out Expr
 	err = x.withinFunction(f, f.Stmt, func(sel *pg.SelectStmt) error {

@@ -88,11 +88,11 @@ func (d *decoder) exchange(f *Fragment) {
 			s.Senders = append(s.Senders, int(d.uint32()))
 		}
 		if f.Stage = s; d.err == nil && len(Ports(s.Root)) != len(s.Senders) {
-			d.fail("%d inputs and senders for %d", len(Ports(s.Root)), len(s.Senders))
+			d.fail("input count %d does not match sender count %d", len(Ports(s.Root)), len(s.Senders))
 		}
 	}
 	if d.err == nil && (f.Leaf == nil) == (f.Stage == nil) {
-		d.fail("either a leaf or a stage")
+		d.fail("expected either a leaf or a stage")
 	}
 	if !d.bool() || d.err != nil {
 		return
@@ -107,7 +107,7 @@ func (d *decoder) exchange(f *Fragment) {
 		s.To = append(s.To, Receiver{Instance: d.string(), Stage: d.string()})
 	}
 	if f.Send = s; len(s.To) == 0 {
-		d.fail("rows for nobody")
+		d.fail("output has no receivers")
 	}
 	s.Split = d.split(s)
 }
@@ -140,7 +140,7 @@ func (d *decoder) split(send *Send) *Split {
 		s.Bounds = append(s.Bounds, d.varint())
 	}
 	if s.Key >= len(send.Keys) || slices.Max(s.Owners) >= len(send.To) || !slices.IsSorted(s.Bounds) {
-		d.fail("rows divided by key %d of %d among %d receivers", s.Key, len(send.Keys), len(send.To))
+		d.fail("invalid partitioning by key %d of %d among %d receivers", s.Key, len(send.Keys), len(send.To))
 	}
 	return s
 }

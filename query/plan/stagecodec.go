@@ -23,7 +23,7 @@ const (
 const maxNodeDepth = 500
 
 func olderThan(version uint32, what string) error {
-	return fmt.Errorf("%w: %s are written from version %d on", ErrFragment, what, version)
+	return fmt.Errorf("%w: %s require version %d or later", ErrFragment, what, version)
 }
 
 // node appends an operator of a stage behind its inputs. Names of columns are left out:
@@ -135,7 +135,7 @@ func (d *decoder) node() Node {
 	case tagJoin:
 		return d.joinNode()
 	default:
-		d.fail("operator tag %d", tag)
+		d.fail("unknown operator tag %d", tag)
 		return nothing
 	}
 }
@@ -168,7 +168,7 @@ func (d *decoder) mergeAgg() Node {
 		types = append(types, m.Aggs[i].Spec.StateTypes()...)
 	}
 	if m.Groups > len(in) || !slices.EqualFunc(in[m.Groups:], types, func(c OutCol, t schema.Type) bool { return c.Type == t }) {
-		d.fail("other states than those of the aggregations")
+		d.fail("states do not match the aggregate functions")
 		return nothing
 	}
 	m.Out = append(slices.Clone(in[:m.Groups]), results(m.Aggs)...)
@@ -190,7 +190,7 @@ func (d *decoder) aggregate() Node {
 	}
 	for i := range a.Aggs {
 		if c := &a.Aggs[i]; len(c.Args) != len(c.Spec.Args) || c.Filter != nil && c.Filter.Type() != schema.Bool {
-			d.fail("arguments of aggregation %s", c.Spec.Name)
+			d.fail("invalid arguments for aggregate function %s", c.Spec.Name)
 			return nothing
 		}
 	}
@@ -233,7 +233,7 @@ func (d *decoder) joinNode() Node {
 		n.Asof.Right = d.expr()
 	}
 	if n.Kind > JoinAnti || len(n.LeftKeys) == 0 || len(n.LeftKeys) != len(n.RightKeys) {
-		d.fail("a join of kind %d by %d and %d keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
+		d.fail("invalid join of type %d with %d and %d keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
 		return nothing
 	}
 	n.Out = slices.Clone(n.Left.Columns())

@@ -67,13 +67,13 @@ func validTime(items []*nsItem) (from, to Expr, err error) {
 	for _, it := range items {
 		if it.rel != nil && it.rel.temporal != nil {
 			if found != nil {
-				return nil, nil, sqlerr.Unsupported("a SEQUENCED JOIN of a side with several temporal tables")
+				return nil, nil, sqlerr.Unsupported("a SEQUENCED JOIN with multiple temporal tables on one side")
 			}
 			found = it.rel
 		}
 	}
 	if found == nil {
-		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "SEQUENCED JOIN joins temporal tables")
+		return nil, nil, sqlerr.New(sqlerr.WrongObjectType, "SEQUENCED JOIN requires temporal tables on both sides")
 	}
 	f, _ := found.pseudo("_valid_from")
 	t, _ := found.pseudo("_valid_to")
@@ -84,7 +84,7 @@ func validTime(items []*nsItem) (from, to Expr, err error) {
 // row tells: all that was ever known is read, and the join has the condition that it was known then.
 func (b *binder) knownAt(rel *relation, p sql.TimePoint, sc *scope) error {
 	if p.Kind == sql.PointTag {
-		return sqlerr.Unsupported("a tag per row").At(nodeLoc(p.Node))
+		return sqlerr.Unsupported("a tag name that varies by row").At(nodeLoc(p.Node))
 	}
 	from, to := "_sys_from", "_sys_to"
 	if p.Kind == sql.PointTime {
@@ -297,8 +297,8 @@ func (j *joinItem) nearest() (left, right Expr, op string, err error) {
 		switch {
 		case !side(a, l) || !side(z, r):
 		case left != nil:
-			return nil, nil, "", sqlerr.New(sqlerr.SyntaxError, "ASOF JOIN needs one inequality between columns of both sides: it says which row is the nearest").
-				WithHint("The valid time of a temporal table is meant by: a.day WITHIN b.VALID_TIME.")
+			return nil, nil, "", sqlerr.New(sqlerr.SyntaxError, "ASOF JOIN requires exactly one inequality between columns of both sides").
+				WithHint("To match on the valid time of a temporal table, use a condition such as a.day WITHIN b.VALID_TIME.")
 		default:
 			left, right, op = a, z, word
 		}

@@ -75,7 +75,7 @@ func CommonFragment(server uint32) uint32 {
 
 func checkVersion(v uint32) error {
 	if v < oldestFragment || v > FragmentVersion {
-		return fmt.Errorf("%w: it is of version %d, this release knows %d to %d", ErrFragment, v, oldestFragment, FragmentVersion)
+		return fmt.Errorf("%w: got version %d, but this release supports versions %d to %d", ErrFragment, v, oldestFragment, FragmentVersion)
 	}
 	return nil
 }

@@ -86,7 +86,7 @@ func TestFragmentVersions(t *testing.T) {
 		if _, err := EncodeFragment(f); !errors.Is(err, ErrFragment) {
 			t.Errorf("writing version %d: %v", v, err)
 		}
-		if _, err := DecodeFragment([]byte{byte(v), 0}); !errors.Is(err, ErrFragment) || !strings.Contains(err.Error(), "this release knows") {
+		if _, err := DecodeFragment([]byte{byte(v), 0}); !errors.Is(err, ErrFragment) || !strings.Contains(err.Error(), "this release supports") {
 			t.Errorf("reading version %d: %v", v, err)
 		}
 	}

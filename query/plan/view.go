@@ -56,7 +56,7 @@ const maxNested = 64
 // says. Positions in that text say nothing to who asks.
 func (b *binder) within(stmt *sql.Statement, c Catalog, what string, bind func(sel *pg.SelectStmt) error) error {
 	if b.nested++; b.nested > maxNested {
-		return sqlerr.New(sqlerr.StatementTooComplex, "%s is made of more than %d others", what, maxNested)
+		return sqlerr.New(sqlerr.StatementTooComplex, "%s expands to more than %d nested views and functions", what, maxNested)
 	}
 	old, opt, args, asOf := b.stmt, b.opt, b.args, b.asOf
 	defer func() { b.stmt, b.opt, b.args, b.asOf, b.nested = old, opt, args, asOf, b.nested-1 }()

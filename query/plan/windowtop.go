@@ -154,7 +154,7 @@ func (d *decoder) first() *LeafFirst {
 	}
 	f := &LeafFirst{PartitionBy: d.exprs(), OrderBy: d.keys(), Rows: d.varint(), Ties: d.bool()}
 	if f.Rows < 1 || f.Rows > mostFirsts {
-		d.fail("first %d rows of each partition", f.Rows)
+		d.fail("invalid limit of %d rows per partition", f.Rows)
 	}
 	return f
 }

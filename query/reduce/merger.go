@@ -96,7 +96,7 @@ func (m *Merger) Add(b *column.Batch) error {
 	for i, acc := range m.accs {
 		n := len(m.specs[i].StateTypes())
 		if err := acc.Merge(m.gids, b.N, b.Cols[at:at+n]); err != nil {
-			return fmt.Errorf("merging partial results of %s: %w", m.specs[i].Name, err)
+			return fmt.Errorf("could not merge partial results of %s: %w", m.specs[i].Name, err)
 		}
 		at += n
 	}

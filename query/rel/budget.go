@@ -148,6 +148,6 @@ func inOperator(err error, name string) error {
 		return err
 	}
 	named := *e
-	named.Detail = "It ran out in the " + name + "."
+	named.Detail = "The limit was reached in the " + name + "."
 	return &named
 }

@@ -113,7 +113,7 @@ func (st *cteState) recurse() error {
 	next, err := st.round(st.base, seen)
 	for rounds := 0; err == nil && next.N > 0; rounds++ {
 		if rounds == maxRounds {
-			return sqlerr.New(sqlerr.StatementTooComplex, "recursive query %q did not end after %d rounds", st.node.Name, maxRounds)
+			return sqlerr.New(sqlerr.StatementTooComplex, "recursive query %q did not finish after %d iterations", st.node.Name, maxRounds)
 		}
 		st.working = next
 		st.rounds++
@@ -164,7 +164,7 @@ func (c *cteScan) next() (*column.Batch, error) {
 		switch {
 		case c.workTable:
 			if c.st.working == nil {
-				return nil, sqlerr.New(sqlerr.InternalError, "recursive query %q reads itself in its base", c.st.node.Name)
+				return nil, sqlerr.New(sqlerr.InternalError, "recursive reference to query %q must not appear within its non-recursive term", c.st.node.Name)
 			}
 			c.rows = &spoolReader{scan: scan{batch: c.st.working}}
 			return c.rows.next()

@@ -62,7 +62,7 @@ func (b *builder) sent(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 func (g *gather) settle() (*Gathering, GatherLeaves, error) {
 	servers, ok := g.q.env.Leaves.(GatherLeaves)
 	if !ok {
-		return nil, nil, sqlerr.New(sqlerr.InternalError, "a plan for servers that exchange rows, and none does")
+		return nil, nil, sqlerr.New(sqlerr.InternalError, "the plan requires an exchange between servers, but none is available")
 	}
 	for _, l := range g.leaves {
 		if err := l.beginSides(); err != nil {
@@ -132,7 +132,7 @@ type receive struct {
 
 func (b *builder) receive(n *plan.Redistribute) (operator, error) {
 	if n.Port >= len(b.q.env.Ports) {
-		return nil, sqlerr.New(sqlerr.InternalError, "input %d of a stage that has %d", n.Port, len(b.q.env.Ports))
+		return nil, sqlerr.New(sqlerr.InternalError, "input %d is out of range for a stage with %d inputs", n.Port, len(b.q.env.Ports))
 	}
 	return &receive{b.q, b.q.env.Ports[n.Port]}, nil
 }

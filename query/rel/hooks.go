@@ -111,7 +111,7 @@ func (h *hooks) constant(e plan.Expr) (column.Value, bool, error) {
 		return v, true, err
 	case *plan.Subquery:
 		if e.Arg != nil {
-			return column.Value{}, false, sqlerr.Unsupported("ANY or ALL of a subquery in a condition that servers evaluate")
+			return column.Value{}, false, sqlerr.Unsupported("ANY or ALL with a subquery in a predicate that is evaluated on servers")
 		}
 		v, err := h.Subquery(h.q.ctx, e, nil, &column.Batch{N: 1}, nil)
 		if err != nil {

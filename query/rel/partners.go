@@ -123,11 +123,11 @@ func (j *joiner) look(pairs int) error {
 func tooManyPairs(n *plan.Join, right int) error {
 	what := "without a condition"
 	if n.Residual != nil {
-		what = "without an equality or a range in its condition"
+		what = "without an equality or range condition"
 	}
-	return sqlerr.New(sqlerr.ConfigLimitExceeded, "the join %s would look at more than %d pairs of rows: its right side has %d",
+	return sqlerr.New(sqlerr.ConfigLimitExceeded, "a join %s would compare more than %d pairs of rows: its right side has %d rows",
 		what, maxPairs, right).
-		WithHint("Add a condition that compares columns of both sides by =, <, <=, > or >=, or filter the tables first.")
+		WithHint("Add a condition that compares columns of both sides with =, <, <=, > or >=, or filter the tables first.")
 }
 
 func (p *allPartners) match(matched column.Bitmap) {

@@ -112,7 +112,7 @@ func (r *rowReader) next() (*column.Batch, error) {
 	}
 	n := int64(binary.LittleEndian.Uint32(size[:]))
 	if r.at += 4; r.at+n > file.Size() {
-		return nil, sqlerr.New(sqlerr.DataCorrupted, "a temporary file ends in the middle of a batch")
+		return nil, sqlerr.New(sqlerr.DataCorrupted, "unexpected end of temporary file in the middle of a batch")
 	}
 	// Batches refer to the bytes that they were read from.
 	data := make([]byte, n)

@@ -35,7 +35,7 @@ func readDropMask(s *source, toks []token, i int, c *Command) (int, error) {
 func (s *source) maskName(toks []token, i int, c *Command) (int, error) {
 	names, next := s.dotted(toks, i)
 	if len(names) != 1 || !s.is(toks, next, "on") {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s needs a name, ON and a table", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a name, ON and a table name", c.Name).At(s.place(toks, i))
 	}
 	c.Mask.Name = names[0]
 	return s.tableName(toks, next+1, c)
@@ -50,7 +50,7 @@ func readCreateMask(s *source, toks []token, i int, c *Command) (int, error) {
 	}
 	names, next := s.dotted(toks, i+1)
 	if len(names) != 1 || closing(toks, i) != next {
-		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK needs one column in parentheses behind the table").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK requires one column in parentheses after the table name").At(s.place(toks, i))
 	}
 	m.Column, i = names[0], next+1
 	m.Roles, i = s.namesBehind(toks, i, "to")
@@ -60,7 +60,7 @@ func readCreateMask(s *source, toks []token, i int, c *Command) (int, error) {
 			return end, nil
 		}
 	}
-	return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK needs AS NULL, AS HASH, AS TRUNCATE n or AS (expression) at its end").At(s.place(toks, i))
+	return i, sqlerr.New(sqlerr.SyntaxError, "CREATE MASK must end with AS NULL, AS HASH, AS TRUNCATE n or AS (expression)").At(s.place(toks, i))
 }
 
 // maskKind reads what follows AS, and returns the token behind it, 0 if it is no mask.

@@ -15,8 +15,8 @@ func asOfSnapshot(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	if i+3 >= len(toks) || toks[i+3].kind != tokString || s.text[toks[i+3].start] != '\'' {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "AS OF SNAPSHOT needs the name of a snapshot as a literal").At(toks[i].start).
-			WithHint("SHOW last_snapshot tells that of the latest answer.")
+		return 0, sqlerr.New(sqlerr.SyntaxError, "AS OF SNAPSHOT requires a snapshot name as a string literal").At(toks[i].start).
+			WithHint("Use SHOW last_snapshot to get the snapshot of the most recent query.")
 	}
 	name := toks[i+3]
 	e := Extension{Kind: ExtSnapshot, Start: toks[i].start, End: name.end, Text: strings.ReplaceAll(s.text[name.start+1:name.end-1], "''", "'")}

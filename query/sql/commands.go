@@ -73,11 +73,11 @@ func (s *source) count(toks []token, i int) (uint64, int, error) {
 		i++
 	}
 	if i >= len(toks) || toks[i].kind != tokNumber {
-		return 0, i, sqlerr.New(sqlerr.SyntaxError, "the number of a commit is needed").At(s.place(toks, i))
+		return 0, i, sqlerr.New(sqlerr.SyntaxError, "expected a commit number").At(s.place(toks, i))
 	}
 	n, err := strconv.ParseUint(s.text[toks[i].start:toks[i].end], 10, 63)
 	if err != nil {
-		return 0, i, sqlerr.New(sqlerr.SyntaxError, "%q is no number of a commit", s.text[toks[i].start:toks[i].end]).At(toks[i].start)
+		return 0, i, sqlerr.New(sqlerr.SyntaxError, "%q is not a valid commit number", s.text[toks[i].start:toks[i].end]).At(toks[i].start)
 	}
 	return n, i + 1, nil
 }
@@ -138,7 +138,7 @@ func command(name string, words []string, read func(s *source, toks []token, i i
 func (s *source) tableName(toks []token, i int, c *Command) (int, error) {
 	names, next := s.dotted(toks, i)
 	if len(names) == 0 || len(names) > 2 {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s needs the name of a table", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a table name", c.Name).At(s.place(toks, i))
 	}
 	c.Table = &pg.RangeVar{Relname: names[len(names)-1], Inh: true, Location: int32(toks[i].start)}
 	if len(names) == 2 {
@@ -150,7 +150,7 @@ func (s *source) tableName(toks []token, i int, c *Command) (int, error) {
 // tagName reads the name of a tag.
 func (s *source) tagName(toks []token, i int, c *Command) (int, error) {
 	if i >= len(toks) || toks[i].kind != tokString {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s needs the name of a tag as a literal", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a tag name as a string literal", c.Name).At(s.place(toks, i))
 	}
 	c.Tag = s.literal(toks[i])
 	return i + 1, nil
@@ -196,7 +196,7 @@ func readRollback(s *source, toks []token, i int, c *Command) (int, error) {
 	case err != nil:
 		return i, err
 	case !s.is(toks, i, "to"):
-		return i, sqlerr.New(sqlerr.SyntaxError, "ROLLBACK TABLE needs TO VERSION n, TO TAG 'name' or TO a timestamp").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "ROLLBACK TABLE requires TO VERSION n, TO TAG 'name' or TO followed by a timestamp").At(s.place(toks, i))
 	}
 	i, err = s.timePoint(toks, i+1, &c.At)
 	return s.message(toks, i, c), err
@@ -216,7 +216,7 @@ func readVerify(s *source, toks []token, i int, c *Command) (int, error) {
 func readRepeat(s *source, toks []token, i int, c *Command) (int, error) {
 	n, next, err := s.count(toks, i)
 	if err != nil {
-		return i, sqlerr.New(sqlerr.SyntaxError, "REPEAT AUDIT needs the number of an entry of system.audit").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "REPEAT AUDIT requires an entry number from system.audit").At(s.place(toks, i))
 	}
 	c.From = n
 	return next, nil
@@ -266,7 +266,7 @@ func skipUnchanged(s *source, toks []token, i int) (int, error) {
 			return 2, nil
 		}
 	}
-	return 0, sqlerr.New(sqlerr.SyntaxError, "SKIP UNCHANGED stands behind the rows of PUT INTO").At(toks[i].start)
+	return 0, sqlerr.New(sqlerr.SyntaxError, "SKIP UNCHANGED is only allowed after the rows of PUT INTO").At(toks[i].start)
 }
 
 // SkipsUnchanged reports whether a PUT INTO leaves out rows that say what is known already.

@@ -28,7 +28,7 @@ func every(s *source, toks []token, i int) (int, error) {
 	e, last := everyClause{at: toks[i-1].start, width: s.text[toks[i+1].start:toks[i+1].end]}, i+1
 	if s.follows(toks, i+1, "at", "time", "zone") {
 		if last = i + 5; last >= len(toks) || toks[last].kind != tokString {
-			return 0, sqlerr.New(sqlerr.SyntaxError, "the time zone of VALID_TIME EVERY is a text, such as 'Europe/Berlin'").At(toks[i+2].start)
+			return 0, sqlerr.New(sqlerr.SyntaxError, "the time zone of VALID_TIME EVERY must be a string, such as 'Europe/Berlin'").At(toks[i+2].start)
 		}
 		e.zone = s.text[toks[last].start:toks[last].end]
 	}
@@ -43,7 +43,7 @@ func (s *source) expandEverys(tree *pg.ParseResult) error {
 	for _, e := range s.everys {
 		sel := groupedAt(tree.ProtoReflect(), e.at)
 		if sel == nil {
-			return sqlerr.New(sqlerr.SyntaxError, "VALID_TIME EVERY stands in GROUP BY").At(e.at)
+			return sqlerr.New(sqlerr.SyntaxError, "VALID_TIME EVERY is only allowed in GROUP BY").At(e.at)
 		}
 		if err := s.expandEvery(sel, e); err != nil {
 			return err
@@ -150,7 +150,7 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 		}
 	}
 	if len(starts) == 0 {
-		return sqlerr.New(invalidRange, "VALID_TIME EVERY needs a table with a finite FOR VALID_TIME FROM a TO b").At(e.at)
+		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a table with a finite FOR VALID_TIME FROM a TO b clause").At(e.at)
 	}
 	// generate_series only numbers the samples. It adds the width repeatedly, so that a series from
 	// January 31 would stay on the 28th after February.
@@ -158,7 +158,7 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 		"valid_time(valid_time) where %[4]s",
 		"greatest("+strings.Join(starts, ", ")+")", "least("+strings.Join(ends, ", ")+")", "interval "+e.width, strings.Join(conds, " and ")))
 	if err != nil {
-		return sqlerr.New(sqlerr.SyntaxError, "%s is no width of EVERY", e.width).At(e.at)
+		return sqlerr.New(sqlerr.SyntaxError, "%s is not a valid interval for EVERY", e.width).At(e.at)
 	}
 	x := more.Stmts[0].Stmt.GetSelectStmt()
 	unplaced(x.ProtoReflect())

@@ -35,7 +35,7 @@ func ParseExpression(text string, pinot bool) (*Expression, error) {
 		return nil, err
 	}
 	if len(list) != 1 || !Balanced(text) {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "this is not one expression: %s", text)
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single expression: %s", text)
 	}
 	return &Expression{&list[0]}, nil
 }

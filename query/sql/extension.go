@@ -213,7 +213,7 @@ func pinotOption(s *source, toks []token, i int) (int, error) {
 			continue
 		}
 		if k+2 >= len(toks) || toks[k].kind != tokWord || s.text[toks[k+1].start:toks[k+1].end] != "=" {
-			return 0, sqlerr.New(sqlerr.SyntaxError, "OPTION needs key = value pairs").At(toks[k].start)
+			return 0, sqlerr.New(sqlerr.SyntaxError, "OPTION requires key = value pairs").At(toks[k].start)
 		}
 		key := s.text[toks[k].start:toks[k].end]
 		var end int
@@ -221,7 +221,7 @@ func pinotOption(s *source, toks []token, i int) (int, error) {
 		k = end
 	}
 	if k >= len(toks) {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "OPTION is not closed").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "OPTION is missing its closing parenthesis").At(toks[i].start)
 	}
 	s.opts = append(s.opts, optionClause{at: toks[i].start, values: values})
 	s.blank(toks[i].start, toks[k].end)

@@ -42,8 +42,8 @@ func diffArgs(s *source, toks []token, i int) (int, error) {
 		}
 	}
 	if next != end || d.To == "" {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "DIFF takes a table and two moments: DIFF(t, VERSION 1, VERSION 2)").At(toks[min(next, end)].start).
-			WithHint("Behind them may stand VALID_TIME FROM a TO b, and KEYS WHERE with a condition on the key.")
+		return 0, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)").At(toks[min(next, end)].start).
+			WithHint("The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.")
 	}
 	s.extend(toks[i].start, Extension{Kind: ExtDiff, Start: toks[first].start, End: toks[end-1].end, Diff: d})
 	return end - i, nil
@@ -100,5 +100,5 @@ func shadowed(s *source, toks []token, i int) (int, error) {
 			return 2, nil
 		}
 	}
-	return 0, sqlerr.New(sqlerr.SyntaxError, "WITH SHADOWED is about HISTORY(table)").At(toks[i].start)
+	return 0, sqlerr.New(sqlerr.SyntaxError, "WITH SHADOWED is only allowed after HISTORY(table)").At(toks[i].start)
 }

@@ -13,7 +13,7 @@ func (s *source) holdName(toks []token, i int, c *Command) (int, error) {
 	}
 	names, next := s.dotted(toks, i)
 	if len(names) != 1 {
-		return i, sqlerr.New(sqlerr.SyntaxError, "%s needs the name of a hold", c.Name).At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "%s requires a hold name", c.Name).At(s.place(toks, i))
 	}
 	c.Tag = names[0]
 	return next, nil
@@ -30,7 +30,7 @@ func readCreateHold(s *source, toks []token, i int, c *Command) (int, error) {
 		return i, err
 	}
 	if !s.is(toks, i, "on") {
-		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE HOLD needs ON and a table").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE HOLD requires ON and a table name").At(s.place(toks, i))
 	}
 	if i, err = s.tableName(toks, i+1, c); err != nil {
 		return i, err
@@ -55,7 +55,7 @@ func readCreateHold(s *source, toks []token, i int, c *Command) (int, error) {
 		return i, err
 	}
 	if !s.is(toks, i, "reason") || i+1 >= len(toks) || toks[i+1].kind != tokString {
-		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE HOLD needs REASON 'text' at its end").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "CREATE HOLD must end with REASON 'text'").At(s.place(toks, i))
 	}
 	c.Message = s.literal(toks[i+1])
 	return i + 2, nil
@@ -73,7 +73,7 @@ func (s *source) condition(toks []token, i int, c *Command, end func(int) bool) 
 		}
 	}
 	if i == first {
-		return i, sqlerr.New(sqlerr.SyntaxError, "a condition is missing behind WHERE").At(s.place(toks, i))
+		return i, sqlerr.New(sqlerr.SyntaxError, "expected a condition after WHERE").At(s.place(toks, i))
 	}
 	c.Where = strings.TrimSpace(s.text[toks[first].start:toks[i-1].end])
 	return i, nil
@@ -86,8 +86,8 @@ func readErase(s *source, toks []token, i int, c *Command) (int, error) {
 		i, err = s.condition(toks, i, c, func(int) bool { return false })
 	}
 	if err == nil && c.Where == "" {
-		err = sqlerr.New(sqlerr.SyntaxError, "ERASE needs WHERE and a condition of the keys to erase").At(s.place(toks, i)).
-			WithHint("DROP TABLE erases all of them.")
+		err = sqlerr.New(sqlerr.SyntaxError, "ERASE requires a WHERE clause that selects the keys to erase").At(s.place(toks, i)).
+			WithHint("Use DROP TABLE to erase all keys.")
 	}
 	return i, err
 }

@@ -92,10 +92,10 @@ func checkLimits(text string) (summary, error) {
 			n.signs = 0
 		}
 		if chains.open()+n.total() > MaxNesting {
-			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", MaxNesting).At(t.start)
+			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", MaxNesting).At(t.start)
 		}
 		if chains.deepest > maxChainTokens {
-			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", maxTreeDepth).At(t.start)
+			return sum, sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxTreeDepth).At(t.start)
 		}
 	}
 }
@@ -163,7 +163,7 @@ func checkDepth(tree *pg.ParseResult) error {
 		top := stack[len(stack)-1]
 		stack = stack[:len(stack)-1]
 		if top.depth > maxTreeDepth {
-			return sqlerr.New(sqlerr.StatementTooComplex, "statement nests deeper than %d levels", maxTreeDepth)
+			return sqlerr.New(sqlerr.StatementTooComplex, "statement is nested more than %d levels deep", maxTreeDepth)
 		}
 		depth := top.depth
 		if top.m.Descriptor() != node {

@@ -153,8 +153,8 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 		from, ends[leftFrom] = x.Lexpr, x.Lexpr
 	}
 	if from == nil || ends[rightFrom] == nil {
-		return sqlerr.New(sqlerr.SyntaxError, "%s compares VALID_TIME with a period", strings.ToUpper(word)).At(int(x.Location)).
-			WithHint("Write PERIOD (a, b), or VALID_TIME of another table.")
+		return sqlerr.New(sqlerr.SyntaxError, "%s requires VALID_TIME and a period as its operands", strings.ToUpper(word)).At(int(x.Location)).
+			WithHint("Use PERIOD (a, b), or the VALID_TIME of another table.")
 	}
 	all := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: x.Location}
 	for _, c := range periodPredicates[word] {

@@ -101,7 +101,7 @@ func (s *source) parsePoints() error {
 		}
 		list := tree.Stmts[0].Stmt.GetSelectStmt().GetTargetList()
 		if len(list) != 1 { // a word that goes on with SELECT, such as ALL
-			return sqlerr.New(sqlerr.SyntaxError, "%q is no moment", s.text[p.start:p.end]).At(p.start)
+			return sqlerr.New(sqlerr.SyntaxError, "%q is not a valid point in time", s.text[p.start:p.end]).At(p.start)
 		}
 		p.into.Node = list[0].GetResTarget().Val
 	}
@@ -144,8 +144,8 @@ func forTime(s *source, toks []token, i int) (int, error) {
 			table = s.nearestTable(toks, i)
 		}
 		if table < 0 {
-			return 0, sqlerr.Unsupported("FOR " + strings.ToUpper(s.text[toks[i+1].start:toks[i+1].end]) + " behind anything but a table or view").At(at).
-				WithHint("Put it behind the tables in the subquery.")
+			return 0, sqlerr.Unsupported("FOR " + strings.ToUpper(s.text[toks[i+1].start:toks[i+1].end]) + " on anything other than a table or view").At(at).
+				WithHint("Put the clause after the table names inside the subquery.")
 		}
 	}
 	s.timesOf, s.timesEnd = table, next
@@ -158,9 +158,9 @@ func (s *source) addTimes(key, end int, t *Times) error {
 	e, ok := s.exts[key]
 	switch {
 	case ok && e.Kind != ExtTimes:
-		return sqlerr.Unsupported("AS OF SNAPSHOT together with times").At(t.At)
+		return sqlerr.Unsupported("combining AS OF SNAPSHOT with FOR SYSTEM_TIME or FOR VALID_TIME").At(t.At)
 	case ok && (e.Times.System != nil && t.System != nil || e.Times.Valid != nil && t.Valid != nil):
-		return sqlerr.New(sqlerr.SyntaxError, "a table has two clauses about the same time").At(t.At)
+		return sqlerr.New(sqlerr.SyntaxError, "FOR SYSTEM_TIME or FOR VALID_TIME specified more than once for a table").At(t.At)
 	case ok:
 		if t.System == nil {
 			t.System = e.Times.System
@@ -233,8 +233,8 @@ func (s *source) badTime(toks []token, i int) error {
 	if i < len(toks) {
 		at = toks[i].start
 	}
-	return sqlerr.New(sqlerr.SyntaxError, "malformed clause about time").At(at).
-		WithHint("It is AS OF a moment, FROM a TO b, BETWEEN a AND b, or ALL; a moment is a date or timestamp, VERSION n or TAG 'name'.")
+	return sqlerr.New(sqlerr.SyntaxError, "invalid FOR SYSTEM_TIME or FOR VALID_TIME clause").At(at).
+		WithHint("Use AS OF a, FROM a TO b, BETWEEN a AND b, or ALL, where a and b are each a date, a timestamp, VERSION n or TAG 'name'.")
 }
 
 // timePoint reads a moment and returns the token behind it.
@@ -331,7 +331,7 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 		return 0, nil
 	}
 	if !s.is(toks, i+3, "valid_time") {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF is about VALID_TIME").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF can only be used with VALID_TIME").At(toks[i].start)
 	}
 	c := &TimeClause{}
 	next, err := s.timeClause(toks, i+4, c, true)
@@ -339,11 +339,11 @@ func forPortion(s *source, toks []token, i int) (int, error) {
 		return 0, err
 	}
 	if c.Kind != TimeFromTo {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF VALID_TIME needs FROM a TO b").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF VALID_TIME requires FROM a TO b").At(toks[i].start)
 	}
 	table := s.changedTable(toks, i)
 	if table < 0 {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF stands behind the table of a DELETE or UPDATE").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "FOR PORTION OF is only allowed after the target table of DELETE or UPDATE").At(toks[i].start)
 	}
 	return next - i, s.addTimes(toks[table].start, toks[next-1].end, &Times{Valid: c, Portion: true, At: toks[i].start})
 }
@@ -383,7 +383,7 @@ func put(s *source, toks []token, i int) (int, error) {
 	ins := &pg.InsertStmt{Relation: &pg.RangeVar{Inh: true, Relpersistence: "p", Location: int32(toks[i+2].start)}}
 	names, next := s.dotted(toks, i+2)
 	if len(names) == 0 || len(names) > 2 {
-		return 0, sqlerr.New(sqlerr.SyntaxError, "PUT INTO needs the name of a table").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "PUT INTO requires a table name").At(toks[i].start)
 	}
 	ins.Relation.Relname = names[len(names)-1]
 	if len(names) == 2 {
@@ -396,7 +396,7 @@ func put(s *source, toks []token, i int) (int, error) {
 			}
 			id, ok := readIdent(s.text[toks[next].start:toks[next].end], toks[next].kind)
 			if !ok {
-				return 0, sqlerr.New(sqlerr.SyntaxError, "PUT INTO needs names of columns").At(toks[next].start)
+				return 0, sqlerr.New(sqlerr.SyntaxError, "PUT INTO requires a list of column names").At(toks[next].start)
 			}
 			ins.Cols = append(ins.Cols, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: folded(id), Location: int32(toks[next].start)}}})
 		}

@@ -67,11 +67,11 @@ func versioning(s *source, toks []token, i int) (int, error) {
 	case v.At < 0 && !system:
 		return 0, nil
 	case !system:
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a table with VALID_TIME keeps its history: WITH SYSTEM VERSIONING is missing behind the columns").At(v.At)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "a table with VALID_TIME requires WITH SYSTEM VERSIONING after the column list").At(v.At)
 	case v.From == "":
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table needs PERIOD FOR VALID_TIME (from, to) or VALID_TIME FORWARD (from) among its columns").At(toks[i].start)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires PERIOD FOR VALID_TIME (from, to) or VALID_TIME FORWARD (from) in its column list").At(toks[i].start)
 	case len(v.Key) == 0:
-		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table needs KEY (columns)").At(v.At)
+		return 0, sqlerr.New(sqlerr.SyntaxError, "a temporal table requires KEY (columns)").At(v.At)
 	}
 	s.extend(toks[i].start, Extension{Kind: ExtVersioning, Start: toks[i].start, End: toks[i].start, Versioning: v})
 	return end - i, nil
@@ -122,12 +122,12 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 		return false, nil
 	}
 	if v.From != "" {
-		return false, sqlerr.New(sqlerr.SyntaxError, "a table has one valid time").At(toks[at].start)
+		return false, sqlerr.New(sqlerr.SyntaxError, "a table can have only one valid time definition").At(toks[at].start)
 	}
 	v.At = toks[at].start
 	names, err := s.nameList(toks, i)
 	if err == nil && len(names) != len(dst) {
-		err = sqlerr.New(sqlerr.SyntaxError, "PERIOD FOR VALID_TIME needs two columns, VALID_TIME FORWARD one").At(v.At)
+		err = sqlerr.New(sqlerr.SyntaxError, "PERIOD FOR VALID_TIME requires two columns, and VALID_TIME FORWARD requires one").At(v.At)
 	}
 	for k := range dst {
 		if err == nil {
@@ -140,7 +140,7 @@ func (s *source) versionedPart(toks []token, i int, v *Versioning) (bool, error)
 // nameList reads names in parentheses.
 func (s *source) nameList(toks []token, i int) (names []string, err error) {
 	if i >= len(toks) || toks[i].kind != '(' {
-		return nil, sqlerr.New(sqlerr.SyntaxError, "names of columns in parentheses are needed").At(s.place(toks, i))
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a parenthesized list of column names").At(s.place(toks, i))
 	}
 	for i++; i < len(toks) && toks[i].kind != ')'; i++ {
 		if toks[i].kind == ',' {
@@ -148,7 +148,7 @@ func (s *source) nameList(toks []token, i int) (names []string, err error) {
 		}
 		id, ok := readIdent(s.text[toks[i].start:toks[i].end], toks[i].kind)
 		if !ok {
-			return nil, sqlerr.New(sqlerr.SyntaxError, "the name of a column is needed").At(toks[i].start)
+			return nil, sqlerr.New(sqlerr.SyntaxError, "expected a column name").At(toks[i].start)
 		}
 		names = append(names, folded(id))
 	}
@@ -166,14 +166,14 @@ func (s *source) retain(toks []token, i int, r *Retention) (int, error) {
 		case s.is(toks, i, "valid_time"):
 			dst = &r.Valid
 		case i == start+1:
-			return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN needs SYSTEM_TIME or VALID_TIME").At(s.place(toks, i))
+			return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN requires SYSTEM_TIME or VALID_TIME").At(s.place(toks, i))
 		default:
 			return i, nil
 		}
 		period := ""
 		if !s.is(toks, i+1, "forever") {
 			if i+1 >= len(toks) || toks[i+1].kind != tokString {
-				return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN needs a period such as '7 years', or FOREVER").At(s.place(toks, i+1))
+				return i, sqlerr.New(sqlerr.SyntaxError, "RETAIN requires an interval such as '7 years', or FOREVER").At(s.place(toks, i+1))
 			}
 			period = s.literal(toks[i+1])
 		}
@@ -191,7 +191,7 @@ func (s *source) partitionBy(toks []token, i int, terms *[]PartitionTerm) (int, 
 		return int(toks[at].kind)
 	}
 	wrong := func(at int) (int, error) {
-		return at, sqlerr.New(sqlerr.SyntaxError, "PARTITION BY of a temporal table takes columns of its key and a unit of its valid time: PARTITION BY (field, month(vf))").At(s.place(toks, at))
+		return at, sqlerr.New(sqlerr.SyntaxError, "PARTITION BY of a temporal table accepts only key columns and a time unit of its valid time, as in PARTITION BY (field, month(vf))").At(s.place(toks, at))
 	}
 	if i += 2; kind(i) != '(' {
 		return wrong(i)

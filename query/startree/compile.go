@@ -84,9 +84,9 @@ func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 }
 
 var (
-	errNotOne   = errors.New("is not one aggregation of the table's rows")
+	errNotOne   = errors.New("it is not a single aggregate over the table's rows")
 	errNoStates = errors.New("its result depends on the order of the rows, so states cannot be merged")
-	errNoKey    = errors.New("a star-tree takes columns, constants, numeric casts and functions whose result never changes")
+	errNoKey    = errors.New("a star-tree supports only columns, constants, numeric casts and immutable functions")
 )
 
 func (c *metric) prepare() error {

@@ -18,7 +18,7 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	leaf := plan.OnlyLeaf(root)
 	switch {
 	case leaf == nil:
-		return nil, nil, errors.New("it does not read one table")
+		return nil, nil, errors.New("it does not read exactly one table")
 	case len(leaf.Joins) > 0:
 		return nil, nil, errors.New("it joins tables")
 	case !leaf.Aggregate || leaf.Sample != nil || leaf.Temporal != nil:
@@ -38,9 +38,9 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	case r.err != nil:
 		return nil, nil, r.err
 	case n == 0:
-		return nil, nil, errors.New("it has no groups")
+		return nil, nil, errors.New("it has no GROUP BY clause")
 	case n > schema.MaxStarTreeDimensions:
-		return nil, nil, fmt.Errorf("it is over more than %d columns", schema.MaxStarTreeDimensions)
+		return nil, nil, fmt.Errorf("it groups or filters by more than %d columns", schema.MaxStarTreeDimensions)
 	}
 	return r.table, &r.tree, nil
 }
@@ -116,7 +116,7 @@ func (r *rollup) key(e plan.Expr) {
 		i := r.table.Schema.IndexID(lc.ID)
 		switch {
 		case lc.Pseudo != "" || i < 0:
-			r.fail("it is over %s, which is no column of the table", lc.Name)
+			r.fail("it uses %s, which is not a column of the table", lc.Name)
 			return
 		case c.unit != 0:
 			r.add(&r.times, segment.TruncatedColumnName(r.table.Schema.Fields[i].Name, c.unit))
@@ -125,7 +125,7 @@ func (r *rollup) key(e plan.Expr) {
 		f := &r.table.Schema.Fields[i]
 		switch {
 		case isTime(f.Type):
-			r.fail("it is over single points in time of %s, and not date_trunc of them in UTC", f.Name)
+			r.fail("it uses individual timestamps of %s instead of date_trunc in UTC", f.Name)
 		case !schema.CanSplitStarTree(f.Type) || r.table.Config != nil && slices.Contains(r.table.Config.Indexing.NoDictionary, f.Name):
 			r.fail("%s has no dictionary", f.Name)
 		}

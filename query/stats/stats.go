@@ -67,7 +67,7 @@ type Remote struct {
 
 // String is the figures as EXPLAIN ANALYZE shows them.
 func (r Remote) String() string {
-	return fmt.Sprintf("%d segments, %d requests, %d kB fetched; from the cache %d kB of disk, %d kB of memory",
+	return fmt.Sprintf("%d segments, %d requests, %d kB fetched; cache hits: %d kB from disk, %d kB from memory",
 		r.Segments, r.Requests, kB(r.Bytes), kB(r.DiskBytes), kB(r.MemoryBytes))
 }
 

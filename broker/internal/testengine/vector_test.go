@@ -52,10 +52,10 @@ func TestVectorSimilarity(t *testing.T) {
 	for dialect := range w.sessions {
 		for _, table := range wayNames {
 			w.gives(t, dialect, "SELECT count(*) FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 3)", "[3]")
-			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 0)", "at least 1 row")
+			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 0)", "must be at least 1")
 			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0, 0], 1)", "have 2 and 3 dimensions")
 			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "with a constant vector")
-			w.gives(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "is a condition in WHERE")
+			w.gives(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in a WHERE clause")
 		}
 	}
 	// The distance is that of the config, also where no index answers.

@@ -143,7 +143,7 @@ func (sp *Filter) similar(e plan.Expr, among column.Bitmap) (*predDocs, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &predDocs{docs: roaring.New(), method: "distances of all", about: sp.describeNearest(&n)}
+	p := &predDocs{docs: roaring.New(), method: "exact distance scan", about: sp.describeNearest(&n)}
 	switch c := sp.Cols[n.Col]; {
 	case c.Cast:
 		return nil, fn.MisplacedSimilarity()

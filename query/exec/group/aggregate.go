@@ -98,9 +98,9 @@ func New(t *scan.Task, want *plan.Wanted, numbers *domain.Cache, force bool, div
 func (op *Operator) Method() string {
 	switch {
 	case op.divided:
-		return op.plan.kind.String() + " in parts"
+		return op.plan.kind.String() + " (partitioned)"
 	case op.spans:
-		return op.plan.kind.String() + " by spans"
+		return op.plan.kind.String() + " (streaming)"
 	}
 	return op.plan.kind.String()
 }

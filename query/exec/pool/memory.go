@@ -78,7 +78,7 @@ func (s *Share) Set(n int64) error {
 		}
 	}
 	if s.m.Limit > 0 && now > s.m.Limit && n > 0 {
-		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query needs more than its limit of %s (memory_limit)", byteSize(s.m.Limit)).
+		return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query exceeded its limit of %s (memory_limit)", byteSize(s.m.Limit)).
 			WithHint("Group or sort fewer rows, or raise memory_limit.")
 	}
 	if err := s.m.Account.Take(n - s.taken); err != nil {

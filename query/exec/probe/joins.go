@@ -35,20 +35,20 @@ func Check(l *plan.Leaf) error {
 		j := &l.Joins[i]
 		switch {
 		case j.Table == nil || j.Table.IsBare():
-			return sqlerr.New(sqlerr.InternalError, "join %d of the leaf has no rows to join with", i+1)
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d has no build side", i+1)
 		case j.Kind != plan.JoinInner && j.Kind != plan.JoinLeft && j.Kind != plan.JoinSemi && j.Kind != plan.JoinAnti:
-			return sqlerr.New(sqlerr.InternalError, "join %d of the leaf is of a kind that leaves don't run", i+1)
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d has an unsupported join type", i+1)
 		case len(j.Keys) == 0 || len(j.Keys) != len(j.Table.Keys()):
-			return sqlerr.New(sqlerr.InternalError, "join %d of the leaf has %d keys for %d", i+1, len(j.Keys), len(j.Table.Keys()))
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d has %d probe keys but %d build keys", i+1, len(j.Keys), len(j.Table.Keys()))
 		case !sameKinds(j):
-			return sqlerr.New(sqlerr.InternalError, "join %d of the leaf compares values of different kinds", i+1)
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d has mismatched key types", i+1)
 		case j.NullAware && (j.Kind != plan.JoinAnti || len(j.Keys) != 1 || j.Residual != nil):
-			return sqlerr.New(sqlerr.InternalError, "join %d of the leaf cannot tell what NULL means", i+1)
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d cannot be null-aware", i+1)
 		}
 	}
 	for i := range l.Cols {
 		if c := &l.Cols[i]; c.Join > 0 && !hasColumn(l, c) {
-			return sqlerr.New(sqlerr.InternalError, "column %s of the leaf is in no build side", c.Name)
+			return sqlerr.New(sqlerr.InternalError, "leaf column %s is not in any build side", c.Name)
 		}
 	}
 	return nil

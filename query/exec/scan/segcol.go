@@ -87,7 +87,7 @@ func (c *Column) openPseudo(seg segment.Segment, lc *plan.LeafCol) error {
 		}
 		return c.openSeq(seg, lc)
 	default:
-		return fmt.Errorf("exec: no pseudo column %q", lc.Pseudo)
+		return fmt.Errorf("exec: unknown pseudo-column %q", lc.Pseudo)
 	}
 	return nil
 }

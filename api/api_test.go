@@ -214,5 +214,5 @@ func TestPlainErrors(t *testing.T) {
 		"tcp 127.0.0.1:1: connect: connection refused")
 	f(`last connection error: connection error: desc = "error reading server preface: EOF"`, "error reading server preface: EOF")
 	f("the server closes", "the server closes")
-	f("keepalive ping failed to receive ACK within timeout", "it does not answer")
+	f("keepalive ping failed to receive ACK within timeout", "not responding")
 }

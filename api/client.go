@@ -54,7 +54,7 @@ var (
 // wait for a connection. Secret is the cluster secret, "" for none.
 func Dial(addrs []string, secret string, more ...grpc.DialOption) (*Client, error) {
 	if len(addrs) == 0 {
-		return nil, errors.New("no address of a controller is given")
+		return nil, errors.New("no controller address was specified")
 	}
 	c := &Client{addrs: addrs}
 	for _, a := range addrs {
@@ -134,14 +134,14 @@ func call[R any](ctx context.Context, c *Client, f func(context.Context, pb.Cont
 		res, err := attempt(ctx, client, f)
 		if status.Code(err) == codes.DeadlineExceeded {
 			c.moveOn(n) // the next call need not wait for this one as well
-			return res, Errorf(http.StatusServiceUnavailable, "no controller answered in time")
+			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller")
 		}
 		if err == nil || !retryable(ctx, err) {
 			return res, err
 		}
 		c.moveOn(n)
 		if !sleep(ctx, backoff) {
-			return res, Errorf(http.StatusServiceUnavailable, "no controller answered in time: %v", err)
+			return res, Errorf(http.StatusServiceUnavailable, "timed out waiting for a controller: %v", err)
 		}
 	}
 }
@@ -322,9 +322,9 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		silence.Stop()
 		switch {
 		case silent.Load():
-			err = Errorf(http.StatusServiceUnavailable, "the controller has stood still for a while")
+			err = Errorf(http.StatusServiceUnavailable, "the controller has been stalled")
 		case errors.Is(err, io.EOF):
-			err = Errorf(http.StatusServiceUnavailable, "the controller ended the watch")
+			err = Errorf(http.StatusServiceUnavailable, "the controller closed the watch")
 		}
 		if err != nil {
 			c.moveOn(n)

@@ -18,7 +18,7 @@ import (
 )
 
 // ErrCommitRecords is returned (wrapped) for records of commits that are not those of their run.
-var ErrCommitRecords = errors.New("the records of old commits are damaged")
+var ErrCommitRecords = errors.New("archived commit records are corrupt")
 
 // maxPackedCommits bounds the records of a run when they are unpacked.
 const maxPackedCommits = 1 << 30
@@ -102,7 +102,7 @@ func UnpackCommits(r *pb.CommitRun, records []byte) ([]*pb.Commit, error) {
 		before = c.Hash
 	}
 	if n := len(packed.Commits); n == 0 || packed.Commits[0].Number != r.GetFirst() || packed.Commits[n-1].Number != r.GetLast() || !bytes.Equal(before, r.GetHash()) {
-		return nil, fmt.Errorf("%w: they are not those of commits %d to %d", ErrCommitRecords, r.GetFirst(), r.GetLast())
+		return nil, fmt.Errorf("%w: they do not match commits %d to %d", ErrCommitRecords, r.GetFirst(), r.GetLast())
 	}
 	return packed.Commits, nil
 }

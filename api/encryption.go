@@ -27,9 +27,9 @@ func Encrypts(all iter.Seq[*pb.Instance]) (encrypts, known bool) {
 func CheckEncrypts(cluster bool, id string, instance bool) error {
 	switch {
 	case cluster && !instance:
-		return fmt.Errorf("the cluster encrypts what it keeps, and %s has no --cluster-key", id)
+		return fmt.Errorf("the cluster is encrypted, but %s was started without --cluster-key", id)
 	case instance && !cluster:
-		return fmt.Errorf("%s has a --cluster-key, and the controllers have none: they get it first", id)
+		return fmt.Errorf("%s has a --cluster-key but the controllers do not: set it on the controllers first", id)
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func ClusterKey(all iter.Seq[*pb.Instance]) (key string, err error) {
 	})
 	for _, i := range writers {
 		if i.ClusterKey != last.ClusterKey {
-			return last.ClusterKey, fmt.Errorf("%s has the cluster key %q, and %s has %q: start it with that, or remove it", last.Id, last.ClusterKey, i.Id, i.ClusterKey)
+			return last.ClusterKey, fmt.Errorf("%s uses cluster key %q but %s uses %q: restart it with the same key, or remove it", last.Id, last.ClusterKey, i.Id, i.ClusterKey)
 		}
 	}
 	return last.ClusterKey, nil

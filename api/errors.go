@@ -122,7 +122,7 @@ var dialing = regexp.MustCompile(`(?i)(?:last )?(?:connection error: )+desc = "(
 // plain takes the wrapping off a message of the gRPC library.
 func plain(text string) string {
 	if strings.Contains(text, "keepalive ping failed") {
-		return "it does not answer"
+		return "not responding"
 	}
 	return dialing.ReplaceAllString(text, "$1")
 }

@@ -21,7 +21,7 @@ func Locked(table string, p *pb.TablePause) string {
 	if p.GetCode() != TableLocked {
 		return ""
 	}
-	return fmt.Sprintf("table %s is locked since %s: %s", table, time.UnixMicro(p.TimeMicros).UTC().Format(time.RFC3339), p.Reason)
+	return fmt.Sprintf("table %s has been locked since %s: %s", table, time.UnixMicro(p.TimeMicros).UTC().Format(time.RFC3339), p.Reason)
 }
 
 // Resting says who wants a table to consume nothing, nil when it consumes.
@@ -36,7 +36,7 @@ func Paused(table string, p *pb.TablePause) string {
 	if p.Code == TableLocked {
 		return Locked(table, p)
 	}
-	how := "lacks new rows: it is paused"
+	how := "is paused"
 	if p.Code == TableDisabled {
 		how = "is disabled"
 	}
@@ -65,5 +65,5 @@ func Stopped(table string, partitions iter.Seq[*pb.Partition]) string {
 	if n := len(stopped) - 1; n > 0 {
 		more = fmt.Sprintf(" (and %d more)", n)
 	}
-	return fmt.Sprintf("table %s lacks new rows: partition %s%s is stopped: %s", table, first.Name, more, first.Stop.Reason)
+	return fmt.Sprintf("table %s is missing recent rows: partition %s%s is stopped: %s", table, first.Name, more, first.Stop.Reason)
 }

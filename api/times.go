@@ -77,11 +77,11 @@ func DoubtfulTimes(def *schema.Table, seg *pb.Segment) string {
 	}
 	for _, t := range []int64{newest, oldest} {
 		if !PossibleTime(t) {
-			return fmt.Sprintf("rows of %s have times such as %s: is the unit of column %q right?", day(Arrived(seg)), day(t), def.Config.TimeColumn)
+			return fmt.Sprintf("rows ingested on %s have implausible timestamps such as %s: check the time unit of column %q", day(Arrived(seg)), day(t), def.Config.TimeColumn)
 		}
 	}
 	if newest < Arrived(seg)-(def.Config.Retention+strayTime).Microseconds() {
-		return fmt.Sprintf("rows of %s are all older than %s: is the unit of column %q right?", day(Arrived(seg)), day(newest), def.Config.TimeColumn)
+		return fmt.Sprintf("rows ingested on %s are all older than %s: check the time unit of column %q", day(Arrived(seg)), day(newest), def.Config.TimeColumn)
 	}
 	return ""
 }
@@ -105,7 +105,7 @@ func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	oldest, newest, ok := SegmentTimes(def, seg)
 	overdue := oldest < now-def.Config.Retention.Microseconds()
 	if ok && (overdue && newest > now+clockSlack.Microseconds() || newest > now+farFuture.Microseconds()) {
-		return fmt.Sprintf("retention cannot expire the segment, which has rows from %s on, because one row is dated %s", day(oldest), day(newest))
+		return fmt.Sprintf("retention cannot expire the segment: its rows start at %s, but one row is dated %s", day(oldest), day(newest))
 	}
 	return ""
 }

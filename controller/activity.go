@@ -23,7 +23,7 @@ const (
 )
 
 func (c *Controller) activityRoutes() []route {
-	return []route{{method: "GET", path: "/v1/activity", summary: "How busy the cluster was within the last hour, as far as the leader leads", out: activityList{}, handle: c.getActivity}}
+	return []route{{method: "GET", path: "/v1/activity", summary: "Get cluster activity for the last hour, or since the current leader was elected", out: activityList{}, handle: c.getActivity}}
 }
 
 // activitySample is how busy the cluster was at a time. Rates are those since the sample
@@ -71,7 +71,7 @@ func (c *Controller) getActivity(r *http.Request) (any, error) {
 	if !c.leads() {
 		leader := c.State().Instance(c.leader())
 		if leader.GetHttpAddr() == "" {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "no controller leads")
+			return nil, api.Errorf(http.StatusServiceUnavailable, "no controller is the leader")
 		}
 		var out activityList
 		err := c.callInstance(r, http.MethodGet, leader, "/v1/activity", &out)

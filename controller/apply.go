@@ -108,7 +108,7 @@ func (d *described) add(doc applyDocument) error {
 		d.any.schemas = true
 		return once(d.schemas, *head.SchemaName, doc)
 	case head.TableName == nil:
-		return errors.New("is no schema (schemaName), table config (tableName), tenant (tenantName), role (roleName) or clusterConfigs")
+		return errors.New("is not a schema (schemaName), table config (tableName), tenant (tenantName), role (roleName) or clusterConfigs document")
 	}
 	d.any.tables = true
 	name, typ := schema.SplitTableName(*head.TableName)
@@ -140,7 +140,7 @@ func (d *described) tableNames() []string {
 
 func once(m map[string]applyDocument, name string, doc applyDocument) error {
 	if old, twice := m[name]; twice {
-		return fmt.Errorf("%s is also described by %s", name, old.Source)
+		return fmt.Errorf("%s is also defined in %s", name, old.Source)
 	}
 	m[name] = doc
 	return nil
@@ -435,10 +435,10 @@ func (c *Controller) postApply(r *http.Request) (any, error) {
 }
 
 func (c *Controller) applyRoutes() []route {
-	return []route{{method: "POST", path: "/v1/apply", summary: "Bring the cluster to what schemas, table configs, roles and clusterConfigs say, all of it or nothing",
+	return []route{{method: "POST", path: "/v1/apply", summary: "Apply schemas, table configs, roles and clusterConfigs atomically",
 		in: applyRequest{}, out: applyResult{}, handle: c.postApply, params: [][2]string{
-			{"dryRun", "true shows the differences and changes nothing"},
-			{"prune", "true deletes what no document describes, among the kinds that some document is about"},
-			{"force", "true lets live tables lose the columns that their schemas lack"},
+			{"dryRun", "if true, show the differences without applying them"},
+			{"prune", "if true, delete objects that no document defines, for the kinds of object that appear in the documents"},
+			{"force", "if true, allow dropping columns from live tables"},
 		}}}
 }

@@ -49,7 +49,7 @@ func (p *applyPlan) roles(d *described) {
 			thing.Action = applyChange
 			thing.Differences, _ = diffJSON("", encodeJSON(old[name]), encodeJSON(next[name])) // both are JSON
 			if before.User(name).ScramVerifier != after.User(name).ScramVerifier {
-				thing.Note = "with another password"
+				thing.Note = "with a different password"
 			} else if len(thing.Differences) == 0 {
 				thing.Action = applyNone
 			}

@@ -70,7 +70,7 @@ func testApply(t *testing.T) {
 
 	// One document that is wrong keeps all from being applied, and all faults are told.
 	res := n.apply(t, "", 400, strings.Replace(testTable, `"ts"`, `"tss"`, 1), strings.Replace(settings, "1m", "soon", 1), `{"x":1}`, other, other)
-	for _, want := range []string{"a.json: table config", "b.json: alluvium.reassign.grace", "c.json: is no schema", "e.json: other is also described by d.json"} {
+	for _, want := range []string{"a.json: table config", "b.json: alluvium.reassign.grace", "c.json: is not a schema", "e.json: other is also defined in d.json"} {
 		if !strings.Contains(res.Things[0].Note, want) {
 			t.Errorf("%s does not contain %q", res.Things[0].Note, want)
 		}

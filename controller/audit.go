@@ -56,11 +56,11 @@ func (c *Controller) mayAudit(cmd *pb.Command) error {
 		return nil
 	}
 	if c.cfg.DeepStore == nil {
-		return errors.New("the audit trail is kept in the deep store: start the controllers with --deep-store")
+		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
 	}
 	for in := range c.State().Instances() {
 		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && c.leases.silent(in.Id) <= c.leases.lease {
-			return fmt.Errorf("%s %s would record nothing in the audit trail: upgrade it, then try again", in.Id, in.Build)
+			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
 		}
 	}
 	return nil
@@ -77,7 +77,7 @@ func (c *Controller) noteAuditFault(component string, err error) {
 	if err == nil {
 		c.auditFaults.Delete(component)
 	} else if _, known := c.auditFaults.Swap(component, oneLine(err)); !known {
-		c.log.Warn(component+" fails; this is tried again", "err", err)
+		c.log.Warn(component+" failed; retrying", "err", err)
 	}
 }
 
@@ -139,7 +139,7 @@ func (c *Controller) archiveAudit(ctx context.Context, runBytes uint64) error {
 	}
 }
 
-var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "this controller has no deep store (--deep-store), where the audit trail lies")
+var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the audit log: this controller has no deep store (--deep-store)")
 
 // dueAudit returns the blocks of the next object, none while they are few and young.
 func dueAudit(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
@@ -197,7 +197,7 @@ func (c *Controller) expireAudit(ctx context.Context, now time.Time) error {
 	}
 	last := gone[len(gone)-1]
 	if err := c.recorder.Require(audit.Entry{Kind: audit.Trail, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
-		Detail: fmt.Sprintf("entries up to %s go by %s", audit.Link{Seq: last.Last, Hash: last.Hash}, why)}); err != nil {
+		Detail: fmt.Sprintf("entries up to %s were removed because of %s", audit.Link{Seq: last.Last, Hash: last.Hash}, why)}); err != nil {
 		return err
 	}
 	if err := c.tendAudit(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
@@ -283,7 +283,7 @@ func (c *Controller) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.Audit
 	}
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
-		return nil, notFound("the deep store has lost %s, with entries %d to %d of the audit trail", b.Object, b.First, b.Last)
+		return nil, notFound("%s, which holds audit log entries %d to %d, is missing from the deep store", b.Object, b.First, b.Last)
 	case err != nil:
 		return nil, api.Errorf(http.StatusBadGateway, "%s: %v", b.Object, err)
 	}

@@ -119,7 +119,7 @@ func (c *Controller) sendPage(ctx context.Context, name string, to sink.Sink) er
 		return err
 	}
 	if len(lines) == 0 {
-		return fmt.Errorf("retention has taken the entries that were to be sent")
+		return fmt.Errorf("audit log entries expired before they could be sent")
 	}
 	if err := to.Send(ctx, first, lines); err != nil {
 		return err

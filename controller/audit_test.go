@@ -120,7 +120,7 @@ func testAuditInTheDeepStore(t *testing.T) {
 	if err := deep.Put(t.Context(), keys[1], bytes.NewReader(forged), int64(len(forged))); err != nil {
 		t.Fatal(err)
 	}
-	if status, text := n.call(t, "GET", auditEntriesPath, ""); status == http.StatusOK || !strings.Contains(text, "entries 2 to 2 do not lead to the hash") {
+	if status, text := n.call(t, "GET", auditEntriesPath, ""); status == http.StatusOK || !strings.Contains(text, "entries 2 to 2 do not match the hash") {
 		t.Errorf("after %s was forged: %d %s", lines[0], status, text)
 	}
 

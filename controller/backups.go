@@ -55,15 +55,15 @@ func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly boo
 	}
 	st, ok := c.awaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })
 	if !ok {
-		seg, hint := st.Awaited(seal), "system.segments tells what hinders it"
+		seg, hint := st.Awaited(seal), "see system.segments for the cause"
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-			hint = "where the stream does not answer, sealedOnly (--sealed-only) takes the segments that are sealed"
+			hint = "if the stream is unavailable, use sealedOnly (--sealed-only) to include only sealed segments"
 		}
-		return nil, api.Errorf(http.StatusGatewayTimeout, "segment %s is %s after %v, and not in the deep store: %s", seg.Name, statusName(seg), limit, hint)
+		return nil, api.Errorf(http.StatusGatewayTimeout, "segment %s is still %s after %v and is not in the deep store: %s", seg.Name, statusName(seg), limit, hint)
 	}
 	m, err := st.Manifest(seal)
 	if size := proto.Size(m); err == nil && size > maxManifestBytes {
-		return nil, invalid("table %s has a manifest of %d MiB: more than %d MiB are not supported; merge its segments first",
+		return nil, invalid("the manifest of table %s is %d MiB, which exceeds the limit of %d MiB: merge its segments first",
 			tab.Name, size>>20, maxManifestBytes>>20)
 	}
 	return m, err
@@ -114,7 +114,7 @@ func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*
 	}
 	key := fmt.Sprintf("backups/%s-%d.manifest", name, c.cfg.Now().UnixNano())
 	if _, err := objstore.PutEncrypted(ctx, c.cfg.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
-		return nil, api.Errorf(http.StatusBadGateway, "the deep store does not take the manifest: %v", err)
+		return nil, api.Errorf(http.StatusBadGateway, "could not write the manifest to the deep store: %v", err)
 	}
 	files, rows, size := filesOf(m)
 	b := &pb.Backup{Name: name, Table: typedName(m.Table), Lineage: m.Table.Lineage, Uri: c.cfg.DeepStore.URI(key),
@@ -126,12 +126,12 @@ func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*
 	if err := c.proposeLarge(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
 		return nil, err
 	}
-	c.log.Info("backup made", "backup", name, "table", b.Table, "segments", len(files))
+	c.log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
 	return c.State().Backup(name), nil
 }
 
 // errManifestLost tells that no waiting brings the manifest of a backup back.
-var errManifestLost = errors.New("its manifest is lost")
+var errManifestLost = errors.New("backup manifest is missing or corrupt")
 
 // readManifest reads the manifest of a backup.
 func (c *Controller) readManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
@@ -151,7 +151,7 @@ func (c *Controller) readManifest(ctx context.Context, b *pb.Backup) (*pb.Manife
 		return nil, err
 	}
 	if crc := crc32.Checksum(raw, castagnoli); crc != b.Crc {
-		return nil, fmt.Errorf("%w: %s has the checksum %08x, and was written with %08x", errManifestLost, b.Uri, crc, b.Crc)
+		return nil, fmt.Errorf("%w: %s has checksum %08x, expected %08x", errManifestLost, b.Uri, crc, b.Crc)
 	}
 	m := &pb.Manifest{}
 	return m, proto.Unmarshal(raw, m)
@@ -191,7 +191,7 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 	case err == nil && (doc.TableType == m.Table.Type || doc.TableType == m.Offline.Table.Type):
 		return map[string][]byte{doc.TableType: configs}, nil
 	}
-	return nil, invalid(`table config: that of a hybrid table has the tableType of one half, or is {"REALTIME": …, "OFFLINE": …}`)
+	return nil, invalid(`table config: for a hybrid table, specify a tableType or use {"REALTIME": …, "OFFLINE": …}`)
 }
 
 // definitionOf returns the definition of a table of a manifest under a new name, with another config
@@ -218,17 +218,17 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 		}
 	}
 	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
-		return nil, invalid("a backup holds no secrets of streams, and no table has them any more: give tableConfig (--table-config) with them: %v", oneLine(err))
+		return nil, invalid("backups do not contain stream secrets, and no existing table has them: supply them in tableConfig (--table-config): %v", oneLine(err))
 	}
 	d, err := c.readTableWith(secrets, config, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
 	if d.typ != was.Type {
-		return nil, invalid("table config: it is %s, and the rows are those of a table that is %s", d.typ, was.Type)
+		return nil, invalid("table config: table type %s does not match the source table's type %s", d.typ, was.Type)
 	}
 	if (d.config.Temporal != nil) != m.Table.Temporal {
-		return nil, invalid("table config: temporalConfig: a table is temporal if the one is whose rows it gets, and not otherwise")
+		return nil, invalid("table config: temporalConfig must be set if and only if the source table is temporal")
 	}
 	return d, errors.Join(c.checkConfig(ctx, was, d.config), c.checkPlacement(ctx, d.typ, d.config), c.checkAdded(ctx, &schema.TableConfig{}, d.config))
 }
@@ -237,7 +237,7 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 func (c *Controller) adopt(ctx context.Context, list []*definition, m *pb.Manifest, words string, consume bool) error {
 	err := c.allKnow("tables that share files", knowsSharedFiles)
 	if err == nil && m.Table.Temporal {
-		err = c.allKnow("temporal tables that share their past", knowsAncestors)
+		err = c.allKnow("temporal tables that share history", knowsAncestors)
 	}
 	if err != nil {
 		return err

@@ -92,7 +92,7 @@ func testSharingWaitsForUpgrades(t *testing.T) {
 	n, tab := withFiles(t, segment.FormatStripes-1, 0)
 	refused := func(err error, what string) {
 		t.Helper()
-		if err == nil || !strings.Contains(err.Error(), "Server_a_1 does not know "+what) {
+		if err == nil || !strings.Contains(err.Error(), "Server_a_1 does not support "+what) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -100,7 +100,7 @@ func testSharingWaitsForUpgrades(t *testing.T) {
 		{"POST", "/v1/tables/events/clone", `{"name":"twin"}`, "tables that share files"},
 		{"PUT", "/tables/events", `{"tableName":"events","tableType":"OFFLINE","tierConfigs":[{"name":"c","segmentSelectorType":"time","segmentAge":"7d","tierBackend":"s3"}]}`, "tierBackend"},
 	} {
-		if status, body := n.call(t, c.method, c.path, c.body); status != http.StatusServiceUnavailable || !strings.Contains(body, "Server_a_1 does not know "+c.what) {
+		if status, body := n.call(t, c.method, c.path, c.body); status != http.StatusServiceUnavailable || !strings.Contains(body, "Server_a_1 does not support "+c.what) {
 			t.Errorf("%s: %d %s", c.path, status, body)
 		}
 	}

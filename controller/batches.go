@@ -123,7 +123,7 @@ func (c *Controller) lookAtBatch(ctx context.Context, b *batchTable) {
 	if b.fault = err.Error(); b.fault == before {
 		return
 	}
-	c.log.Warn("a table could not be loaded", "table", b.def.Name, "err", err)
+	c.log.Warn("could not load table", "table", b.def.Name, "err", err)
 	if l == nil {
 		if l, err = c.beginLoad(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + newKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
 			c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // else it expires
@@ -142,7 +142,7 @@ func (c *Controller) loadBatch(ctx context.Context, tab *pb.Table, def *schema.T
 	for _, s := range def.Config.Batch.Sources {
 		found, err := c.cfg.FindFiles(ctx, s)
 		if err == nil && len(found) == 0 && def.Config.Batch.Refresh {
-			err = errors.New("there are no files, and the table keeps its rows") // they may be on their way
+			err = errors.New("no files found; the table's rows are unchanged") // they may be on their way
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.URI, err)

@@ -287,7 +287,7 @@ func (c *Controller) movesFirst(tab *pb.Table, names []string) ([]string, error)
 		return ok && newest >= until && newest > last
 	})
 	if kept -= len(names); kept > 0 {
-		c.log.Warn("segments older than the retention wait until their rows are moved to the OFFLINE table", "table", tab.Name, "segments", kept)
+		c.log.Warn("retention is deferred until the segments' rows are moved to the OFFLINE table", "table", tab.Name, "segments", kept)
 	}
 	return names, nil
 }
@@ -337,7 +337,7 @@ func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int
 			continue
 		}
 		if !slices.ContainsFunc(api.Serving(seg), func(id string) bool { return observed[id].alive }) {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "the segment %s of %s is not served, so that the time boundary stays as it is", seg.Name, typedName(offline))
+			return nil, api.Errorf(http.StatusServiceUnavailable, "cannot move the time boundary: segment %s of %s is not being served", seg.Name, typedName(offline))
 		}
 		if seg.HasTime {
 			to.Time, rows = max(to.Time, seg.MaxTime), true
@@ -345,9 +345,9 @@ func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int
 	}
 	switch {
 	case !rows:
-		return nil, api.Errorf(http.StatusServiceUnavailable, "no rows with a time are in %s: there is nothing that a time boundary could lie behind", typedName(offline))
+		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot set a time boundary: %s has no rows with a time value", typedName(offline))
 	case at != nil && *at > to.Time:
-		return nil, conflict("the rows of %s end before that time", typedName(offline))
+		return nil, conflict("%s has no rows at or after that time", typedName(offline))
 	case at != nil:
 		to.Time = *at
 	}

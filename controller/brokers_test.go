@@ -156,9 +156,9 @@ func testBrokerTenants(t *testing.T) {
 		return strings.Replace(testTable, `"tableType"`, `"tenants":{"broker":"`+tenant+`"},"tableType"`, 1)
 	}
 	f("POST", "/schemas", testSchema, 200, "")
-	f("POST", "/tables", on("c"), 422, "no broker carries the tag c_BROKER")
+	f("POST", "/tables", on("c"), 422, "no broker has tag c_BROKER")
 	f("POST", "/tables", on("a"), 200, "")
-	f("PUT", "/tables/events", on("c"), 422, "no broker carries the tag c_BROKER")
+	f("PUT", "/tables/events", on("c"), 422, "no broker has tag c_BROKER")
 	f("POST", "/cluster/configs", `{"alluvium.broker.linger":"0s"}`, 200, "")
 	check := func(broker, a, b string) {
 		t.Helper()

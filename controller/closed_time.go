@@ -40,7 +40,7 @@ func (c *Controller) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) 
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
 		c.closedTime.mu.RUnlock()
-		return nil, fmt.Errorf("encoding a command: %w", err)
+		return nil, fmt.Errorf("could not encode command: %w", err)
 	}
 	wait := c.node.Enqueue(ctx, raw)
 	c.closedTime.mu.RUnlock()

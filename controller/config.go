@@ -211,7 +211,7 @@ func (c *Config) validate() error {
 		errs = append(errs, errors.New("the HTTP address is missing"))
 	}
 	if len(c.Peers) > 0 && c.ID == "" {
-		errs = append(errs, errors.New("peers are given, but not the id of this controller"))
+		errs = append(errs, errors.New("the controller id is required when peers are specified"))
 	}
 	if _, in := c.Peers[c.ID]; len(c.Peers) > 0 && !in {
 		errs = append(errs, fmt.Errorf("peers do not contain this controller's id %q", c.ID))
@@ -253,10 +253,10 @@ func ParsePeers(s string) (map[string]string, error) {
 		}
 		id, addr, ok := strings.Cut(p, "=")
 		if _, _, err := net.SplitHostPort(addr); !ok || id == "" || err != nil {
-			return nil, fmt.Errorf("peer %q is not id=host:port", p)
+			return nil, fmt.Errorf("invalid peer %q: expected id=host:port", p)
 		}
 		if peers[id] != "" {
-			return nil, fmt.Errorf("peer %q is named twice", id)
+			return nil, fmt.Errorf("peer %q is specified more than once", id)
 		}
 		peers[id] = addr
 	}

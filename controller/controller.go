@@ -32,8 +32,7 @@ import (
 )
 
 // ErrNoPassword is returned when a new cluster would have no way to log in.
-var ErrNoPassword = errors.New("the data folder is empty and no password for the user admin is given: " +
-	"set ALLUVIUM_ADMIN_PASSWORD, or use --demo to allow loopback connections without one")
+var ErrNoPassword = errors.New("a password for user admin is required to initialize the data directory: set ALLUVIUM_ADMIN_PASSWORD, or use --demo to allow loopback connections without a password")
 
 // Controller is one controller instance. It is safe for concurrent use.
 //
@@ -167,7 +166,7 @@ func (c *Controller) Start(ctx context.Context) error {
 		}
 	}
 	if err := c.clearUploads(); err != nil {
-		return fmt.Errorf("folder of uploads: %w", err)
+		return fmt.Errorf("upload directory: %w", err)
 	}
 	dir := ""
 	if c.cfg.DataDir != "" {
@@ -227,10 +226,10 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	} else if err := c.node.Halted(); err != nil {
 		h["raft"] = err.Error()
 	} else if c.node.Refilling() {
-		h["raft"] = "this controller has no log yet, or lost it; the others are filling it"
+		h["raft"] = "this controller has no Raft log and is replicating it from its peers"
 	}
 	if !c.synced() {
-		h["cluster"] = "not set up, or not read from the log yet"
+		h["cluster"] = "not initialized, or still replaying the log"
 	} else if !c.versionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}

@@ -136,7 +136,7 @@ func (d *definer) check(ctx context.Context, cmd *pb.Command) (*pb.Command, erro
 	case *pb.Command_DeleteTable, *pb.Command_DeleteSchema, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser:
 		return cmd, nil
 	}
-	return nil, invalid("the command %s is not about definitions", state.Kind(cmd))
+	return nil, invalid("command %s is not a DDL command", state.Kind(cmd))
 }
 
 func (d *definer) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
@@ -165,9 +165,9 @@ func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, e
 	tab := d.st.Table(c.TableId)
 	switch {
 	case tab == nil:
-		return nil, notFound("no table with the id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	case c.ExpectedVersion != 0 && tab.Version != c.ExpectedVersion:
-		return nil, conflict("table %s was changed meanwhile", tab.Name)
+		return nil, conflict("table %s was modified concurrently", tab.Name)
 	}
 	schemaJSON, configJSON := tab.SchemaJson, tab.ConfigJson
 	if c.Name != "" {

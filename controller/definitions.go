@@ -125,7 +125,7 @@ func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, erro
 	}
 	faults = errors.Join(faults, schema.Validate(cfg, d.schema), c.checkExpressions(schema.NewTable(0, 0, name, typ, d.schema, cfg)))
 	if cfg.Encryption.SSE != "" && c.cfg.DeepStore != nil && !strings.HasPrefix(c.cfg.DeepStore.URI(""), "s3:") {
-		faults = errors.Join(faults, errors.New("encryptionConfig is S3's, and the deep store is a folder"))
+		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but the deep store is a directory"))
 	}
 	if faults != nil {
 		return nil, invalid("table config: %v", oneLine(errors.Join(faults, c.placementFault(name, typ, cfg))))
@@ -152,7 +152,7 @@ func schemaFor(st *state.State, name string, schemaJSON []byte) (*definition, er
 	if schemaJSON == nil {
 		sch := st.Schema(name)
 		if sch == nil {
-			return nil, notFound("table config: tableName: no schema %q exists; create it first%s", name, didYouMean(name, schemaNames(st)))
+			return nil, notFound("table config: tableName: schema %q does not exist; create it first%s", name, didYouMean(name, schemaNames(st)))
 		}
 		schemaJSON = sch.Json
 	}
@@ -302,7 +302,7 @@ func (c *Controller) deleteTable(ctx context.Context, name, typ string) error {
 
 func (c *Controller) deleteSchema(ctx context.Context, name string) error {
 	if logicalNamed(c.State(), name) != nil {
-		return conflict("the logical table %s uses the schema: delete that first", name)
+		return conflict("the schema is used by logical table %s: delete the logical table first", name)
 	}
 	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})
 	return err

@@ -180,7 +180,7 @@ func (c *Controller) lacksKey() bool {
 func (c *Controller) keepKeys(ctx context.Context) {
 	for pause := min(c.cfg.KeyCheck, jobPeriod); sleep(ctx, ctx, pause); pause = c.cfg.KeyCheck {
 		if err := c.followKeys(ctx); err != nil && ctx.Err() == nil {
-			c.log.Warn("tables do not follow the states of their keys; this is tried again", "err", err)
+			c.log.Warn("could not apply key status to tables; retrying", "err", err)
 		}
 	}
 }
@@ -205,9 +205,9 @@ func (c *Controller) followKeys(ctx context.Context) (err error) {
 		if lock := c.lockOf(tab, needed); lock != nil {
 			_, failed := c.propose(ctx, &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}})
 			if err = errors.Join(err, failed); failed == nil && lock.Disabled {
-				c.log.Error("a table is locked until its key can be used", "table", tab.Name, "why", lock.Reason)
+				c.log.Error("table locked: encryption key is unavailable", "table", tab.Name, "reason", lock.Reason)
 			} else if failed == nil {
-				c.log.Info("a table is back: its keys can be used", "table", tab.Name)
+				c.log.Info("table unlocked: encryption keys are available", "table", tab.Name)
 			}
 		} else if end := endsForKey(st, tab, tables[id].changed); end != nil {
 			_, failed := c.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: end}})
@@ -287,7 +287,7 @@ func (c *Controller) checkKeyName(key string) error {
 	case key == "":
 		return nil
 	case c.cfg.Keys == nil:
-		return invalid("table config: encryptionConfig.key needs a cluster that is started with --cluster-key: rows and their least and greatest values pass through the controllers' log")
+		return invalid("table config: encryptionConfig.key requires a cluster started with --cluster-key, because rows and min/max values are written to the controller log")
 	}
 	if err := c.cfg.Keys.CheckName(key); err != nil {
 		return invalid("table config: encryptionConfig.key: %v", err)
@@ -302,7 +302,7 @@ func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryp
 		return nil
 	}
 	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !c.models.of(c.State()).Of(who).Can(access.Keys) {
-		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig takes the privilege %s, which user %s has not", access.Keys, auth.User(ctx))
+		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig requires the %s privilege, which user %s does not have", access.Keys, auth.User(ctx))
 	}
 	if next.Key == was.Key || c.cfg.Keys == nil {
 		return nil

@@ -13,8 +13,8 @@ import (
 )
 
 func (c *Controller) eventRoutes() []route {
-	return []route{{method: "GET", path: "/v1/events", summary: "What happened in the cluster and who wanted it, the newest first", out: eventList{}, handle: c.listEvents,
-		params: [][2]string{{"table", "only about this table"}, {"limit", "at most so many; default 100"}}}}
+	return []route{{method: "GET", path: "/v1/events", summary: "List cluster events and who initiated them, newest first", out: eventList{}, handle: c.listEvents,
+		params: [][2]string{{"table", "filter by table"}, {"limit", "maximum number of results; default 100"}}}}
 }
 
 // eventInfo is something that happened. It is told from what the state keeps anyway.
@@ -98,5 +98,5 @@ func gapEvent(st *state.State, g *pb.Gap) eventInfo {
 		what = fmt.Sprintf("%d records", g.Missing)
 	}
 	return eventInfo{Time: g.TimeMicros / 1000, Kind: "loss", Subject: st.Table(g.TableId).GetName(), Failed: true,
-		Text: fmt.Sprintf("%s of partition %d were never read: %s", what, g.Partition, api.GapReason(g))}
+		Text: fmt.Sprintf("%s in partition %d were never consumed: %s", what, g.Partition, api.GapReason(g))}
 }

@@ -38,7 +38,7 @@ func (c *Controller) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint
 			return plan, nil
 		}
 		if p := plan.problem(); p != "" {
-			return nil, conflict("nothing was moved: %s", p)
+			return nil, conflict("offsets were not changed: %s", p)
 		}
 		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Fed: ranges}}}
 		_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
@@ -58,7 +58,7 @@ func (c *Controller) planFed(ctx context.Context, tab *pb.Table, wanted map[uint
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
 		if fed[id] == nil {
-			return nil, nil, conflict("partition %d of the stream of table %s was not read yet", id, tab.Name)
+			return nil, nil, conflict("partition %d of table %s has not been consumed yet", id, tab.Name)
 		}
 		r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: id, At: at, Position: fed[id].OffsetText})
 	}
@@ -95,6 +95,6 @@ func moveOfFed(at *pb.FedPartition, o *pb.PartitionOffsets) (partitionMove, *pb.
 		return m, move
 	}
 	m.Action, m.Records = moveAgain, -1
-	m.Note = "the records are committed once more, and count as the latest that is known"
+	m.Note = "the records will be committed again and become the latest versions"
 	return m, move
 }

@@ -59,7 +59,7 @@ func (f *folders) claim(r *pb.HeartbeatRequest, now time.Time) error {
 	case u.rival != r.Incarnation:
 		u.rival, u.since = r.Incarnation, now
 	case u.heard.After(u.since):
-		return api.Errorf(http.StatusPreconditionFailed, "the data folder of %s is a copy of that of %s, which runs: start it with an empty one", r.InstanceId, u.instance)
+		return api.Errorf(http.StatusPreconditionFailed, "the data directory of %s is a copy of the one in use by %s: restart with an empty data directory", r.InstanceId, u.instance)
 	}
 	return nil
 }

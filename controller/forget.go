@@ -27,7 +27,7 @@ func (c *Controller) forgetSilent(ctx context.Context) error {
 		if err := c.forgetInstance(ctx, in.Id); err != nil {
 			return err
 		}
-		c.log.Info("a silent instance is forgotten", "instance", in.Id)
+		c.log.Info("removing unresponsive instance", "instance", in.Id)
 	}
 	return nil
 }

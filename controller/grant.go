@@ -52,7 +52,7 @@ func (g *grants) prove(account auth.Account, claim string) []byte {
 // read returns what a token grants. One of somebody without an account is good for as long as
 // nobody needs one.
 func (g *grants) read(token string) (x grant, err error) {
-	bad := api.Errorf(http.StatusForbidden, "the link is not valid, or no longer: ask for another")
+	bad := api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
 	parts := strings.Split(token, ".")
 	if len(parts) != 5 || parts[0] != grantPrefix {
 		return x, bad
@@ -69,7 +69,7 @@ func (g *grants) read(token string) (x grant, err error) {
 	case !known && !g.open(), !hmac.Equal(proof, g.prove(account, strings.Join(parts[:4], "."))):
 		return x, bad
 	case time.Now().Unix() >= until:
-		return x, api.Errorf(http.StatusForbidden, "the link has expired: ask for another")
+		return x, api.Errorf(http.StatusForbidden, "the link has expired: request a new link")
 	}
 	return grant{user: string(user), what: string(what), until: time.Unix(until, 0)}, nil
 }

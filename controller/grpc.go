@@ -60,7 +60,7 @@ func (g *grpcService) Watch(r *pb.WatchRequest, s grpc.ServerStreamingServer[pb.
 	defer context.AfterFunc(g.c.ctx, cancel)()
 	err := g.c.Watch(ctx, r, s.Send)
 	if g.c.ctx.Err() != nil {
-		err = api.Errorf(http.StatusServiceUnavailable, "the controller is closing")
+		err = api.Errorf(http.StatusServiceUnavailable, "the controller is shutting down")
 	}
 	return api.ToStatus(err)
 }
@@ -126,7 +126,7 @@ func (g *grpcService) Propose(ctx context.Context, r *pb.ApplyRequest) (*pb.Appl
 	}
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
-		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "the command cannot be read: %v", err))
+		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
 	res, err := g.c.Propose(ctx, cmd)
 	return res, api.ToStatus(err)
@@ -143,7 +143,7 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	}
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
-		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "the command cannot be read: %v", err))
+		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
 	res, err := g.c.applyHere(ctx, cmd)
 	if err != nil && tryAgain(err) {

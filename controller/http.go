@@ -144,7 +144,7 @@ func (rt *route) handler(log *slog.Logger) http.HandlerFunc {
 			return
 		}
 		if _, raw := v.(json.RawMessage); invariants.Enabled && !raw && rt.out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.out) {
-			writeError(w, fmt.Errorf("%s %s answers %T and is documented with %T", rt.method, rt.path, v, rt.out))
+			writeError(w, fmt.Errorf("%s %s returned %T but is documented to return %T", rt.method, rt.path, v, rt.out))
 			return
 		}
 		writeJSON(w, http.StatusOK, v, log)
@@ -160,7 +160,7 @@ func (a *httpAPI) syncedOnly(next http.Handler) http.Handler {
 				writeError(w, err)
 				return
 			}
-			writeError(w, api.Errorf(http.StatusServiceUnavailable, "this controller is starting, or has not reached the others yet"))
+			writeError(w, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet"))
 			return
 		}
 		next.ServeHTTP(w, r)
@@ -216,11 +216,11 @@ func (a *httpAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if len(allowed) == 0 {
-		writeError(w, api.Errorf(http.StatusNotFound, "there is nothing at %s", r.URL.Path))
+		writeError(w, api.Errorf(http.StatusNotFound, "path %s not found", r.URL.Path))
 		return
 	}
 	w.Header().Set("Allow", strings.Join(allowed, ", "))
-	writeError(w, api.Errorf(http.StatusMethodNotAllowed, "%s is not allowed at %s; allowed are %s", r.Method, r.URL.Path, strings.Join(allowed, ", ")))
+	writeError(w, api.Errorf(http.StatusMethodNotAllowed, "method %s is not allowed for %s; allowed methods: %s", r.Method, r.URL.Path, strings.Join(allowed, ", ")))
 }
 
 // secureHeaders sets what keeps a browser from running or embedding anything
@@ -245,7 +245,7 @@ func writeJSON(w http.ResponseWriter, status int, v any, log *slog.Logger) {
 	if raw, ok := v.(json.RawMessage); ok {
 		body = raw
 	} else if body, err = json.Marshal(v); err != nil {
-		log.Error("an answer cannot be encoded", "err", err)
+		log.Error("could not encode response", "err", err)
 		writeError(w, err)
 		return
 	}
@@ -273,11 +273,11 @@ func readBody(r *http.Request) ([]byte, error) {
 	var tooLong *http.MaxBytesError
 	switch {
 	case errors.As(err, &tooLong):
-		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "the body is longer than %d bytes", tooLong.Limit)
+		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "request body exceeds %d bytes", tooLong.Limit)
 	case err != nil:
-		return nil, invalid("reading the body: %v", err)
+		return nil, invalid("could not read request body: %v", err)
 	case len(b) == 0:
-		return nil, invalid("the body is empty")
+		return nil, invalid("request body is empty")
 	}
 	return b, nil
 }

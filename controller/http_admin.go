@@ -21,28 +21,28 @@ import (
 
 // adminRoutes are about the controller itself.
 func (c *Controller) adminRoutes() []route {
-	access := [][2]string{{"tableName", "a table; rights are the same for all"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
-		{"endpointUrl", "as in Pinot; rights do not depend on it"}}
-	task := [][2]string{{"taskname", "one of /periodictask/names"}, {"tableName", "as in Pinot; all tables are looked at"}, {"type", "as in Pinot"}}
+	access := [][2]string{{"tableName", "table name; does not affect the result"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
+		{"endpointUrl", "accepted for Pinot compatibility; does not affect the result"}}
+	task := [][2]string{{"taskname", "one of /periodictask/names"}, {"tableName", "accepted for Pinot compatibility; all tables are processed"}, {"type", "accepted for Pinot compatibility"}}
 	return []route{
-		{method: "GET", path: "/pinot-controller/admin", summary: "GOOD as long as the process answers", text: true, public: true, raw: plainText(func() string { return "GOOD" })},
-		{method: "GET", path: "/uptime", summary: "Seconds since this controller began", text: true, raw: plainText(func() string { return fmt.Sprint(int64(time.Since(c.begun).Seconds())) })},
-		{method: "GET", path: "/start-time", summary: "When this controller began", text: true, raw: plainText(func() string { return c.begun.UTC().Format(time.RFC3339Nano) })},
-		{method: "GET", path: "/appconfigs", summary: "Machine, program and settings of this controller", out: appConfigs{}, handle: c.appConfigs},
-		{method: "GET", path: "/auth/info", summary: "How users log in", out: authInfo{}, public: true, handle: c.authInfo},
-		{method: "GET", path: "/auth/verify", summary: "Whether the caller may do something", out: false, params: access, handle: c.verifyAccess},
-		{method: "GET", path: "/auth/verify/v2", summary: "Whether the caller may do something", out: false, params: access, handle: c.verifyAccess},
-		{method: "GET", path: "/loggers", summary: "Loggers of this process", out: []string{}, handle: func(*http.Request) (any, error) { return []string{rootLogger}, nil }},
-		{method: "GET", path: "/loggers/{logger}", summary: "Level of a logger", out: loggerInfo{}, handle: c.getLogger},
-		{method: "PUT", path: "/loggers/{logger}", summary: "Change the level of a logger of this process at once", out: loggerInfo{},
+		{method: "GET", path: "/pinot-controller/admin", summary: "Liveness check; returns GOOD", text: true, public: true, raw: plainText(func() string { return "GOOD" })},
+		{method: "GET", path: "/uptime", summary: "Get the uptime of this controller in seconds", text: true, raw: plainText(func() string { return fmt.Sprint(int64(time.Since(c.begun).Seconds())) })},
+		{method: "GET", path: "/start-time", summary: "Get the start time of this controller", text: true, raw: plainText(func() string { return c.begun.UTC().Format(time.RFC3339Nano) })},
+		{method: "GET", path: "/appconfigs", summary: "Get the host, build and configuration of this controller", out: appConfigs{}, handle: c.appConfigs},
+		{method: "GET", path: "/auth/info", summary: "Get the authentication method", out: authInfo{}, public: true, handle: c.authInfo},
+		{method: "GET", path: "/auth/verify", summary: "Check whether the caller has a permission", out: false, params: access, handle: c.verifyAccess},
+		{method: "GET", path: "/auth/verify/v2", summary: "Check whether the caller has a permission", out: false, params: access, handle: c.verifyAccess},
+		{method: "GET", path: "/loggers", summary: "List the loggers of this process", out: []string{}, handle: func(*http.Request) (any, error) { return []string{rootLogger}, nil }},
+		{method: "GET", path: "/loggers/{logger}", summary: "Get the level of a logger", out: loggerInfo{}, handle: c.getLogger},
+		{method: "PUT", path: "/loggers/{logger}", summary: "Set the level of a logger in this process", out: loggerInfo{},
 			params: [][2]string{{"level", "DEBUG, INFO, WARN or ERROR"}}, handle: c.putLogger},
-		{method: "GET", path: "/periodictask/names", summary: "What the leader does from time to time", out: []string{}, handle: func(*http.Request) (any, error) {
+		{method: "GET", path: "/periodictask/names", summary: "List the leader's periodic tasks", out: []string{}, handle: func(*http.Request) (any, error) {
 			return slices.Sorted(maps.Keys(c.periodicTasks())), nil
 		}},
-		{method: "GET", path: "/periodictask/run", summary: "Do something now that the leader does from time to time; for administrators", out: taskRun{}, params: task, handle: c.runPeriodic},
-		{method: "POST", path: "/periodictask/run", summary: "Do something now that the leader does from time to time", out: taskRun{}, params: task, handle: c.runPeriodic},
-		{method: "POST", path: "/query/tableNames", summary: "Names of the tables that a statement reads", in: sqlRequest{}, out: []string{}, asks: true, handle: c.queryTables},
-		{method: "GET", path: "/databases", summary: "Names of the databases", out: []string{}, handle: func(*http.Request) (any, error) { return []string{"default"}, nil }},
+		{method: "GET", path: "/periodictask/run", summary: "Run a periodic task now (administrators only)", out: taskRun{}, params: task, handle: c.runPeriodic},
+		{method: "POST", path: "/periodictask/run", summary: "Run a periodic task now", out: taskRun{}, params: task, handle: c.runPeriodic},
+		{method: "POST", path: "/query/tableNames", summary: "List the tables that a statement reads", in: sqlRequest{}, out: []string{}, asks: true, handle: c.queryTables},
+		{method: "GET", path: "/databases", summary: "List databases", out: []string{}, handle: func(*http.Request) (any, error) { return []string{"default"}, nil }},
 	}
 }
 
@@ -86,7 +86,7 @@ func (c *Controller) queryTables(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if c.cfg.TableNames == nil {
-		return nil, api.Errorf(http.StatusUnprocessableEntity, "this controller reads no SQL")
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot parse SQL")
 	}
 	names, err := c.cfg.TableNames(req.SQL)
 	if err != nil {
@@ -136,7 +136,7 @@ type loggerInfo struct {
 
 func (c *Controller) getLogger(r *http.Request) (any, error) {
 	if name := r.PathValue("logger"); name != rootLogger {
-		return nil, notFound("no logger %q; there is %s", name, rootLogger)
+		return nil, notFound("logger %q does not exist; the only logger is %s", name, rootLogger)
 	}
 	return loggerInfo{rootLogger, obs.LogLevel()}, nil
 }
@@ -161,7 +161,7 @@ func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 		"StorageQuotaChecker":       c.keepQuotas,
 		"RealtimeSegmentValidationManager": func(context.Context) error {
 			if !c.leads() { // only the leader hears who is alive
-				return api.Errorf(http.StatusServiceUnavailable, "only the leader can do this: ask %s", c.State().Instance(c.node.Leader()).GetHttpAddr())
+				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.node.Leader()).GetHttpAddr())
 			}
 			select { // the leader's loop looks at once
 			case c.wake <- struct{}{}:
@@ -186,10 +186,10 @@ func (c *Controller) runPeriodic(r *http.Request) (any, error) {
 	task := c.periodicTasks()[name]
 	if task == nil {
 		names := slices.Sorted(maps.Keys(c.periodicTasks()))
-		return nil, notFound("no periodic task %q%s; there are %s", name, didYouMean(name, names), strings.Join(names, ", "))
+		return nil, notFound("periodic task %q does not exist%s; available tasks: %s", name, didYouMean(name, names), strings.Join(names, ", "))
 	}
 	run := taskRun{"api-" + uuid.NewString()[:8], true}
-	c.log.Info("periodic task by hand", "task", name, "id", run.ID, "by", auth.User(r.Context()))
+	c.log.Info("periodic task triggered manually", "task", name, "id", run.ID, "by", auth.User(r.Context()))
 	if err := task(r.Context()); err != nil {
 		return nil, err
 	}

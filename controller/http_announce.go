@@ -12,7 +12,7 @@ import (
 )
 
 func (c *Controller) announceRoutes() []route {
-	return []route{{method: "POST", path: "/instances", summary: "Say what an instance is for before it starts: its tags and pool then hold whatever it is started with",
+	return []route{{method: "POST", path: "/instances", summary: "Register an instance before it starts; its tags and pool override its startup flags",
 		in: announced{}, out: change{}, handle: c.announceInstance}}
 }
 
@@ -43,11 +43,11 @@ func (a *announced) instance() (*pb.Instance, error) {
 	case role == pb.Role_ROLE_UNSPECIFIED:
 		return nil, invalid("type must be SERVER, BROKER or MINION, not %q", a.Type)
 	case a.Host == "" || strings.ContainsAny(a.Host, "/ \\%?#"):
-		return nil, invalid("host: %q is no name or address", a.Host)
+		return nil, invalid("host: %q is not a valid host name or address", a.Host)
 	case a.Port == 0 || a.Port >= ports:
-		return nil, invalid("port: %d is no port", a.Port)
+		return nil, invalid("port: %d is not a valid port", a.Port)
 	case a.QueriesDisabled:
-		return nil, api.Errorf(http.StatusUnprocessableEntity, "queriesDisabled is not supported: give the instance no tags until it is to serve")
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "queriesDisabled is not supported: leave the instance untagged until it should serve queries")
 	}
 	if why := assign.CheckTags(role, a.Tags); why != "" {
 		return nil, invalid("tags: %s", why)

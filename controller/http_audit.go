@@ -26,10 +26,10 @@ const auditEntriesPath = "/v1/audit/entries"
 
 func (c *Controller) auditRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/audit", summary: "Where the audit trail stands: what is recorded, its first and last entry, its receivers",
+		{method: "GET", path: "/v1/audit", summary: "Get the audit log status: policy, first and last entry, and receivers",
 			needs: access.Audit, out: auditStatus{}, handle: c.getAudit},
-		{method: "GET", path: auditEntriesPath, summary: "A page of the audit trail: an entry per line, with the hashes that chain them; none behind the last",
-			params: [][2]string{{"from", "number of the first entry; the default is the first that is kept"}}, needs: access.Audit, records: true, raw: c.getAuditEntries},
+		{method: "GET", path: auditEntriesPath, summary: "Read a page of the audit log, one hash-chained entry per line; empty after the last entry",
+			params: [][2]string{{"from", "number of the first entry; default: the oldest retained entry"}}, needs: access.Audit, records: true, raw: c.getAuditEntries},
 	}
 }
 
@@ -91,7 +91,7 @@ func (c *Controller) leaderHealth(ctx context.Context) map[string]string {
 func (c *Controller) getAuditEntries(w http.ResponseWriter, r *http.Request) {
 	from, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("from"), "0"), 10, 64)
 	if err != nil {
-		writeError(w, invalid("parameter from must be the number of an entry"))
+		writeError(w, invalid("parameter from must be an entry number"))
 		return
 	}
 	var lines [][]byte
@@ -213,7 +213,7 @@ func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
 		if p != nil && at.entry.Kind != audit.Trail {
 			at.entry.ID, at.entry.Outcome = c.recorder.NewID(), audit.Begun
 			if err := c.recorder.Require(at.entry); err != nil {
-				writeError(w, api.Errorf(http.StatusServiceUnavailable, "nothing was done, since %v", err))
+				writeError(w, api.Errorf(http.StatusServiceUnavailable, "request was not executed: %v", err))
 				return
 			}
 		}
@@ -250,7 +250,7 @@ func shownBody(r *http.Request) string {
 	shown, _, bad := schema.HideSecrets(body)
 	var short bytes.Buffer
 	if errors.Join(err, bad) != nil || json.Compact(&short, shown) != nil {
-		return " (a body that is long, or no JSON)"
+		return " (body is too long or is not JSON)"
 	}
 	return " " + short.String()
 }

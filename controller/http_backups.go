@@ -23,13 +23,13 @@ import (
 func (c *Controller) backupRoutes() []route {
 	const one = "/v1/backups/{backup}"
 	return []route{
-		{method: "GET", path: "/v1/backups", summary: "Backups of tables", out: backupList{}, handle: c.listBackups},
-		{method: "POST", path: "/v1/tables/{table}/backup", summary: "Keep a table as it is now", in: backupRequest{}, out: backupInfo{}, handle: c.forTable(c.postBackup)},
-		{method: "DELETE", path: one, summary: "Delete a backup, and the files that only it has", out: change{}, handle: c.deleteBackup},
-		{method: "POST", path: one + "/restore", summary: "Make a table of a backup", in: restoreRequest{}, out: copyInfo{}, handle: c.restoreBackup},
-		{method: "POST", path: "/v1/tables/{table}/clone", summary: "Make a table with the rows that another one has now; it does not read the stream",
+		{method: "GET", path: "/v1/backups", summary: "List table backups", out: backupList{}, handle: c.listBackups},
+		{method: "POST", path: "/v1/tables/{table}/backup", summary: "Back up a table", in: backupRequest{}, out: backupInfo{}, handle: c.forTable(c.postBackup)},
+		{method: "DELETE", path: one, summary: "Delete a backup and the files that only it references", out: change{}, handle: c.deleteBackup},
+		{method: "POST", path: one + "/restore", summary: "Restore a backup to a new table", in: restoreRequest{}, out: copyInfo{}, handle: c.restoreBackup},
+		{method: "POST", path: "/v1/tables/{table}/clone", summary: "Clone a table's current rows; the clone does not consume the stream",
 			in: cloneRequest{}, out: copyInfo{}, handle: c.forTable(c.cloning("clone", false))},
-		{method: "POST", path: "/v1/tables/{table}/branch", summary: "Make a table with the rows that another one has now, which goes on reading the stream",
+		{method: "POST", path: "/v1/tables/{table}/branch", summary: "Branch a table from its current rows; the branch continues to consume the stream",
 			in: cloneRequest{}, out: copyInfo{}, handle: c.forTable(c.cloning("branch", true))},
 	}
 }
@@ -95,12 +95,12 @@ func (c *Controller) readManifestRequest(r *http.Request, into any) error {
 	}
 	raw, err := io.ReadAll(r.Body)
 	if err != nil {
-		return invalid("the body cannot be read: %v", err)
+		return invalid("could not read request body: %v", err)
 	}
 	in := json.NewDecoder(bytes.NewReader(raw))
 	in.DisallowUnknownFields()
 	if err := in.Decode(into); err != nil && !errors.Is(err, io.EOF) {
-		return invalid("the body is not the JSON of this request: %s", jsontext.Explain(err))
+		return invalid("invalid request body: %s", jsontext.Explain(err))
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (c *Controller) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	name := cmp.Or(req.Name, notInBackupName.ReplaceAllString(tab.Name, "_")+"-"+c.cfg.Now().UTC().Format("20060102T150405Z"))
 	switch {
 	case notInBackupName.MatchString(name) || strings.HasPrefix(name, ".") || len(name) > maxBackupName:
-		return nil, invalid("%q is no name of a backup: up to %d letters, digits, _, - and ., the first of them no point", name, maxBackupName)
+		return nil, invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period", name, maxBackupName)
 	case c.State().Backup(name) != nil:
 		return nil, conflict("backup %q already exists", name)
 	}
@@ -142,7 +142,7 @@ func (c *Controller) backupOf(r *http.Request) (*pb.Backup, error) {
 	for b := range st.Backups() {
 		names = append(names, b.Name)
 	}
-	return nil, notFound("no backup %q%s", name, didYouMean(name, names))
+	return nil, notFound("backup %q does not exist%s", name, didYouMean(name, names))
 }
 
 func (c *Controller) deleteBackup(r *http.Request) (any, error) {
@@ -156,7 +156,7 @@ func (c *Controller) deleteBackup(r *http.Request) (any, error) {
 	var warnings []string
 	m, err := c.readManifest(r.Context(), b)
 	if errors.Is(err, errManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be gone for good
-		warnings = append(warnings, fmt.Sprintf("%v; its files stay until an OrphanDeletionTask finds them", err))
+		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
 	} else if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
@@ -187,7 +187,7 @@ func (c *Controller) restoreBackup(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
-	return c.copyTable(r, m, req, "restored from the backup "+b.Name)
+	return c.copyTable(r, m, req, "restored from backup "+b.Name)
 }
 
 // cloning returns the operation that makes a clone or a branch.
@@ -211,10 +211,10 @@ func (c *Controller) cloning(kind string, consume bool) func(*http.Request, *pb.
 // checkFreeName refuses a name before a table is sealed for nothing.
 func (c *Controller) checkFreeName(name string) error {
 	if err := schema.CheckTableName(name); err != nil {
-		return invalid("name of the new table: %v", err)
+		return invalid("invalid name for the new table: %v", err)
 	}
 	if taken := c.State().TablesNamed(name); len(taken) > 0 {
-		return conflict("table %q already exists: drop or rename it, or give another name", taken[0].Name)
+		return conflict("table %q already exists: drop or rename it, or choose another name", taken[0].Name)
 	}
 	return nil
 }
@@ -235,7 +235,7 @@ func (c *Controller) copyTable(r *http.Request, m *pb.Manifest, req restoreReque
 	}
 	for _, d := range list {
 		if d.config.Retention > 0 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("rows expire after %v in %s, too", d.config.Retention, d.table()))
+			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to %s", d.config.Retention, d.table()))
 		}
 	}
 	_, out.Served = c.awaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return served(st, req.Name) })

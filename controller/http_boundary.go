@@ -15,10 +15,10 @@ import (
 func (c *Controller) boundaryRoutes() []route {
 	const path = "/tables/{table}/timeBoundary"
 	return []route{
-		{method: "GET", path: path, summary: "Up to which time a hybrid table is read from its OFFLINE half", out: boundaryInfo{}, handle: c.getBoundary},
-		{method: "POST", path: path, summary: "Fix the time boundary of a hybrid table at the newest row of its OFFLINE half", out: change{}, handle: c.postBoundary,
-			params: [][2]string{{"time", "an earlier boundary: a date or time, or a number of the time column's unit"}}},
-		{method: "DELETE", path: path, summary: "Let the time boundary of a hybrid table follow the files that are loaded", out: change{}, handle: c.deleteBoundary},
+		{method: "GET", path: path, summary: "Get the time boundary of a hybrid table", out: boundaryInfo{}, handle: c.getBoundary},
+		{method: "POST", path: path, summary: "Set the time boundary of a hybrid table to the newest row of its OFFLINE table", out: change{}, handle: c.postBoundary,
+			params: [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}}},
+		{method: "DELETE", path: path, summary: "Reset the time boundary of a hybrid table so that it advances with loaded files", out: change{}, handle: c.deleteBoundary},
 	}
 }
 
@@ -37,7 +37,7 @@ func (c *Controller) hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
 	list := c.State().TablesNamed(raw)
 	if len(list) < 2 {
-		return nil, nil, notFound("table %s isn't a hybrid table: it has no %s half", raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
+		return nil, nil, notFound("table %s isn't a hybrid table: it has no %s table", raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
 	}
 	def, err := api.DecodeTable(list[1])
 	return list[1], def, err
@@ -99,13 +99,13 @@ func (c *Controller) deleteBoundary(r *http.Request) (any, error) {
 	if err := c.freeBoundary(r.Context(), tab); err != nil {
 		return nil, err
 	}
-	return changed("Time boundary successfully deleted: it follows the files that are loaded", nil), nil
+	return changed("Time boundary successfully deleted: it now advances with loaded files", nil), nil
 }
 
 // putMoveMark lets the task that moves rows to the OFFLINE half go on where that of another cluster stood.
 func (c *Controller) putMoveMark(r *http.Request) (any, error) {
 	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
-		return nil, invalid("only %s can be told how far it has come, not %s", schema.TaskRealtimeToOffline, kind)
+		return nil, invalid("a watermark can be set only for %s, not for %s", schema.TaskRealtimeToOffline, kind)
 	}
 	offline, _, err := c.hybrid(r)
 	if err != nil {
@@ -121,11 +121,11 @@ func (c *Controller) putMoveMark(r *http.Request) (any, error) {
 	}
 	tab := c.State().OtherHalf(offline)
 	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
-		return nil, conflict("rows of %s were moved up to %d already: another watermark would double or lose some", typedName(tab), until/1000)
+		return nil, conflict("rows of %s have already been moved up to %d: changing the watermark would duplicate or lose rows", typedName(tab), until/1000)
 	}
 	set := &pb.TaskMark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
 	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
 		return nil, err
 	}
-	return changed(fmt.Sprintf("%s goes on at %d", set.Type, mark.Watermark), nil), c.keepBoundaryNow(r.Context(), offline.Id)
+	return changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), c.keepBoundaryNow(r.Context(), offline.Id)
 }

@@ -18,19 +18,19 @@ import (
 // careRoutes look after the copies of segments.
 func (c *Controller) careRoutes() []route {
 	const segments = "/segments/{table}"
-	target := [2]string{"targetInstance", "a server; all without it"}
+	target := [2]string{"targetInstance", "server to target; default: all"}
 	return []route{
-		{method: "GET", path: segments + "/isStale", summary: "Segments whose files lack the table's layout of today, by server", out: map[string]staleSegments{}, handle: c.forTable(c.staleSegments)},
-		{method: "POST", path: segments + "/reset", summary: "Let servers look at their copies anew: files are checked and fetched again, streams opened again, nothing waits after a failure",
-			params: [][2]string{target, {"errorSegmentsOnly", "true for copies that report an error"}}, out: change{}, handle: c.forTable(c.resetSegments)},
-		{method: "POST", path: segments + "/{segment}/reset", summary: "Let servers look at their copies of a segment anew", params: [][2]string{target}, out: change{}, handle: c.resetSegment},
-		{method: "POST", path: segments + "/uploadFromServerToDeepstore", summary: "Let servers try at once to upload what the deep store lacks",
-			params: [][2]string{{"segmentNames", "a segment; may be given several times"}}, out: change{}, handle: c.forTable(c.uploadMissing)},
-		{method: "GET", path: segments + "/invalidPartitionMetadata", summary: "Segments with values of several partitions of a column (segmentPartitionConfig)",
-			params: [][2]string{{"partitionColumn", "a column; all without it"}}, out: map[string]string{}, handle: c.forTable(c.mixedPartitions)},
-		{method: "POST", path: segments + "/updateZKTimeInterval", summary: "Accepted: the times of a segment are always those of its rows", out: change{}, handle: c.forTable(timesAreRight)},
-		{method: "DELETE", path: "/deleteSegmentsFromSequenceNum/{table}", summary: "Read partitions again from the beginning of a segment on; what is read takes the place of what was there",
-			params: [][2]string{{"segments", "the first segment of a partition; may be given several times"}, {"dryRun", "false does it; default true"}}, out: rewound{}, handle: c.rewindTo},
+		{method: "GET", path: segments + "/isStale", summary: "List, by server, the segments whose files do not match the current table config", out: map[string]staleSegments{}, handle: c.forTable(c.staleSegments)},
+		{method: "POST", path: segments + "/reset", summary: "Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff",
+			params: [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}}, out: change{}, handle: c.forTable(c.resetSegments)},
+		{method: "POST", path: segments + "/{segment}/reset", summary: "Reset the replicas of a segment", params: [][2]string{target}, out: change{}, handle: c.resetSegment},
+		{method: "POST", path: segments + "/uploadFromServerToDeepstore", summary: "Retry uploading segments that are missing from the deep store",
+			params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, out: change{}, handle: c.forTable(c.uploadMissing)},
+		{method: "GET", path: segments + "/invalidPartitionMetadata", summary: "List segments that span several partitions of a column (segmentPartitionConfig)",
+			params: [][2]string{{"partitionColumn", "column name; default: all"}}, out: map[string]string{}, handle: c.forTable(c.mixedPartitions)},
+		{method: "POST", path: segments + "/updateZKTimeInterval", summary: "No-op: a segment's time range always matches its rows", out: change{}, handle: c.forTable(timesAreRight)},
+		{method: "DELETE", path: "/deleteSegmentsFromSequenceNum/{table}", summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",
+			params: [][2]string{{"segments", "first segment to re-ingest in a partition; can be repeated"}, {"dryRun", "set to false to apply the change; default true"}}, out: rewound{}, handle: c.rewindTo},
 	}
 }
 
@@ -61,7 +61,7 @@ func (c *Controller) staleSegments(r *http.Request, tab *pb.Table) (any, error) 
 				s = staleSegments{[]staleSegment{}, observed[id].alive, observed[id].silence()}
 			}
 			if rep := reports[id][seg.Name]; rep.GetState() == "ONLINE" && !laidOut(rep, want) {
-				s.Segments = append(s.Segments, staleSegment{seg.Name, "encodings or indexes differ from the table's config; the server builds the file anew"})
+				s.Segments = append(s.Segments, staleSegment{seg.Name, "encodings or indexes differ from the table config; the server is rebuilding the file"})
 			}
 			out[id] = s
 		}
@@ -113,7 +113,7 @@ func (c *Controller) uploadMissing(r *http.Request, tab *pb.Table) (any, error) 
 	if err := c.reset(r, tab, list); err != nil {
 		return nil, err
 	}
-	return changed(fmt.Sprintf("Servers upload %d segments of table: %s", len(list), typedName(tab)), nil), nil
+	return changed(fmt.Sprintf("Uploading %d segments of table: %s", len(list), typedName(tab)), nil), nil
 }
 
 // reset tells the servers of segments to look at their copies anew. All of them are
@@ -129,7 +129,7 @@ func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) e
 		}
 	}
 	if target != "" && len(byServer) == 0 {
-		return notFound("instance %q has none of the segments", target)
+		return notFound("instance %q hosts none of the segments", target)
 	}
 	var silent error
 	for id, names := range byServer {
@@ -148,7 +148,7 @@ func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) e
 func (c *Controller) askServer(ctx context.Context, method, id, path string, body []byte) (*http.Response, error) {
 	addr := c.State().Instance(id).GetHttpAddr()
 	if addr == "" {
-		return nil, api.Errorf(http.StatusBadGateway, "server %s tells no HTTP address", id)
+		return nil, api.Errorf(http.StatusBadGateway, "server %s has no HTTP address", id)
 	}
 	req, err := http.NewRequestWithContext(ctx, method, "http://"+addr+path, bytes.NewReader(body))
 	if err != nil {
@@ -157,7 +157,7 @@ func (c *Controller) askServer(ctx context.Context, method, id, path string, bod
 	req.Header.Set("Authorization", "Bearer "+c.cfg.Secret)
 	res, err := c.brokers.Do(req)
 	if err != nil {
-		return nil, api.Errorf(http.StatusBadGateway, "server %s cannot be reached: %v", id, err)
+		return nil, api.Errorf(http.StatusBadGateway, "could not reach server %s: %v", id, err)
 	}
 	if res.StatusCode != http.StatusOK {
 		defer res.Body.Close()
@@ -169,7 +169,7 @@ func (c *Controller) askServer(ctx context.Context, method, id, path string, bod
 }
 
 func timesAreRight(_ *http.Request, tab *pb.Table) (any, error) {
-	return changed("Segments of table: "+typedName(tab)+" have the times of their rows: there is nothing to update", nil), nil
+	return changed("Segment time ranges of table: "+typedName(tab)+" already match their rows; nothing to update", nil), nil
 }
 
 // mixedPartitions names segments that queries cannot be kept away from by the
@@ -262,12 +262,12 @@ func (c *Controller) rewindTo(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := rewound{Table: typedName(tab), DryRun: dryRun, Partitions: map[string]rewoundPartition{}, Message: "Nothing lies behind these offsets."}
+	out := rewound{Table: typedName(tab), DryRun: dryRun, Partitions: map[string]rewoundPartition{}, Message: "There are no records after these offsets."}
 	switch {
 	case dryRun:
-		out.Message = "Dry run: nothing was done. The segments would stay until their records were read again."
+		out.Message = "Dry run: nothing was changed. The segments would remain until their records were re-ingested."
 	case plan.Load != 0:
-		out.Message = fmt.Sprintf("The segments stay until load %d has read their records again and takes their place.", plan.Load)
+		out.Message = fmt.Sprintf("The segments remain until load %d has re-ingested their records and replaces them.", plan.Load)
 	}
 	for _, m := range plan.Moves {
 		p := rewoundPartition{Segments: m.Segments, Oldest: first[m.Partition].Name, Count: len(m.Segments)}

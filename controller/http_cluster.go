@@ -59,18 +59,18 @@ func (c *Controller) routes() []route {
 
 func (c *Controller) clusterRoutes() []route {
 	return []route{
-		{method: "GET", path: "/health", summary: "OK when ready", text: true, public: true, raw: obs.Readiness(c.Health)},
-		{method: "GET", path: "/health/readiness", summary: "OK when ready", text: true, public: true, raw: obs.Readiness(c.Health)},
-		{method: "GET", path: "/health/liveness", summary: "OK as long as the process answers", text: true, public: true, raw: liveness},
-		{method: "GET", path: "/version", summary: "Version of the program", out: map[string]string{}, handle: c.version},
-		{method: "GET", path: "/cluster/info", summary: "Name of the cluster", out: clusterInfo{}, handle: c.clusterInfo},
-		{method: "GET", path: "/cluster/configs", summary: "Cluster settings", out: map[string]string{}, handle: c.getSettings},
+		{method: "GET", path: "/health", summary: "Readiness check; returns OK", text: true, public: true, raw: obs.Readiness(c.Health)},
+		{method: "GET", path: "/health/readiness", summary: "Readiness check; returns OK", text: true, public: true, raw: obs.Readiness(c.Health)},
+		{method: "GET", path: "/health/liveness", summary: "Liveness check; returns OK", text: true, public: true, raw: liveness},
+		{method: "GET", path: "/version", summary: "Get the version", out: map[string]string{}, handle: c.version},
+		{method: "GET", path: "/cluster/info", summary: "Get the cluster name", out: clusterInfo{}, handle: c.clusterInfo},
+		{method: "GET", path: "/cluster/configs", summary: "List cluster settings", out: map[string]string{}, handle: c.getSettings},
 		{method: "POST", path: "/cluster/configs", summary: "Change cluster settings", in: map[string]string{}, out: change{}, handle: c.postSettings},
-		{method: "DELETE", path: "/cluster/configs/{name}", summary: "Put a cluster setting back to its default", out: change{}, handle: c.removeSetting},
-		{method: "GET", path: "/sql", summary: "Run a query at a broker",
-			params: [][2]string{{"sql", "the statement"}, {"queryOptions", "key=value;…"}}, out: json.RawMessage{}, raw: c.proxySQL},
-		{method: "POST", path: "/sql", summary: "Run a query at a broker", in: sqlRequest{}, out: json.RawMessage{}, asks: true, raw: c.proxySQL},
-		{method: "GET", path: "/openapi.json", summary: "This description", out: json.RawMessage{}, handle: func(*http.Request) (any, error) { return nil, nil }},
+		{method: "DELETE", path: "/cluster/configs/{name}", summary: "Reset a cluster setting to its default", out: change{}, handle: c.removeSetting},
+		{method: "GET", path: "/sql", summary: "Run a query on a broker",
+			params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, out: json.RawMessage{}, raw: c.proxySQL},
+		{method: "POST", path: "/sql", summary: "Run a query on a broker", in: sqlRequest{}, out: json.RawMessage{}, asks: true, raw: c.proxySQL},
+		{method: "GET", path: "/openapi.json", summary: "Get this OpenAPI description", out: json.RawMessage{}, handle: func(*http.Request) (any, error) { return nil, nil }},
 	}
 }
 
@@ -123,7 +123,7 @@ func (c *Controller) postSettings(r *http.Request) (any, error) {
 	}
 	var values map[string]string
 	if err := json.Unmarshal(b, &values); err != nil {
-		return nil, invalid("the body is not an object of texts: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be a JSON object with string values: %s", jsontext.Explain(err))
 	}
 	for name, v := range values {
 		if err := checkSetting(name, v); err != nil {
@@ -147,7 +147,7 @@ func checkSetting(name, value string) error {
 		for k := range settings {
 			known = append(known, k)
 		}
-		return invalid("there is no cluster setting %q%s", name, didYouMean(name, known))
+		return invalid("unrecognized cluster setting %q%s", name, didYouMean(name, known))
 	}
 	if err := check(value); err != nil {
 		return invalid("%s %v", name, err)
@@ -163,7 +163,7 @@ func (c *Controller) putSetting(r *http.Request, p *pb.PutSetting) error {
 func (c *Controller) removeSetting(r *http.Request) (any, error) {
 	name := r.PathValue("name")
 	if settingCheck(name) == nil {
-		return nil, notFound("there is no cluster setting %q", name)
+		return nil, notFound("unrecognized cluster setting %q", name)
 	}
 	if err := c.putSetting(r, &pb.PutSetting{Key: name, Deleted: true}); err != nil {
 		return nil, err

@@ -13,12 +13,12 @@ import (
 func (c *Controller) consumerRoutes() []route {
 	const one = "/tables/{table}"
 	return []route{
-		{method: "GET", path: one + "/consumerWatermarks", summary: "Where the consumption of each partition would go on if nothing unsealed were left", out: watermarks{}, handle: c.consumerWatermarks},
-		{method: "GET", path: one + "/badLLCSegmentsPerPartition", summary: "Segments that no server answers for, by partition", out: map[string][]string{}, handle: c.unservedByPartition},
-		{method: "GET", path: one + "/pauselessDebugInfo", summary: "Segments with errors by server, and those that ended and are not committed", out: unfinished{}, handle: c.unfinishedSegments},
-		{method: "DELETE", path: one + "/{instance}/ingestionMetrics", summary: "Accepted: the metrics of a partition go with its consumer", out: change{},
+		{method: "GET", path: one + "/consumerWatermarks", summary: "Get the offset at which each partition would resume if its unsealed rows were lost", out: watermarks{}, handle: c.consumerWatermarks},
+		{method: "GET", path: one + "/badLLCSegmentsPerPartition", summary: "List segments that no server is serving, by partition", out: map[string][]string{}, handle: c.unservedByPartition},
+		{method: "GET", path: one + "/pauselessDebugInfo", summary: "List segments with errors by server, and completed segments that are not committed", out: unfinished{}, handle: c.unfinishedSegments},
+		{method: "DELETE", path: one + "/{instance}/ingestionMetrics", summary: "No-op: partition metrics are removed with their consumer", out: change{},
 			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) {
-				return changed("Metrics of partitions that a server does not read any more are gone with their consumers: there is nothing to remove of "+typedName(tab), nil), nil
+				return changed("Partition metrics are removed with their consumers; nothing to remove for "+typedName(tab), nil), nil
 			})},
 	}
 }

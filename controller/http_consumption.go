@@ -22,26 +22,26 @@ import (
 // the state, where the consumers of all replicas find it.
 func (c *Controller) consumptionRoutes() []route {
 	const one = "/tables/{table}"
-	comment := [2]string{"comment", "why, shown by pauseStatus"}
-	topics := [2]string{"topicIndices", "as in Pinot; a table has one stream, number 0"}
-	from := [2]string{"consumeFrom", "lastConsumed (default), smallest, largest, a time, offset:<position>; what lies behind is read again and replaced"}
-	parts := [2]string{"partitions", "such as 0,3; all without it"}
+	comment := [2]string{"comment", "reason, shown by pauseStatus"}
+	topics := [2]string{"topicIndices", "accepted for Pinot compatibility; must be 0"}
+	from := [2]string{"consumeFrom", "lastConsumed (default), smallest, largest, a timestamp or offset:<position>; rewinding re-ingests and replaces rows"}
+	parts := [2]string{"partitions", "comma-separated list, such as 0,3; default: all"}
 	return []route{
-		{method: "POST", path: one + "/pauseConsumption", summary: "Seal what is consumed and consume nothing more", out: pauseStatus{},
+		{method: "POST", path: one + "/pauseConsumption", summary: "Seal the consuming segments and pause ingestion", out: pauseStatus{},
 			params: [][2]string{comment}, handle: c.pauseConsumption},
-		{method: "POST", path: one + "/resumeConsumption", summary: "Let a paused table, or stopped partitions, go on", out: pauseStatus{},
+		{method: "POST", path: one + "/resumeConsumption", summary: "Resume a paused table or stopped partitions", out: pauseStatus{},
 			params: [][2]string{from, parts}, handle: c.resumeConsumption},
-		{method: "POST", path: one + "/pauseTopicConsumption", summary: "pauseConsumption of the table's only topic", out: pauseStatus{},
+		{method: "POST", path: one + "/pauseTopicConsumption", summary: "Pause ingestion from the table's topic; same as pauseConsumption", out: pauseStatus{},
 			params: [][2]string{topics, comment}, handle: c.ofTopic(c.pauseConsumption)},
-		{method: "POST", path: one + "/resumeTopicConsumption", summary: "resumeConsumption of the table's only topic", out: pauseStatus{},
+		{method: "POST", path: one + "/resumeTopicConsumption", summary: "Resume ingestion from the table's topic; same as resumeConsumption", out: pauseStatus{},
 			params: [][2]string{topics, from}, handle: c.ofTopic(c.resumeConsumption)},
-		{method: "GET", path: one + "/pauseStatus", summary: "Whether a table is paused, and what still consumes", out: pauseStatus{}, handle: c.getPauseStatus},
+		{method: "GET", path: one + "/pauseStatus", summary: "Get the pause status of a table and its consuming segments", out: pauseStatus{}, handle: c.getPauseStatus},
 		{method: "POST", path: one + "/forceCommit", summary: "Seal consuming segments now", out: forceCommit{}, handle: c.forceCommit,
-			params: [][2]string{parts, {"segments", "names of consuming segments, in the place of partitions"},
-				{"batchSize", "as in Pinot; has no effect: segments are built one after the other in any case"}}},
-		{method: "GET", path: "/tables/forceCommitStatus/{jobId}", word: true, summary: "How far a forceCommit is", out: commitStatus{}, handle: c.forceCommitStatus},
-		{method: "POST", path: "/v1" + one + "/offsets", summary: "Let partitions go on at other offsets: what lies ahead is skipped, what lies behind read again and replaced",
-			in: moveRequest{}, out: movePlan{}, params: [][2]string{{"dryRun", "true shows what would be done"}}, handle: c.postOffsets},
+			params: [][2]string{parts, {"segments", "consuming segment names, as an alternative to partitions"},
+				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
+		{method: "GET", path: "/tables/forceCommitStatus/{jobId}", word: true, summary: "Get the progress of a forceCommit", out: commitStatus{}, handle: c.forceCommitStatus},
+		{method: "POST", path: "/v1" + one + "/offsets", summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
+			in: moveRequest{}, out: movePlan{}, params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, handle: c.postOffsets},
 	}
 }
 
@@ -63,7 +63,7 @@ func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
 	switch {
 	case err != nil:
 	case tab.Type != string(schema.Realtime):
-		err = invalid("table %s is OFFLINE and consumes nothing", tab.Name)
+		err = invalid("table %s is an OFFLINE table and has no stream", tab.Name)
 	case tab.Disabled != nil && r.Method != http.MethodGet:
 		err = invalid("%s: enable it first", api.Paused(tab.Name, tab.Disabled))
 	}
@@ -74,7 +74,7 @@ func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
 func (c *Controller) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if v := r.URL.Query().Get("topicIndices"); strings.Trim(v, " 0,") != "" {
-			return nil, invalid("parameter topicIndices: %q is not 0, the only topic of a table", v)
+			return nil, invalid("parameter topicIndices must be 0, not %q", v)
 		}
 		return f(r)
 	}
@@ -107,7 +107,7 @@ func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseSta
 	st := c.State()
 	tab := st.Table(tableID)
 	rests := api.Resting(tab)
-	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " consumes"}
+	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := c.observed(ctx)
 	resting := map[string]bool{} // by segment and server
 	for _, con := range consumersOf(observed, tableID) {
@@ -152,9 +152,9 @@ func (c *Controller) resumeConsumption(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := c.pauseStatusOf(r.Context(), tab.Id)
-	out.Description = "no partition of " + tab.Name + " is stopped: nothing changes"
+	out.Description = "table " + tab.Name + " has no stopped partitions; nothing was changed"
 	if len(stopped) > 0 {
-		out.Description = fmt.Sprintf("partitions %s go on from %s; what they leave out stands in system.ingestion_gaps", strings.Join(stopped, ", "), from)
+		out.Description = fmt.Sprintf("partitions %s resume from %s; skipped records are listed in system.ingestion_gaps", strings.Join(stopped, ", "), from)
 	}
 	return out, nil
 }
@@ -178,7 +178,7 @@ func (c *Controller) resumeStopped(ctx context.Context, tab *pb.Table, from stri
 
 func (c *Controller) endPause(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
 	if len(wanted) > 0 {
-		return nil, invalid("parameter partitions: the table %s is paused as a whole, and goes on as a whole", tab.Name)
+		return nil, invalid("parameter partitions: table %s is paused, and its partitions cannot be resumed individually", tab.Name)
 	}
 	note := ""
 	if from != schema.ResumeLast {
@@ -197,7 +197,7 @@ func (c *Controller) endPause(ctx context.Context, tab *pb.Table, from string, w
 	}
 	c.log.Info("consumption resumed", "table", tab.Name, "from", from)
 	out := c.pauseStatusOf(ctx, tab.Id)
-	out.Description = "table " + tab.Name + " goes on" + note
+	out.Description = "resumed ingestion of table " + tab.Name + note
 	return out, nil
 }
 
@@ -225,7 +225,7 @@ func partitionNumbers(list string) ([]uint32, error) {
 	for _, text := range splitList(list) {
 		n, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
-			return nil, invalid("parameter partitions: %q is no number of a partition", text)
+			return nil, invalid("parameter partitions: %q is not a partition number", text)
 		}
 		out = append(out, uint32(n))
 	}
@@ -279,7 +279,7 @@ func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]stri
 		case err != nil:
 			return invalid("partition %d: %v", id, err)
 		case at == schema.ResumeLast:
-			return invalid("partition %d: a position is missing, or it is that of today", id)
+			return invalid("partition %d: the position is missing or equals the current position", id)
 		case c.fedPartitions(tab)[id] == nil && c.State().Partition(tab.Id, id) == nil:
 			return notFound("table %s has no partition %d", tab.Name, id)
 		}
@@ -301,14 +301,14 @@ func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]stri
 	for text, at := range req.Offsets {
 		id, err := strconv.ParseUint(text, 10, 32)
 		if err != nil {
-			return nil, invalid("offsets: %q is no number of a partition", text)
+			return nil, invalid("offsets: %q is not a partition number", text)
 		}
 		if err := put(uint32(id), at); err != nil {
 			return nil, err
 		}
 	}
 	if len(out) == 0 {
-		return nil, invalid("no position is given: write for example {\"to\":\"smallest\"} or {\"offsets\":{\"0\":\"offset:1000\"}}")
+		return nil, invalid(`no position specified: use, for example, {"to":"smallest"} or {"offsets":{"0":"offset:1000"}}`)
 	}
 	return out, nil
 }
@@ -322,7 +322,7 @@ func readJSON(r *http.Request, doc any) error {
 	d := json.NewDecoder(strings.NewReader(string(b)))
 	d.DisallowUnknownFields()
 	if err := d.Decode(doc); err != nil {
-		return invalid("the body: %s", jsontext.Explain(err))
+		return invalid("invalid request body: %s", jsontext.Explain(err))
 	}
 	return nil
 }
@@ -357,7 +357,7 @@ func (c *Controller) forceCommit(r *http.Request) (any, error) {
 	}
 	out := forceCommit{Status: "SUCCESS", Stored: "SUCCESS", Warnings: []string{}}
 	if q.Get("batchSize") != "" {
-		out.Warnings = append(out.Warnings, "batchSize: has no effect: servers build one segment after the other")
+		out.Warnings = append(out.Warnings, "batchSize: has no effect: servers build segments one at a time")
 	}
 	now := c.cfg.Now()
 	res, err := c.propose(r.Context(), &pb.Command{Key: newKey(), TimeMicros: now.UnixMicro(),
@@ -389,11 +389,11 @@ func (c *Controller) forceCommitStatus(r *http.Request) (any, error) {
 	var index uint64
 	var millis int64
 	if n, err := fmt.Sscanf(id, "forceCommit.%d.%d.%d", &table, &index, &millis); n != 3 || err != nil {
-		return nil, notFound("no forceCommit job %q", id)
+		return nil, notFound("forceCommit job %q does not exist", id)
 	}
 	tab := c.State().Table(table)
 	if tab == nil {
-		return nil, notFound("no forceCommit job %q: its table is gone", id)
+		return nil, notFound("forceCommit job %q does not exist: its table was deleted", id)
 	}
 	out := commitStatus{Job: id, Type: "FORCE_COMMIT", Table: typedName(tab), Submitted: strconv.FormatInt(millis, 10),
 		Segments: []string{}, Waiting: []string{}}

@@ -9,12 +9,12 @@ import (
 // controllerRoutes are about the controllers themselves.
 func (c *Controller) controllerRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/controllers", out: controllerList{}, summary: "The controllers: who leads, votes, catches up, or waits to be added", handle: c.getControllers},
-		{method: "POST", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Give a waiting controller a vote, in the place of another one if that is named",
-			params: [][2]string{{"replaces", "the controller that goes when the new one votes"}}, handle: c.postController},
-		{method: "DELETE", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Remove a controller; refused while the others have no majority", handle: c.deleteController},
-		{method: "POST", path: "/v1/state/export", summary: "The state of the cluster: a record per line, as JSON", records: true,
-			params: [][2]string{{"secrets", "true adds the secrets of streams and what checks passwords"}}, raw: c.exportState},
+		{method: "GET", path: "/v1/controllers", out: controllerList{}, summary: "List controllers and their status: leader, voter, catching up or waiting to be added", handle: c.getControllers},
+		{method: "POST", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Add a waiting controller as a voter, optionally replacing another controller",
+			params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, handle: c.postController},
+		{method: "DELETE", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Remove a controller; rejected if the remaining controllers would have no quorum", handle: c.deleteController},
+		{method: "POST", path: "/v1/state/export", summary: "Export the cluster state as JSON Lines", records: true,
+			params: [][2]string{{"secrets", "if true, include stream secrets and password verifiers"}}, raw: c.exportState},
 	}
 }
 
@@ -31,7 +31,7 @@ func (c *Controller) exportState(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
 	if err := c.State().Export(w, secrets); err != nil {
-		c.log.Warn("the state was not exported whole", "err", err)
+		c.log.Warn("state export was incomplete", "err", err)
 		panic(http.ErrAbortHandler) // the client must not take a part for all
 	}
 }

@@ -33,23 +33,23 @@ func (c *Controller) dashboardRoutes() []route {
 		one     = "/v1/dashboards/{dashboard}"
 		queries = "/v1/savedQueries"
 	)
-	version := [][2]string{{"version", "the one that was read: refused if another is there by now; 0: refused if any is; default: whatever is there"}}
+	version := [][2]string{{"version", "expected current version; 0 means that the object must not exist; default: overwrite any version"}}
 	return []route{
-		{method: "GET", path: "/v1/dashboards", summary: "Dashboards, without their queries", out: dashboardList{}, handle: c.listDashboards},
-		{method: "GET", path: one, summary: "A dashboard", out: keptDashboard{}, handle: c.getDashboard},
-		{method: "PUT", path: one, summary: "Make or change a dashboard; everybody may, but only the own ones", own: true, params: version,
+		{method: "GET", path: "/v1/dashboards", summary: "List dashboards, without their queries", out: dashboardList{}, handle: c.listDashboards},
+		{method: "GET", path: one, summary: "Get a dashboard", out: keptDashboard{}, handle: c.getDashboard},
+		{method: "PUT", path: one, summary: "Create a dashboard, or update one that you own", own: true, params: version,
 			in: dashboard.Dashboard{}, out: keptDashboard{}, handle: c.putDashboard},
-		{method: "DELETE", path: one, summary: "Delete a dashboard of one's own", own: true, out: change{}, handle: c.deleteDoc(kindDashboard, "dashboard")},
-		{method: "POST", path: one + "/panels/{panel}", summary: "Run the query of a panel, the first is 0, with values for its filters; the answer is that of POST /sql, in the form that Accept names",
+		{method: "DELETE", path: one, summary: "Delete a dashboard that you own", own: true, out: change{}, handle: c.deleteDoc(kindDashboard, "dashboard")},
+		{method: "POST", path: one + "/panels/{panel}", summary: "Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept",
 			asks: true, in: filterValues{}, records: true, raw: c.runPanel},
-		{method: "POST", path: one + "/links", summary: "Make a link by which everybody sees a dashboard without a login until it expires, and can do nothing else", own: true,
+		{method: "POST", path: one + "/links", summary: "Create an expiring link that gives read-only access to a dashboard without a login", own: true,
 			in: linkRequest{}, out: dashboardLink{}, handle: c.linkDashboard},
-		{method: "GET", path: "/v1/shared/{token}", summary: "What a link shows", public: true, out: sharedDashboard{}, handle: c.getShared},
-		{method: "POST", path: "/v1/shared/{token}/panels/{panel}", summary: "Run the query of a panel that a link shows", public: true, in: filterValues{}, records: true, raw: c.runShared},
-		{method: "GET", path: queries, summary: "Queries that somebody saved", out: queryList{}, handle: c.listQueries},
-		{method: "PUT", path: queries + "/{name}", summary: "Save a query; everybody may, but change only the own ones", own: true, params: version,
+		{method: "GET", path: "/v1/shared/{token}", summary: "Get a shared dashboard", public: true, out: sharedDashboard{}, handle: c.getShared},
+		{method: "POST", path: "/v1/shared/{token}/panels/{panel}", summary: "Run a panel's query on a shared dashboard", public: true, in: filterValues{}, records: true, raw: c.runShared},
+		{method: "GET", path: queries, summary: "List saved queries", out: queryList{}, handle: c.listQueries},
+		{method: "PUT", path: queries + "/{name}", summary: "Save a query, or update one that you own", own: true, params: version,
 			in: dashboard.Panel{}, out: savedQuery{}, handle: c.putQuery},
-		{method: "DELETE", path: queries + "/{name}", summary: "Delete a saved query of one's own", own: true, out: change{}, handle: c.deleteDoc(kindQuery, "name")},
+		{method: "DELETE", path: queries + "/{name}", summary: "Delete a saved query that you own", own: true, out: change{}, handle: c.deleteDoc(kindQuery, "name")},
 	}
 }
 
@@ -121,7 +121,7 @@ var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 // putDoc brings a document into the log.
 func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
-		return nil, invalid("the name of a %s has up to 80 letters, digits, spaces, - and _, not %q", kind, name)
+		return nil, invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)
 	}
 	old := c.doc(kind, name)
 	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: encodeJSON(doc(c.nextAuthor(r, old)))}
@@ -133,7 +133,7 @@ func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuth
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
 	case len(c.docs(kind)) >= maxKept:
-		return nil, conflict("there are %d documents of the kind %s, which is the most: delete some first", maxKept, kind)
+		return nil, conflict("the limit of %d documents of type %s has been reached: delete some first", maxKept, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)
@@ -141,7 +141,7 @@ func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuth
 			return nil, invalid("version must be a number, not %q", text)
 		}
 		if uint32(version) != old.GetVersion() {
-			return nil, conflict("%s %q was changed meanwhile (version %d, not %d)", kind, name, old.GetVersion(), version)
+			return nil, conflict("%s %q was modified concurrently (version %d, expected %d)", kind, name, old.GetVersion(), version)
 		}
 	}
 	res, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutObject{PutObject: put}})
@@ -158,7 +158,7 @@ func (c *Controller) deleteDoc(kind, part string) func(*http.Request) (any, erro
 		o := c.doc(kind, r.PathValue(part))
 		switch {
 		case o == nil:
-			return nil, notFound("no %s %q", kind, r.PathValue(part))
+			return nil, notFound("%s %q does not exist", kind, r.PathValue(part))
 		case !c.mayChange(r, o):
 			return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s", kind, o.Name, c.shownOwner(r, o))
 		}
@@ -190,7 +190,7 @@ func (c *Controller) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Das
 			return o, d, err
 		}
 	}
-	return nil, nil, notFound("no dashboard %q", r.PathValue("dashboard"))
+	return nil, nil, notFound("dashboard %q does not exist", r.PathValue("dashboard"))
 }
 
 func (c *Controller) getDashboard(r *http.Request) (any, error) {
@@ -212,7 +212,7 @@ func (c *Controller) putDashboard(r *http.Request) (any, error) {
 	}
 	for i, p := range d.Panels {
 		if !c.readsOnly(p.SQL) {
-			return nil, invalid("panel %d (%s): queries of dashboards may change nothing", i+1, p.Title)
+			return nil, invalid("panel %d (%s): dashboard queries must be read-only", i+1, p.Title)
 		}
 	}
 	o, err := c.putDoc(r, kindDashboard, r.PathValue("dashboard"), func(a docAuthor) any { return storedDashboard{*d, a} })

@@ -52,7 +52,7 @@ func testDashboards(t *testing.T) {
 	}
 	const page = `{"title":"Sales","filters":[{"name":"region","options":["north","south"]}],"panels":[{"title":"By day","sql":"SELECT 1 WHERE r = {region}"}]}`
 	f("ann", "PUT", "/v1/dashboards/sales", page, 200, `"owner":"ann"`)
-	f("ann", "PUT", "/v1/dashboards/sales?version=0", page, 409, "changed meanwhile")
+	f("ann", "PUT", "/v1/dashboards/sales?version=0", page, 409, "modified concurrently")
 	f("ann", "PUT", "/v1/dashboards/sales?version=1", page, 200, `"version":2`)
 	f("bob", "GET", "/v1/dashboards", "", 200, `"mine":false`)
 	f("bob", "GET", "/v1/dashboards/Sales", "", 200, "{region}")
@@ -61,8 +61,8 @@ func testDashboards(t *testing.T) {
 	f("bob", "POST", "/v1/dashboards/sales/links", `{"hours":1}`, 403, "belongs to ann")
 	f("", "GET", "/v1/dashboards", "", 401, "")
 	f("ann", "PUT", "/v1/dashboards/a.b", page, 400, "letters")
-	f("ann", "PUT", "/v1/dashboards/x", `{"panels":[{"title":"p","sql":"DROP TABLE t"}]}`, 400, "may change nothing")
-	f("ann", "PUT", "/v1/dashboards/x", `{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, 400, "no such filter")
+	f("ann", "PUT", "/v1/dashboards/x", `{"panels":[{"title":"p","sql":"DROP TABLE t"}]}`, 400, "must be read-only")
+	f("ann", "PUT", "/v1/dashboards/x", `{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, 400, "undefined filter")
 
 	f("bob", "POST", "/v1/dashboards/sales/panels/0", `{"filters":{"region":"north"}}`, 200, "rows")
 	if user, _, _ := asked.BasicAuth(); user != "bob" || sent != `{"parameters":["north"],"queryOptions":{"dialect":"postgres"},"sql":"SELECT 1 WHERE r = $1      "}` {
@@ -86,7 +86,7 @@ func testDashboards(t *testing.T) {
 		t.Errorf("the broker was asked with %v: %s", asked.Header, sent)
 	}
 	f("", "POST", shared+"/panels/0?sql=DROP", `{"sql":"DROP TABLE t"}`, 400, "sql")
-	f("", "GET", shared+"x", "", 403, "not valid")
+	f("", "GET", shared+"x", "", 403, "link is invalid")
 	with := func(r *http.Request) { r.Header.Set("Authorization", "Bearer "+link.Token) }
 	if status, _ := n.call(t, "GET", "/tables", "", with); status != 401 {
 		t.Errorf("the token of a link reads tables: %d", status)
@@ -94,7 +94,7 @@ func testDashboards(t *testing.T) {
 	f("ann", "PUT", "/v1/dashboards/sales", strings.Replace(page, "Sales", "Sells", 1), 200, "")
 	f("", "GET", shared, "", 200, "Sells")
 	f("ann", "PUT", "/v1/dashboards/sales", strings.Replace(page, "SELECT 1", "SELECT secret", 1), 200, "")
-	f("", "GET", shared, "", 403, "other queries")
+	f("", "GET", shared, "", 403, "queries have changed")
 	f("root", "DELETE", "/v1/dashboards/sales", "", 200, "Deleted")
 	f("", "GET", shared, "", 403, "deleted")
 

@@ -13,13 +13,13 @@ func (c *Controller) disableRoutes() []route {
 	state := [2]string{"state", "enable or disable"}
 	typ := [2]string{"type", "realtime or offline"}
 	role := [2]string{"type", "server or broker; default: both"}
-	why := [2]string{"comment", "why, shown to those whose queries are refused"}
+	why := [2]string{"comment", "reason, shown in the error for rejected queries"}
 	return []route{
-		{method: "GET", path: table, summary: "Whether a table is enabled", params: [][2]string{typ}, out: tableState{}, handle: c.forTable(c.tableState)},
-		{method: "PUT", path: table, summary: "Disable a table, which then consumes nothing and answers no query, or enable it", params: [][2]string{typ, state, why},
+		{method: "GET", path: table, summary: "Check whether a table is enabled", params: [][2]string{typ}, out: tableState{}, handle: c.forTable(c.tableState)},
+		{method: "PUT", path: table, summary: "Enable or disable a table; a disabled table does not ingest or serve queries", params: [][2]string{typ, state, why},
 			out: change{}, handle: c.forTable(c.putTableState)},
-		{method: "POST", path: tenant, summary: "Disable or enable all tables of a tenant together", params: [][2]string{role, state, why}, out: change{}, handle: c.putTenantState},
-		{method: "POST", path: tenant + "/metadata", summary: "Disable or enable all tables of a tenant together", params: [][2]string{role, state, why}, out: change{}, handle: c.putTenantState},
+		{method: "POST", path: tenant, summary: "Enable or disable all tables of a tenant", params: [][2]string{role, state, why}, out: change{}, handle: c.putTenantState},
+		{method: "POST", path: tenant + "/metadata", summary: "Enable or disable all tables of a tenant", params: [][2]string{role, state, why}, out: change{}, handle: c.putTenantState},
 	}
 }
 
@@ -57,7 +57,7 @@ func (c *Controller) putTableState(r *http.Request, tab *pb.Table) (any, error) 
 	if err := c.proposeAll(r.Context(), cmds); err != nil {
 		return nil, err
 	}
-	c.log.Info("state of a table changed", "table", tab.Name, "state", verb, "by", requester(r))
+	c.log.Info("table state changed", "table", tab.Name, "state", verb, "by", requester(r))
 	return changed("Request to "+verb+" table '"+typedName(tab)+"' is successful", nil), nil
 }
 
@@ -80,6 +80,6 @@ func (c *Controller) putTenantState(r *http.Request) (any, error) {
 	if err := c.proposeAll(r.Context(), cmds); err != nil {
 		return nil, err
 	}
-	c.log.Info("state of a tenant changed", "tenant", name, "state", verb, "tables", len(tables), "by", requester(r))
+	c.log.Info("tenant state changed", "tenant", name, "state", verb, "tables", len(tables), "by", requester(r))
 	return changed("Changed state of tenant "+name+" to "+verb+" successfully.", nil), nil
 }

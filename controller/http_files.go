@@ -17,14 +17,14 @@ import (
 
 // fileRoutes take segment files in and give them out.
 func (c *Controller) fileRoutes() []route {
-	where := [][2]string{{"tableName", "the table; default: the one that the file names"}, {"tableType", "OFFLINE, the only type that takes segments"},
-		{"allowRefresh", "false refuses a segment that the table has; default true"}, {"enableParallelPushProtection", "accepted; it is always so"}}
-	const summary = "Add a segment of Pinot (tar.gz) or of this cluster to an OFFLINE table: as body, as the only part of a form, or by the header DOWNLOAD_URI"
+	where := [][2]string{{"tableName", "table name; default: the table named in the file"}, {"tableType", "must be OFFLINE"},
+		{"allowRefresh", "if false, reject a segment that already exists; default true"}, {"enableParallelPushProtection", "accepted for Pinot compatibility; always enabled"}}
+	const summary = "Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header"
 	return []route{
-		{method: "GET", path: "/segments/{table}/{segment}", summary: "Load a segment file down", download: true, raw: c.getSegmentFile},
+		{method: "GET", path: "/segments/{table}/{segment}", summary: "Download a segment file", download: true, raw: c.getSegmentFile},
 		{method: "POST", path: "/segments", summary: summary, params: where, file: true, out: change{}, handle: c.postSegmentFile},
 		{method: "POST", path: "/v2/segments", summary: summary, params: where, file: true, out: change{}, handle: c.postSegmentFile},
-		{method: "POST", path: "/segments/batchUpload", summary: "Add the segments whose addresses Pinot's batch push of metadata lists, one after the other",
+		{method: "POST", path: "/segments/batchUpload", summary: "Add the segments listed in a Pinot batch metadata push, one at a time",
 			params: where, file: true, out: change{}, handle: c.postSegmentList},
 	}
 }
@@ -73,7 +73,7 @@ func (c *Controller) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadC
 		}
 		errs = append(errs, err)
 	}
-	return nil, api.Errorf(http.StatusBadGateway, "segment %s cannot be read anywhere: %s", seg.Name, oneLine(errors.Join(errs...)))
+	return nil, api.Errorf(http.StatusBadGateway, "could not read segment %s from any location: %s", seg.Name, oneLine(errors.Join(errs...)))
 }
 
 // fileOf returns the bytes of a file that is sent: the body, or the only part of a form.
@@ -83,11 +83,11 @@ func fileOf(r *http.Request) (io.Reader, error) {
 	}
 	form, err := r.MultipartReader()
 	if err != nil {
-		return nil, invalid("the form cannot be read: %v", err)
+		return nil, invalid("could not read form: %v", err)
 	}
 	part, err := form.NextPart()
 	if err != nil {
-		return nil, invalid("the form has no part with a file: %v", err)
+		return nil, invalid("the form has no file part: %v", err)
 	}
 	return part, nil
 }
@@ -97,7 +97,7 @@ func (c *Controller) offlineTable(name string) (*pb.Table, error) {
 	raw, typ := schema.SplitTableName(name)
 	tab := c.State().TableOfType(raw, string(schema.Offline))
 	if tab == nil || typ == schema.Realtime {
-		return nil, notFound("no OFFLINE table %q%s", name, didYouMean(raw, c.tableNames(string(schema.Offline))))
+		return nil, notFound("OFFLINE table %q does not exist%s", name, didYouMean(raw, c.tableNames(string(schema.Offline))))
 	}
 	return tab, nil
 }
@@ -107,7 +107,7 @@ func (c *Controller) offlineTable(name string) (*pb.Table, error) {
 func (c *Controller) takeSegment(ctx context.Context, p *push, f *upload) (tab *pb.Table, name string, err error) {
 	footer, err := readFooter(f.file, f.size)
 	if err != nil {
-		return nil, "", invalid("the file is no segment, neither of this cluster nor an archive of Pinot: %v", err)
+		return nil, "", invalid("the file is neither an Alluvium segment nor a Pinot segment archive: %v", err)
 	}
 	name = footer.Meta.Name
 	if tab, err = c.pushedTo(ctx, p, footer.Meta.Table, name); err != nil {
@@ -147,7 +147,7 @@ func (c *Controller) clearName(ctx context.Context, tab *pb.Table, name string) 
 		return nil
 	}
 	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
-		TableId: tab.Id, Segments: []string{name}, Reason: "uploaded anew",
+		TableId: tab.Id, Segments: []string{name}, Reason: "uploaded again",
 	}}})
 	return err
 }
@@ -157,5 +157,5 @@ func (c *Controller) staged(l *pb.Load) (*pb.Load, error) {
 	if now := c.State().Load(l.Id); now != nil {
 		return now, nil
 	}
-	return nil, conflict("load %d is gone: its table was deleted", l.Id)
+	return nil, conflict("load %d no longer exists: its table was deleted", l.Id)
 }

@@ -76,11 +76,11 @@ func (c *Controller) tables(r *http.Request) ([]*pb.Table, error) {
 		list = ofType(list, string(typ))
 	}
 	if len(list) == 0 {
-		return nil, notFound("no table %q%s", name, didYouMean(raw, c.tableNames("")))
+		return nil, notFound("table %q does not exist%s", name, didYouMean(raw, c.tableNames("")))
 	}
 	if want := r.URL.Query().Get("type"); want != "" {
 		if list = ofType(list, want); len(list) == 0 {
-			return nil, notFound("no table %q of type %s", name, strings.ToUpper(want))
+			return nil, notFound("table %q of type %s does not exist", name, strings.ToUpper(want))
 		}
 	}
 	return list, nil
@@ -133,7 +133,7 @@ func (c *Controller) onHalves(rt *route) {
 		case list == nil:
 			return handle(r)
 		case rule == sayWhich:
-			return nil, invalid("%s has a REALTIME and an OFFLINE half: say which by its name, %s or %s, or by the parameter type",
+			return nil, invalid("%s is a hybrid table: specify %s or %s, or set the type parameter",
 				list[0].Name, typedName(list[0]), typedName(list[1]))
 		case rule == offlineHalf:
 			return handle(aboutHalf(r, list[1]))

@@ -14,12 +14,12 @@ import (
 
 // indexRoutes tell what tables and types are made of.
 func (c *Controller) indexRoutes() []route {
-	columns := [][2]string{{"type", "realtime or offline"}, {"columns", "columns whose cardinality is wanted, such as a,b; * for all"}}
+	columns := [][2]string{{"type", "realtime or offline"}, {"columns", "comma-separated columns for which to return the cardinality; * for all"}}
 	return []route{
-		{method: "GET", path: "/tables/{table}/metadata", summary: "Rows, segments and bytes of a table", params: columns, out: tableMetadata{}, handle: c.forTable(c.tableMetadata)},
-		{method: "GET", path: "/tables/{table}/aggregateMetadata", summary: "Rows, segments and bytes of a table", params: columns, out: tableMetadata{}, handle: c.forTable(c.tableMetadata)},
-		{method: "GET", path: "/tables/{table}/indexes", summary: "In how many sealed segments each column has which index", params: columns[:1], out: indexCounts{}, handle: c.forTable(c.indexCounts)},
-		{method: "GET", path: "/schemas/fieldSpec", summary: "Which data types columns can have", out: fieldSpecs{}, handle: func(*http.Request) (any, error) { return knownFieldSpecs(), nil }},
+		{method: "GET", path: "/tables/{table}/metadata", summary: "Get the row count, segment count and size of a table", params: columns, out: tableMetadata{}, handle: c.forTable(c.tableMetadata)},
+		{method: "GET", path: "/tables/{table}/aggregateMetadata", summary: "Get the row count, segment count and size of a table", params: columns, out: tableMetadata{}, handle: c.forTable(c.tableMetadata)},
+		{method: "GET", path: "/tables/{table}/indexes", summary: "Count the sealed segments that have each index, by column", params: columns[:1], out: indexCounts{}, handle: c.forTable(c.indexCounts)},
+		{method: "GET", path: "/schemas/fieldSpec", summary: "List the supported column data types", out: fieldSpecs{}, handle: func(*http.Request) (any, error) { return knownFieldSpecs(), nil }},
 	}
 }
 

@@ -49,15 +49,15 @@ func (c *Controller) ingestRoutes() []route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
 	return []route{
-		{method: "POST", path: "/ingestFromFile", summary: "Load a file, sent as the only part of a form, into an OFFLINE table", params: common, file: true, out: change{}, handle: c.ingestFromFile},
-		{method: "POST", path: "/ingestFromURI", summary: "Load a file in S3 into an OFFLINE table", params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), out: change{}, handle: c.ingestFromURI},
+		{method: "POST", path: "/ingestFromFile", summary: "Load a file, sent as a single form part, into an OFFLINE table", params: common, file: true, out: change{}, handle: c.ingestFromFile},
+		{method: "POST", path: "/ingestFromURI", summary: "Load a file from S3 into an OFFLINE table", params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), out: change{}, handle: c.ingestFromURI},
 	}
 }
 
 // fileLoadOf reads table and options of a request.
 func (c *Controller) fileLoadOf(r *http.Request) (*pb.Table, *FileLoad, error) {
 	if c.cfg.BuildFile == nil {
-		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller builds no segments: use alluvium ingest")
+		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
 	q := r.URL.Query()
 	tab, err := c.offlineTable(q.Get("tableNameWithType"))
@@ -71,7 +71,7 @@ func (c *Controller) fileLoadOf(r *http.Request) (*pb.Table, *FileLoad, error) {
 	options := map[string]string{}
 	if text := q.Get("batchConfigMapStr"); text != "" {
 		if err := json.Unmarshal([]byte(text), &options); err != nil {
-			return nil, nil, invalid("parameter batchConfigMapStr is no object of texts: %s", jsontext.Explain(err))
+			return nil, nil, invalid("parameter batchConfigMapStr must be a JSON object with string values: %s", jsontext.Explain(err))
 		}
 	}
 	return tab, load, load.options(options)
@@ -90,7 +90,7 @@ func (l *FileLoad) options(values map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		take, ok := known[key]
 		if !ok {
-			return api.Errorf(http.StatusUnprocessableEntity, "batchConfigMapStr: %q is not supported; there are %s. Access to S3 is that of this controller's environment",
+			return api.Errorf(http.StatusUnprocessableEntity, "batchConfigMapStr: %q is not supported (supported keys: %s); S3 credentials come from the controller's environment",
 				key, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
 		}
 		take(values[key])
@@ -112,15 +112,15 @@ func (c *Controller) ingestFromFile(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); !strings.HasPrefix(kind, "multipart/") {
-		return nil, invalid("the file is to be the part of a form: curl -F file=@data.json")
+		return nil, invalid("the file must be sent as a form part, as in curl -F file=@data.json")
 	}
 	form, err := r.MultipartReader()
 	if err != nil {
-		return nil, invalid("the form cannot be read: %v", err)
+		return nil, invalid("could not read form: %v", err)
 	}
 	part, err := form.NextPart()
 	if err != nil {
-		return nil, invalid("the form has no part with a file: %v", err)
+		return nil, invalid("the form has no file part: %v", err)
 	}
 	f, done, err := c.takeIn(r.Context(), part)
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *Controller) ingestFromURI(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if load.Path = r.URL.Query().Get("sourceURIStr"); !strings.HasPrefix(load.Path, "s3://") {
-		return nil, invalid("parameter sourceURIStr must be an s3:// address, not %q: files of this machine are not read for others", load.Path)
+		return nil, invalid("parameter sourceURIStr must be an s3:// URI, not %q: local files cannot be read through the API", load.Path)
 	}
 	return c.ingest(r, tab, load, "uri-"+newKey())
 }
@@ -158,7 +158,7 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 		return nil, err
 	}
 	if l.Status == pb.LoadStatus_LOAD_COMMITTED {
-		return changed("The file is in table: "+typedName(tab)+" already, by load "+strconv.FormatUint(l.Id, 10), nil), nil
+		return changed("The file was already loaded into table: "+typedName(tab)+" by load "+strconv.FormatUint(l.Id, 10), nil), nil
 	}
 	l, names, unused, err := c.buildLoad(ctx, tab, l, load)
 	if err != nil {

@@ -14,20 +14,20 @@ func (c *Controller) instanceRoutes() []route {
 	state := [][2]string{{"state", "ONLINE or OFFLINE"}}
 	const one = "/instances/{instance}"
 	return []route{
-		{method: "GET", path: "/instances", summary: "Ids of all instances", out: instanceList{}, handle: c.listInstances},
-		{method: "GET", path: one, summary: "An instance", out: instanceDoc{}, handle: c.getInstance},
-		{method: "DELETE", path: one, summary: "Forget an instance that is down and holds nothing", out: change{}, handle: c.removeInstance},
-		{method: "GET", path: "/tenants", summary: "Names of the tenants", out: tenantNames{}, handle: c.listTenants},
-		{method: "GET", path: "/brokers", summary: "Brokers by table and by tenant", params: state, out: brokerNamesBy{}, handle: c.allBrokers},
-		{method: "GET", path: "/brokers/tables", summary: "Brokers by table", params: state, out: map[string][]string{}, handle: c.brokersByTable},
-		{method: "GET", path: "/brokers/tables/{table}", summary: "Brokers of a table", params: state, out: []string{}, handle: c.brokersOfTable},
-		{method: "GET", path: "/brokers/tenants", summary: "Brokers by tenant", params: state, out: map[string][]string{}, handle: c.brokersByTenant},
-		{method: "GET", path: "/brokers/tenants/{tenant}", summary: "Brokers of a tenant", params: state, out: []string{}, handle: c.brokersOfTenant},
-		{method: "GET", path: "/v2/brokers", summary: "Brokers with addresses by table and by tenant", params: state, out: brokersBy{}, handle: c.allBrokersV2},
-		{method: "GET", path: "/v2/brokers/tables", summary: "Brokers with addresses by table", params: state, out: map[string][]broker{}, handle: c.brokersByTableV2},
-		{method: "GET", path: "/v2/brokers/tables/{table}", summary: "Brokers with addresses of a table", params: state, out: []broker{}, handle: c.brokersOfTableV2},
-		{method: "GET", path: "/v2/brokers/tenants", summary: "Brokers with addresses by tenant", params: state, out: map[string][]broker{}, handle: c.brokersByTenantV2},
-		{method: "GET", path: "/v2/brokers/tenants/{tenant}", summary: "Brokers with addresses of a tenant", params: state, out: []broker{}, handle: c.brokersOfTenantV2},
+		{method: "GET", path: "/instances", summary: "List instance ids", out: instanceList{}, handle: c.listInstances},
+		{method: "GET", path: one, summary: "Get an instance", out: instanceDoc{}, handle: c.getInstance},
+		{method: "DELETE", path: one, summary: "Remove an instance that is down and holds no segments", out: change{}, handle: c.removeInstance},
+		{method: "GET", path: "/tenants", summary: "List tenants", out: tenantNames{}, handle: c.listTenants},
+		{method: "GET", path: "/brokers", summary: "List brokers by table and by tenant", params: state, out: brokerNamesBy{}, handle: c.allBrokers},
+		{method: "GET", path: "/brokers/tables", summary: "List brokers by table", params: state, out: map[string][]string{}, handle: c.brokersByTable},
+		{method: "GET", path: "/brokers/tables/{table}", summary: "List the brokers of a table", params: state, out: []string{}, handle: c.brokersOfTable},
+		{method: "GET", path: "/brokers/tenants", summary: "List brokers by tenant", params: state, out: map[string][]string{}, handle: c.brokersByTenant},
+		{method: "GET", path: "/brokers/tenants/{tenant}", summary: "List the brokers of a tenant", params: state, out: []string{}, handle: c.brokersOfTenant},
+		{method: "GET", path: "/v2/brokers", summary: "List brokers and their addresses by table and by tenant", params: state, out: brokersBy{}, handle: c.allBrokersV2},
+		{method: "GET", path: "/v2/brokers/tables", summary: "List brokers and their addresses by table", params: state, out: map[string][]broker{}, handle: c.brokersByTableV2},
+		{method: "GET", path: "/v2/brokers/tables/{table}", summary: "List the brokers of a table with their addresses", params: state, out: []broker{}, handle: c.brokersOfTableV2},
+		{method: "GET", path: "/v2/brokers/tenants", summary: "List brokers and their addresses by tenant", params: state, out: map[string][]broker{}, handle: c.brokersByTenantV2},
+		{method: "GET", path: "/v2/brokers/tenants/{tenant}", summary: "List the brokers of a tenant with their addresses", params: state, out: []broker{}, handle: c.brokersOfTenantV2},
 	}
 }
 
@@ -47,7 +47,7 @@ func (c *Controller) instance(r *http.Request) (*pb.Instance, error) {
 	id := r.PathValue("instance")
 	in := c.State().Instance(id)
 	if in == nil {
-		return nil, notFound("no instance %q", id)
+		return nil, notFound("instance %q does not exist", id)
 	}
 	return in, nil
 }
@@ -223,7 +223,7 @@ func (c *Controller) brokersOfTable(r *http.Request) (any, error) {
 func (c *Controller) tenant(r *http.Request) (string, error) {
 	t := r.PathValue("tenant")
 	if known := c.tenants(pb.Role_ROLE_BROKER); !slices.Contains(known, t) {
-		return "", notFound("no broker tenant %q%s", t, didYouMean(t, known))
+		return "", notFound("broker tenant %q does not exist%s", t, didYouMean(t, known))
 	}
 	return t, nil
 }

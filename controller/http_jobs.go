@@ -14,14 +14,14 @@ import (
 
 func (c *Controller) jobRoutes() []route {
 	const one = "/v1/jobs/{job}"
-	filter := [][2]string{{"table", "jobs of this table"}, {"kind", "such as rebalance"}, {"status", "RUNNING, PAUSED, DONE, FAILED or CANCELLED"}}
-	reason := [][2]string{{"reason", "kept with the job"}}
+	filter := [][2]string{{"table", "filter by table"}, {"kind", "job type, such as rebalance"}, {"status", "RUNNING, PAUSED, DONE, FAILED or CANCELLED"}}
+	reason := [][2]string{{"reason", "reason, stored with the job"}}
 	return []route{
-		{method: "GET", path: "/v1/jobs", summary: "Long-running work and what became of it, the newest first", params: filter, out: jobList{}, handle: c.listJobs},
-		{method: "GET", path: one, summary: "A job with its progress", out: jobInfo{}, handle: c.getJob},
-		{method: "POST", path: one + "/pause", summary: "Let a job rest after its present step", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_PAUSED)},
-		{method: "POST", path: one + "/resume", summary: "Let a paused job go on", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_RUNNING)},
-		{method: "POST", path: one + "/cancel", summary: "Give a job up", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_CANCELLED)},
+		{method: "GET", path: "/v1/jobs", summary: "List long-running jobs and their status, newest first", params: filter, out: jobList{}, handle: c.listJobs},
+		{method: "GET", path: one, summary: "Get a job and its progress", out: jobInfo{}, handle: c.getJob},
+		{method: "POST", path: one + "/pause", summary: "Pause a job after its current step", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_PAUSED)},
+		{method: "POST", path: one + "/resume", summary: "Resume a paused job", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_RUNNING)},
+		{method: "POST", path: one + "/cancel", summary: "Cancel a job", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_CANCELLED)},
 	}
 }
 
@@ -100,7 +100,7 @@ func (c *Controller) getJob(r *http.Request) (any, error) {
 	id := r.PathValue("job")
 	j := c.State().Job(id)
 	if j == nil {
-		return nil, notFound("no job %q", id)
+		return nil, notFound("job %q does not exist", id)
 	}
 	return c.shownJob(r, j), nil
 }

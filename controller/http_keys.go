@@ -21,10 +21,10 @@ import (
 func (c *Controller) keyRoutes() []route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	return []route{
-		{method: "GET", path: "/v1/keys", summary: "The keys that tables are encrypted with, and whether they can be used", out: keyList{}, handle: c.getKeys},
-		{method: "POST", path: "/v1/keys/check", summary: "Ask now whether the keys can be used, and lock tables or bring them back", needs: access.Keys,
+		{method: "GET", path: "/v1/keys", summary: "List table encryption keys and their status", out: keyList{}, handle: c.getKeys},
+		{method: "POST", path: "/v1/keys/check", summary: "Check the encryption keys now, and lock or unlock tables accordingly", needs: access.Keys,
 			out: keyList{}, handle: c.postKeyCheck},
-		{method: "PUT", path: "/v1/tables/{table}/key", summary: "Give a table another key, and begin to encrypt its segments anew", params: typ,
+		{method: "PUT", path: "/v1/tables/{table}/key", summary: "Change a table's encryption key and start re-encrypting its segments", params: typ,
 			needs: access.Keys, in: keyChange{}, out: change{}, handle: c.forTable(c.putTableKey)},
 	}
 }
@@ -123,7 +123,7 @@ func (c *Controller) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	if err := c.changeKey(r.Context(), tab, e, requester(r)); err != nil {
 		return nil, err
 	}
-	return changed("New segments of table "+typedName(tab)+" get the key; "+c.beginReencrypt(r, tab.Id), nil), nil
+	return changed("New segments of table "+typedName(tab)+" use the new key; "+c.beginReencrypt(r, tab.Id), nil), nil
 }
 
 // changeKey changes the encryptionConfig of a table, unless it is so already.
@@ -139,7 +139,7 @@ func (c *Controller) changeKey(ctx context.Context, tab *pb.Table, e keyChange, 
 	if err := c.updateTable(ctx, tab, d); err != nil {
 		return err
 	}
-	c.log.Info("key of a table changed", "table", tab.Name, "by", by)
+	c.log.Info("table encryption key changed", "table", tab.Name, "by", by)
 	return nil
 }
 
@@ -179,13 +179,13 @@ func (c *Controller) beginReencrypt(r *http.Request, id uint32) string {
 		job, err = tasks.Make(tasks.ByName(schema.TaskReencrypt), scope, requester(r))
 	}
 	if err == nil && job == nil {
-		return "no other is to be encrypted anew now"
+		return "no existing segments need to be re-encrypted now"
 	}
 	if err == nil {
 		job, err = c.beginJob(r.Context(), job)
 	}
 	if err != nil {
-		return "the others are not encrypted anew yet: " + oneLine(err)
+		return "existing segments have not been re-encrypted: " + oneLine(err)
 	}
-	return "the task " + job.Id + " encrypts the others anew"
+	return "task " + job.Id + " is re-encrypting the existing segments"
 }

@@ -21,19 +21,19 @@ func (c *Controller) loadRoutes() []route {
 	const table = "/v1/tables/{table}"
 	const loads, one = table + "/loads", table + "/loads/{load}"
 	return []route{
-		{method: "GET", path: table + "/definition", summary: "A table with its versions and column ids", out: json.RawMessage{}, handle: c.tableDefinition},
-		{method: "GET", path: loads, summary: "Batch loads of a table", out: loadList{}, handle: c.listLoads},
-		{method: "POST", path: loads, summary: "Begin a batch load, or find the one of the same key", in: beginRequest{}, out: loadInfo{}, handle: c.postLoad},
-		{method: "POST", path: table + "/loadedFiles", summary: "Which of some files are in the table already", in: fileList{}, out: knownFiles{}, handle: c.loadedFiles},
-		{method: "GET", path: one, summary: "A batch load with its segments", out: loadInfo{}, handle: c.getLoad},
-		{method: "PUT", path: one + "/segments/{segment}", summary: "Stage a segment: servers load it, queries don't see it yet", file: true,
+		{method: "GET", path: table + "/definition", summary: "Get a table definition with its versions and column ids", out: json.RawMessage{}, handle: c.tableDefinition},
+		{method: "GET", path: loads, summary: "List the batch loads of a table", out: loadList{}, handle: c.listLoads},
+		{method: "POST", path: loads, summary: "Start a batch load, or return the existing load with the same key", in: beginRequest{}, out: loadInfo{}, handle: c.postLoad},
+		{method: "POST", path: table + "/loadedFiles", summary: "Check which files have already been loaded into a table", in: fileList{}, out: knownFiles{}, handle: c.loadedFiles},
+		{method: "GET", path: one, summary: "Get a batch load and its segments", out: loadInfo{}, handle: c.getLoad},
+		{method: "PUT", path: one + "/segments/{segment}", summary: "Stage a segment: servers load it, but it is not yet visible to queries", file: true,
 			params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, out: stagedSegment{}, handle: c.putStaged},
-		{method: "POST", path: one + "/commit", summary: "Make all staged segments visible together",
+		{method: "POST", path: one + "/commit", summary: "Commit a batch load, making all staged segments visible atomically",
 			params: [][2]string{
-				{"segments", "how many segments the load has; refused when others are staged"},
+				{"segments", "expected number of segments; the commit fails if a different number is staged"},
 				{"timeout", "how long to wait for the servers to load them, such as 30s"}}, out: loadInfo{}, handle: c.postCommit},
-		{method: "DELETE", path: one, summary: "Abort a batch load: nothing of it stays",
-			params: [][2]string{{"reason", "shown in the load"}}, out: loadInfo{}, handle: c.deleteLoad},
+		{method: "DELETE", path: one, summary: "Abort a batch load and discard its segments",
+			params: [][2]string{{"reason", "reason, stored with the load"}}, out: loadInfo{}, handle: c.deleteLoad},
 	}
 }
 
@@ -141,7 +141,7 @@ func fileHashes(names []string) ([]uint64, error) {
 	for _, n := range names {
 		raw, err := hex.DecodeString(n)
 		if err != nil || len(raw) != 16 {
-			return nil, invalid("files are named by 32 hexadecimal digits, not %q", n)
+			return nil, invalid("a file id must be 32 hexadecimal digits, not %q", n)
 		}
 		out = append(out, binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:]))
 	}
@@ -173,7 +173,7 @@ func (c *Controller) loadedFiles(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, invalid("the body is not JSON with a list of files: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be JSON with a list of files: %s", jsontext.Explain(err))
 	}
 	hashes, err := fileHashes(req.Files)
 	if err != nil {
@@ -202,7 +202,7 @@ func (c *Controller) postLoad(r *http.Request) (any, error) {
 	}
 	var req beginRequest
 	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, invalid("the body is not the JSON of key, mode, from and to: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be JSON with key, mode, from and to: %s", jsontext.Explain(err))
 	}
 	b, err := req.command(tab)
 	if err != nil {
@@ -233,7 +233,7 @@ func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
 	b.Again = q.Again
 	ranged := b.Mode == pb.LoadMode_LOAD_REPLACE_RANGE
 	if ranged != (q.From != "" && q.To != "") || !ranged && (q.From != "" || q.To != "") {
-		return nil, invalid("from and to belong to the mode replace-range, both of them")
+		return nil, invalid("mode replace-range requires both from and to, and other modes accept neither")
 	}
 	if !ranged {
 		return b, nil
@@ -250,7 +250,7 @@ func (c *Controller) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 	}
 	id, err := strconv.ParseUint(r.PathValue("load"), 10, 64)
 	if err != nil {
-		return nil, nil, invalid("the id of a load is a number, not %q", r.PathValue("load"))
+		return nil, nil, invalid("load id must be a number, not %q", r.PathValue("load"))
 	}
 	l := c.State().Load(id)
 	if l == nil { // it may have begun at another controller a moment ago
@@ -301,7 +301,7 @@ func (c *Controller) putStaged(r *http.Request) (any, error) {
 	if text := r.URL.Query().Get("crc"); text != "" {
 		n, err := strconv.ParseUint(text, 16, 32)
 		if err != nil {
-			return nil, invalid("parameter crc must be a number in hexadecimal, not %q", text)
+			return nil, invalid("parameter crc must be a hexadecimal number, not %q", text)
 		}
 		sum := uint32(n)
 		crc = &sum
@@ -326,7 +326,7 @@ func (c *Controller) postCommit(r *http.Request) (any, error) {
 	}
 	segments, err := strconv.ParseUint(r.URL.Query().Get("segments"), 10, 64)
 	if err != nil {
-		return nil, invalid("parameter segments must be the number of segments of the load, not %q", r.URL.Query().Get("segments"))
+		return nil, invalid("parameter segments must be the number of segments in the load, not %q", r.URL.Query().Get("segments"))
 	}
 	wait := defaultCommitWait
 	if text := r.URL.Query().Get("timeout"); text != "" {
@@ -348,7 +348,7 @@ func (c *Controller) deleteLoad(r *http.Request) (any, error) {
 	}
 	reason := r.URL.Query().Get("reason")
 	if reason == "" {
-		reason = "by hand"
+		reason = "aborted manually"
 	}
 	if l, err = c.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
 		return nil, err

@@ -13,11 +13,11 @@ func (c *Controller) logicalRoutes() []route {
 	const all, one = "/logicalTables", "/logicalTables/{logicalTable}"
 	doc := schema.LogicalTable{}
 	return []route{
-		{method: "GET", path: all, summary: "Names of the logical tables", out: []string{}, handle: c.listLogical},
-		{method: "POST", path: all, summary: "Give several tables one name, with the columns of the schema of that name", in: doc, out: change{}, handle: c.postLogical},
-		{method: "GET", path: one, summary: "The config of a logical table", out: doc, handle: c.getLogical},
-		{method: "PUT", path: one, summary: "Change in one step which tables a logical table has", in: doc, out: change{}, handle: c.putLogical},
-		{method: "DELETE", path: one, summary: "Delete a logical table; its tables and its schema stay", out: change{}, handle: c.deleteLogical},
+		{method: "GET", path: all, summary: "List logical tables", out: []string{}, handle: c.listLogical},
+		{method: "POST", path: all, summary: "Create a logical table over several tables, using the schema of the same name", in: doc, out: change{}, handle: c.postLogical},
+		{method: "GET", path: one, summary: "Get the config of a logical table", out: doc, handle: c.getLogical},
+		{method: "PUT", path: one, summary: "Atomically change the physical tables of a logical table", in: doc, out: change{}, handle: c.putLogical},
+		{method: "DELETE", path: one, summary: "Delete a logical table, keeping its physical tables and schema", out: change{}, handle: c.deleteLogical},
 	}
 }
 
@@ -36,7 +36,7 @@ func (c *Controller) logical(r *http.Request) (*logicalTable, error) {
 	if t := logicalNamed(c.State(), name); t != nil {
 		return t, nil
 	}
-	return nil, notFound("no logical table %q", name)
+	return nil, notFound("logical table %q does not exist", name)
 }
 
 func (c *Controller) getLogical(r *http.Request) (any, error) {
@@ -74,7 +74,7 @@ func (c *Controller) writeLogical(r *http.Request, old *logicalTable, done strin
 	case old != nil && config.Name != old.config.Name:
 		return nil, invalid("tableName %q differs from the name %q in the path", config.Name, old.config.Name)
 	case stored == nil:
-		return nil, invalid("there is no schema %q, which says what columns the logical table has", config.Name)
+		return nil, invalid("schema %q does not exist: a logical table requires a schema of the same name", config.Name)
 	}
 	d, err := readSchema(stored.Json)
 	if err != nil {

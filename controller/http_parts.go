@@ -20,15 +20,15 @@ func (c *Controller) partsRoutes() []route {
 	const one = "/tables/{table}"
 	class := [][2]string{{"type", "CONSUMING, COMPLETED, OFFLINE or the name of a tier"}}
 	return []route{
-		{method: "GET", path: one + "/instancePartitions", summary: "Servers by partition and replica group", params: class, out: map[string]pinotParts{}, handle: c.getParts},
-		{method: "PUT", path: one + "/instancePartitions", summary: "Say which servers hold which replica group", params: class, body: true, out: map[string]pinotParts{}, handle: c.putParts},
-		{method: "DELETE", path: one + "/instancePartitions", summary: "Let the cluster divide the servers again", params: class, out: change{}, handle: c.deleteParts},
-		{method: "POST", path: one + "/assignInstances", summary: "Divide the servers as the table's config says",
-			params: append(class, [2]string{"dryRun", "true changes nothing"}), out: map[string]pinotParts{}, handle: c.assignInstances},
-		{method: "POST", path: one + "/replaceInstance", summary: "Put one server in the place of another",
-			params: append(class, [2]string{"oldInstanceId", "the server that goes"}, [2]string{"newInstanceId", "the one that takes its place"}), out: map[string]pinotParts{}, handle: c.replaceInstance},
-		{method: "GET", path: "/segments/{table}/tiers", summary: "Where the segments of a table belong by their age", out: segmentTiers{}, handle: c.segmentTiers},
-		{method: "GET", path: "/segments/{table}/{segment}/tiers", summary: "Where a segment belongs by its age", out: segmentTiers{}, handle: c.segmentTiers},
+		{method: "GET", path: one + "/instancePartitions", summary: "List servers by partition and replica group", params: class, out: map[string]pinotParts{}, handle: c.getParts},
+		{method: "PUT", path: one + "/instancePartitions", summary: "Assign servers to replica groups manually", params: class, body: true, out: map[string]pinotParts{}, handle: c.putParts},
+		{method: "DELETE", path: one + "/instancePartitions", summary: "Return to automatic assignment of servers", params: class, out: change{}, handle: c.deleteParts},
+		{method: "POST", path: one + "/assignInstances", summary: "Assign servers according to the table config",
+			params: append(class, [2]string{"dryRun", "if true, do not apply the changes"}), out: map[string]pinotParts{}, handle: c.assignInstances},
+		{method: "POST", path: one + "/replaceInstance", summary: "Replace one server with another",
+			params: append(class, [2]string{"oldInstanceId", "server to replace"}, [2]string{"newInstanceId", "replacement server"}), out: map[string]pinotParts{}, handle: c.replaceInstance},
+		{method: "GET", path: "/segments/{table}/tiers", summary: "Get the target tier of each segment of a table", out: segmentTiers{}, handle: c.segmentTiers},
+		{method: "GET", path: "/segments/{table}/{segment}/tiers", summary: "Get the target tier of a segment", out: segmentTiers{}, handle: c.segmentTiers},
 	}
 }
 
@@ -76,7 +76,7 @@ func (c *Controller) classes(r *http.Request) (*pb.Table, []assign.Class, error)
 		}
 	}
 	if len(out) == 0 {
-		return nil, nil, notFound("table %s has no segments of the type %q", tab.Name, want)
+		return nil, nil, notFound("table %s has no segments of type %q", tab.Name, want)
 	}
 	return tab, out, nil
 }
@@ -114,12 +114,12 @@ func (c *Controller) putParts(r *http.Request) (any, error) {
 	}
 	var doc pinotParts
 	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, invalid("the body is not the JSON of instance partitions: %s", jsontext.Explain(err))
+		return nil, invalid("invalid instance partitions in request body: %s", jsontext.Explain(err))
 	}
 	name := strings.TrimPrefix(doc.Name, tab.Name+"_")
 	at := slices.IndexFunc(classes, func(class assign.Class) bool { return class.Name == name })
 	if at < 0 {
-		return nil, invalid("instancePartitionsName: %q is none of the table's", doc.Name)
+		return nil, invalid("instancePartitionsName: %q does not belong to this table", doc.Name)
 	}
 	parts, err := c.partsFrom(&doc, &classes[at])
 	if err != nil {
@@ -153,7 +153,7 @@ func (c *Controller) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instan
 		for _, id := range doc.Parts[key] {
 			in := c.State().Instance(id)
 			if in.GetRole() != pb.Role_ROLE_SERVER || !assign.Carries(in, class.Tag) {
-				return nil, invalid("partitionToInstancesMap.%s: %q is no server with the tag %s", key, id, class.Tag)
+				return nil, invalid("partitionToInstancesMap.%s: %q is not a server with tag %s", key, id, class.Tag)
 			}
 			if other, known := group[id]; known && other != i%int(p.ReplicaGroups) {
 				return nil, invalid("partitionToInstancesMap.%s: %s is in two replica groups", key, id)
@@ -161,7 +161,7 @@ func (c *Controller) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instan
 			group[id] = i % int(p.ReplicaGroups)
 		}
 		if len(doc.Parts[key]) == 0 {
-			return nil, invalid("partitionToInstancesMap.%s: there are no servers", key)
+			return nil, invalid("partitionToInstancesMap.%s: no servers specified", key)
 		}
 		p.Groups = append(p.Groups, &pb.InstanceGroup{Instances: doc.Parts[key]})
 	}
@@ -238,7 +238,7 @@ func (c *Controller) replaceInstance(r *http.Request) (any, error) {
 		parts, out[class.Name] = append(parts, p), doc
 	}
 	if len(parts) == 0 {
-		return nil, notFound("%q is in no instance partitions of table %s", old, tab.Name)
+		return nil, notFound("%q is not in any instance partition of table %s", old, tab.Name)
 	}
 	return out, c.putPartitions(r, tab, parts...)
 }

@@ -46,31 +46,31 @@ var lacking = []struct {
 	why string
 	ops []string // method and path
 }{
-	{"A materialized view is a table with isMaterializedView: the routes of tables show and delete it.", []string{
+	{"A materialized view is a table with isMaterializedView set. Use the /tables endpoints to view or delete it.", []string{
 		"GET /materializedViews", "GET /materializedViews/{view}", "DELETE /materializedViews/{view}"}},
-	{"There is no language for time series yet: GROUP BY DATETRUNC(…) in SQL gives them (POST /sql).", []string{
+	{"Time series query languages are not supported. Use GROUP BY DATETRUNC(…) in SQL (POST /sql).", []string{
 		"GET /timeseries/api/v1/query_range", "POST /query/timeseries"}},
-	{"Groovy is never run, so that there is nothing to analyse.", []string{
+	{"Groovy is not supported, so there is no static analyzer to configure.", []string{
 		"GET /cluster/configs/groovy/staticAnalyzerConfig", "POST /cluster/configs/groovy/staticAnalyzerConfig", "GET /cluster/configs/groovy/staticAnalyzerConfig/default"}},
-	{"A key of an upsert table takes some 20 bytes; the metrics alluvium_server_keys… of servers tell what is kept.", []string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
-	{"Tables of another cluster are not fetched from it: send the answer of its GET /tableConfigs/{table} to POST /tableConfigs here, and let partitions begin where its GET /tables/{table}/consumerWatermarks stands with POST /v1/tables/{table}/offsets.",
+	{"Each primary key of an upsert table uses about 20 bytes. See the alluvium_server_keys… metrics for actual usage.", []string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
+	{"Copying a table from another cluster is not supported. Send that cluster's GET /tableConfigs/{table} response to POST /tableConfigs, then set the offsets from its GET /tables/{table}/consumerWatermarks with POST /v1/tables/{table}/offsets.",
 		[]string{"POST /tables/{table}/copy"}},
-	{"Nothing recommends configs from queries: system.query_stats and EXPLAIN ANALYZE tell what queries read, and alluvium ingest --create proposes a config for files.",
+	{"The config recommender is not supported. Use system.query_stats and EXPLAIN ANALYZE to see what queries read, or alluvium ingest --create to propose a config from files.",
 		[]string{"PUT /tables/recommender"}},
-	{"Pinot's dialect of definitions is not read: POST /sql takes CREATE TABLE as PostgreSQL has it, and POST /tableConfigs takes Pinot's documents.", []string{"POST /sql/ddl"}},
-	{"Workloads are bounded by lanes, which are cluster settings: POST /cluster/configs {\"alluvium.query.lane.NAME\":\"application=APP; slots=4; queue=100\"}.", []string{
+	{"Pinot's DDL dialect is not supported. Send PostgreSQL-style CREATE TABLE to POST /sql, or Pinot JSON configs to POST /tableConfigs.", []string{"POST /sql/ddl"}},
+	{`Limit workloads with workload queues (lanes), which are cluster settings: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
 		"GET /queryWorkloadConfigs", "POST /queryWorkloadConfigs", "GET /queryWorkloadConfigs/{workload}", "DELETE /queryWorkloadConfigs/{workload}",
 		"GET /queryWorkloadConfigs/instance/{instance}", "POST /queryWorkloadConfigs/refresh"}},
-	{"Applications are bounded by lanes, which are cluster settings: POST /cluster/configs {\"alluvium.query.lane.NAME\":\"application=APP; slots=4; queue=100\"}.", []string{
+	{`Limit applications with workload queues (lanes), which are cluster settings: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
 		"GET /applicationQuotas", "GET /applicationQuotas/{application}", "POST /applicationQuotas/{application}"}},
-	{"Queries per second are bounded for each table (quota.maxQueriesPerSecond of its config), not for a database.", []string{"GET /databases/{database}/quotas", "POST /databases/{database}/quotas"}},
-	{"The quota of a table is shared by all brokers and cannot be lifted at one of them: change quota.maxQueriesPerSecond of the table's config.",
+	{"Query rate limits apply per table, not per database. Set quota.maxQueriesPerSecond in the table config.", []string{"GET /databases/{database}/quotas", "POST /databases/{database}/quotas"}},
+	{"A table's quota is shared by all brokers and cannot be disabled on one of them. Change quota.maxQueriesPerSecond in the table config.",
 		[]string{"POST /brokers/instances/{instance}/qps"}},
-	{"Processes log to their standard error, which the system keeps (journalctl, kubectl logs); they have no log files to list or load down.", []string{
+	{"Processes log to standard error and have no log files to list or download. Use journalctl or kubectl logs.", []string{
 		"GET /loggers/files", "GET /loggers/download", "GET /loggers/instances", "GET /loggers/instances/{instance}", "GET /loggers/instances/{instance}/download"}},
-	{"What stands at Pinot's paths in ZooKeeper is a view of this cluster's state and is not written there: change tables with /tables, schemas with /schemas, instances with /instances, settings with /cluster/configs.",
+	{"ZooKeeper paths are a read-only view of the cluster state. Make changes through /tables, /schemas, /instances and /cluster/configs.",
 		[]string{"POST /zk/create", "PUT /zk/put", "PUT /zk/putChildren", "DELETE /zk/delete"}},
-	{"Servers read a lost segment again from its stream by themselves; POST /segments/{table}/{segment}/reset lets them try at once.", []string{"POST /segments/reingested"}},
+	{"Servers re-ingest a lost segment from its stream automatically. Use POST /segments/{table}/{segment}/reset to retry immediately.", []string{"POST /segments/reingested"}},
 }
 
 func lackingRoutes() []route {

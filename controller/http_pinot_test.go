@@ -180,7 +180,7 @@ func testPinotTables(t *testing.T) {
 		{"GET", "/segments/events/" + sealed.Name, "", 502, "Server_a_1"},
 		{"DELETE", "/deleteSegmentsFromSequenceNum/events", "", 400, "segments is missing"},
 		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=x", "", 404, "no segment"},
-		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=" + sealed.Name, "", 503, "no server tells"},
+		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=" + sealed.Name, "", 503, "could not get the stream's offsets"},
 	})
 	layout := layoutsOf(n.State().TableByName("events"))(sealed.SchemaVersion)
 	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "Server_a_1", Segments: []*pb.SegmentReport{
@@ -217,7 +217,7 @@ func testPinotCluster(t *testing.T) {
 		{"PUT", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=CONSUMING", `{"instancePartitionsName":"x","partitionToInstancesMap":{}}`, 400, "DefaultTenant_CONSUMING"},
 		{"GET", "/tenants/DefaultTenant/instancePartitions?instancePartitionType=OFFLINE", "", 404, "OFFLINE"},
 		{"DELETE", "/clientQuery/abc", "", 404, "abc"},
-		{"POST", "/validateMultiStageQuery", `{"sql":"SELECT 1"}`, 503, "no broker is alive"},
+		{"POST", "/validateMultiStageQuery", `{"sql":"SELECT 1"}`, 503, "no broker is available"},
 		{"POST", "/validateMultiStageQuery", `{}`, 400, "sql is missing"},
 		{"DELETE", "/databases/default", "", 200, `{"deletedTables":["events_REALTIME"],"failedTables":[],"dryRun":true}`},
 		{"GET", "/tables", "", 200, `["events"]`},
@@ -295,7 +295,7 @@ func testSegmentFiles(t *testing.T) {
 	}
 	f(nil, 400, "empty")
 	f([]byte("\x28\xb5\x2f\xfd a segment of Pinot"), 415, "tar.gz")
-	f([]byte("neither"), 400, "no segment")
+	f([]byte("neither"), 400, "neither an Alluvium segment")
 	l.serve("ONLINE", "a") // before it is asked for: the commit need not wait
 	form := slices.Concat([]byte("--x\r\nContent-Disposition: form-data; name=\"a\"; filename=\"a\"\r\n\r\n"), file, []byte("\r\n--x--\r\n"))
 	if status, text := upload(form, "multipart/form-data; boundary=x"); status != 200 || !strings.Contains(text, "events_OFFLINE") {
@@ -305,7 +305,7 @@ func testSegmentFiles(t *testing.T) {
 	if n := l.visible(); n != 1 {
 		t.Errorf("%d segments are visible", n)
 	}
-	f(l.segmentFile("a", nil, 3), 409, "other content")
+	f(l.segmentFile("a", nil, 3), 409, "different content")
 	if status, body := l.call(t, "GET", "/segments/events/a", ""); status != 200 || body != string(file) {
 		t.Errorf("loaded down: %d, %d bytes of %d", status, len(body), len(file))
 	}
@@ -339,8 +339,8 @@ func testReplaceSegments(t *testing.T) {
 		l.ask(t, []asked{{"GET", segments, "", 200, `["` + want + `"]`}})
 	}
 	l.ask(t, []asked{
-		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{}`, 400, "name no segment"},
-		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "about segment a already"},
+		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{}`, 400, "are both empty"},
+		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "already involves segment a"},
 		{"POST", segments + "/endReplaceSegments" + id, "", 409, "not uploaded yet: b"},
 		{"POST", segments + "/endReplaceSegments?segmentLineageEntryId=x", "", 404, "x"},
 	})
@@ -396,7 +396,7 @@ func testIngestFile(t *testing.T) {
 	f("", 200, "already")
 	l.ask(t, []asked{
 		{"POST", "/ingestFromURI?tableNameWithType=events_OFFLINE&sourceURIStr=file:///etc/passwd", "", 400, "s3://"},
-		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, "no OFFLINE table"},
+		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, `OFFLINE table \"none\" does not exist`},
 	})
 	l.Controller.cfg.BuildFile = func(context.Context, *FileLoad) (names, unused []string, err error) {
 		return nil, nil, l.deleteTable(t.Context(), "events", "OFFLINE")

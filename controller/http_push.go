@@ -49,11 +49,11 @@ func pushOf(r *http.Request) (p *push, err error) {
 	}
 	switch typ := q.Get("tableType"); {
 	case typ != "" && !strings.EqualFold(typ, string(schema.Offline)):
-		return nil, invalid("parameter tableType: segments are added to OFFLINE tables; those of REALTIME ones come from their streams")
+		return nil, invalid("parameter tableType: segments can be uploaded only to OFFLINE tables")
 	case r.Header.Get("CRYPTER") != "":
-		return nil, api.Errorf(http.StatusUnprocessableEntity, "header CRYPTER: segments that Pinot has encrypted are not supported")
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "header CRYPTER: segments encrypted by Pinot are not supported")
 	case r.Header.Get("If-Match") != "":
-		return nil, api.Errorf(http.StatusUnprocessableEntity, "header If-Match is not supported: Pinot's checksums of segments are not kept")
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "header If-Match is not supported: Pinot segment checksums are not stored")
 	}
 	p = &push{table: q.Get("tableName"), refreshOnly: strings.EqualFold(r.Header.Get("REFRESH_ONLY"), "true")}
 	if r.Header.Get("Pinot-SegmentZKMetadataCustomMapModifier") != "" {
@@ -67,9 +67,9 @@ func pushOf(r *http.Request) (p *push, err error) {
 func (p *push) allows(name string, there bool) error {
 	switch {
 	case there && !p.allowRefresh:
-		return conflict("segment %s exists, and allowRefresh is false", name)
+		return conflict("segment %s already exists and allowRefresh is false", name)
 	case !there && p.refreshOnly:
-		return api.Errorf(http.StatusGone, "there is no segment %s to refresh", name)
+		return api.Errorf(http.StatusGone, "cannot refresh segment %s: it does not exist", name)
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (c *Controller) postSegmentList(r *http.Request) (any, error) {
 	}
 	lines := strings.Split(strings.TrimSpace(string(list)), "\n")
 	if len(lines)%2 != 0 {
-		return nil, invalid("all_segments_metadata must have a line with a name and one with an address for each segment")
+		return nil, invalid("all_segments_metadata must have a name line and a URI line for each segment")
 	}
 	var tab *pb.Table
 	var names []string
@@ -147,11 +147,11 @@ func (c *Controller) fetchPushed(r *http.Request, p *push, uri string) (*pb.Tabl
 	case uri == "":
 		return nil, "", invalid("header DOWNLOAD_URI is missing")
 	case c.cfg.OpenFile == nil:
-		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller fetches no segments: send the file itself")
+		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot download segments: upload the file instead")
 	}
 	file, err := c.cfg.OpenFile(ctx, uri)
 	if err != nil {
-		return nil, "", invalid("the segment cannot be fetched from its address: %s", oneLine(err))
+		return nil, "", invalid("could not download segment: %s", oneLine(err))
 	}
 	defer file.Close()
 	return c.takePushed(ctx, p, http.MaxBytesReader(nil, file, maxSegmentBytes))
@@ -172,7 +172,7 @@ func (c *Controller) takePushed(ctx context.Context, p *push, body io.Reader) (*
 	case strings.HasPrefix(magic, "\x1f\x8b"):
 		return c.takeArchive(ctx, p, f)
 	case magic == "\x28\xb5\x2f\xfd" || magic == "\x04\x22\x4d\x18" || magic == "PK\x03\x04":
-		return nil, "", api.Errorf(http.StatusUnsupportedMediaType, "archives of Zstandard, LZ4 and ZIP are not supported: send a tar.gz")
+		return nil, "", api.Errorf(http.StatusUnsupportedMediaType, "Zstandard, LZ4 and ZIP archives are not supported: send a tar.gz file")
 	}
 	return c.takeSegment(ctx, p, f)
 }
@@ -192,7 +192,7 @@ func (c *Controller) pushedTo(ctx context.Context, p *push, table, name string) 
 // takeArchive builds a segment of the rows of one of Pinot.
 func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *pb.Table, name string, err error) {
 	if c.cfg.BuildFile == nil {
-		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller builds no segments: use alluvium ingest")
+		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
 	meta, err := archived(io.NewSectionReader(f.file, 0, f.size), "metadata.properties")
 	if err != nil {
@@ -200,7 +200,7 @@ func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *
 	}
 	name = property(meta, "segment.name")
 	if strings.Contains(name, "~") {
-		return nil, "", invalid("segment name %q contains ~, which marks segments that were pushed again", name)
+		return nil, "", invalid(`segment name %q contains "~", which is reserved for refreshed segments`, name)
 	}
 	table, _ := schema.SplitTableName(property(meta, "segment.table.name")) // what a stream made may go into an OFFLINE table
 	if tab, err = c.pushedTo(ctx, p, table, name); err != nil {
@@ -237,7 +237,7 @@ func (c *Controller) loadPushed(ctx context.Context, p *push, tab *pb.Table, loa
 	case len(old) > 0 && st.LoadedFiles(tab.Id, begin.Files)[0].State == state.FileLoaded:
 		return nil, nil
 	case mixed:
-		return nil, conflict("the rows of segment %s were merged with others, and cannot be replaced alone", name)
+		return nil, conflict("cannot replace segment %s: it has been merged with other segments", name)
 	}
 	for _, seg := range old {
 		begin.Replaces = append(begin.Replaces, seg.Name)
@@ -261,7 +261,7 @@ func (c *Controller) endPushes(ctx context.Context, tab *pb.Table, place uint64)
 		if l.Status != pb.LoadStatus_LOAD_OPEN || !isPush(l) || l.Files[0] != place {
 			continue
 		}
-		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the segment was pushed once more"}); err != nil {
+		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the segment was pushed again"}); err != nil {
 			return err
 		}
 	}
@@ -313,15 +313,15 @@ func archived(r io.Reader, name string) ([]byte, error) {
 	const maxUnpackedBytes, maxFileBytes = 64 << 30, 64 << 20
 	z, err := gzip.NewReader(r)
 	if err != nil {
-		return nil, invalid("the file is no tar.gz: %v", err)
+		return nil, invalid("the file is not a tar.gz archive: %v", err)
 	}
 	for files := tar.NewReader(io.LimitReader(z, maxUnpackedBytes)); ; {
 		h, err := files.Next()
 		switch {
 		case errors.Is(err, io.EOF):
-			return nil, invalid("the archive is none of Pinot: it has no file %s", name)
+			return nil, invalid("not a Pinot segment archive: file %s is missing", name)
 		case err != nil:
-			return nil, invalid("the archive cannot be read: %v", err)
+			return nil, invalid("could not read archive: %v", err)
 		case path.Base(h.Name) != name:
 			continue
 		case h.Size > maxFileBytes:
@@ -329,7 +329,7 @@ func archived(r io.Reader, name string) ([]byte, error) {
 		}
 		b, err := io.ReadAll(files)
 		if err != nil {
-			return nil, invalid("the archive cannot be read: %v", err)
+			return nil, invalid("could not read archive: %v", err)
 		}
 		return b, nil
 	}

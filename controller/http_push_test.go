@@ -109,7 +109,7 @@ func TestPushAgain(t *testing.T) { testutil.VirtualTime(t, testPushAgain) }
 
 func testPushAgain(t *testing.T) {
 	p := newPusher(t)
-	p.push("/v2/segments", pinotSegment("a", "1"), 410, "no segment a", "REFRESH_ONLY", "true")
+	p.push("/v2/segments", pinotSegment("a", "1"), 410, "cannot refresh segment a", "REFRESH_ONLY", "true")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of table: events_OFFLINE")
 	p.push("/segments", pinotSegment("a", "1"), 200, "segment: a of")
 	p.has("a:1")
@@ -120,7 +120,7 @@ func testPushAgain(t *testing.T) {
 	p.has("a~2:2")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
 	p.has("a~3:1")
-	p.push("/v2/segments", pinotSegment("a~3", "5"), 400, "pushed again")
+	p.push("/v2/segments", pinotSegment("a~3", "5"), 400, "reserved for refreshed segments")
 	p.ask(t, []asked{
 		{"GET", "/segments/events/lineage", "", 200, `"lineageEntries":{}`},
 		{"GET", "/segments/events/a/metadata", "", 200, `"a~3"`},
@@ -163,7 +163,7 @@ func testPushByAddress(t *testing.T) {
 	p.push("/v2/segments", "", 400, "DOWNLOAD_URI", "UPLOAD_TYPE", "METADATA")
 	p.push("/v2/segments", "", 400, "UPLOAD_TYPE", "UPLOAD_TYPE", "JSON")
 	p.push("/v2/segments", p.at["s3://x/a"], 422, "CRYPTER", "CRYPTER", "x")
-	p.push("/v2/segments", p.at["s3://x/a"][:40], 400, "cannot be read")
+	p.push("/v2/segments", p.at["s3://x/a"][:40], 400, "could not read")
 	p.push("/v2/segments", tarGz("a/rows", "1"), 400, "metadata.properties")
 	p.push("/v2/segments", tarGz("a/metadata.properties", ""), 200, "segment: a of", "UPLOAD_TYPE", "METADATA", "DOWNLOAD_URI", "s3://x/a")
 
@@ -173,7 +173,7 @@ func testPushByAddress(t *testing.T) {
 		t.Fatal(body)
 	}
 	list := func(lines string) string { return tarGz("all/all_segments_metadata", lines) }
-	p.push("/segments/batchUpload?tableName=events", list("b\n"), 400, "a line with a name")
+	p.push("/segments/batchUpload?tableName=events", list("b\n"), 400, "a name line")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c, after 1 were added")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/c\n"), 200, "segments: [b, c] of")
 	p.has("a:1")

@@ -16,11 +16,11 @@ import (
 // queryRoutes look after the queries that run at brokers.
 func (c *Controller) queryRoutes() []route {
 	return []route{
-		{method: "GET", path: "/queries", summary: "Running queries by broker and id", out: map[string]map[string]string{}, handle: c.runningQueries},
-		{method: "DELETE", path: "/query/{broker}/{query}", summary: "Cancel a query; everybody may cancel the own ones", own: true, out: cancelled{}, handle: c.cancelQuery},
-		{method: "DELETE", path: "/clientQuery/{broker}/{query}", summary: "Cancel a query by the id that its client gave it (option clientQueryId)", own: true, out: cancelled{}, handle: c.cancelQuery},
-		{method: "DELETE", path: "/clientQuery/{query}", summary: "Cancel a query by the id that its client gave it, whatever broker runs it", own: true, out: cancelled{}, handle: c.cancelAnywhere},
-		{method: "POST", path: "/validateMultiStageQuery", summary: "Whether statements can be planned", asks: true, in: statements{}, out: []validation{}, handle: c.validateQueries},
+		{method: "GET", path: "/queries", summary: "List running queries by broker and id", out: map[string]map[string]string{}, handle: c.runningQueries},
+		{method: "DELETE", path: "/query/{broker}/{query}", summary: "Cancel a query; users can always cancel their own queries", own: true, out: cancelled{}, handle: c.cancelQuery},
+		{method: "DELETE", path: "/clientQuery/{broker}/{query}", summary: "Cancel a query by its client query id (option clientQueryId)", own: true, out: cancelled{}, handle: c.cancelQuery},
+		{method: "DELETE", path: "/clientQuery/{query}", summary: "Cancel a query by its client query id, on any broker", own: true, out: cancelled{}, handle: c.cancelAnywhere},
+		{method: "POST", path: "/validateMultiStageQuery", summary: "Validate statements without running them", asks: true, in: statements{}, out: []validation{}, handle: c.validateQueries},
 	}
 }
 
@@ -40,7 +40,7 @@ func (c *Controller) callInstance(r *http.Request, method string, in *pb.Instanc
 	req.Header.Set(api.PassedHeader, "1") // it means this instance alone
 	res, err := c.brokers.Do(req)
 	if err != nil {
-		return api.Errorf(http.StatusBadGateway, "%s cannot be reached: %v", in.Id, err)
+		return api.Errorf(http.StatusBadGateway, "could not reach %s: %v", in.Id, err)
 	}
 	defer res.Body.Close()
 	raw, err := io.ReadAll(io.LimitReader(res.Body, maxBodyBytes))
@@ -95,7 +95,7 @@ func (c *Controller) cancelQuery(r *http.Request) (any, error) {
 	id := r.PathValue("broker")
 	in := c.State().Instance(id)
 	if in.GetRole() != pb.Role_ROLE_BROKER {
-		return nil, notFound("no broker %q", id)
+		return nil, notFound("broker %q does not exist", id)
 	}
 	var out cancelled
 	err := c.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)
@@ -104,7 +104,7 @@ func (c *Controller) cancelQuery(r *http.Request) (any, error) {
 
 // cancelAnywhere asks all brokers. One that cannot be reached may run the query.
 func (c *Controller) cancelAnywhere(r *http.Request) (any, error) {
-	missing := notFound("no broker runs a query that its client named %q", r.PathValue("query"))
+	missing := notFound("no running query has client query id %q", r.PathValue("query"))
 	for _, in := range c.queryBrokers(r) {
 		var out cancelled
 		err := c.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)

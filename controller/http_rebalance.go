@@ -21,18 +21,18 @@ import (
 func (c *Controller) rebalanceRoutes() []route {
 	const one = "/tables/{table}/rebalance"
 	params := [][2]string{
-		{"type", "realtime or offline"}, {"dryRun", "true only tells what would move"},
-		{"includeConsuming", "false leaves segments that consume where they are"},
-		{"minAvailableReplicas", "accepted; a copy goes only when all others serve"},
-		{"batchSizePerServer", "segments that a server receives at once"},
-		{"externalViewStabilizationTimeoutInMs", "how long a new copy may take until it serves"},
+		{"type", "realtime or offline"}, {"dryRun", "if true, only report what would move"},
+		{"includeConsuming", "if false, do not move consuming segments"},
+		{"minAvailableReplicas", "accepted for Pinot compatibility; a replica is removed only when all others are serving"},
+		{"batchSizePerServer", "maximum number of segments that a server receives concurrently"},
+		{"externalViewStabilizationTimeoutInMs", "how long to wait for a new replica to start serving"},
 	}
 	return []route{
-		{method: "POST", path: one, summary: "Put the segments of a table where they belong, spread evenly", params: params, out: pinotRebalance{}, handle: c.postRebalance},
+		{method: "POST", path: one, summary: "Rebalance the segments of a table across its servers", params: params, out: pinotRebalance{}, handle: c.postRebalance},
 		{method: "DELETE", path: one, summary: "Cancel the rebalance of a table", params: params[:1], out: []string{}, handle: c.cancelRebalance},
-		{method: "GET", path: "/rebalanceStatus/{job}", summary: "How far a rebalance is", out: map[string]any{}, handle: c.rebalanceStatus},
-		{method: "GET", path: "/table/{table}/jobs", summary: "Jobs of a table by id", params: params[:1], out: map[string]pinotJob{}, handle: c.tableJobs},
-		{method: "GET", path: "/v1/tables/{table}/rebalance", summary: "What a rebalance would move, and whether anything is in its way", out: preview{}, handle: c.previewRebalance},
+		{method: "GET", path: "/rebalanceStatus/{job}", summary: "Get the progress of a rebalance", out: map[string]any{}, handle: c.rebalanceStatus},
+		{method: "GET", path: "/table/{table}/jobs", summary: "List the jobs of a table by id", params: params[:1], out: map[string]pinotJob{}, handle: c.tableJobs},
+		{method: "GET", path: "/v1/tables/{table}/rebalance", summary: "Preview a rebalance and run its pre-checks", out: preview{}, handle: c.previewRebalance},
 	}
 }
 
@@ -109,10 +109,10 @@ func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
 	}
 	return []checkInfo{
 		check("servers", rules == "", "%s", rules),
-		check("copies", p.Short == 0, "%d segments would still have fewer copies than wanted: no server can take more", p.Short),
-		check("placement", p.Stuck == 0, "%d segments would stay where they do not belong: no other server can take them", p.Stuck),
-		check("files", p.Later == 0, "%d segments move when their files are built", p.Later),
-		check("silent servers", len(gone) == 0, "these count as lost: %s", strings.Join(gone, ", ")),
+		check("copies", p.Short == 0, "%d segments would remain under-replicated: no server has capacity for them", p.Short),
+		check("placement", p.Stuck == 0, "%d segments would remain misplaced: no other server can host them", p.Stuck),
+		check("files", p.Later == 0, "%d segments will move after their files are built", p.Later),
+		check("unresponsive servers", len(gone) == 0, "these servers are treated as lost: %s", strings.Join(gone, ", ")),
 	}
 }
 
@@ -142,21 +142,21 @@ type rebalanceRequest struct {
 // idleOptions are parameters of Pinot's rebalance that have no meaning here, with the
 // reason; a value that asks for what happens anyway is no reason to warn.
 var idleOptions = map[string][2]string{ // name -> value that needs no warning, reason
-	"downtime":                              {"false", "the table is served all the time"},
-	"bestEfforts":                           {"false", "a copy goes only when its successors serve"},
-	"bootstrap":                             {"false", "no segment moves without need"},
-	"reassignInstances":                     {"true", "servers are always those that carry the table's tags"},
-	"minimizeDataMovement":                  {"ENABLE", "no segment moves without need"},
+	"downtime":                              {"false", "the table always stays available"},
+	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},
+	"bootstrap":                             {"false", "segments are moved only when necessary"},
+	"reassignInstances":                     {"true", "servers are always selected by the table's tags"},
+	"minimizeDataMovement":                  {"ENABLE", "segments are moved only when necessary"},
 	"updateTargetTier":                      {"*", ""},
 	"preChecks":                             {"*", ""},
-	"lowDiskMode":                           {"false", "new copies come before old ones go"},
-	"diskUtilizationThreshold":              {"-1", "a tenth of every disk stays free"},
-	"externalViewCheckIntervalInMs":         {"1000", "servers tell when they are ready"},
+	"lowDiskMode":                           {"false", "new replicas are added before old ones are removed"},
+	"diskUtilizationThreshold":              {"-1", "a tenth of each disk is always kept free"},
+	"externalViewCheckIntervalInMs":         {"1000", "servers report when they are ready"},
 	"heartbeatIntervalInMs":                 {"*", ""},
 	"heartbeatTimeoutInMs":                  {"*", ""},
 	"maxAttempts":                           {"*", ""},
 	"retryInitialDelayInMs":                 {"*", ""},
-	"forceCommit":                           {"false", "consuming segments move as they are"},
+	"forceCommit":                           {"false", "consuming segments are moved without being committed"},
 	"forceCommitBatchSize":                  {"*", ""},
 	"forceCommitBatchStatusCheckIntervalMs": {"*", ""},
 	"forceCommitBatchStatusCheckTimeoutMs":  {"*", ""},
@@ -177,14 +177,14 @@ func readRebalance(r *http.Request, replication int) (*rebalanceRequest, error) 
 		"externalViewStabilizationTimeoutInMs": func(n int64) { out.params.TimeoutMillis = n },
 		"minAvailableReplicas": func(n int64) {
 			if n > int64(replication) {
-				err = invalid("minAvailableReplicas is %d, but the table has %d", n, replication)
+				err = invalid("minAvailableReplicas is %d, but the table's replication is %d", n, replication)
 			}
 		},
 	} {
 		if v := q.Get(name); v != "" {
 			n, perr := strconv.ParseInt(v, 10, 64)
 			if perr != nil {
-				return nil, invalid("parameter %s must be a whole number, not %q", name, v)
+				return nil, invalid("parameter %s must be an integer, not %q", name, v)
 			}
 			into(max(n, 0))
 		}
@@ -243,7 +243,7 @@ func (c *Controller) postRebalance(r *http.Request) (any, error) {
 func (c *Controller) startRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.State().Jobs() {
 		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
-			if _, err := c.steerJob(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "another rebalance was asked for"); err != nil && !errors.Is(err, api.ErrConflict) {
+			if _, err := c.steerJob(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
 		}

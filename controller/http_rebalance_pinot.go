@@ -119,7 +119,7 @@ func (c *Controller) rebalanceStatus(r *http.Request) (any, error) {
 	id := r.PathValue("job")
 	j := c.State().Job(id)
 	if j == nil {
-		return nil, notFound("no job %q", id)
+		return nil, notFound("job %q does not exist", id)
 	}
 	var p balance.Progress
 	json.Unmarshal(j.Progress, &p) // empty before the first step

@@ -21,14 +21,14 @@ func (c *Controller) reloadRoutes() []route {
 	const segments = "/segments/{table}"
 	params := [][2]string{
 		{"type", "realtime or offline"},
-		{"forceDownload", "accepted; files are checked against their checksums and fetched again when they fail"},
+		{"forceDownload", "accepted for Pinot compatibility; files are downloaded again when their checksums do not match"},
 	}
 	return []route{
-		{method: "POST", path: segments + "/reload", summary: "A job that tells when all segments have the table's indexes", params: params, out: change{}, handle: c.reloadTable},
-		{method: "POST", path: segments + "/{segment}/reload", summary: "A job that tells when a segment has the table's indexes", params: params, out: change{}, handle: c.reloadSegment},
-		{method: "GET", path: "/segments/segmentReloadStatus/{jobId}", word: true, summary: "How far a reload is", out: reloadState{}, handle: c.reloadStatus},
-		{method: "GET", path: segments + "/needReload", summary: "Whether servers still build files with the table's indexes",
-			params: [][2]string{{"type", "realtime or offline"}, {"verbose", "true for an answer by server"}}, out: reloadNeed{}, handle: c.needReload},
+		{method: "POST", path: segments + "/reload", summary: "Start a job that completes when all segments have the configured indexes", params: params, out: change{}, handle: c.reloadTable},
+		{method: "POST", path: segments + "/{segment}/reload", summary: "Start a job that completes when a segment has the configured indexes", params: params, out: change{}, handle: c.reloadSegment},
+		{method: "GET", path: "/segments/segmentReloadStatus/{jobId}", word: true, summary: "Get the progress of a reload", out: reloadState{}, handle: c.reloadStatus},
+		{method: "GET", path: segments + "/needReload", summary: "Check whether servers are still building the configured indexes",
+			params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, out: reloadNeed{}, handle: c.needReload},
 	}
 }
 
@@ -115,7 +115,7 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 	case rep.GetError() != "":
 		p.failed++
 		if len(p.errors) < maxReloadErrors {
-			p.errors = append(p.errors, "segment "+segment+" at "+server+": "+rep.Error)
+			p.errors = append(p.errors, "segment "+segment+" on "+server+": "+rep.Error)
 		}
 	}
 }
@@ -169,7 +169,7 @@ func (c *Controller) startReload(r *http.Request, tab *pb.Table, segment string)
 	}
 	var warnings []string
 	if force {
-		warnings = append(warnings, "forceDownload: has no effect: a file never changes under its name, and one that fails its checksums is fetched again")
+		warnings = append(warnings, "forceDownload: has no effect: segment files are immutable and are downloaded again when their checksums do not match")
 	}
 	p := c.reloadProgressOf(r, tab, segment)
 	j := &reloadJob{table: tab.Id, millis: c.cfg.Now().UnixMilli(), pending: p.total - p.done, segment: segment}
@@ -198,7 +198,7 @@ func (c *Controller) reloadSegment(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if !hasFile(seg) {
-		return nil, conflict("segment %s is not sealed yet; it gets the table's indexes when it is", seg.Name)
+		return nil, conflict("segment %s is not sealed yet; its indexes are built when it is sealed", seg.Name)
 	}
 	job, p, warnings, err := c.startReload(r, tab, seg.Name)
 	if err != nil {
@@ -224,11 +224,11 @@ func (c *Controller) reloadStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	job, ok := parseReloadJob(id)
 	if !ok {
-		return nil, notFound("no reload job %q", id)
+		return nil, notFound("reload job %q does not exist", id)
 	}
 	tab := c.State().Table(job.table)
 	if tab == nil {
-		return nil, notFound("no reload job %q: its table is gone", id)
+		return nil, notFound("reload job %q does not exist: its table was deleted", id)
 	}
 	return job.state(tab, c.reloadProgressOf(r, tab, job.segment), c.cfg.Now()), nil
 }

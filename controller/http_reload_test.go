@@ -116,16 +116,16 @@ func TestReloadRefusals(t *testing.T) { testutil.VirtualTime(t, testReloadRefusa
 
 func testReloadRefusals(t *testing.T) {
 	l := newLoader(t)
-	l.must("POST", "/segments/nope/reload", "", 404, "no table")
+	l.must("POST", "/segments/nope/reload", "", 404, `table \"nope\" does not exist`)
 	l.must("POST", "/segments/events/nope/reload", "", 404, "no segment")
 	l.must("POST", "/segments/events/reload?forceDownload=maybe", "", 400, "forceDownload")
 	l.must("GET", "/segments/events/needReload?verbose=2", "", 400, "verbose")
 	l.must("GET", "/segments/events/needReload?type=realtime", "", 404, "of type REALTIME")
 	for _, job := range []string{"x", "reload.1.2", "reload.a.2.3", "reload.1.-.3", "reload.1.2.-3", "reload.9999.2.3"} {
-		l.must("GET", "/segments/segmentReloadStatus/"+job, "", 404, "no reload job")
+		l.must("GET", "/segments/segmentReloadStatus/"+job, "", 404, "does not exist")
 	}
 	l.must("GET", "/segments/events/elsewhere", "", 404, "no segment")
-	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, "no table") // a table may have the name
+	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`) // a table may have the name
 	l.must("GET", "/openapi.json", "", 200, `"/segments/segmentReloadStatus/{jobId}"`)
 }
 

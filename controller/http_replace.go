@@ -15,16 +15,16 @@ import (
 
 func (c *Controller) replaceRoutes() []route {
 	const segments = "/segments/{table}"
-	entry := [2]string{"segmentLineageEntryId", "what startReplaceSegments answered"}
-	typ := [2]string{"type", "OFFLINE, the only type that takes segments"}
+	entry := [2]string{"segmentLineageEntryId", "id returned by startReplaceSegments"}
+	typ := [2]string{"type", "must be OFFLINE"}
 	return []route{
-		{method: "GET", path: segments + "/lineage", summary: "Which segments took the place of which", params: [][2]string{{"type", "realtime or offline"}}, out: lineage{}, handle: c.forTable(c.lineage)},
-		{method: "POST", path: segments + "/startReplaceSegments", summary: "Announce segments that are to be uploaded to POST /segments and to take the place of others",
-			params: [][2]string{typ, {"forceCleanup", "true ends open replacements of the same segments"}}, in: replaceRequest{}, out: replaceEntry{}, handle: c.forTable(c.startReplace)},
-		{method: "POST", path: segments + "/endReplaceSegments", summary: "Let the uploaded segments take their place, all at once",
-			params: [][2]string{typ, entry, {"cleanup", "accepted; replaced segments are kept for alluvium.snapshot.retention"}}, out: change{}, handle: c.forTable(c.endReplace)},
-		{method: "POST", path: segments + "/revertReplaceSegments", summary: "Put replaced segments back, as long as they are kept",
-			params: [][2]string{typ, entry, {"forceRevert", "accepted; an open replacement can be ended at any time"}}, out: change{}, handle: c.forTable(c.revertReplace)},
+		{method: "GET", path: segments + "/lineage", summary: "Get the segment lineage of a table", params: [][2]string{{"type", "realtime or offline"}}, out: lineage{}, handle: c.forTable(c.lineage)},
+		{method: "POST", path: segments + "/startReplaceSegments", summary: "Start a segment replacement; upload the new segments with POST /segments",
+			params: [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}}, in: replaceRequest{}, out: replaceEntry{}, handle: c.forTable(c.startReplace)},
+		{method: "POST", path: segments + "/endReplaceSegments", summary: "Complete a segment replacement atomically",
+			params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, out: change{}, handle: c.forTable(c.endReplace)},
+		{method: "POST", path: segments + "/revertReplaceSegments", summary: "Revert a segment replacement while the replaced segments are still retained",
+			params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, out: change{}, handle: c.forTable(c.revertReplace)},
 	}
 }
 
@@ -50,7 +50,7 @@ func (c *Controller) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 		return nil, err
 	}
 	if len(req.From)+len(req.To) == 0 {
-		return nil, invalid("segmentsFrom and segmentsTo name no segment")
+		return nil, invalid("segmentsFrom and segmentsTo are both empty")
 	}
 	for _, name := range req.To {
 		if err := checkSegmentName(name); err != nil {
@@ -80,7 +80,7 @@ func (c *Controller) endReplacements(r *http.Request, tab *pb.Table, req *replac
 		if l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS || l.Status != pb.LoadStatus_LOAD_OPEN || !slices.ContainsFunc(slices.Concat(l.Replaces, l.Announced), common) {
 			continue
 		}
-		if _, err := c.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "another replacement of the same segments began"}); err != nil {
+		if _, err := c.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "superseded by another replacement of the same segments"}); err != nil {
 			return err
 		}
 	}
@@ -97,7 +97,7 @@ func (c *Controller) replacement(r *http.Request, tab *pb.Table) (*pb.Load, erro
 	id, err := strconv.ParseUint(text, 10, 64)
 	l := c.State().Load(id)
 	if err != nil || l == nil || l.TableId != tab.Id {
-		return nil, notFound("table %s has no replacement of segments %q", tab.Name, text)
+		return nil, notFound("table %s has no segment replacement %q", tab.Name, text)
 	}
 	return l, nil
 }
@@ -126,7 +126,7 @@ func (c *Controller) revertReplace(r *http.Request, tab *pb.Table) (any, error) 
 	if err != nil {
 		return nil, err
 	}
-	return changed("Reverted the replacement "+strconv.FormatUint(l.Id, 10)+" of segments of "+typedName(tab), nil), nil
+	return changed("Reverted segment replacement "+strconv.FormatUint(l.Id, 10)+" of "+typedName(tab), nil), nil
 }
 
 // lineage is Pinot's SegmentLineage.

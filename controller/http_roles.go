@@ -21,13 +21,13 @@ import (
 func (c *Controller) roleRoutes() []route {
 	const one = "/v1/roles/{role}"
 	return []route{
-		{method: "GET", path: "/v1/roles", summary: "Users and roles with what they were granted", out: roleList{}, handle: c.listRoles},
-		{method: "GET", path: one, summary: "A user or role with what it was granted", out: roleDoc{}, handle: c.getRole},
-		{method: "PUT", path: one, summary: "Make a user or role, or bring it to what the document says, its grants too", needs: access.Administer,
+		{method: "GET", path: "/v1/roles", summary: "List users and roles with their grants", out: roleList{}, handle: c.listRoles},
+		{method: "GET", path: one, summary: "Get a user or role with its grants", out: roleDoc{}, handle: c.getRole},
+		{method: "PUT", path: one, summary: "Create or replace a user or role, including its grants", needs: access.Administer,
 			in: roleDoc{}, out: change{}, handle: c.putRole},
-		{method: "DELETE", path: one, summary: "Drop a user or role with what it was granted; refused while it owns something or a policy names it",
+		{method: "DELETE", path: one, summary: "Drop a user or role and its grants; rejected if it owns objects or a policy refers to it",
 			needs: access.Roles, out: change{}, handle: func(r *http.Request) (any, error) { return c.dropRole(r, r.PathValue("role")) }},
-		{method: "GET", path: "/v1/policies", summary: "Row policies and masks by table", out: policyList{}, handle: c.listPolicies},
+		{method: "GET", path: "/v1/policies", summary: "List row policies and column masks by table", out: policyList{}, handle: c.listPolicies},
 	}
 }
 
@@ -158,7 +158,7 @@ func (s roleState) object(g *grantDoc) (access.Object, error) {
 			return access.Object{Kind: g.On, ID: o.Id, Name: o.Name}, nil
 		}
 	}
-	return access.Object{}, invalid("there is no %s %q to grant something on", cmp.Or(g.On, "(on is missing)"), g.Name)
+	return access.Object{}, invalid("cannot grant privileges on %s %q: it does not exist", cmp.Or(g.On, "(on is missing)"), g.Name)
 }
 
 // grants returns what a document grants to a role.
@@ -171,7 +171,7 @@ func (s roleState) grants(role string, d *grantDoc) (access.Object, []access.Gra
 	for _, name := range d.Privileges {
 		p, _ := access.Named(name)
 		if p == 0 || !o.Kind.Grantable().Has(p) || len(d.Columns) > 0 && !access.OnColumns.Has(p) {
-			return o, nil, invalid("%q cannot be granted there; a %s has %s", name, o.Kind, o.Kind.Grantable())
+			return o, nil, invalid("invalid privilege %q for a %s; valid privileges: %s", name, o.Kind, o.Kind.Grantable())
 		}
 		g.Privileges |= p
 	}
@@ -309,7 +309,7 @@ func (c *Controller) getRole(r *http.Request) (any, error) {
 	if d := c.shownRoles(r)[r.PathValue("role")]; d != nil {
 		return *d, nil
 	}
-	return nil, notFound("no role %q", r.PathValue("role"))
+	return nil, notFound("role %q does not exist", r.PathValue("role"))
 }
 
 func (c *Controller) putRole(r *http.Request) (any, error) {
@@ -328,7 +328,7 @@ func (c *Controller) putRole(r *http.Request) (any, error) {
 		return nil, err
 	}
 	c.log.Info("role changed", "name", name, "by", auth.User(r.Context()))
-	return changed("Role "+name+" is as the document says", nil), nil
+	return changed("Role "+name+" has been applied", nil), nil
 }
 
 // dropRole drops a role with its grants.
@@ -336,7 +336,7 @@ func (c *Controller) dropRole(r *http.Request, name string) (any, error) {
 	s := c.roleState(c.State())
 	u, edits := s.User(name), s.model.Edit()
 	if u == nil {
-		return nil, notFound("no user or role %q", name)
+		return nil, notFound("user or role %q does not exist", name)
 	}
 	if err := cmp.Or(c.mayChangeRole(r, u, nil), s.regrant(edits, name, nil)); err != nil {
 		return nil, err

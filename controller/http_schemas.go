@@ -11,14 +11,14 @@ import (
 
 func (c *Controller) schemaRoutes() []route {
 	const one = "/schemas/{schema}"
-	force := [2]string{"force", "true lets a live table lose the columns that the schema lacks"}
+	force := [2]string{"force", "if true, allow dropping columns from a live table"}
 	return []route{
-		{method: "GET", path: "/schemas", summary: "Names of the schemas", out: []string{}, handle: c.listSchemas},
-		{method: "POST", path: "/schemas", summary: "Create a schema, or change it", body: true,
-			params: [][2]string{{"override", "false refuses to change a schema that exists; default true"}, force}, in: schemaDoc{}, out: change{}, handle: c.postSchema},
-		{method: "POST", path: "/schemas/validate", summary: "Check a schema and change nothing", asks: true, in: schemaDoc{}, out: schemaDoc{}, handle: c.validateSchema},
-		{method: "GET", path: one, summary: "A schema as it was written", out: schemaDoc{}, handle: c.getSchema},
-		{method: "PUT", path: one, summary: "Change a schema; columns can be added, widened and dropped while a table uses it", params: [][2]string{force}, in: schemaDoc{}, out: change{}, handle: c.replaceSchema},
+		{method: "GET", path: "/schemas", summary: "List schemas", out: []string{}, handle: c.listSchemas},
+		{method: "POST", path: "/schemas", summary: "Create or update a schema", body: true,
+			params: [][2]string{{"override", "if false, reject the request if the schema exists; default true"}, force}, in: schemaDoc{}, out: change{}, handle: c.postSchema},
+		{method: "POST", path: "/schemas/validate", summary: "Validate a schema", asks: true, in: schemaDoc{}, out: schemaDoc{}, handle: c.validateSchema},
+		{method: "GET", path: one, summary: "Get a schema as it was submitted", out: schemaDoc{}, handle: c.getSchema},
+		{method: "PUT", path: one, summary: "Update a schema; columns can be added, widened and dropped while a table uses it", params: [][2]string{force}, in: schemaDoc{}, out: change{}, handle: c.replaceSchema},
 		{method: "DELETE", path: one, summary: "Delete a schema that no table uses", out: change{}, handle: c.removeSchema},
 	}
 }
@@ -96,7 +96,7 @@ func (c *Controller) getSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
 	s := c.State().Schema(name)
 	if s == nil {
-		return nil, notFound("no schema %q%s", name, didYouMean(name, schemaNames(c.State())))
+		return nil, notFound("schema %q does not exist%s", name, didYouMean(name, schemaNames(c.State())))
 	}
 	return json.RawMessage(s.Json), nil
 }
@@ -110,7 +110,7 @@ func (c *Controller) replaceSchema(r *http.Request) (any, error) {
 	case d.name != name:
 		return nil, invalid("schemaName %q differs from the name %q in the path", d.name, name)
 	case c.State().Schema(name) == nil:
-		return nil, notFound("no schema %q%s", name, didYouMean(name, schemaNames(c.State())))
+		return nil, notFound("schema %q does not exist%s", name, didYouMean(name, schemaNames(c.State())))
 	}
 	force, err := boolParam(r, "force", false)
 	if err != nil {

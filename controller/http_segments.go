@@ -15,15 +15,15 @@ func (c *Controller) segmentRoutes() []route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	return []route{
-		{method: "GET", path: table + "/size", summary: "Size of a table", out: tableSize{}, handle: c.tableSize},
-		{method: "GET", path: table + "/idealstate", summary: "Where each segment should be", params: typ, out: statesByType{}, handle: c.idealState},
-		{method: "GET", path: table + "/externalview", summary: "Where each segment is", params: typ, out: statesByType{}, handle: c.externalView},
-		{method: "GET", path: table + "/consumingSegmentsInfo", summary: "Offsets and lag of the consuming segments", out: consumingSegments{}, handle: c.consumingInfo},
-		{method: "GET", path: segments, summary: "Names of a table's segments", params: typ, out: []map[string][]string{}, handle: c.listSegments},
-		{method: "GET", path: segments + "/servers", summary: "Segments by server", params: typ, out: []serverSegments{}, handle: c.segmentServers},
-		{method: "GET", path: segments + "/{segment}/metadata", summary: "Metadata of a segment", out: map[string]string{}, handle: c.segmentMetadata},
+		{method: "GET", path: table + "/size", summary: "Get the size of a table", out: tableSize{}, handle: c.tableSize},
+		{method: "GET", path: table + "/idealstate", summary: "Get the desired placement of each segment (ideal state)", params: typ, out: statesByType{}, handle: c.idealState},
+		{method: "GET", path: table + "/externalview", summary: "Get the actual placement of each segment (external view)", params: typ, out: statesByType{}, handle: c.externalView},
+		{method: "GET", path: table + "/consumingSegmentsInfo", summary: "Get the offsets and lag of consuming segments", out: consumingSegments{}, handle: c.consumingInfo},
+		{method: "GET", path: segments, summary: "List the segments of a table", params: typ, out: []map[string][]string{}, handle: c.listSegments},
+		{method: "GET", path: segments + "/servers", summary: "List segments by server", params: typ, out: []serverSegments{}, handle: c.segmentServers},
+		{method: "GET", path: segments + "/{segment}/metadata", summary: "Get the metadata of a segment", out: map[string]string{}, handle: c.segmentMetadata},
 		{method: "DELETE", path: segments + "/{segment}", summary: "Delete a sealed segment", out: change{}, handle: c.removeSegment,
-			params: [][2]string{{"lost", "true gives up a segment whose rows cannot be had again, and records the gap"}}},
+			params: [][2]string{{"lost", "if true, abandon a segment whose rows are unrecoverable and record the gap"}}},
 	}
 }
 
@@ -383,14 +383,13 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 func (c *Controller) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := c.State().Partition(tab.Id, api.WritePartition)
 	if p.GetStop().GetSegment() != s.Name {
-		return nil, conflict("segment %s takes rows, and none of them is known to be lost: that takes an answer of each server that had them. "+
-			"One that will never answer must be removed from the cluster first", s.Name)
+		return nil, conflict("segment %s is consuming, and none of its rows are confirmed lost: every server that held them must respond, so remove permanently failed servers from the cluster first", s.Name)
 	}
 	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: schema.ResumeLast}
 	if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
 		return nil, err
 	}
-	return changed("Table "+tab.Name+" goes on without the rows that were lost; system.ingestion_gaps tells which", nil), nil
+	return changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
 }
 
 func (c *Controller) removeSegment(r *http.Request) (any, error) {
@@ -398,7 +397,7 @@ func (c *Controller) removeSegment(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "by hand", Keep: true}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "aborted manually", Keep: true}
 	if del.Lost, err = boolParam(r, "lost", false); err != nil {
 		return nil, err
 	}
@@ -406,7 +405,7 @@ func (c *Controller) removeSegment(r *http.Request) (any, error) {
 		return c.giveUpWrites(r.Context(), tab, s)
 	}
 	if del.Lost {
-		del.Reason = "the segment " + s.Name + " was lost and given up by hand"
+		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
 	} else if err := oldestFirst(c.State(), tab, del.Segments); err != nil {
 		return nil, err
 	}

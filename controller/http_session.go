@@ -11,16 +11,16 @@ import (
 func (c *Controller) sessionRoutes() []route {
 	const path = "/v1/session"
 	return []route{
-		{method: "GET", path: path, summary: "Who the caller is", out: sessionInfo{}, handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
-		{method: "POST", path: path, summary: "Log in: send name and password by basic authentication and get a cookie that stands for them", out: sessionInfo{}, asks: true, raw: c.login},
-		{method: "DELETE", path: path, summary: "Log out: forget the cookie", out: sessionInfo{}, public: true, raw: c.logout},
-		{method: "POST", path: "/v1/tokens", summary: "Make a short-lived token for a service or an embedded dashboard, which may do no more than the caller", own: true,
+		{method: "GET", path: path, summary: "Get the current user", out: sessionInfo{}, handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
+		{method: "POST", path: path, summary: "Log in with basic authentication and receive a session cookie", out: sessionInfo{}, asks: true, raw: c.login},
+		{method: "DELETE", path: path, summary: "Log out and clear the session cookie", out: sessionInfo{}, public: true, raw: c.logout},
+		{method: "POST", path: "/v1/tokens", summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", own: true,
 			in: tokenRequest{}, out: madeToken{}, handle: c.makeToken},
-		{method: "GET", path: "/v1/login", summary: "The ways in which a browser may log in", out: loginWays{}, public: true, handle: c.loginWays},
-		{method: "GET", path: "/v1/login/oidc", summary: "Send a browser to the identity provider", public: true, redirects: true, raw: loginStep(c.gate.SendToIssuer),
-			params: [][2]string{{"next", "the page of the console to return to"}}},
-		{method: "GET", path: auth.CallbackPath, summary: "Where the identity provider sends a browser back to", public: true, redirects: true, raw: loginStep(c.gate.BackFromIssuer),
-			params: [][2]string{{"code", "of the provider"}, {"state", "as it was sent to the provider"}}},
+		{method: "GET", path: "/v1/login", summary: "List the login methods available to browsers", out: loginWays{}, public: true, handle: c.loginWays},
+		{method: "GET", path: "/v1/login/oidc", summary: "Redirect a browser to the identity provider", public: true, redirects: true, raw: loginStep(c.gate.SendToIssuer),
+			params: [][2]string{{"next", "console page to return to"}}},
+		{method: "GET", path: auth.CallbackPath, summary: "Handle the callback from the identity provider", public: true, redirects: true, raw: loginStep(c.gate.BackFromIssuer),
+			params: [][2]string{{"code", "authorization code from the provider"}, {"state", "state value that was sent to the provider"}}},
 	}
 }
 

@@ -55,7 +55,7 @@ func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d 
 		return invalid("%v", err)
 	}
 	if !c.readsOnly(d.Panels[n].SQL) {
-		return invalid("queries of dashboards may change nothing")
+		return invalid("dashboard queries must be read-only")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(encodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
@@ -108,17 +108,17 @@ func (c *Controller) linkDashboard(r *http.Request) (any, error) {
 	_, known := c.Account(user)
 	switch {
 	case !c.mayChange(r, o):
-		return nil, api.Errorf(http.StatusForbidden, "dashboard %q belongs to %s, who may make links", o.Name, o.Owner)
+		return nil, api.Errorf(http.StatusForbidden, "dashboard %q can be shared only by its owner, %s", o.Name, o.Owner)
 	case req.Hours < 1 || req.Hours > maxLinkHours:
 		return nil, invalid("hours must be between 1 and %d, not %d", maxLinkHours, req.Hours)
 	case auth.PrincipalOf(r.Context()).Token:
-		return nil, api.Errorf(http.StatusForbidden, "a token makes no link, which could outlive it")
+		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
 	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !c.open():
-		return nil, invalid("links are made on behalf of a user of the cluster: log in as one, or make a token for the dashboard")
+		return nil, invalid("only cluster users can create links: log in as a cluster user, or create a token for the dashboard")
 	}
 	until := c.cfg.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
 	token := c.grants().token(grant{user: user, what: grantOf(o, d), until: until})
-	c.log.Info("a dashboard was shared", "dashboard", o.Name, "until", until, "by", user)
+	c.log.Info("dashboard shared", "dashboard", o.Name, "until", until, "by", user)
 	return dashboardLink{sharedPages + token, token, until}, nil
 }
 
@@ -130,7 +130,7 @@ const sharedPages = "/ui/shared/"
 // shared returns the dashboard that a token shows. It ends with the queries that it was made for.
 func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
 	if !c.synced() {
-		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting, or has not reached the others yet")
+		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")
 	}
 	g, err := c.readLink(r)
 	if err != nil {
@@ -144,7 +144,7 @@ func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboar
 			return o, d, g, nil
 		}
 	}
-	return nil, nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted, or has other queries than this link was made for: ask for another")
+	return nil, nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted or its queries have changed: request a new link")
 }
 
 // readLink returns what the token in an address grants.
@@ -155,7 +155,7 @@ func (c *Controller) readLink(r *http.Request) (grant, error) {
 	}
 	l, what, err := c.gate.Linked(r, token)
 	if err != nil {
-		return grant{}, api.Errorf(http.StatusForbidden, "the link is not valid, or no longer: ask for another")
+		return grant{}, api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
 	}
 	return grant{user: l.Principal.User, what: what, until: l.Until, login: l}, nil
 }
@@ -201,7 +201,7 @@ func (c *Controller) runShared(w http.ResponseWriter, r *http.Request) {
 	case c.linked <- struct{}{}:
 		defer func() { <-c.linked }()
 	default:
-		writeError(w, api.Errorf(http.StatusTooManyRequests, "too many people look at shared dashboards now: try again in a moment"))
+		writeError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for shared dashboards: try again shortly"))
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), linkTime)

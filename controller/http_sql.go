@@ -43,7 +43,7 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 	text := statementOf(r, body)
 	brokers := c.brokersOfQuery(r, text)
 	if len(brokers) == 0 {
-		writeError(w, api.Errorf(http.StatusServiceUnavailable, "no broker is alive"))
+		writeError(w, api.Errorf(http.StatusServiceUnavailable, "no broker is available"))
 		return
 	}
 	var errs []error
@@ -63,11 +63,11 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 			break
 		}
 		if !notSent(err) && (c.cfg.ReadsOnly == nil || !c.cfg.ReadsOnly(text)) {
-			writeError(w, api.Errorf(http.StatusBadGateway, "the broker was lost while it ran the statement, which may have been carried out: %s", oneLine(err)))
+			writeError(w, api.Errorf(http.StatusBadGateway, "lost the connection to the broker; the statement may have been executed: %s", oneLine(err)))
 			return
 		}
 	}
-	writeError(w, api.Errorf(http.StatusBadGateway, "no broker could be reached: %s", oneLine(errors.Join(errs...))))
+	writeError(w, api.Errorf(http.StatusBadGateway, "could not reach any broker: %s", oneLine(errors.Join(errs...))))
 }
 
 // notSent tells that a request failed before anything of it was sent.

@@ -36,10 +36,10 @@ type streamToSuggest struct {
 
 func (c *Controller) suggestRoutes() []route {
 	return []route{
-		{method: "POST", path: "/v1/suggest", summary: "Propose schema, time column and indexes for the rows of a file, or the beginning of one", file: true, out: Suggestion{}, handle: c.suggest,
-			params: [][2]string{{"table", "name of the table"}, {"file", "name of the file, whose end tells its format: .json, .csv, .parquet, .avro; text files may be compressed, as in .csv.gz"},
-				{"uri", "s3:// address of a file or folder, in the place of a file that is sent"}}},
-		{method: "POST", path: "/v1/suggest/stream", summary: "Propose a table for a stream, by its first records, which a server reads", in: streamToSuggest{}, out: Suggestion{}, handle: c.suggestStream},
+		{method: "POST", path: "/v1/suggest", summary: "Suggest a schema, time column and indexes from a file or the first part of one", file: true, out: Suggestion{}, handle: c.suggest,
+			params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
+				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},
+		{method: "POST", path: "/v1/suggest/stream", summary: "Suggest a table definition from the first records of a stream", in: streamToSuggest{}, out: Suggestion{}, handle: c.suggestStream},
 	}
 }
 
@@ -57,11 +57,11 @@ func (c *Controller) suggest(r *http.Request) (any, error) {
 	uri, table := q.Get("uri"), q.Get("table")
 	switch {
 	case table == "":
-		return nil, invalid("parameter table is missing: the name of the table")
+		return nil, invalid("parameter table is required")
 	case uri == "":
 		return c.suggestFor(r.Context(), table, q.Get("file"), r.Body, nil)
 	case !strings.HasPrefix(uri, "s3://"):
-		return nil, invalid("parameter uri must be an s3:// address, not %q: files of this machine are not read for others", uri)
+		return nil, invalid("parameter uri must be an s3:// URI, not %q: local files cannot be read through the API", uri)
 	}
 	return c.suggestFrom(r.Context(), table, uri, nil)
 }
@@ -86,7 +86,7 @@ func (c *Controller) suggestStream(r *http.Request) (any, error) {
 	case res.Error != "":
 		return nil, invalid("%s", res.Error)
 	case len(res.Sample) == 0:
-		return nil, invalid("%s", strings.Join(append(res.Warnings, "no record came from the stream: send some to it, or POST /v1/suggest with some of them as a file"), "; "))
+		return nil, invalid("%s", strings.Join(append(res.Warnings, "the stream returned no records: produce some records, or send a sample file to POST /v1/suggest"), "; "))
 	}
 	out, err := c.suggestFor(r.Context(), of.Table, "records.json", bytes.NewReader(bytes.Join(res.Sample, []byte("\n"))), of.StreamConfigs)
 	for _, record := range res.Sample[:min(len(res.Sample), shownRecords)] {
@@ -107,7 +107,7 @@ func (c *Controller) suggestFor(ctx context.Context, table, file string, sample 
 
 func (c *Controller) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
 	if c.cfg.Suggest == nil {
-		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "this controller reads no files")
+		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot read files")
 	}
 	out, err := c.cfg.Suggest(ctx, table, path, stream)
 	if err != nil {
@@ -150,7 +150,7 @@ func (c *Controller) sample(name string, from io.Reader) (path string, done func
 	}
 	switch {
 	case err != nil:
-		return "", nil, invalid("reading the file: %v", err)
+		return "", nil, invalid("could not read file: %v", err)
 	case n == 0:
 		return "", nil, invalid("the file is empty")
 	case n > maxSampleBytes:

@@ -16,19 +16,19 @@ func (c *Controller) tableRoutes() []route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const one, config = "/tables/{table}", "/tableConfigs/{table}"
 	return []route{
-		{method: "GET", path: "/tables", summary: "Names of the tables", params: typ, out: tableList{}, handle: c.listTables},
-		{method: "POST", path: "/tables", summary: "Create a table of an existing schema", body: true, out: change{}, handle: c.postTable},
-		{method: "POST", path: "/tables/validate", summary: "Check a table config and change nothing", body: true, out: tableConfigs{}, handle: c.validateTable},
-		{method: "GET", path: one, summary: "Config of a table by type", params: typ, out: tableConfigs{}, handle: c.getTable},
-		{method: "PUT", path: one, summary: "Change a live table: indexes, how and where the stream is read, retention, replication", body: true, out: change{}, handle: c.putTable},
+		{method: "GET", path: "/tables", summary: "List tables", params: typ, out: tableList{}, handle: c.listTables},
+		{method: "POST", path: "/tables", summary: "Create a table from an existing schema", body: true, out: change{}, handle: c.postTable},
+		{method: "POST", path: "/tables/validate", summary: "Validate a table config", body: true, out: tableConfigs{}, handle: c.validateTable},
+		{method: "GET", path: one, summary: "Get the config of a table by type", params: typ, out: tableConfigs{}, handle: c.getTable},
+		{method: "PUT", path: one, summary: "Update a live table's indexes, stream settings, retention or replication", body: true, out: change{}, handle: c.putTable},
 		{method: "DELETE", path: one, summary: "Delete a table with its segments", params: typ, out: change{}, handle: c.removeTable},
-		{method: "GET", path: one + "/schema", summary: "Schema of a table, in Pinot's types", out: schemaDoc{}, handle: c.tableSchema},
-		{method: "GET", path: "/tableConfigs", summary: "Names of the tables", out: []string{}, handle: c.listTableConfigs},
+		{method: "GET", path: one + "/schema", summary: "Get the schema of a table, using Pinot types", out: schemaDoc{}, handle: c.tableSchema},
+		{method: "GET", path: "/tableConfigs", summary: "List tables", out: []string{}, handle: c.listTableConfigs},
 		{method: "POST", path: "/tableConfigs", summary: "Create a schema and its table together", in: combined{}, out: change{}, handle: c.postTableConfigs},
-		{method: "POST", path: "/tableConfigs/validate", summary: "Check a schema with its table and change nothing", in: combined{}, out: checkedTable{}, handle: c.validateTableConfigs},
-		{method: "GET", path: config, summary: "Schema and config of a table", out: combined{}, handle: c.getTableConfigs},
-		{method: "PUT", path: config, summary: "Change schema and config of a live table in one step", in: combined{}, out: versionDiff{}, handle: c.putTableConfigs,
-			params: [][2]string{{"dryRun", "true shows the differences and changes nothing"}, {"force", "true lets the table lose the columns that the schema lacks"}}},
+		{method: "POST", path: "/tableConfigs/validate", summary: "Validate a schema and its table config", in: combined{}, out: checkedTable{}, handle: c.validateTableConfigs},
+		{method: "GET", path: config, summary: "Get the schema and config of a table", out: combined{}, handle: c.getTableConfigs},
+		{method: "PUT", path: config, summary: "Atomically update the schema and config of a live table", in: combined{}, out: versionDiff{}, handle: c.putTableConfigs,
+			params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
 		{method: "DELETE", path: config, summary: "Delete a table and its schema", out: change{}, handle: c.removeTableConfigs},
 	}
 }
@@ -124,7 +124,7 @@ func configByType(typ string, config []byte) tableConfigs {
 
 func (c *Controller) getTable(r *http.Request) (any, error) {
 	if r.URL.Query().Has("state") { // pinot-admin's ChangeTableState, which takes any 200 for done
-		return nil, invalid("GET changes nothing: use PUT /tables/{table}/state?state=enable or disable, or DELETE /tables/{table}")
+		return nil, invalid("GET cannot change a table: use PUT /tables/{table}/state?state=enable or disable, or DELETE /tables/{table}")
 	}
 	tab, err := c.table(r)
 	if err != nil {
@@ -180,7 +180,7 @@ func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 	}
 	var doc combined
 	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, invalid("the body is not the JSON of tableName, schema, realtime or offline: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be JSON with tableName, schema, and realtime or offline: %s", jsontext.Explain(err))
 	}
 	switch {
 	case present(doc.Realtime) == nil && present(doc.Offline) == nil:
@@ -201,7 +201,7 @@ func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 		case doc.TableName != "" && doc.TableName != d.name:
 			return nil, invalid("tableName %q differs from the config's %q", doc.TableName, d.name)
 		case d.typ != typ:
-			return nil, invalid("the config under %s is of the type %s", strings.ToLower(string(typ)), d.typ)
+			return nil, invalid("the config under %s has table type %s", strings.ToLower(string(typ)), d.typ)
 		}
 		out = append(out, d)
 	}
@@ -254,7 +254,7 @@ func (c *Controller) putTableConfigs(r *http.Request) (any, error) {
 	l := liveChange{drop: force, words: "schema and config"}
 	if len(list) > 1 {
 		if l.other = list[1]; len(tables) == 1 {
-			return nil, conflict("table %s has one half; create the other by POST /tables", typedName(tables[0]))
+			return nil, conflict("table %s is not a hybrid table; create the other table type with POST /tables", typedName(tables[0]))
 		}
 	}
 	return c.change(r, halfOf(tables, list[0]), list[0], l)

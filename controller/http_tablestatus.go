@@ -20,29 +20,29 @@ import (
 func (c *Controller) statusRoutes() []route {
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	typ := [][2]string{{"type", "realtime or offline"}}
-	span := [][2]string{{"startTimestamp", "first millisecond since 1970; default: the beginning"}, {"endTimestamp", "the millisecond behind the last; default: the end"},
-		{"excludeOverlapping", "true leaves out segments that lie only partly in the range"}}
+	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
+		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"}}
 	return []route{
-		{method: "GET", path: "/tables/livebrokers", summary: "Live brokers by table, raw and with its type", out: map[string][]broker{},
-			params: [][2]string{{"tables", "such as a,b; all without it"}}, handle: c.liveBrokersByTable},
-		{method: "GET", path: table + "/instances", summary: "Brokers and servers of a table", params: typ, out: tableInstances{}, handle: c.tableInstances},
-		{method: "GET", path: table + "/status", summary: "Whether new rows arrive", params: typ, out: tableStatus{}, handle: c.tableStatus},
-		{method: "GET", path: table + "/stats", summary: "When a table was made", params: typ, out: tableStats{}, handle: c.tableStats},
-		{method: "GET", path: table + "/segmentsStatus", summary: "Which segments are served by all, some or none of their servers", params: typ,
+		{method: "GET", path: "/tables/livebrokers", summary: "List live brokers by table, with and without the type suffix", out: map[string][]broker{},
+			params: [][2]string{{"tables", "comma-separated list; default: all"}}, handle: c.liveBrokersByTable},
+		{method: "GET", path: table + "/instances", summary: "List the brokers and servers of a table", params: typ, out: tableInstances{}, handle: c.tableInstances},
+		{method: "GET", path: table + "/status", summary: "Get the ingestion status of a table", params: typ, out: tableStatus{}, handle: c.tableStatus},
+		{method: "GET", path: table + "/stats", summary: "Get the creation time of a table", params: typ, out: tableStats{}, handle: c.tableStats},
+		{method: "GET", path: table + "/segmentsStatus", summary: "List segments by whether all, some or none of their replicas are serving", params: typ,
 			out: []segmentStatus{}, handle: c.segmentsStatus},
-		{method: "GET", path: "/debug/tables/{table}", summary: "What is wrong with a table, by segment and server", out: []tableDebug{},
-			params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists what is wrong, 1 everything"}}, handle: c.debugTable},
-		{method: "GET", path: "/debug/segments/{table}/{segment}", summary: "What the servers say of a segment", out: []serverState{}, handle: c.debugSegment},
-		{method: "GET", path: segments + "/metadata", summary: "Metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: c.allSegmentMetadata},
-		{method: "GET", path: segments + "/zkmetadata", summary: "Metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: c.allSegmentMetadata},
-		{method: "GET", path: segments + "/select", summary: "Names of the segments with rows in a range of time", params: span, out: []map[string][]string{}, handle: c.selectSegments},
-		{method: "DELETE", path: segments + "/choose", summary: "Delete the sealed segments whose rows all lie in a range of time", params: span, out: change{}, handle: c.deleteChosen},
-		{method: "GET", path: segments + "/crc", summary: "Checksums of the sealed segments of a table", out: map[string]string{}, handle: c.segmentChecksums},
+		{method: "GET", path: "/debug/tables/{table}", summary: "List the errors of a table by segment and server", out: []tableDebug{},
+			params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, handle: c.debugTable},
+		{method: "GET", path: "/debug/segments/{table}/{segment}", summary: "Get the status of a segment on each server", out: []serverState{}, handle: c.debugSegment},
+		{method: "GET", path: segments + "/metadata", summary: "Get the metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: c.allSegmentMetadata},
+		{method: "GET", path: segments + "/zkmetadata", summary: "Get the metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: c.allSegmentMetadata},
+		{method: "GET", path: segments + "/select", summary: "List the segments with rows in a time range", params: span, out: []map[string][]string{}, handle: c.selectSegments},
+		{method: "DELETE", path: segments + "/choose", summary: "Delete the sealed segments that are entirely within a time range", params: span, out: change{}, handle: c.deleteChosen},
+		{method: "GET", path: segments + "/crc", summary: "Get the checksums of the sealed segments of a table", out: map[string]string{}, handle: c.segmentChecksums},
 		{method: "POST", path: segments + "/delete", summary: "Delete sealed segments", in: []string{}, out: change{}, handle: c.deleteSegments},
 		{method: "DELETE", path: segments, summary: "Delete all sealed segments of a table", params: typ, out: change{}, handle: c.deleteAllSegments},
-		{method: "GET", path: "/schemas/info", summary: "Schemas with the number of their columns", out: schemasInfo{}, handle: c.schemasInfo},
-		{method: "POST", path: "/tableConfigs/tune", summary: "Check a schema with its table; there are no tuners, so it is answered as it is", in: combined{}, out: combined{}, asks: true, handle: c.tuneTableConfigs},
-		{method: "GET", path: "/liveinstances", summary: "Ids of the instances that are up", out: instanceIDs{}, handle: c.liveInstances},
+		{method: "GET", path: "/schemas/info", summary: "List schemas with their column counts", out: schemasInfo{}, handle: c.schemasInfo},
+		{method: "POST", path: "/tableConfigs/tune", summary: "Validate a schema and table config and return them unchanged; tuners are not supported", in: combined{}, out: combined{}, asks: true, handle: c.tuneTableConfigs},
+		{method: "GET", path: "/liveinstances", summary: "List the ids of live instances", out: instanceIDs{}, handle: c.liveInstances},
 	}
 }
 
@@ -159,7 +159,7 @@ func statesOf(s *pb.Segment, reports []observedReport, observed map[string]obser
 	for _, id := range s.Replicas {
 		st := serverState{Server: id, Ideal: helixState(s), External: "OFFLINE"}
 		if !observed[id].alive {
-			st.Error = "the server is not heard of"
+			st.Error = "the server is not sending heartbeats"
 		}
 		for _, rep := range reports {
 			if rep.instance == id {
@@ -323,7 +323,7 @@ func (c *Controller) deleteChosen(r *http.Request) (any, error) {
 		return nil, invalid("startTimestamp or endTimestamp is missing")
 	}
 	if v, err := boolParam(r, "excludeOverlapping", true); err != nil || !v {
-		return nil, invalid("excludeOverlapping must be true: rows outside of the range would go as well")
+		return nil, invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
 	}
 	tab, list, err := c.chosen(r, true)
 	if err != nil {
@@ -363,7 +363,7 @@ func (c *Controller) deleteSegments(r *http.Request) (any, error) {
 	}
 	var names []string
 	if err := json.Unmarshal(b, &names); err != nil {
-		return nil, invalid("the body is no list of names: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be a list of names: %s", jsontext.Explain(err))
 	}
 	for i, name := range names {
 		s := segmentCalled(c.State(), tab, name)
@@ -394,11 +394,11 @@ func (c *Controller) dropSegments(r *http.Request, tab *pb.Table, names []string
 	if err := oldestFirst(c.State(), tab, names); err != nil {
 		return nil, err
 	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "by hand", Keep: true}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "aborted manually", Keep: true}
 	if _, err := c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
 		return nil, err
 	}
-	c.log.Info("segments deleted by hand", "table", tab.Name, "segments", len(names))
+	c.log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
 	return changed(fmt.Sprintf("Deleted %d segments of %s", len(names), typedName(tab)), nil), nil
 }
 

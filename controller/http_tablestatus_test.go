@@ -45,7 +45,7 @@ func testSegmentsByTime(t *testing.T) {
 		}
 	}
 	f("", 400, "is missing")
-	f("endTimestamp=25000&excludeOverlapping=false", 400, "outside of the range")
+	f("endTimestamp=25000&excludeOverlapping=false", 400, "outside the range")
 	f("endTimestamp=25000", 200, "Deleted 1 segments")
 	count("", 2)
 }

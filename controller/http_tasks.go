@@ -14,10 +14,10 @@ import (
 
 func (c *Controller) taskRoutes() []route {
 	return append([]route{
-		{method: "POST", path: "/v1/tasks", summary: "Begin a background task now, or show with dryRun what it would do", in: taskRequest{}, out: taskPlan{}, handle: c.postTask},
-		{method: "POST", path: "/v1/tables/{table}/purge", summary: "Delete the rows that fulfil a condition for good, from all files", in: purgeRequest{}, out: purgeAnswer{}, handle: c.postPurge},
-		{method: "POST", path: "/v1/wipe", summary: "Take what is left of purged rows out of the files that tables share: blocks of written rows, the controllers' log, its archive", out: jobInfo{}, handle: c.postWipe},
-		{method: "GET", path: "/v1/jobs/{job}/pieces", summary: "The pieces of a background task, and who works on them", out: taskPlan{}, handle: c.taskPieces},
+		{method: "POST", path: "/v1/tasks", summary: "Start a background task, or preview it with dryRun", in: taskRequest{}, out: taskPlan{}, handle: c.postTask},
+		{method: "POST", path: "/v1/tables/{table}/purge", summary: "Permanently delete the rows that match a predicate from all files", in: purgeRequest{}, out: purgeAnswer{}, handle: c.postPurge},
+		{method: "POST", path: "/v1/wipe", summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", out: jobInfo{}, handle: c.postWipe},
+		{method: "GET", path: "/v1/jobs/{job}/pieces", summary: "List the subtasks of a background task and their workers", out: taskPlan{}, handle: c.taskPieces},
 	}, c.pinotTaskRoutes()...)
 }
 
@@ -62,7 +62,7 @@ func (c *Controller) postTask(r *http.Request) (any, error) {
 	}
 	var req taskRequest
 	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, invalid("the body is not the JSON of a task: %s", jsontext.Explain(err))
+		return nil, invalid("invalid task in request body: %s", jsontext.Explain(err))
 	}
 	t, scope, err := c.taskScope(r, req.Type, req.Table, req.Settings)
 	if err != nil {
@@ -95,14 +95,14 @@ func (c *Controller) postTask(r *http.Request) (any, error) {
 func (c *Controller) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
-		return nil, nil, notFound("there is no task of the type %q; there are %s", kind, strings.Join(c.taskTypes(), ", "))
+		return nil, nil, notFound("unknown task type %q; valid types: %s", kind, strings.Join(c.taskTypes(), ", "))
 	}
 	s := &tasks.Scope{State: c.State(), Now: c.cfg.Now(), ByHand: true, Settings: schema.TaskConfig{}, Sealed: c.sealedBefore}
 	if t.Cluster != (table == "") {
 		if t.Cluster {
-			return nil, nil, invalid("%s is about the cluster and takes no table", kind)
+			return nil, nil, invalid("%s applies to the whole cluster and does not accept a table", kind)
 		}
-		return nil, nil, invalid("%s needs a table", kind)
+		return nil, nil, invalid("%s requires a table", kind)
 	}
 	if !t.Cluster {
 		r.SetPathValue("table", table)
@@ -140,7 +140,7 @@ func (c *Controller) taskPieces(r *http.Request) (any, error) {
 	id := r.PathValue("job")
 	job := c.State().Job(id)
 	if job == nil || tasks.ByName(job.Kind) == nil {
-		return nil, notFound("no task %q", id)
+		return nil, notFound("task %q does not exist", id)
 	}
 	info := c.shownJob(r, job)
 	pieces, err := c.piecesNow(job)

@@ -25,46 +25,46 @@ import (
 
 func (c *Controller) pinotTaskRoutes() []route {
 	const kind, byTable, task, sub = "/tasks/{taskType}", "/tasks/{taskType}/{table}", "/tasks/task/{taskName}", "/tasks/subtask/{taskName}"
-	verbosity := [][2]string{{"verbosity", "above 0: with all subtasks, not only those that run or failed"}}
-	names := [][2]string{{"subtaskNames", "those to tell of, separated by commas"}}
+	verbosity := [][2]string{{"verbosity", "if above 0, include all subtasks, not only running and failed ones"}}
+	names := [][2]string{{"subtaskNames", "comma-separated subtask names"}}
 	return []route{
-		{method: "GET", path: "/tasks/tasktypes", summary: "Types of background tasks", out: []string{}, handle: func(*http.Request) (any, error) { return c.taskTypes(), nil }},
-		{method: "GET", path: "/tasks/summary", summary: "Subtasks that run and wait, by tenant and type", params: [][2]string{{"tenant", "only this one"}}, out: taskSummary{}, handle: c.taskSummary},
-		{method: "GET", path: kind + "/state", summary: "Whether tasks of a type are begun: IN_PROGRESS or STOPPED", out: "", handle: c.taskTypeState},
-		{method: "GET", path: kind + "/tasks", summary: "Tasks of a type", out: []string{}, handle: c.tasksOfType},
-		{method: "GET", path: kind + "/tasks/count", summary: "Number of tasks of a type", out: 0, handle: c.countTasks},
-		{method: "GET", path: kind + "/taskstates", summary: "State of each task of a type", out: map[string]string{}, handle: c.taskStates},
-		{method: "GET", path: kind + "/taskcounts", summary: "Subtasks of each task of a type, by state", out: map[string]taskCount{}, handle: c.taskCounts},
-		{method: "GET", path: kind + "/debug", summary: "Tasks of a type with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
-		{method: "GET", path: byTable + "/state", summary: "State of each task of a type for a table", out: map[string]string{}, handle: c.taskStates},
-		{method: "GET", path: byTable + "/debug", summary: "Tasks of a type for a table with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
-		{method: "GET", path: byTable + "/metadata", summary: "How far a type of task has come with a table", out: taskNode{}, handle: c.taskMetadata},
-		{method: "PUT", path: byTable + "/metadata", summary: "Say before which time the rows of a REALTIME table are in its OFFLINE half already, before RealtimeToOfflineSegmentsTask has moved any",
+		{method: "GET", path: "/tasks/tasktypes", summary: "List background task types", out: []string{}, handle: func(*http.Request) (any, error) { return c.taskTypes(), nil }},
+		{method: "GET", path: "/tasks/summary", summary: "Count running and waiting subtasks by tenant and type", params: [][2]string{{"tenant", "return only this one"}}, out: taskSummary{}, handle: c.taskSummary},
+		{method: "GET", path: kind + "/state", summary: "Get the queue state of a task type: IN_PROGRESS or STOPPED", out: "", handle: c.taskTypeState},
+		{method: "GET", path: kind + "/tasks", summary: "List the tasks of a type", out: []string{}, handle: c.tasksOfType},
+		{method: "GET", path: kind + "/tasks/count", summary: "Count the tasks of a type", out: 0, handle: c.countTasks},
+		{method: "GET", path: kind + "/taskstates", summary: "Get the state of each task of a type", out: map[string]string{}, handle: c.taskStates},
+		{method: "GET", path: kind + "/taskcounts", summary: "Count the subtasks of each task of a type, by state", out: map[string]taskCount{}, handle: c.taskCounts},
+		{method: "GET", path: kind + "/debug", summary: "List the tasks of a type with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
+		{method: "GET", path: byTable + "/state", summary: "Get the state of each task of a type for a table", out: map[string]string{}, handle: c.taskStates},
+		{method: "GET", path: byTable + "/debug", summary: "List the tasks of a type for a table, with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
+		{method: "GET", path: byTable + "/metadata", summary: "Get the watermark of a task type for a table", out: taskNode{}, handle: c.taskMetadata},
+		{method: "PUT", path: byTable + "/metadata", summary: "Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table",
 			in: tasks.MoveMark{}, out: change{}, handle: c.putMoveMark},
-		{method: "DELETE", path: byTable + "/metadata", summary: "Let a type of task begin with a table anew", out: change{}, handle: c.deleteTaskMetadata},
-		{method: "GET", path: "/tasks/generator/{table}/{taskType}/debug", summary: "What the last looks for work brought", out: []taskGenerator{}, handle: c.taskGeneration},
-		{method: "GET", path: task + "/debug", summary: "A task with its subtasks", params: verbosity, out: taskDebug{}, handle: c.taskDebug},
-		{method: "GET", path: task + "/state", summary: "State of a task", out: "", handle: c.taskState},
-		{method: "GET", path: task + "/config", summary: "What the subtasks of a task do", out: []pinotTaskConfig{}, handle: c.taskConfigs},
-		{method: "GET", path: task + "/runtime/config", summary: "Settings that a task was made by", out: map[string]string{}, handle: c.taskRuntime},
-		{method: "GET", path: sub + "/state", summary: "State of each subtask", out: map[string]string{}, handle: c.subtaskStates},
-		{method: "GET", path: sub + "/config", summary: "What some subtasks do", params: names, out: map[string]pinotTaskConfig{}, handle: c.subtaskConfigs},
-		{method: "GET", path: sub + "/progress", summary: "What the workers of some subtasks last said", params: names, out: map[string]string{}, handle: c.subtaskProgress},
-		{method: "GET", path: "/tasks/subtask/workers/progress", summary: "What workers last said of their subtasks",
-			params: [][2]string{{"minionWorkerIds", "only these, separated by commas"}, {"subTaskState", "only IN_PROGRESS ones are known"}}, out: map[string]map[string]string{}, handle: c.workerProgress},
-		{method: "GET", path: "/tasks/scheduler/information", summary: "Schedules of tasks", out: schedulerInfo{}, handle: c.schedulerInfo},
-		{method: "GET", path: "/tasks/scheduler/jobKeys", summary: "Tables and types with a schedule", out: []jobKey{}, handle: c.schedulerKeys},
-		{method: "GET", path: "/tasks/scheduler/jobDetails", summary: "Schedule of a type of task for a table", params: [][2]string{{"tableName", "with _OFFLINE or _REALTIME"}, {"taskType", "such as MergeRollupTask"}}, out: scheduledJob{}, handle: c.schedulerDetails},
-		{method: "POST", path: "/tasks/schedule", summary: "Look for work now, and begin it", params: [][2]string{{"taskType", "only this type"}, {"tableName", "only this table"}}, out: map[string]string{}, handle: c.scheduleTasks},
-		{method: "POST", path: "/tasks/execute", summary: "Begin a task with settings of its own", in: adhocTask{}, out: map[string]string{}, handle: c.executeTask},
-		{method: "PUT", path: kind + "/cleanup", summary: "Forget tasks of a type that are over", out: change{}, handle: c.cleanUpTasks},
-		{method: "PUT", path: kind + "/stop", summary: "Let all tasks of a type rest and begin no others", out: change{}, handle: c.stopTasks},
-		{method: "PUT", path: kind + "/resume", summary: "Let tasks of a type go on", out: change{}, handle: c.resumeTasks},
-		{method: "DELETE", path: kind, summary: "Cancel and forget all tasks of a type", out: change{}, handle: c.deleteTasks},
-		{method: "DELETE", path: task, summary: "Cancel and forget a task", out: change{}, handle: c.deleteTask},
-		{method: "DELETE", path: "/tasks/lock/forceRelease", summary: "Cancel what keeps a type of task from working on a table",
-			params: [][2]string{{"tableNameWithType", "the table"}, {"taskType", "such as MergeRollupTask"}}, out: change{}, handle: c.releaseTaskLock},
-		{method: "GET", path: "/minions/status", summary: "Minions and how much they work on", params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "at most so many"}}, out: minionsStatus{}, handle: c.minionsStatus},
+		{method: "DELETE", path: byTable + "/metadata", summary: "Reset the watermark of a task type for a table", out: change{}, handle: c.deleteTaskMetadata},
+		{method: "GET", path: "/tasks/generator/{table}/{taskType}/debug", summary: "Get the results of recent task generation runs", out: []taskGenerator{}, handle: c.taskGeneration},
+		{method: "GET", path: task + "/debug", summary: "Get a task with its subtasks", params: verbosity, out: taskDebug{}, handle: c.taskDebug},
+		{method: "GET", path: task + "/state", summary: "Get the state of a task", out: "", handle: c.taskState},
+		{method: "GET", path: task + "/config", summary: "Get the configs of a task's subtasks", out: []pinotTaskConfig{}, handle: c.taskConfigs},
+		{method: "GET", path: task + "/runtime/config", summary: "Get the settings that a task was created with", out: map[string]string{}, handle: c.taskRuntime},
+		{method: "GET", path: sub + "/state", summary: "Get the state of each subtask", out: map[string]string{}, handle: c.subtaskStates},
+		{method: "GET", path: sub + "/config", summary: "Get the configs of selected subtasks", params: names, out: map[string]pinotTaskConfig{}, handle: c.subtaskConfigs},
+		{method: "GET", path: sub + "/progress", summary: "Get the last reported progress of selected subtasks", params: names, out: map[string]string{}, handle: c.subtaskProgress},
+		{method: "GET", path: "/tasks/subtask/workers/progress", summary: "Get the last reported subtask progress of each worker",
+			params: [][2]string{{"minionWorkerIds", "comma-separated list to filter by"}, {"subTaskState", "only IN_PROGRESS is supported"}}, out: map[string]map[string]string{}, handle: c.workerProgress},
+		{method: "GET", path: "/tasks/scheduler/information", summary: "List task schedules", out: schedulerInfo{}, handle: c.schedulerInfo},
+		{method: "GET", path: "/tasks/scheduler/jobKeys", summary: "List the tables and task types that have a schedule", out: []jobKey{}, handle: c.schedulerKeys},
+		{method: "GET", path: "/tasks/scheduler/jobDetails", summary: "Get the schedule of a task type for a table", params: [][2]string{{"tableName", "table name with the _OFFLINE or _REALTIME suffix"}, {"taskType", "task type, such as MergeRollupTask"}}, out: scheduledJob{}, handle: c.schedulerDetails},
+		{method: "POST", path: "/tasks/schedule", summary: "Generate and start tasks now", params: [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}}, out: map[string]string{}, handle: c.scheduleTasks},
+		{method: "POST", path: "/tasks/execute", summary: "Start a task with custom settings", in: adhocTask{}, out: map[string]string{}, handle: c.executeTask},
+		{method: "PUT", path: kind + "/cleanup", summary: "Delete the finished tasks of a type", out: change{}, handle: c.cleanUpTasks},
+		{method: "PUT", path: kind + "/stop", summary: "Pause all tasks of a type and stop scheduling new ones", out: change{}, handle: c.stopTasks},
+		{method: "PUT", path: kind + "/resume", summary: "Resume the tasks of a type", out: change{}, handle: c.resumeTasks},
+		{method: "DELETE", path: kind, summary: "Cancel and delete all tasks of a type", out: change{}, handle: c.deleteTasks},
+		{method: "DELETE", path: task, summary: "Cancel and delete a task", out: change{}, handle: c.deleteTask},
+		{method: "DELETE", path: "/tasks/lock/forceRelease", summary: "Release a task type's lock on a table by canceling the task that holds it",
+			params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, out: change{}, handle: c.releaseTaskLock},
+		{method: "GET", path: "/minions/status", summary: "List minions and their load", params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}}, out: minionsStatus{}, handle: c.minionsStatus},
 	}
 }
 
@@ -99,7 +99,7 @@ func subtaskState(job *pb.Job, u *tasks.UnitState) string {
 func taskType(r *http.Request) (string, error) {
 	kind := r.PathValue("taskType")
 	if tasks.ByName(kind) == nil {
-		return "", notFound("there is no task of the type %q; there are %s", kind, strings.Join(tasks.Names(), ", "))
+		return "", notFound("unknown task type %q; valid types: %s", kind, strings.Join(tasks.Names(), ", "))
 	}
 	return kind, nil
 }
@@ -134,7 +134,7 @@ func (c *Controller) taskNamed(r *http.Request) (*pb.Job, error) {
 	if job := c.State().JobNumbered(number); err == nil && job != nil && pinotTaskName(job) == name {
 		return job, nil
 	}
-	return nil, notFound("no task %q", name)
+	return nil, notFound("task %q does not exist", name)
 }
 
 func stoppedTasks(kind string) string { return tasks.SettingTasks + "." + kind }
@@ -633,7 +633,7 @@ func (c *Controller) schedulerDetails(r *http.Request) (any, error) {
 			return s, nil
 		}
 	}
-	return nil, notFound("table %q has no schedule of the task %q", want.Name, want.Group)
+	return nil, notFound("table %q has no schedule for task %q", want.Name, want.Group)
 }
 
 // scheduleTasks answers the begun tasks by type. What has nothing to do is left out.
@@ -662,7 +662,7 @@ func (c *Controller) scheduleType(r *http.Request, kind, table string, named boo
 	}
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
-		return nil, notFound("there is no task of the type %q; there are %s", kind, strings.Join(c.taskTypes(), ", "))
+		return nil, notFound("unknown task type %q; valid types: %s", kind, strings.Join(c.taskTypes(), ", "))
 	}
 	tables := []string{table}
 	switch {
@@ -713,10 +713,10 @@ func (c *Controller) executeTask(r *http.Request) (any, error) {
 	}
 	var req adhocTask
 	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, invalid("the body is not the JSON of a task: %s", jsontext.Explain(err))
+		return nil, invalid("invalid task in request body: %s", jsontext.Explain(err))
 	}
 	if req.Name != "" {
-		return nil, invalid("taskName: tasks are named by the cluster; leave it out")
+		return nil, invalid("taskName must be omitted: task names are assigned by the cluster")
 	}
 	t, scope, err := c.taskScope(r, req.Type, req.Table, req.Configs)
 	if err != nil {
@@ -727,7 +727,7 @@ func (c *Controller) executeTask(r *http.Request) (any, error) {
 	case err != nil:
 		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
 	case job == nil:
-		return nil, invalid("there is nothing to do for a task of the type %s with table %s", req.Type, req.Table)
+		return nil, invalid("task type %s has no work to do for table %s", req.Type, req.Table)
 	}
 	if job, err = c.beginJob(r.Context(), job); err != nil {
 		return nil, err
@@ -757,7 +757,7 @@ func (c *Controller) minionsStatus(r *http.Request) (any, error) {
 	if v := r.URL.Query().Get("limit"); v != "" {
 		var err error
 		if limit, err = strconv.Atoi(v); err != nil || limit < 0 {
-			return nil, invalid("parameter limit must be a whole number, not %q", v)
+			return nil, invalid("parameter limit must be an integer, not %q", v)
 		}
 	}
 	working := map[string]int{}

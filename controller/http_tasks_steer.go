@@ -33,7 +33,7 @@ func (c *Controller) stopTasks(r *http.Request) (any, error) {
 	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: stoppedTasks(kind), Value: "off"}}}); err != nil {
 		return nil, err
 	}
-	if err := c.steerTasks(r.Context(), jobs, pb.JobStatus_JOB_PAUSED, "tasks of the type were stopped"); err != nil {
+	if err := c.steerTasks(r.Context(), jobs, pb.JobStatus_JOB_PAUSED, "the task type was stopped"); err != nil {
 		return nil, err
 	}
 	return changed("Successfully stopped tasks for task type: "+kind, nil), nil
@@ -112,7 +112,7 @@ func (c *Controller) deleteTask(r *http.Request) (any, error) {
 func (c *Controller) releaseTaskLock(r *http.Request) (any, error) {
 	kind := r.URL.Query().Get("taskType")
 	if tasks.ByName(kind) == nil {
-		return nil, notFound("there is no task of the type %q", kind)
+		return nil, notFound("unknown task type %q", kind)
 	}
 	r.SetPathValue("table", r.URL.Query().Get("tableNameWithType"))
 	tab, err := c.table(r)
@@ -126,9 +126,9 @@ func (c *Controller) releaseTaskLock(r *http.Request) (any, error) {
 		}
 	}
 	if len(held) == 0 {
-		return nil, notFound("no task of the type %s holds table %s", kind, typedName(tab))
+		return nil, notFound("no task of type %s holds a lock on table %s", kind, typedName(tab))
 	}
-	if err := c.steerTasks(r.Context(), held, pb.JobStatus_JOB_CANCELLED, "its lock was released by force"); err != nil {
+	if err := c.steerTasks(r.Context(), held, pb.JobStatus_JOB_CANCELLED, "its lock was forcibly released"); err != nil {
 		return nil, err
 	}
 	return changed("Successfully released the lock on table "+typedName(tab)+" for task type: "+kind, nil), nil

@@ -17,8 +17,8 @@ func (c *Controller) tenantPartsRoutes() []route {
 	const path = "/tenants/{tenant}/instancePartitions"
 	class := [][2]string{{"instancePartitionType", "OFFLINE, CONSUMING, COMPLETED or the name of a tier; default: the first that a table has"}}
 	return []route{
-		{method: "GET", path: path, summary: "Servers by partition and replica group, where all tables of a tenant have the same", params: class, out: pinotParts{}, handle: c.getTenantParts},
-		{method: "PUT", path: path, summary: "Say for all tables of a tenant which servers hold which replica group", params: class, in: pinotParts{}, out: pinotParts{}, handle: c.putTenantParts},
+		{method: "GET", path: path, summary: "List servers by partition and replica group, if all tables of the tenant share the same assignment", params: class, out: pinotParts{}, handle: c.getTenantParts},
+		{method: "PUT", path: path, summary: "Assign servers to replica groups for all tables of a tenant", params: class, in: pinotParts{}, out: pinotParts{}, handle: c.putTenantParts},
 	}
 }
 
@@ -51,7 +51,7 @@ func (c *Controller) tenantClasses(r *http.Request) (name string, out []tenantCl
 		}
 	}
 	if len(out) == 0 {
-		return "", nil, notFound("no table of tenant %s has segments of the type %q", tenant, kind)
+		return "", nil, notFound("no table of tenant %s has segments of type %q", tenant, kind)
 	}
 	return tenant + "_" + kind, out, nil
 }
@@ -66,7 +66,7 @@ func (c *Controller) getTenantParts(r *http.Request) (any, error) {
 		at := &classes[i]
 		one := c.pinotPartsOf(at.tab, &at.class, at.class.Parts())
 		if i > 0 && !maps.EqualFunc(one.Parts, out.Parts, slices.Equal) {
-			return nil, conflict("tables %s and %s have other instance partitions: ask GET /tables/{table}/instancePartitions", typedName(classes[0].tab), typedName(at.tab))
+			return nil, conflict("tables %s and %s have different instance partitions: use GET /tables/{table}/instancePartitions", typedName(classes[0].tab), typedName(at.tab))
 		}
 		out = one
 	}

@@ -25,16 +25,16 @@ func (c *Controller) tenantRoutes() []route {
 	const one = "/tenants/{tenant}"
 	role := [][2]string{{"type", "server or broker"}}
 	return []route{
-		{method: "POST", path: "/tenants", summary: "Give untagged instances to a tenant", body: true, out: change{}, handle: c.postTenant},
-		{method: "PUT", path: "/tenants", summary: "Bring a tenant to a number of instances", body: true, out: change{}, handle: c.postTenant},
-		{method: "GET", path: one, summary: "Instances of a tenant", params: role, out: tenantMembers{}, handle: c.tenantInstances},
-		{method: "GET", path: one + "/metadata", summary: "Instances of a tenant by what they serve", params: role, out: map[string]any{}, handle: c.tenantMetadata},
-		{method: "GET", path: one + "/tables", summary: "Tables of a tenant", params: role, out: tableList{}, handle: c.tenantTables},
-		{method: "DELETE", path: one, summary: "Take a tenant's tags off its instances, unless a table needs them", params: role, out: change{}, handle: c.deleteTenant},
+		{method: "POST", path: "/tenants", summary: "Create a tenant from untagged instances", body: true, out: change{}, handle: c.postTenant},
+		{method: "PUT", path: "/tenants", summary: "Resize a tenant", body: true, out: change{}, handle: c.postTenant},
+		{method: "GET", path: one, summary: "List the instances of a tenant", params: role, out: tenantMembers{}, handle: c.tenantInstances},
+		{method: "GET", path: one + "/metadata", summary: "List the instances of a tenant by type", params: role, out: map[string]any{}, handle: c.tenantMetadata},
+		{method: "GET", path: one + "/tables", summary: "List the tables of a tenant", params: role, out: tableList{}, handle: c.tenantTables},
+		{method: "DELETE", path: one, summary: "Delete a tenant by untagging its instances; rejected if a table uses it", params: role, out: change{}, handle: c.deleteTenant},
 		{method: "POST", path: one + "/rebalance", summary: "Rebalance all tables of a tenant",
-			params: [][2]string{{"degreeOfParallelism", "tables at once, default 1"}, {"dryRun", "true only tells what would move"}}, out: map[string]any{}, handle: c.rebalanceTenant},
-		{method: "GET", path: one + "/rebalanceJobs", summary: "Rebalances of a tenant", out: []jobInfo{}, handle: c.tenantJobs},
-		{method: "GET", path: "/tenants/rebalanceStatus/{job}", word: true, summary: "How far the rebalance of a tenant is", out: map[string]any{}, handle: c.tenantRebalanceStatus},
+			params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, out: map[string]any{}, handle: c.rebalanceTenant},
+		{method: "GET", path: one + "/rebalanceJobs", summary: "List the rebalances of a tenant", out: []jobInfo{}, handle: c.tenantJobs},
+		{method: "GET", path: "/tenants/rebalanceStatus/{job}", word: true, summary: "Get the progress of a tenant rebalance", out: map[string]any{}, handle: c.tenantRebalanceStatus},
 		{method: "DELETE", path: "/tenants/rebalance/{job}", summary: "Cancel the rebalance of a tenant", out: change{}, handle: c.cancelTenantRebalance},
 	}
 }
@@ -68,7 +68,7 @@ func (c *Controller) postTenant(r *http.Request) (any, error) {
 func (c *Controller) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
 	doc := &tenantDoc{}
 	if err := json.Unmarshal(b, doc); err != nil {
-		return nil, nil, invalid("this is not the JSON of a tenant: %s", jsontext.Explain(err))
+		return nil, nil, invalid("invalid tenant definition: %s", jsontext.Explain(err))
 	}
 	wanted := map[string]int{}
 	role := pb.Role_ROLE_SERVER
@@ -83,7 +83,7 @@ func (c *Controller) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.Tun
 		wanted[assign.ServerTag(doc.Name, schema.Offline)] = doc.Offline
 		wanted[assign.ServerTag(doc.Name, schema.Realtime)] = doc.Realtime
 	default:
-		return nil, nil, invalid("tenantRole is SERVER or BROKER, not %q", doc.Role)
+		return nil, nil, invalid("tenantRole must be SERVER or BROKER, not %q", doc.Role)
 	}
 	if why := assign.CheckTags(role, []string{doc.Name}); why != "" {
 		return nil, nil, invalid("tenantName: %s", why)
@@ -133,7 +133,7 @@ func (c *Controller) recruit(role pb.Role, wanted map[string]int, most int, take
 	}
 	for tag, n := range wanted {
 		if have[tag] < n {
-			return nil, conflict("%d instances are to carry the tag %s, but only %d do or are untagged; take the tags off others first (PUT /instances/{id}/updateTags?tags=)", n, tag, have[tag])
+			return nil, conflict("%d instances with tag %s were requested, but only %d have that tag or are untagged: untag other instances first (PUT /instances/{id}/updateTags?tags=)", n, tag, have[tag])
 		}
 	}
 	return out, nil
@@ -155,7 +155,7 @@ func (c *Controller) knownTenant(r *http.Request) (string, error) {
 	name := r.PathValue("tenant")
 	known := append(c.tenants(pb.Role_ROLE_SERVER), c.tenants(pb.Role_ROLE_BROKER)...)
 	if !slices.Contains(known, name) && len(c.tablesOfTenant(name, "")) == 0 {
-		return "", notFound("no tenant %q%s", name, didYouMean(name, known))
+		return "", notFound("tenant %q does not exist%s", name, didYouMean(name, known))
 	}
 	return name, nil
 }
@@ -230,10 +230,10 @@ func (c *Controller) deleteTenant(r *http.Request) (any, error) {
 	}
 	kind := strings.ToLower(r.URL.Query().Get("type"))
 	if kind != "server" && kind != "broker" {
-		return nil, invalid("parameter type is server or broker, not %q", kind)
+		return nil, invalid("parameter type must be server or broker, not %q", kind)
 	}
 	if used := c.tablesOfTenant(name, kind); len(used) > 0 {
-		return nil, conflict("tenant %s has %d tables, among them %s: move them to another tenant first", name, len(used), typedName(used[0]))
+		return nil, conflict("tenant %s has %d tables, including %s: move them to another tenant first", name, len(used), typedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
 	var tunes []*pb.TuneInstance
@@ -268,7 +268,7 @@ func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
 	p := tenantParams{AtOnce: 1, Each: req.params}
 	if v := r.URL.Query().Get("degreeOfParallelism"); v != "" {
 		if p.AtOnce, err = strconv.Atoi(v); err != nil || p.AtOnce < 1 {
-			return nil, invalid("degreeOfParallelism must be a whole number of at least 1, not %q", v)
+			return nil, invalid("degreeOfParallelism must be a positive integer, not %q", v)
 		}
 	}
 	results := map[string]any{}
@@ -382,7 +382,7 @@ func (c *Controller) tenantRebalanceStatus(r *http.Request) (any, error) {
 func (c *Controller) tenantJob(r *http.Request) (*pb.Job, error) {
 	j := c.State().Job(r.PathValue("job"))
 	if j.GetKind() != balance.KindTenant {
-		return nil, notFound("no rebalance of a tenant has the id %q", r.PathValue("job"))
+		return nil, notFound("tenant rebalance %q does not exist", r.PathValue("job"))
 	}
 	return j, nil
 }

@@ -33,8 +33,8 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	// Nothing is there yet.
 	f("GET", "/schemas", "", 200, "[]")
 	f("GET", "/tables", "", 200, `{"tables":[]}`)
-	f("GET", "/tables/events", "", 404, `"code":404`, `no table \"events\"`)
-	f("POST", "/tables", testTable, 404, "no schema")
+	f("GET", "/tables/events", "", 404, `"code":404`, `table \"events\" does not exist`)
+	f("POST", "/tables", testTable, 404, "does not exist; create it first")
 
 	// Bad input names the field and changes nothing.
 	f("POST", "/schemas", `{"schemaName":"events","dimensionFieldSpecs":[{"name":"a","dataType":"STRNG"}]}`, 400,
@@ -68,8 +68,8 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("PUT", "/tables/events", testTable, 200, "Table config updated for events_REALTIME")
 	f("PUT", "/tables/events", strings.Replace(testTable, `"tableIndexConfig":{`, `"tableIndexConfig":{"bloomFilterColumns":["nope"],`, 1), 400, "bloomFilterColumns")
 	f("PUT", "/tables/nope", testTable, 404)
-	f("POST", "/tables/events/resumeConsumption", "", 200, "no partition of events is stopped")
-	f("POST", "/tables/events/resumeConsumption?consumeFrom=yesterday", "", 400, "none of lastConsumed, smallest, largest")
+	f("POST", "/tables/events/resumeConsumption", "", 200, "table events has no stopped partitions")
+	f("POST", "/tables/events/resumeConsumption?consumeFrom=yesterday", "", 400, "must be lastConsumed, smallest, largest")
 	f("DELETE", "/schemas/events", "", 409, "is used by")
 
 	// A column may be added to a live table, not dropped or changed.
@@ -78,8 +78,8 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	if tab := n.State().TableByName("events"); tab.SchemaVersion != 2 || len(tab.ColumnIds) != 4 || len(tab.SchemaHistory) != 1 {
 		t.Errorf("after adding a column: %v", tab)
 	}
-	f("PUT", "/schemas/events", testSchema, 409, "dropping the column extra", "force=true")
-	f("PUT", "/schemas/events", strings.Replace(more, `"LONG"`, `"INT"`, 1), 409, "changing the column")
+	f("PUT", "/schemas/events", testSchema, 409, "dropping column extra", "force=true")
+	f("PUT", "/schemas/events", strings.Replace(more, `"LONG"`, `"INT"`, 1), 409, "cannot change column")
 	f("PUT", "/schemas/other", more, 400, "differs")
 
 	// Methods and paths.

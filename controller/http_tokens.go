@@ -69,6 +69,6 @@ func (c *Controller) makeToken(r *http.Request) (any, error) {
 	if req.Only != "" {
 		out.Path = sharedPages + token
 	}
-	c.log.Info("a token was made", "for", out.User, "until", out.Until, "by", auth.User(r.Context()))
+	c.log.Info("token created", "for", out.User, "until", out.Until, "by", auth.User(r.Context()))
 	return out, nil
 }

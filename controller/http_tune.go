@@ -19,21 +19,21 @@ import (
 // tuneRoutes are those by which operators say what instances are for.
 func (c *Controller) tuneRoutes() []route {
 	const one = "/instances/{instance}"
-	tags := [][2]string{{"tags", "tags divided by commas; none takes all away"}, {"updateBrokerResource", "accepted; brokers follow their tags at once"}}
+	tags := [][2]string{{"tags", "comma-separated tags; an empty value removes all tags"}, {"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"}}
 	return []route{
 		{method: "PUT", path: one + "/updateTags", summary: "Change the tags of an instance", params: tags, out: change{}, handle: c.updateTags},
-		{method: "PUT", path: one, summary: "Change tags and pool of an instance", body: true, out: change{}, handle: c.putInstanceConfig},
-		{method: "PUT", path: one + "/state", summary: "ENABLE puts an instance back to work, DISABLE drains it, DROP forgets it", params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, out: change{}, handle: c.putInstanceState},
-		{method: "POST", path: one + "/state", summary: "The same, with the state as body", body: true, out: change{}, handle: c.putInstanceState},
-		{method: "POST", path: one + "/updateBrokerResource", summary: "Accepted: brokers follow their tags at once", out: change{}, handle: c.brokerResource},
-		{method: "POST", path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", summary: "Accepted: brokers follow their tags at once", out: change{}, handle: c.brokerResource},
-		{method: "POST", path: "/instances/updateTags/validate", summary: "Which tables would lack servers if instances had other tags", asks: true,
+		{method: "PUT", path: one, summary: "Change the tags and pool of an instance", body: true, out: change{}, handle: c.putInstanceConfig},
+		{method: "PUT", path: one + "/state", summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance", params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, out: change{}, handle: c.putInstanceState},
+		{method: "POST", path: one + "/state", summary: "Enable, drain or remove an instance, with the state in the request body", body: true, out: change{}, handle: c.putInstanceState},
+		{method: "POST", path: one + "/updateBrokerResource", summary: "No-op: tag changes take effect on brokers immediately", out: change{}, handle: c.brokerResource},
+		{method: "POST", path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", summary: "No-op: tag changes take effect on brokers immediately", out: change{}, handle: c.brokerResource},
+		{method: "POST", path: "/instances/updateTags/validate", summary: "Check which tables would have too few servers after a tag change", asks: true,
 			in: []tagWish{}, out: []dropCheck{}, handle: c.validateTags},
-		{method: "GET", path: "/instances/dropInstance/validate", summary: "Whether instances can be forgotten, and why not",
-			params: [][2]string{{"instanceNames", "an instance; may be given several times"}}, out: []dropCheck{}, handle: c.validateDrop},
-		{method: "GET", path: "/v1/instances/{instance}/drain", summary: "What a drain of a server would move, and what would be lost if it went without one", out: drainPreview{}, handle: c.previewDrain},
-		{method: "POST", path: "/v1/instances/{instance}/drain", summary: "Move all segments off a server and give it no new ones", out: jobInfo{}, handle: c.drainInstance},
-		{method: "DELETE", path: "/v1/instances/{instance}/drain", summary: "Put a drained server back to work", out: change{}, handle: c.undrainInstance},
+		{method: "GET", path: "/instances/dropInstance/validate", summary: "Check whether instances can be safely removed",
+			params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, out: []dropCheck{}, handle: c.validateDrop},
+		{method: "GET", path: "/v1/instances/{instance}/drain", summary: "Preview a drain: what would move, and what would be lost if the server were removed without one", out: drainPreview{}, handle: c.previewDrain},
+		{method: "POST", path: "/v1/instances/{instance}/drain", summary: "Drain a server: move all its segments away and assign no new ones", out: jobInfo{}, handle: c.drainInstance},
+		{method: "DELETE", path: "/v1/instances/{instance}/drain", summary: "Return a drained server to service", out: change{}, handle: c.undrainInstance},
 	}
 }
 
@@ -87,7 +87,7 @@ func (c *Controller) tablesWithout(st *state.State, observed map[string]observat
 			continue
 		}
 		if why := rules.Check(cluster); why != "" {
-			out = append(out, fmt.Sprintf("table %s: %s; its segments stay where they are", typedName(tab), why))
+			out = append(out, fmt.Sprintf("table %s: %s; its segments are not moved", typedName(tab), why))
 		}
 	}
 	return out
@@ -110,7 +110,7 @@ func (c *Controller) putInstanceConfig(r *http.Request) (any, error) {
 		Pool  *string                    `json:"pool"`
 	}
 	if err := json.Unmarshal(b, &doc); err != nil {
-		return nil, invalid("the body is not the JSON of an instance: %s", jsontext.Explain(err))
+		return nil, invalid("invalid instance in request body: %s", jsontext.Explain(err))
 	}
 	t := &pb.TuneInstance{Id: in.Id}
 	if doc.Tags != nil {
@@ -133,7 +133,7 @@ func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	for _, raw := range pools {
 		name := strings.Trim(string(raw), `"`)
 		if pool != nil && *pool != name {
-			return nil, invalid("pools: an instance lies in one pool, whatever its tag")
+			return nil, invalid("pools: an instance must be in the same pool for all its tags")
 		}
 		pool = &name
 	}
@@ -157,22 +157,22 @@ func (c *Controller) putInstanceState(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		return changed("Its segments go elsewhere: "+job.(jobInfo).ID, nil), nil
+		return changed("Its segments are being moved by job "+job.(jobInfo).ID, nil), nil
 	case "DROP":
 		return c.removeInstance(r)
 	}
-	return nil, invalid("the state is ENABLE, DISABLE or DROP, not %q", want)
+	return nil, invalid("state must be ENABLE, DISABLE or DROP, not %q", want)
 }
 
 func (c *Controller) brokerResource(*http.Request) (any, error) {
-	return changed("Brokers follow their tags at once: there is nothing to update", nil), nil
+	return changed("Tag changes take effect on brokers immediately; nothing to update", nil), nil
 }
 
 // server returns the instance of a request, which must be a server.
 func (c *Controller) server(r *http.Request) (*pb.Instance, error) {
 	in, err := c.instance(r)
 	if err == nil && in.Role != pb.Role_ROLE_SERVER {
-		return nil, invalid("instance %s is no server: it holds no segments", in.Id)
+		return nil, invalid("instance %s is not a server and holds no segments", in.Id)
 	}
 	return in, err
 }
@@ -231,11 +231,11 @@ func (c *Controller) homeless(ctx context.Context, id string) []string {
 		}
 		rules, err := assign.RulesOf(tab)
 		if err != nil {
-			out = append(out, fmt.Sprintf("the config of table %s cannot be read: %v", typedName(tab), err))
+			out = append(out, fmt.Sprintf("could not read the config of table %s: %v", typedName(tab), err))
 			continue
 		}
 		if p := cluster.Table(rules, assign.Scope{From: id, Consuming: true}, c.cfg.Now().UnixMicro()); p.Stuck > 0 {
-			out = append(out, fmt.Sprintf("%d segments of table %s have no other server with the tag %s that could take them", p.Stuck, typedName(tab), rules.Classes[0].Tag))
+			out = append(out, fmt.Sprintf("%d segments of table %s cannot be moved: no other server with tag %s can host them", p.Stuck, typedName(tab), rules.Classes[0].Tag))
 		}
 	}
 	return out
@@ -247,7 +247,7 @@ func (c *Controller) undrainInstance(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if j := c.drainOf(in.Id); j != nil {
-		if _, err := c.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance is to work again"); err != nil && !errors.Is(err, api.ErrConflict) {
+		if _, err := c.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
 			return nil, err
 		}
 	}
@@ -255,7 +255,7 @@ func (c *Controller) undrainInstance(r *http.Request) (any, error) {
 	if err := c.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
 		return nil, err
 	}
-	return changed("Instance "+in.Id+" gets segments again", nil), nil
+	return changed("Instance "+in.Id+" is accepting segments again", nil), nil
 }
 
 // removeInstance forgets an instance that holds nothing. One that still runs and
@@ -273,7 +273,7 @@ func (c *Controller) removeInstance(r *http.Request) (any, error) {
 		if err := c.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Removed: &yes}); err != nil {
 			return nil, err
 		}
-		return changed("Successfully dropped instance "+in.Id, []string{"it still runs: it gets no work any more and is forgotten when it stops"}), nil
+		return changed("Successfully dropped instance "+in.Id, []string{"the instance is still running: it receives no new work and is removed when it stops"}), nil
 	}
 	_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
 	if err != nil {
@@ -293,16 +293,16 @@ func (c *Controller) keeps(ctx context.Context, in *pb.Instance) string {
 				only = append(only, seg.Name)
 			}
 		}
-		why := fmt.Sprintf("instance %s %sholds %d segments, which would lack a copy: %s",
+		why := fmt.Sprintf("instance %s %sholds %d segments that would lose a replica: %s",
 			in.Id, map[bool]string{true: "is alive and "}[alive], len(some), firstOf(some, show))
 		if len(only) > 0 {
-			why += fmt.Sprintf("; of %d it has the only copy, whose rows would be lost: %s", len(only), firstOf(only, show))
+			why += fmt.Sprintf("; it has the only replica of %d segments, whose rows would be lost: %s", len(only), firstOf(only, show))
 		}
 		return why + ". Drain it first: POST /v1/instances/" + in.Id + "/drain"
 	}
 	serves := len(in.Tags) > 0 || !in.TagsSet
 	if alive && (in.Role == pb.Role_ROLE_CONTROLLER || serves && !in.Draining) {
-		return fmt.Sprintf("instance %s is alive: stop it first, or take its tags away", in.Id)
+		return fmt.Sprintf("instance %s is alive: stop it or remove its tags first", in.Id)
 	}
 	return ""
 }
@@ -337,7 +337,7 @@ func (c *Controller) validateDrop(r *http.Request) (any, error) {
 	for _, id := range r.URL.Query()["instanceNames"] {
 		in := c.State().Instance(id)
 		if in == nil {
-			return nil, notFound("no instance %q", id)
+			return nil, notFound("instance %q does not exist", id)
 		}
 		check := dropCheck{Instance: id, Safe: true, Issues: []dropIssue{}}
 		if why := c.keeps(r.Context(), in); why != "" {
@@ -362,13 +362,13 @@ func (c *Controller) validateTags(r *http.Request) (any, error) {
 	}
 	var wishes []tagWish
 	if err := json.Unmarshal(b, &wishes); err != nil {
-		return nil, invalid("the body is not a list of instanceName and newTags: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be a list of instanceName and newTags: %s", jsontext.Explain(err))
 	}
 	observed, out := c.observed(r.Context()), []dropCheck{}
 	for _, w := range wishes {
 		in := c.State().Instance(w.Instance)
 		if in == nil {
-			return nil, notFound("no instance %q", w.Instance)
+			return nil, notFound("instance %q does not exist", w.Instance)
 		}
 		check := dropCheck{Instance: w.Instance, Safe: true, Issues: []dropIssue{}}
 		issue := func(code, why string) {

@@ -20,13 +20,13 @@ import (
 
 func (c *Controller) userRoutes() []route {
 	const one = "/users/{user}"
-	component := [2]string{"component", "as in Pinot; a user is one of all components"}
+	component := [2]string{"component", "accepted for Pinot compatibility; users apply to all components"}
 	return []route{
-		{method: "GET", path: "/users", summary: "Users with their roles", out: userList{}, handle: c.listUsers},
-		{method: "POST", path: "/users", summary: "Make a user: username, password, role ADMIN or USER (may query and look, or only the tables that are named)", in: userDoc{}, out: change{}, handle: c.postUser},
-		{method: "GET", path: one, summary: "A user's role", params: [][2]string{component}, out: map[string]shownUser{}, handle: c.getUser},
-		{method: "PUT", path: one, summary: "Change password or role of a user; everybody may change the own password", own: true,
-			params: [][2]string{component, {"passwordChanged", "as in Pinot; a given password counts in any case"}}, in: userDoc{}, out: change{}, handle: c.putUser},
+		{method: "GET", path: "/users", summary: "List users and their roles", out: userList{}, handle: c.listUsers},
+		{method: "POST", path: "/users", summary: "Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables)", in: userDoc{}, out: change{}, handle: c.postUser},
+		{method: "GET", path: one, summary: "Get a user's role", params: [][2]string{component}, out: map[string]shownUser{}, handle: c.getUser},
+		{method: "PUT", path: one, summary: "Change a user's password or role; users can always change their own password", own: true,
+			params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, in: userDoc{}, out: change{}, handle: c.putUser},
 		{method: "DELETE", path: one, summary: "Delete a user", params: [][2]string{component}, out: change{}, handle: c.removeUser},
 	}
 }
@@ -56,12 +56,12 @@ func readUser(r *http.Request) (*userDoc, error) {
 	keys := map[string]json.RawMessage{}
 	u := &userDoc{}
 	if json.Unmarshal(b, &keys) != nil || json.Unmarshal(b, u) != nil {
-		return nil, invalid("the body is not the JSON of a user: texts username, password, role, component; lists of texts tables, permissions")
+		return nil, invalid("request body must be JSON with the strings username, password, role and component, and the string arrays tables and permissions")
 	}
 	known := []string{"username", "password", "component", "role", "tables", "excludeTables", "permissions", "usernameWithComponent"}
 	for _, k := range slices.Sorted(maps.Keys(keys)) {
 		if !slices.Contains(known, k) && string(keys[k]) != "null" {
-			return nil, invalid("a user has no %q%s", k, didYouMean(k, known))
+			return nil, invalid("unknown user field %q%s", k, didYouMean(k, known))
 		}
 	}
 	if u.Role = strings.ToUpper(u.Role); u.Role != "" && u.Role != roleAdmin && u.Role != roleUser {
@@ -69,7 +69,7 @@ func readUser(r *http.Request) (*userDoc, error) {
 	}
 	for _, p := range u.Permissions {
 		if permissions[strings.ToUpper(p)] == 0 {
-			return nil, invalid("permissions are READ, CREATE, UPDATE and DELETE, not %q", p)
+			return nil, invalid("permissions must be READ, CREATE, UPDATE or DELETE, not %q", p)
 		}
 	}
 	return u, nil
@@ -169,7 +169,7 @@ func (c *Controller) userOf(r *http.Request) (*pb.User, error) {
 	name := r.PathValue("user")
 	u := c.State().User(name)
 	if u == nil || !c.rights(r).SeesRole(name) {
-		return nil, notFound("no user %q", name)
+		return nil, notFound("user %q does not exist", name)
 	}
 	return u, nil
 }
@@ -193,7 +193,7 @@ func (c *Controller) postUser(r *http.Request) (any, error) {
 	u := &pb.User{Name: doc.Name, Admin: doc.Role == roleAdmin}
 	if old := c.State().User(doc.Name); old != nil {
 		if doc.Component != "" && old.Admin == u.Admin && auth.CheckPassword(old.ScramVerifier, doc.Password) {
-			return changed("User "+u.Name+" is one of all components already", nil), nil // Pinot's scripts make one for each
+			return changed("User "+u.Name+" already exists for all components", nil), nil // Pinot's scripts make one for each
 		}
 		return nil, conflict("user %q already exists", doc.Name)
 	}
@@ -202,7 +202,7 @@ func (c *Controller) postUser(r *http.Request) (any, error) {
 	}
 	var warnings []string
 	if c.open() {
-		warnings = append(warnings, "from now on everybody needs a password, on this machine too")
+		warnings = append(warnings, "authentication is now required for all connections, including local ones")
 	}
 	return c.storeUser(r, doc, nil, u, "User "+u.Name+" has been successfully added!", warnings)
 }
@@ -214,10 +214,10 @@ func (c *Controller) putUser(r *http.Request) (any, error) {
 	}
 	admin := auth.IsAdmin(r.Context())
 	if !admin && auth.PrincipalOf(r.Context()).Token {
-		return nil, api.Errorf(http.StatusForbidden, "a token changes no password, which would outlive it")
+		return nil, api.Errorf(http.StatusForbidden, "cannot change a password when authenticated with a token")
 	}
 	if !admin && (c.rights(r).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
-		return nil, api.Errorf(http.StatusForbidden, "user %q may change nothing but the own password", auth.User(r.Context()))
+		return nil, api.Errorf(http.StatusForbidden, "permission denied: user %q can change only their own password", auth.User(r.Context()))
 	}
 	old, err := c.userOf(r)
 	if err != nil {
@@ -245,7 +245,7 @@ func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, s
 	var err error
 	switch plain := !u.Limited && doc.allTables() && doc.privileges() == access.Select; {
 	case u.Admin && !doc.allTables():
-		err = invalid("an administrator has all tables: make the user one of the role %s, with permissions", roleUser)
+		err = invalid("an administrator has access to all tables: use role %s with permissions to restrict access", roleUser)
 	case doc.limits() && !plain && !u.Admin:
 		var cmds []*pb.Command
 		if cmds, err = doc.limit(c.roleState(c.State()), old, u); err == nil {

@@ -30,8 +30,8 @@ func testUsers(t *testing.T) {
 		}
 	}
 	nobody, root, ann := as("", ""), as("root", "pw-1"), as("ann", "pw-2")
-	f(nobody, "POST", "/users", `{"username":"ann","password":"pw-2","role":"USER"}`, 409, "no other administrator")
-	f(nobody, "POST", "/users", `{"username":"root","password":"pw-1","role":"ADMIN","component":"CONTROLLER"}`, 200, "needs a password")
+	f(nobody, "POST", "/users", `{"username":"ann","password":"pw-2","role":"USER"}`, 409, "is the only administrator")
+	f(nobody, "POST", "/users", `{"username":"root","password":"pw-1","role":"ADMIN","component":"CONTROLLER"}`, 200, "required for all connections")
 	f(nobody, "GET", "/users", "", 401, "")
 	f(root, "POST", "/users", `{"username":"root","password":"pw-1","role":"admin","component":"BROKER"}`, 200, "all components")
 	f(root, "POST", "/users", `{"username":"root","password":"pw-0","role":"ADMIN"}`, 409, "exists")
@@ -59,7 +59,7 @@ func testUsers(t *testing.T) {
 
 	// There is always an administrator.
 	f(root, "DELETE", "/users/root", "", 409, "no other administrator")
-	f(root, "PUT", "/users/root", `{"role":"USER"}`, 409, "no other administrator")
+	f(root, "PUT", "/users/root", `{"role":"USER"}`, 409, "is the only administrator")
 	f(root, "PUT", "/users/ann", `{"role":"ADMIN","password":"********"}`, 200, "updated")
 	f(ann, "DELETE", "/users/root", "", 200, "deleted")
 	f(root, "GET", "/tables", "", 401, "")

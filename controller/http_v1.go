@@ -18,13 +18,13 @@ import (
 func (c *Controller) v1Routes() []route {
 	const table = "/v1/tables/{table}"
 	return []route{
-		{method: "GET", path: "/v1/overview", summary: "Counters and lists of the whole cluster", out: overview{}, handle: c.overview},
-		{method: "GET", path: table + "/segments", summary: "Segments of a table, desired and observed", out: segmentList{}, handle: c.v1Segments,
-			params: [][2]string{{"search", "words that the name has"}, {"status", "such as CONSUMING"}, {"faulty", "true: only those that a server lacks or has a fault with"},
-				{"sort", "name, rows, bytes, created, time; -created begins with the newest"}, {"offset", "how many to leave out"}, {"limit", "at most so many; default all"}}},
-		{method: "GET", path: table + "/consuming", summary: "Consuming partitions with offsets, lag and freshness", out: consumingList{}, handle: c.v1Consuming},
-		{method: "GET", path: table + "/audit", summary: "Offset ledger of every partition", out: auditDoc{}, handle: c.v1Audit},
-		{method: "GET", path: "/v1/gaps", summary: "Records lost by the stream's retention", out: gapList{}, handle: c.v1Gaps},
+		{method: "GET", path: "/v1/overview", summary: "Get cluster-wide counters and lists", out: overview{}, handle: c.overview},
+		{method: "GET", path: table + "/segments", summary: "List the segments of a table with their desired and observed state", out: segmentList{}, handle: c.v1Segments,
+			params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
+				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
+		{method: "GET", path: table + "/consuming", summary: "List consuming partitions with their offsets, lag and freshness", out: consumingList{}, handle: c.v1Consuming},
+		{method: "GET", path: table + "/audit", summary: "Get the offset ledger of every partition", out: auditDoc{}, handle: c.v1Audit},
+		{method: "GET", path: "/v1/gaps", summary: "List records lost to stream retention", out: gapList{}, handle: c.v1Gaps},
 	}
 }
 
@@ -325,7 +325,7 @@ func streamFaultsOf(observed map[string]observation) streamFaults {
 			if table, ok := strings.CutPrefix(part, "stream "); ok && fault != "" && fault != "ok" {
 				out[table] = id + " cannot read the stream: " + fault
 			} else if table, ok := strings.CutPrefix(part, "copies "); ok && out[table] == "" {
-				out[table] = id + " cannot keep a segment safe: " + fault
+				out[table] = id + " cannot keep a durable copy of a segment: " + fault
 			}
 		}
 	}
@@ -346,7 +346,7 @@ func (c *Controller) v1Audit(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if tab.Type == string(schema.Offline) {
-		return nil, invalid("table %s is OFFLINE: its rows come from files and have no offsets to audit", tab.Name)
+		return nil, invalid("table %s is an OFFLINE table and has no stream offsets to verify", tab.Name)
 	}
 	st := c.State()
 	var gaps []*pb.Gap

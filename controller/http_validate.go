@@ -55,7 +55,7 @@ func (c *Controller) validateQuery(r *http.Request, sql string) (validation, err
 	out := validation{Valid: true, SQL: &sql}
 	brokers := c.brokersOfQuery(r, sql)
 	if len(brokers) == 0 {
-		return out, api.Errorf(http.StatusServiceUnavailable, "no broker is alive")
+		return out, api.Errorf(http.StatusServiceUnavailable, "no broker is available")
 	}
 	at := 0
 	if c.cfg.QueryOffset != nil {
@@ -63,7 +63,7 @@ func (c *Controller) validateQuery(r *http.Request, sql string) (validation, err
 	}
 	res, err := c.askBroker(r, brokers[0].HttpAddr, encodeJSON(sqlRequest{SQL: sql[:at] + "EXPLAIN " + sql[at:]}))
 	if err != nil {
-		return out, api.Errorf(http.StatusBadGateway, "broker %s cannot be reached: %v", brokers[0].Id, err)
+		return out, api.Errorf(http.StatusBadGateway, "could not reach broker %s: %v", brokers[0].Id, err)
 	}
 	defer res.Body.Close()
 	var answer struct {

@@ -14,16 +14,16 @@ import (
 
 func (c *Controller) versionRoutes() []route {
 	const table = "/v1/tables/{table}"
-	dryRun := [2]string{"dryRun", "true shows the differences and changes nothing"}
+	dryRun := [2]string{"dryRun", "if true, show the differences without applying them"}
 	return []route{
-		{method: "GET", path: table + "/versions", summary: "Definitions that a table had, with who changed them and when", out: versionList{}, handle: c.tableVersions},
-		{method: "GET", path: table + "/versions/{version}", summary: "A definition that a table had", out: versionDoc{}, handle: c.tableVersion},
-		{method: "GET", path: table + "/diff", summary: "What differs between two definitions of a table", out: versionDiff{}, handle: c.diffVersions,
-			params: [][2]string{{"from", "a version; default: the one before"}, {"to", "a version; default: that of today"}}},
-		{method: "POST", path: table + "/rollback", summary: "Give a table the definition back that it had", out: versionDiff{}, handle: c.rollback,
-			params: [][2]string{{"version", "the definition to go back to; default: the one before"}, dryRun}},
-		{method: "POST", path: table + "/columns/{column}/rename", summary: "Rename a column of a live table, also in its config", out: versionDiff{}, handle: c.renameColumn,
-			params: [][2]string{{"to", "the new name; records keep the key that they have"}, dryRun}},
+		{method: "GET", path: table + "/versions", summary: "List the versions of a table definition, with author and time", out: versionList{}, handle: c.tableVersions},
+		{method: "GET", path: table + "/versions/{version}", summary: "Get a version of a table definition", out: versionDoc{}, handle: c.tableVersion},
+		{method: "GET", path: table + "/diff", summary: "Compare two versions of a table definition", out: versionDiff{}, handle: c.diffVersions,
+			params: [][2]string{{"from", "version number; default: the previous version"}, {"to", "version number; default: the current version"}}},
+		{method: "POST", path: table + "/rollback", summary: "Roll a table back to an earlier definition", out: versionDiff{}, handle: c.rollback,
+			params: [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun}},
+		{method: "POST", path: table + "/columns/{column}/rename", summary: "Rename a column of a live table, including references in its config", out: versionDiff{}, handle: c.renameColumn,
+			params: [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun}},
 	}
 }
 
@@ -81,7 +81,7 @@ func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb
 	if number != "" {
 		var err error
 		if n, err = strconv.ParseUint(number, 10, 32); err != nil {
-			return nil, invalid("a version is a number, not %q", number)
+			return nil, invalid("version must be a number, not %q", number)
 		}
 	}
 	if v := c.State().TableVersion(tab.Id, uint32(n)); v != nil {
@@ -91,7 +91,7 @@ func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb
 		return &pb.TableVersion{TableId: tab.Id, Version: tab.Version, SchemaVersion: tab.SchemaVersion, TimeMicros: tab.CreatedMicros,
 			SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, nil
 	}
-	return nil, notFound("version %d of the table %s is not known; /v1/tables/%s/versions lists those that are", n, tab.Name, tab.Name)
+	return nil, notFound("version %d of table %s does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
 }
 
 // shownConfig returns the config of a version without secrets, which those of older
@@ -215,16 +215,16 @@ func (c *Controller) renameColumn(r *http.Request) (any, error) {
 	}
 	old, now := r.PathValue("column"), r.URL.Query().Get("to")
 	if now == "" || now == old {
-		return nil, invalid("parameter to must be another name of the column %q", old)
+		return nil, invalid("parameter to must be a new name for column %q", old)
 	}
 	s, _, err := schema.ParsePinotSchema(tab.SchemaJson)
 	switch {
 	case err != nil:
 		return nil, err
 	case s.Index(old) < 0:
-		return nil, notFound("the schema %s has no column %q%s", s.Name, old, didYouMean(old, columnNames(s)))
+		return nil, notFound("schema %s has no column %q%s", s.Name, old, didYouMean(old, columnNames(s)))
 	case s.Index(now) >= 0:
-		return nil, conflict("the schema %s has a column %q already", s.Name, now)
+		return nil, conflict("schema %s already has a column %q", s.Name, now)
 	}
 	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, c.cfg.RenameColumns)
 	if err != nil {
@@ -238,5 +238,5 @@ func (c *Controller) renameColumn(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return c.change(r, tab, d, liveChange{renamed: map[string]string{now: old}, words: fmt.Sprintf("column %s is %s", old, now)})
+	return c.change(r, tab, d, liveChange{renamed: map[string]string{now: old}, words: fmt.Sprintf("column %s renamed to %s", old, now)})
 }

@@ -53,9 +53,9 @@ func testLiveChanges(t *testing.T) {
 	// Widen, drop, refuse to narrow.
 	wide := strings.Replace(testSchema, `"price","dataType":"INT"`, `"price","dataType":"LONG"`, 1)
 	f("PUT", "/schemas/events", wide, 200)
-	f("PUT", "/schemas/events", testSchema, 409, "from LONG to INT is not possible")
+	f("PUT", "/schemas/events", testSchema, 409, "from LONG to INT: the values cannot be converted")
 	noPrice := strings.Replace(testSchema, `{"name":"price","dataType":"INT"}`, "", 1)
-	f("PUT", "/schemas/events", noPrice, 409, "dropping the column price")
+	f("PUT", "/schemas/events", noPrice, 409, "dropping column price")
 	f("PUT", "/schemas/events?force=true", noPrice, 200)
 	f("PUT", "/schemas/events?force=true", strings.Replace(noPrice, `{"name":"user","dataType":"STRING"}`, "", 1), 400, "invertedIndexColumns")
 	if got := columnsOf(t, table(), 1); got != "user price ts" {
@@ -78,11 +78,11 @@ func testLiveChanges(t *testing.T) {
 
 	// Both documents at once.
 	both := `{"tableName":"events","schema":` + wide + `,"realtime":` + strings.Replace(testTable, `["user"]`, `["user","price"]`, 1) + `}`
-	f("PUT", "/tableConfigs/events", both, 409, "dropping the column customer")
+	f("PUT", "/tableConfigs/events", both, 409, "dropping column customer")
 
 	f("GET", v1+"/versions", "", 200, `"current":4`, `"user":"admin"`, `"change":"column user is customer"`)
 	f("GET", v1+"/versions/1", "", 200, `"price"`, `"config":{`)
-	f("GET", v1+"/versions/9", "", 404, "not known")
+	f("GET", v1+"/versions/9", "", 404, "does not exist")
 	f("GET", v1+"/diff?from=1&to=2", "", 200, `{"path":"schema.metricFieldSpecs[price].dataType","from":"INT","to":"LONG"}`)
 	f("POST", v1+"/rollback?version=2&dryRun=true", "", 200, `schema.metricFieldSpecs`)
 	f("POST", v1+"/rollback?version=2", "", 200, `"to":5`)

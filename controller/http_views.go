@@ -11,15 +11,15 @@ import (
 // cluster has others for.
 func (c *Controller) clusterViewRoutes() []route {
 	return []route{
-		{method: "GET", path: "/leader/tables", summary: "Which controller leads which tables: one leads all", out: tableLeaders{}, handle: func(*http.Request) (any, error) {
+		{method: "GET", path: "/leader/tables", summary: "Get the lead controller of each table; one controller leads all tables", out: tableLeaders{}, handle: func(*http.Request) (any, error) {
 			return c.leaderOf(c.typedNames()...), nil
 		}},
-		{method: "GET", path: "/leader/tables/{table}", summary: "Which controller leads a table", out: tableLeaders{},
+		{method: "GET", path: "/leader/tables/{table}", summary: "Get the lead controller of a table", out: tableLeaders{},
 			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) { return c.leaderOf(typedName(tab)), nil })},
-		{method: "GET", path: "/invalidconfigs", summary: "Settings that this controller could not read: none, as it would not have started", out: map[string]string{},
+		{method: "GET", path: "/invalidconfigs", summary: "List invalid controller settings; always empty, because they prevent startup", out: map[string]string{},
 			handle: func(*http.Request) (any, error) { return map[string]string{}, nil }},
-		{method: "GET", path: "/timeseries/languages", summary: "Languages for time series: there are none", out: []string{}, handle: noNames},
-		{method: "DELETE", path: "/databases/{database}", summary: "Delete all tables with their schemas", params: [][2]string{{"dryRun", "false does it; default true"}},
+		{method: "GET", path: "/timeseries/languages", summary: "List time series query languages; always empty", out: []string{}, handle: noNames},
+		{method: "DELETE", path: "/databases/{database}", summary: "Delete all tables with their schemas", params: [][2]string{{"dryRun", "set to false to apply the change; default true"}},
 			out: droppedTables{}, handle: c.dropDatabase},
 	}
 }
@@ -63,7 +63,7 @@ const defaultDatabase = "default"
 
 func checkDatabase(r *http.Request) error {
 	if name := r.PathValue("database"); name != defaultDatabase {
-		return notFound("no database %q; there is %s", name, defaultDatabase)
+		return notFound("database %q does not exist; the only database is %s", name, defaultDatabase)
 	}
 	return nil
 }

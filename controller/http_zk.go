@@ -19,17 +19,17 @@ import (
 func (c *Controller) zkRoutes() []route {
 	path := [][2]string{{"path", "such as /" + clusterName + "/IDEALSTATES/events_REALTIME"}}
 	return []route{
-		{method: "GET", path: "/zk/get", summary: "What Pinot would keep at a path in ZooKeeper", params: path, out: zkRecord{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
-		{method: "GET", path: "/zk/ls", summary: "Names below a path", params: path, out: []string{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
-		{method: "GET", path: "/zk/getChildren", summary: "What stands below a path", params: path, out: []zkRecord{}, handle: c.atPath(func(n *zkNode) (any, error) {
+		{method: "GET", path: "/zk/get", summary: "Get the data that Pinot would store at a ZooKeeper path", params: path, out: zkRecord{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
+		{method: "GET", path: "/zk/ls", summary: "List the children of a path", params: path, out: []string{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
+		{method: "GET", path: "/zk/getChildren", summary: "Get the data of the children of a path", params: path, out: []zkRecord{}, handle: c.atPath(func(n *zkNode) (any, error) {
 			out := []zkRecord{}
 			for _, child := range n.children {
 				out = append(out, child.read())
 			}
 			return out, nil
 		})},
-		{method: "GET", path: "/zk/stat", summary: "Size of what stands at a path, and how much is below it", params: path, out: zkStat{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
-		{method: "GET", path: "/zk/lsl", summary: "Names below a path with their sizes", params: path, out: map[string]zkStat{}, handle: c.atPath(func(n *zkNode) (any, error) {
+		{method: "GET", path: "/zk/stat", summary: "Get the data size and child count of a path", params: path, out: zkStat{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
+		{method: "GET", path: "/zk/lsl", summary: "List the children of a path with their sizes", params: path, out: map[string]zkStat{}, handle: c.atPath(func(n *zkNode) (any, error) {
 			out := map[string]zkStat{}
 			for name, child := range n.children {
 				out[name] = child.stat()
@@ -114,7 +114,7 @@ func (c *Controller) atPath(f func(*zkNode) (any, error)) func(*http.Request) (a
 		node := zkFolder(map[string]*zkNode{clusterName: c.zkCluster(r)})
 		for _, name := range strings.FieldsFunc(path, func(r rune) bool { return r == '/' }) {
 			if node = node.child(name); node == nil {
-				return nil, notFound("there is nothing at %s", path)
+				return nil, notFound("path %s not found", path)
 			}
 		}
 		return f(node)

@@ -41,18 +41,18 @@ func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
 	at := s.Index(a.TimeColumn)
 	switch {
 	case a.TimeColumn == "" || b.TimeColumn == "":
-		return invalid("segmentsConfig.timeColumnName is missing: time divides the REALTIME and the OFFLINE half of %s", s.Name)
+		return invalid("segmentsConfig.timeColumnName is required for hybrid table %s", s.Name)
 	case a.TimeColumn != b.TimeColumn:
-		return invalid("segmentsConfig.timeColumnName: the REALTIME and the OFFLINE half of %s must have the same, not %q and %q", s.Name, a.TimeColumn, b.TimeColumn)
+		return invalid("segmentsConfig.timeColumnName must be the same in the REALTIME and OFFLINE tables of %s, got %q and %q", s.Name, a.TimeColumn, b.TimeColumn)
 	case tenantOf(a.BrokerTenant) != tenantOf(b.BrokerTenant):
-		return invalid("tenants.broker: the REALTIME and the OFFLINE half of %s must have the same, not %s and %s; PUT /tableConfigs/%s changes both",
+		return invalid("tenants.broker must be the same in the REALTIME and OFFLINE tables of %s, got %s and %s; use PUT /tableConfigs/%s to change both",
 			s.Name, tenantOf(a.BrokerTenant), tenantOf(b.BrokerTenant), s.Name)
 	case a.Together() || b.Together():
-		return invalid("upsertConfig and dedupConfig: %s cannot have a REALTIME and an OFFLINE half, since rows of the one cannot take the place of those of the other", s.Name)
+		return invalid("upsertConfig and dedupConfig: %s cannot be a hybrid table, because rows cannot replace each other across the REALTIME and OFFLINE tables", s.Name)
 	case a.Temporal != nil || b.Temporal != nil:
-		return invalid("temporalConfig: %s cannot have a REALTIME and an OFFLINE half, since the order of its rows counts", s.Name)
+		return invalid("temporalConfig: %s cannot be a hybrid table, because a temporal table depends on row order", s.Name)
 	case at >= 0 && !s.Fields[at].CanDivide():
-		return invalid("segmentsConfig.timeColumnName: values of %q are not ordered as their times are, so that they cannot divide the REALTIME and the OFFLINE half of %s",
+		return invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %s",
 			a.TimeColumn, s.Name)
 	}
 	return nil

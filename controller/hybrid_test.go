@@ -40,8 +40,8 @@ func testHybridOverHTTP(t *testing.T) {
 			}
 		}
 	}
-	f("POST", "/tables", strings.Replace(testTable, `"timeColumnName":"ts"`, `"replication":"1"`, 1), 400, "time divides the REALTIME and the OFFLINE half")
-	f("POST", "/tables", strings.Replace(testTable, `"segmentsConfig"`, `"tenants":{"broker":"x"},"segmentsConfig"`, 1), 400, "must have the same")
+	f("POST", "/tables", strings.Replace(testTable, `"timeColumnName":"ts"`, `"replication":"1"`, 1), 400, "required for hybrid table")
+	f("POST", "/tables", strings.Replace(testTable, `"segmentsConfig"`, `"tenants":{"broker":"x"},"segmentsConfig"`, 1), 400, "must be the same")
 	l.hybrid()
 	f("GET", "/tables", "", 200, `{"tables":["events"]}`)
 	f("GET", "/tables/events", "", 200, `"OFFLINE":{`, `"REALTIME":{`)
@@ -52,9 +52,9 @@ func testHybridOverHTTP(t *testing.T) {
 	f("GET", "/tables/events/stats", "", 200, `"OFFLINE":{`, `"REALTIME":{`)
 	f("GET", "/tables/events/idealstate", "", 200, `{"OFFLINE":{},"REALTIME":{}}`)
 	f("GET", "/v1/tables/events/loads", "", 200, `"table":"events"`)
-	f("PUT", "/tables/events/state?state=disable", "", 400, "say which")
+	f("PUT", "/tables/events/state?state=disable", "", 400, "is a hybrid table: specify")
 	f("GET", "/tables/events/metadata", "", 200, `"tableName":"events"`)
-	f("DELETE", "/segments/events", "", 400, "say which by its name, events_REALTIME or events_OFFLINE")
+	f("DELETE", "/segments/events", "", 400, "specify events_REALTIME or events_OFFLINE")
 	f("DELETE", "/segments/events?type=offline", "", 200)
 	f("GET", "/tables/events/timeBoundary", "", 200, `"timeColumn":"ts"`, `"timeValue":""`)
 	f("POST", "/tables/events/timeBoundary", "", 503, "no rows with a time")
@@ -220,9 +220,9 @@ func testMoveMarkIsSetOnce(t *testing.T) {
 		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
 		{"PUT", path, `{}`, 400, "watermarkMs"},
 		{"PUT", "/tasks/MergeRollupTask/events_REALTIME/metadata", `{"watermarkMs":5000}`, 400, "only RealtimeToOfflineSegmentsTask"},
-		{"PUT", path, `{"watermarkMs":5000}`, 200, "goes on at 5000"},
-		{"PUT", path, `{"watermarkMs":5000}`, 200, "goes on at 5000"},
-		{"PUT", path, `{"watermarkMs":4000}`, 409, "would double or lose"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "resumes at 5000"},
+		{"PUT", path, `{"watermarkMs":5000}`, 200, "resumes at 5000"},
+		{"PUT", path, `{"watermarkMs":4000}`, 409, "would duplicate or lose"},
 		{"GET", path, "", 200, `{"id":"events_REALTIME","simpleFields":{"watermarkMs":"5000"}}`},
 	})
 }

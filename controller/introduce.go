@@ -54,7 +54,7 @@ func (c *Controller) introduceTo(others []string) {
 		res, err := c.introduceOne(addr)
 		switch {
 		case errors.Is(err, api.ErrUnavailable):
-			why = "the controller at " + addr + " does not answer"
+			why = "the controller at " + addr + " is not responding"
 			continue
 		case err != nil:
 			why = err.Error()
@@ -63,10 +63,10 @@ func (c *Controller) introduceTo(others []string) {
 			}
 		case res.Index > 0 && c.node.Waiting():
 			if err := c.node.Admit(res.Index); err != nil {
-				c.log.Error("the data folder cannot be written", "err", err)
+				c.log.Error("could not write to data directory", "err", err)
 				continue
 			}
-			c.log.Info("taken in by the cluster", "cluster", res.ClusterId, "index", res.Index)
+			c.log.Info("joined cluster", "cluster", res.ClusterId, "index", res.Index)
 		case res.Empty:
 			empty++
 			continue
@@ -81,7 +81,7 @@ func (c *Controller) introduceTo(others []string) {
 		}
 	}
 	if old := c.outside.Swap(&why); why != "" && (old == nil || *old != why) {
-		c.log.Warn("no leader talks to this controller", "why", why)
+		c.log.Warn("no contact with a leader", "reason", why)
 	}
 }
 
@@ -89,7 +89,7 @@ func (c *Controller) introduceTo(others []string) {
 // has given its place away.
 func (c *Controller) exclude() {
 	if err := c.node.Exclude(); err != nil {
-		c.log.Error("this controller cannot be kept from voting", "err", err)
+		c.log.Error("could not suspend voting on this controller", "err", err)
 	}
 }
 
@@ -122,10 +122,9 @@ func (c *Controller) join(ctx context.Context, r *pb.JoinRequest, passed bool) (
 	here := c.node.Cluster()
 	switch {
 	case here == "":
-		return &pb.JoinResponse{Empty: c.empty(), Note: "the cluster is not set up yet"}, nil
+		return &pb.JoinResponse{Empty: c.empty(), Note: "the cluster is not initialized yet"}, nil
 	case r.ClusterId != "" && r.ClusterId != here:
-		return nil, api.Errorf(http.StatusConflict, "the data folder of controller %s belongs to cluster %s, the controllers that it asks to cluster %s: "+
-			"start it with an empty data folder to add it there", r.Id, r.ClusterId, here)
+		return nil, api.Errorf(http.StatusConflict, "the data directory of controller %s belongs to cluster %s, but its peers belong to cluster %s: start it with an empty data directory to join them", r.Id, r.ClusterId, here)
 	case c.leads():
 		index, note, err := c.admit(ctx, r)
 		return &pb.JoinResponse{ClusterId: here, Index: index, Note: note}, err
@@ -148,21 +147,21 @@ func (c *Controller) admit(ctx context.Context, r *pb.JoinRequest) (index uint64
 	i := slices.IndexFunc(members, func(m member) bool { return m.ID == r.Id })
 	if i < 0 {
 		if !r.Empty {
-			return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s was removed from the cluster: stop it, or start it with an empty data folder to add it again", r.Id)
+			return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s was removed from the cluster: stop it, or start it with an empty data directory to add it again", r.Id)
 		}
 		c.guests.seen(r, c.cfg.Now())
-		return 0, "it waits to be added: alluvium controller add " + r.Id, nil
+		return 0, "waiting to be added: run alluvium controller add " + r.Id, nil
 	}
 	m := members[i]
 	known := c.State().Instance(r.Id)
 	moved := m.Address != r.RaftAddr || known != nil && known.GrpcAddr != r.GrpcAddr
 	if silent := c.leases.silent(r.Id); (moved || r.Empty && m.Voter) && silent <= c.cfg.Lease {
-		return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s runs at %s and was heard of %.0f s ago: a copy of its data folder, or another one with its id, cannot run beside it",
+		return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s is already running at %s (last heartbeat %.0f s ago): a second controller cannot use the same id or a copy of its data directory",
 			r.Id, m.Address, silent.Seconds())
 	}
 	switch {
 	case r.Empty && m.Voter:
-		c.log.Warn("a voter comes with an empty disk: it gets the log, and then its vote again", "controller", r.Id)
+		c.log.Warn("voter rejoined with an empty disk; it will vote again after replicating the log", "controller", r.Id)
 		if m.Address != r.RaftAddr {
 			if _, err := c.node.AddVoter(ctx, r.Id, r.RaftAddr); err != nil {
 				return 0, "", err

@@ -79,7 +79,7 @@ func (c *Controller) runJob(ctx context.Context, st *state.State, job *pb.Job, s
 func (c *Controller) beginJob(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	out, err := c.jobCommand(ctx, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
 	if err == nil {
-		c.log.Info("job begun", "job", out.Id, "subject", out.Subject, "owner", out.Owner)
+		c.log.Info("job started", "job", out.Id, "subject", out.Subject, "owner", out.Owner)
 	}
 	return out, err
 }

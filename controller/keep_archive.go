@@ -21,7 +21,7 @@ func (c *Controller) keepArchive(ctx context.Context) {
 	}
 	w := archive.NewWriter(c.cfg.DeepStore, c.State().ClusterID, c.cfg.Secret, c.cfg.TempFS, c.uploadDir())
 	for sleep(ctx, ctx, archivePeriod) {
-		err := errors.New("this controller has no --cluster-key, and would write it in clear")
+		err := errors.New("this controller has no --cluster-key and would write the state unencrypted")
 		if !c.lacksKey() {
 			err = c.archive(ctx, w)
 		}
@@ -32,9 +32,9 @@ func (c *Controller) keepArchive(ctx context.Context) {
 			c.unarchived.Store(nil)
 			continue
 		}
-		why := fmt.Sprintf("the deep store has the state of index %d only: %v", w.Reached(), err)
+		why := fmt.Sprintf("the state in the deep store is only at index %d: %v", w.Reached(), err)
 		if old := c.unarchived.Swap(&why); old == nil {
-			c.log.Warn("the deep store does not keep the cluster's state; this is tried again", "err", err)
+			c.log.Warn("could not archive cluster state to the deep store; retrying", "err", err)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (c *Controller) leadership() {
 			if leading {
 				stop = c.startLeading()
 			} else {
-				c.log.Info("no longer the leader")
+				c.log.Info("lost leadership")
 			}
 		case <-c.ctx.Done():
 			return
@@ -76,12 +76,12 @@ func (c *Controller) lead(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		c.log.Warn("taking over failed and is tried again", "err", err)
+		c.log.Warn("could not take over as leader; retrying", "err", err)
 		if !sleep(ctx, c.ctx, backoff) {
 			return
 		}
 	}
-	c.log.Info("leading", "index", c.State().Index)
+	c.log.Info("became leader", "index", c.State().Index)
 	var beside sync.WaitGroup
 	defer beside.Wait()
 	beside.Go(func() { c.keepScaling(ctx) })
@@ -110,7 +110,7 @@ func (c *Controller) takeOver(ctx context.Context) error {
 	st := c.State()
 	if st.ClusterID == "" {
 		if err := c.bootstrap(ctx); err != nil {
-			return fmt.Errorf("setting up the cluster: %w", err)
+			return fmt.Errorf("could not initialize cluster: %w", err)
 		}
 	} else if c.cfg.AdminPassword != "" && !hasAdmin(st) {
 		if err := c.putAdmin(ctx); err != nil {
@@ -203,7 +203,7 @@ func (c *Controller) keepOrder(ctx context.Context) {
 			return
 		}
 		if err != nil && ctx.Err() == nil {
-			c.log.Warn("keeping the cluster in order failed and is tried again", "err", err)
+			c.log.Warn("cluster reconciliation failed; retrying", "err", err)
 		}
 	}
 }
@@ -253,7 +253,7 @@ func (c *Controller) reportSelf() {
 
 func (c *Controller) reportOnce() error {
 	if err := c.node.Remember(); err != nil {
-		c.log.Warn("the data folder could not be told its cluster", "err", err)
+		c.log.Warn("could not record the cluster id in the data directory", "err", err)
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Lease)
 	defer cancel()

@@ -127,5 +127,5 @@ func (o observation) silence() string {
 	if o.state != api.InstanceSilent {
 		return ""
 	}
-	return "has not been heard of for " + o.age.Round(time.Second).String()
+	return "has sent no heartbeat for " + o.age.Round(time.Second).String()
 }

@@ -32,7 +32,7 @@ func asksLenience(cmd *pb.Command) bool {
 func (c *Controller) allKnowLenience() error {
 	for in := range c.State().Instances() {
 		if !api.KnowsLenience(in) {
-			return fmt.Errorf("%s %s does not know continueOnError, and would make other rows than its replicas: upgrade or remove it, then try again", in.Id, in.Build)
+			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
 		}
 	}
 	return nil

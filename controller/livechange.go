@@ -80,7 +80,7 @@ func checkTreatedKey(def *schema.Table, next *schema.TableConfig) error {
 	for _, column := range key {
 		if a, b := ruleOf(def.Config, column), ruleOf(next, column); a.Treatment != b.Treatment || a.Key != b.Key || a.Length != b.Length || a.Step != b.Step {
 			return api.Errorf(http.StatusUnprocessableEntity,
-				"table config: ingestionConfig.privacyConfigs: the treatment of %q cannot change: it is part of the key by which rows replace others; make another table", column)
+				"table config: ingestionConfig.privacyConfigs: cannot change the treatment of %q because it is part of the primary key; create a new table", column)
 		}
 	}
 	return nil
@@ -119,12 +119,12 @@ func (l *liveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 		}
 	}
 	if len(dropped) > 0 && !l.drop {
-		return conflict("schema %q: dropping the column %s of the table %s needs force=true; its rows stay in the segments, and a rollback shows them again",
+		return conflict("schema %q: dropping column %s of table %s requires force=true; the data stays in the segments, and a rollback restores it",
 			next.Name, strings.Join(dropped, ", "), typedName(tab))
 	}
 	for i := range next.Fields {
 		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !l.proved {
-			return conflict("schema %q: the added column %q cannot be notNull, since rows without it exist", next.Name, f.Name)
+			return conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
 		}
 	}
 	if cfg.Temporal != nil {
@@ -194,7 +194,7 @@ func (c *Controller) updateTable(ctx context.Context, tab *pb.Table, d *definiti
 		return err
 	}
 	if was := def.Config.Encryption.Key; was != "" && d.config.Encryption.Key == "" {
-		d.warnings = append(d.warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table leaves its key %s for the cluster's", was))
+		d.warnings = append(d.warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table switches from key %s to the cluster key", was))
 	}
 	if repartitions(def, d) {
 		_, err := c.changeTable(ctx, tab, d, liveChange{words: "partitionBy"})
@@ -234,7 +234,7 @@ func readsAnew(def *schema.Table, next *schema.TableConfig) bool {
 
 func sameTable(tab *pb.Table, d *definition) error {
 	if d.name != tab.Name || string(d.typ) != tab.Type {
-		return invalid("table config: it is of %s, not of %s", d.table(), typedName(tab))
+		return invalid("table config: the config is for table %s, not %s", d.table(), typedName(tab))
 	}
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-var errTimeText = errors.New("is neither a date or time such as 2024-01-31 or 2024-01-31T12:00:00Z nor a number of the time column's unit")
+var errTimeText = errors.New("must be a date or timestamp, such as 2024-01-31 or 2024-01-31T12:00:00Z, or a number in the time column's unit")
 
 // loadRange turns the texts of a range of time, [from, to), into the unit in
 // which segments bound the table's time column.
@@ -22,11 +22,11 @@ func loadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	}
 	i := def.Schema.Index(def.Config.TimeColumn)
 	if i < 0 {
-		return 0, 0, invalid("table %s has no time column, so that no range of time can be replaced", tab.Name)
+		return 0, 0, invalid("cannot replace a time range: table %s has no time column", tab.Name)
 	}
 	f := &def.Schema.Fields[i]
 	if !f.Type.IsTime() && f.Format.Kind != schema.FormatEpoch {
-		return 0, 0, invalid("the time column %q of table %s is text, so that no range of time can be replaced", f.Name, tab.Name)
+		return 0, 0, invalid("cannot replace a time range: time column %q of table %s is a string column", f.Name, tab.Name)
 	}
 	if lo, err = timeOf(f, from); err != nil {
 		return 0, 0, invalid("from: %v", err)
@@ -35,7 +35,7 @@ func loadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 		return 0, 0, invalid("to: %v", err)
 	}
 	if lo >= hi {
-		return 0, 0, invalid("the range of time to replace is empty: from %s to %s", from, to)
+		return 0, 0, invalid("the time range to replace is empty: from %s to %s", from, to)
 	}
 	return lo, hi, nil
 }

@@ -68,7 +68,7 @@ func (c *Controller) stage(ctx context.Context, tab *pb.Table, l *pb.Load, name 
 	}
 	defer done()
 	if wantCRC != nil && *wantCRC != f.crc {
-		return nil, invalid("segment %s arrived with checksum %08x, announced was %08x", name, f.crc, *wantCRC)
+		return nil, invalid("segment %s arrived with checksum %08x, expected %08x", name, f.crc, *wantCRC)
 	}
 	return c.stageFile(ctx, tab, l, name, f)
 }
@@ -115,7 +115,7 @@ func (c *Controller) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, n
 	e := def.Config.Encryption
 	kept, err := objstore.PutEncrypted(ctx, c.cfg.DeepStore, key, io.NewSectionReader(f.file, 0, f.size), f.size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
 	if err != nil {
-		return nil, api.Errorf(http.StatusBadGateway, "the deep store does not take segment %s: %v", name, err)
+		return nil, api.Errorf(http.StatusBadGateway, "could not write segment %s to the deep store: %v", name, err)
 	}
 	c.chargeUpload(tab, f.size)
 	seg.Encryption, seg.KmsKey, seg.EncryptedBy = kept.SSE, kept.KMSKey, kept.EncryptedBy
@@ -130,7 +130,7 @@ func (c *Controller) partitionsOf(def *schema.Table, name string, f *upload) map
 	}
 	found, err := c.cfg.FindPartitions(c.cfg.TempFS, f.path, def)
 	if err != nil {
-		c.log.Warn("partitions of a segment are not known", "segment", name, "err", err)
+		c.log.Warn("could not determine segment partitions", "segment", name, "err", err)
 	}
 	return found
 }
@@ -146,7 +146,7 @@ func (c *Controller) enter(ctx context.Context, l *pb.Load, seg *pb.Segment, key
 	var refused *api.Error
 	if errors.As(err, &refused) && refused.Code < 500 && c.State().Segment(seg.Name).GetUri() != seg.Uri && !c.State().Lent(key) {
 		if derr := c.cfg.DeepStore.Delete(ctx, key); derr != nil {
-			c.log.Warn("file of a refused segment stays in the deep store", "key", key, "err", derr)
+			c.log.Warn("could not delete rejected segment from the deep store", "key", key, "err", derr)
 		}
 	}
 	return nil, err
@@ -161,7 +161,7 @@ func checkSegmentName(name string) error {
 	const limit = 200
 	switch {
 	case name == "" || len(name) > limit:
-		return invalid("the name of a segment has 1 to %d bytes, not %d", limit, len(name))
+		return invalid("a segment name must be 1 to %d bytes long, not %d", limit, len(name))
 	case strings.HasPrefix(name, "."):
 		return invalid("segment name %q begins with a dot", name)
 	}
@@ -236,12 +236,12 @@ func (c *Controller) spool(body io.Reader) (*upload, error) {
 	u.drop()
 	var tooLong *http.MaxBytesError
 	if errors.As(err, &tooLong) {
-		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "the segment is longer than %d bytes", tooLong.Limit)
+		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "the segment exceeds %d bytes", tooLong.Limit)
 	}
 	if disk := (*fs.PathError)(nil); errors.As(err, &disk) {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "this controller cannot take the segment in: %v", disk)
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not store the segment on this controller: %v", disk)
 	}
-	return nil, invalid("the segment did not arrive whole: %v", err)
+	return nil, invalid("segment upload was incomplete: %v", err)
 }
 
 func (u *upload) drop() {
@@ -272,7 +272,7 @@ const maxFooterBytes = 256 << 20
 
 func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 	if size < format.HeaderBytes+format.TrailerBytes {
-		return nil, segment.Corruptf("file of %d bytes", size)
+		return nil, segment.Corruptf("invalid file size of %d bytes", size)
 	}
 	read := func(off, n int64) ([]byte, error) {
 		b := make([]byte, n)
@@ -295,14 +295,14 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 		return nil, err
 	}
 	if t.FooterLength > maxFooterBytes {
-		return nil, segment.Corruptf("footer of %d bytes", t.FooterLength)
+		return nil, segment.Corruptf("invalid footer size of %d bytes", t.FooterLength)
 	}
 	footer, err := read(int64(t.FooterOffset), int64(t.FooterLength))
 	if err != nil {
 		return nil, err
 	}
 	if format.CRC(footer) != t.FooterCRC {
-		return nil, segment.Corruptf("checksum of the footer")
+		return nil, segment.Corruptf("footer checksum mismatch")
 	}
 	return format.ReadFooter(footer, t.FooterOffset)
 }
@@ -312,11 +312,11 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 	switch {
 	case m.Name != name:
-		return invalid("segment %s: the file is of the segment %q", name, m.Name)
+		return invalid("segment %s: the file contains segment %q", name, m.Name)
 	case m.Table != tab.Name || m.TableID != tab.Id:
-		return invalid("segment %s: the file is of the table %q with id %d, not of %q with id %d", name, m.Table, m.TableID, tab.Name, tab.Id)
+		return invalid("segment %s: the file belongs to table %q with id %d, not to %q with id %d", name, m.Table, m.TableID, tab.Name, tab.Id)
 	case m.Streamed || m.Consuming:
-		return invalid("segment %s: the file is of a stream", name)
+		return invalid("segment %s: the file was built from a stream", name)
 	}
 	def, err := api.DecodeTableAt(tab, m.SchemaVersion)
 	if err != nil {
@@ -340,7 +340,7 @@ func checkColumn(col *segment.ColumnMeta, def *schema.Table) error {
 			continue
 		}
 		if f.Name != col.Name || f.Type != col.Type {
-			return fmt.Errorf("column %q has type %v, the table's is %q with type %v", col.Name, col.Type, f.Name, f.Type)
+			return fmt.Errorf("column %q has type %v, but table column %q has type %v", col.Name, col.Type, f.Name, f.Type)
 		}
 		return nil
 	}

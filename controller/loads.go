@@ -46,14 +46,14 @@ func (c *Controller) takesFiles(b *pb.BeginLoad) error {
 	switch {
 	case err != nil:
 	case def.Guarded():
-		return invalid("table %s has keys, which files could break: load another table, then INSERT INTO %s SELECT from it", tab.Name, tab.Name)
+		return invalid("cannot load files into table %s because they could violate its keys: load a staging table, then INSERT INTO %s SELECT from it", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case !def.Config.Consumes() || def.Config.Replaces():
-		return conflict("table %s takes no files: the rows of its stream replace others, or SQL writes to it", typedName(tab))
+		return conflict("cannot load files into table %s: it is an upsert or dedup table, or is written with SQL", typedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
-		return conflict("table %s reads a stream: files can be added to its rows, and replace none", typedName(tab))
+		return conflict("table %s consumes a stream: files can be appended but cannot replace rows", typedName(tab))
 	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
-		return conflict("table %s has moved rows to its OFFLINE half, and no query would see older ones that came now: load the files into that half", typedName(tab))
+		return conflict("table %s has moved rows to its OFFLINE table, so older rows loaded now would be invisible: load the files into the OFFLINE table", typedName(tab))
 	default:
 		b.BesideStream = true
 	}
@@ -99,7 +99,7 @@ func (c *Controller) awaitStaged(ctx context.Context, l *pb.Load, wait time.Dura
 			if n := len(missing) - 3; n > 0 {
 				more = fmt.Sprintf(" and %d more", n)
 			}
-			return api.Errorf(http.StatusServiceUnavailable, "not all segments are loaded yet, so that nothing was committed: %s%s",
+			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because some segments are not loaded yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
 		if !sleep(ctx, c.ctx, pause) {
@@ -144,7 +144,7 @@ func unloaded(st *state.State, l *pb.Load, observed map[string]observation) []st
 // missingAt says what keeps a segment from being served, "" for nothing.
 func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
 	if len(seg.Replicas) == 0 {
-		return "has no server: none of the table's tenant is alive and has a tenth of its disk free"
+		return "has no server: no live server in the table's tenant has at least a tenth of its disk free"
 	}
 	served := 0
 	for _, id := range seg.Replicas {
@@ -154,16 +154,16 @@ func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport)
 		case r.GetState() == "ONLINE":
 			served++
 		case r.GetError() != "":
-			return "fails at " + id + ": " + r.Error
+			return "failed on " + id + ": " + r.Error
 		default:
-			return "is not loaded at " + id
+			return "is not loaded on " + id
 		}
 	}
 	if served == 0 {
 		return fmt.Sprintf("has no live server among %v", seg.Replicas)
 	}
 	if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
-		return "was read again, and its file is not committed yet"
+		return "was re-ingested, but its file is not committed yet"
 	}
 	return ""
 }
@@ -190,7 +190,7 @@ func (c *Controller) expireLoads(ctx context.Context) error {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest {
 			continue
 		}
-		reason := fmt.Sprintf("nothing was done about it for %v", limit)
+		reason := fmt.Sprintf("no activity for %v", limit)
 		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason, TouchedMicros: l.TouchedMicros}); err != nil {
 			return err
 		}
@@ -244,7 +244,7 @@ func (c *Controller) tidyLoads(ctx context.Context) error {
 			continue
 		}
 		if err := c.tidy(ctx, st, l); err != nil {
-			return fmt.Errorf("tidying up after load %d: %w", l.Id, err)
+			return fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
 		}
 		done = append(done, l.Id)
 	}

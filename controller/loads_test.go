@@ -214,7 +214,7 @@ func testLoadOverHTTP(t *testing.T) {
 	if len(seg.Replicas) != 1 || seg.Rows != 2 || !seg.HasTime || seg.MaxTime != 2 || len(seg.ColumnStats) == 0 {
 		t.Errorf("staged segment: %v", seg)
 	}
-	if text := l.commit(load.ID, 2, 503, nil); !strings.Contains(text, "segment a is not loaded at "+loadServer) {
+	if text := l.commit(load.ID, 2, 503, nil); !strings.Contains(text, "segment a is not loaded on "+loadServer) {
 		t.Errorf("commit before the servers have it: %s", text)
 	}
 	l.serve("ERROR", "a", "b")
@@ -252,21 +252,21 @@ func testStageRefusals(t *testing.T) {
 		}
 	}
 	at := fmt.Sprintf("/%d/segments/", load.ID)
-	f("no segment", at+"a", []byte("nonsense"), 400, "file of 8 bytes")
-	f("cut off", at+"a", good[:len(good)-3], 400, "cut off")
+	f("no segment", at+"a", []byte("nonsense"), 400, "invalid file size of 8 bytes")
+	f("the file is truncated", at+"a", good[:len(good)-3], 400, "the file is truncated")
 	damaged := bytes.Clone(good)
 	damaged[len(damaged)-80] ^= 1
-	f("damaged footer", at+"a", damaged, 400, "checksum of the footer")
+	f("damaged footer", at+"a", damaged, 400, "footer checksum mismatch")
 	f("other name", at+"b", good, 400, `segment \"a\"`)
-	f("wrong checksum", at+"a?crc=1", good, 400, "announced was 00000001")
+	f("wrong checksum", at+"a?crc=1", good, 400, "expected 00000001")
 	f("bad checksum", at+"a?crc=xyz", good, 400, "hexadecimal")
 	f("bad name", at+"a%2Fb", good, 400, "contains '/'")
 	f("hidden name", at+".a", good, 400, "begins with a dot")
-	f("no load", "/99999/segments/a", good, 404, "no load 99999")
+	f("no load", "/99999/segments/a", good, 404, "load 99999 does not exist")
 	f("bad load", "/x/segments/a", good, 400, "a number")
 	change := func(c func(*schema.Table, *segment.Metadata)) []byte { return l.segmentFile("a", c, 1) }
 	f("other table", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.Table = "orders" }), 400, `table \"orders\"`)
-	f("streamed", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.Streamed = true }), 400, "of a stream")
+	f("streamed", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.Streamed = true }), 400, "was built from a stream")
 	f("unknown version", at+"a", change(func(d *schema.Table, _ *segment.Metadata) { d.Schema.Version = 7 }), 400, "no schema version 7")
 	f("other type", at+"a", change(func(d *schema.Table, _ *segment.Metadata) {
 		d.Schema.Fields[d.Schema.Index("price")].Type = schema.Int64
@@ -278,7 +278,7 @@ func testStageRefusals(t *testing.T) {
 		t.Errorf("refused files are in the deep store: %v", objects)
 	}
 	l.stage(load.ID, "a", 1)
-	f("other content", at+"a", l.segmentFile("a", nil, 1, 2), 409, "other content")
+	f("different content", at+"a", l.segmentFile("a", nil, 1, 2), 409, "different content")
 	if objects := l.objects(); len(objects) != 1 {
 		t.Errorf("objects: %v", objects)
 	}
@@ -296,11 +296,11 @@ func testBeginRefusals(t *testing.T) {
 	}
 	f(`{"key":"k","mode":"upsert"}`, 400, "append, replace or replace-range")
 	f(`{"mode":"append"}`, 400, "no key")
-	f(`{"key":"k","mode":"append","from":"2024-01-01","to":"2024-01-02"}`, 400, "belong to the mode")
+	f(`{"key":"k","mode":"append","from":"2024-01-01","to":"2024-01-02"}`, 400, "requires both from and to")
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01"}`, 400, "both")
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" is neither`)
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-02","to":"2024-01-02"}`, 400, "empty")
-	f(`nonsense`, 400, "not the JSON")
+	f(`nonsense`, 400, "must be JSON")
 	var info loadInfo
 	l.answer("POST", "", []byte(`{"key":"k","mode":"replace-range","from":"1970-01-01","to":"1970-01-02T00:00:01Z"}`), 200, &info)
 	if *info.From != 0 || *info.To != 86401e6 {

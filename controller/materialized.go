@@ -42,9 +42,9 @@ func (c *Controller) checkViewQuery(t *schema.Table) error {
 	switch own, _ := schema.SplitTableName(t.Name); {
 	case err != nil:
 	case !c.cfg.ReadsOnly(text) || len(names) == 0:
-		err = errors.New("it must be a query of tables")
+		err = errors.New("the query must read from tables")
 	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, own) }):
-		err = errors.New("it reads the view itself")
+		err = errors.New("the query refers to the view itself")
 	default:
 		return nil
 	}
@@ -56,7 +56,7 @@ func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 	if text := viewQuery(next); text == "" || text == viewQuery(was) || auth.IsAdmin(ctx) {
 		return nil
 	}
-	return api.Errorf(http.StatusForbidden, "table config: only administrators set %s, by the HTTP API; SQL has CREATE MATERIALIZED VIEW", schema.ViewQuery)
+	return api.Errorf(http.StatusForbidden, "table config: only administrators can set %s, through the HTTP API; in SQL, use CREATE MATERIALIZED VIEW", schema.ViewQuery)
 }
 
 // loadView fills a view anew unless what it reads is as it was. It returns the load, nil if none was begun.
@@ -137,10 +137,10 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	sources := c.tablesOfQuery(text)
 	brokers := slices.DeleteFunc(c.liveBrokers(ctx), func(in *pb.Instance) bool { return !answersAll(in, sources) })
 	if len(brokers) == 0 {
-		return errors.New("no broker that answers for its tables is alive")
+		return errors.New("no broker is available for its tables")
 	}
 	if c.cfg.WithDefaultLimit == nil {
-		return errors.New("this controller reads no SQL")
+		return errors.New("this controller cannot parse SQL")
 	}
 	// Like Pinot's task, override the broker's default limit of ten rows.
 	text = c.cfg.WithDefaultLimit(text, math.MaxInt32)
@@ -179,7 +179,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 	for {
 		var line json.RawMessage
 		if err := in.Decode(&line); err != nil {
-			return fmt.Errorf("the broker's answer breaks off: %w", err)
+			return fmt.Errorf("the broker's response was interrupted: %w", err)
 		}
 		if line[0] == '[' {
 			if err := writeObject(out, names, line); err != nil {
@@ -196,7 +196,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 		case l.Error != "":
 			return errors.New(l.Error)
 		case l.DataSchema == nil && (names == nil || l.PartialResult):
-			return errors.New("the broker's answer is not complete")
+			return errors.New("the broker's response is incomplete")
 		case l.DataSchema == nil:
 			return out.Flush()
 		}
@@ -210,7 +210,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 func writeObject(w io.Writer, names []string, row json.RawMessage) error {
 	var values []json.RawMessage
 	if err := json.Unmarshal(row, &values); err != nil || len(values) != len(names) {
-		return fmt.Errorf("the broker's answer has a row that is none of %d columns", len(names))
+		return fmt.Errorf("the broker's response has a row that does not have %d columns", len(names))
 	}
 	object := make(map[string]json.RawMessage, len(names))
 	for i, name := range names {

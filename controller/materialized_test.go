@@ -18,12 +18,12 @@ func TestCopyRows(t *testing.T) {
 		}
 	}
 	f(head+"[9007199254740993]\n[null]\n"+`{"exceptions":[]}`, `{"n":9007199254740993}`+"\n"+`{"n":null}`+"\n")
-	f(head+"[1]\n", "breaks off")
+	f(head+"[1]\n", "response was interrupted")
 	f(head+"[1]\n"+`{"exceptions":[{"message":"a server is gone"}]}`, "a server is gone")
-	f(head+"[1]\n"+`{"partialResult":true}`, "not complete")
-	f(head+"[1,2]\n{}", "none of 1 columns")
+	f(head+"[1]\n"+`{"partialResult":true}`, "is incomplete")
+	f(head+"[1,2]\n{}", "does not have 1 columns")
 	f(`{"code":401,"error":"who are you"}`, "who are you")
-	f(`{}`, "not complete")
+	f(`{}`, "is incomplete")
 }
 
 // The context of the test is that of nobody, as is that of a change by SQL.

@@ -82,7 +82,7 @@ func (c *Controller) keepMembers(ctx context.Context) {
 		now := c.State().Index
 		for _, m := range c.node.Members() {
 			if err := c.keepMember(ctx, m, before); err != nil && ctx.Err() == nil {
-				c.log.Warn("the voters could not be changed", "controller", m.ID, "err", err)
+				c.log.Warn("could not change voters", "controller", m.ID, "err", err)
 			}
 		}
 		before = now
@@ -109,7 +109,7 @@ func (c *Controller) keepMember(ctx context.Context, m member, index uint64) err
 	if _, err := c.node.AddVoter(ctx, m.ID, addr); err != nil {
 		return err
 	}
-	c.log.Info("controller votes", "controller", m.ID, "address", addr, "voters", len(c.node.Voters()))
+	c.log.Info("controller promoted to voter", "controller", m.ID, "address", addr, "voters", len(c.node.Voters()))
 	return nil
 }
 
@@ -127,7 +127,7 @@ func (c *Controller) Controllers(ctx context.Context, r *pb.ControllersRequest) 
 			return res, err
 		}
 		if !sleep(ctx, c.ctx, backoff) {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "the controllers were not changed in time; the request can be repeated: %v", err)
+			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out changing controller membership; retry the request: %v", err)
 		}
 	}
 }
@@ -165,16 +165,16 @@ func (c *Controller) changeControllers(ctx context.Context, r *pb.ControllersReq
 		}
 		if !voter {
 			if r.Remove != "" {
-				return nil, api.Errorf(http.StatusServiceUnavailable, "controller %s has not caught up yet; %s still votes. Repeat the request later", r.Add, r.Remove)
+				return nil, api.Errorf(http.StatusServiceUnavailable, "controller %s has not caught up yet, so %s is still a voter: retry the request later", r.Add, r.Remove)
 			}
-			return c.listControllers(fmt.Sprintf("controller %s catches up and votes as soon as it has", r.Add)), nil
+			return c.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
 		}
-		done = append(done, fmt.Sprintf("controller %s votes", r.Add))
+		done = append(done, fmt.Sprintf("controller %s is a voter", r.Add))
 	}
 	if r.Remove != "" {
-		text := "controller %s is removed; its process can be stopped"
+		text := "controller %s was removed; its process can be stopped"
 		if _, there := c.memberOf(r.Remove); !there {
-			text = "there is no controller %s in the cluster"
+			text = "controller %s is not a member of the cluster"
 		}
 		if err := c.removeController(ctx, r.Remove); err != nil {
 			return nil, err
@@ -201,15 +201,15 @@ func (c *Controller) checkChange(r *pb.ControllersRequest) error {
 	waits := slices.ContainsFunc(c.guests.all(c.cfg.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
 	switch {
 	case r.Add != "" && r.Add == r.Remove:
-		return conflict("controller %s cannot replace itself: started with an empty data folder it is filled by the others", r.Add)
+		return conflict("controller %s cannot replace itself: restart it with an empty data directory to replicate the log from its peers", r.Add)
 	case r.Add != "" && !added && !waits:
-		return notFound("no controller %s waits to be added: start it with an empty data folder and --join", r.Add)
+		return notFound("controller %s is not waiting to be added: start it with an empty data directory and --join", r.Add)
 	case r.Add != "" && !added && r.Remove == "" && len(voters) >= maxVoters:
-		return conflict("the cluster has %d voters, which is the most: replace one of them", len(voters))
+		return conflict("the cluster already has the maximum of %d voters: replace one instead", len(voters))
 	case r.Remove == "" || !there && (r.Add == "" || added):
 		return nil // it is gone: asking twice is asking once
 	case !there:
-		return notFound("there is no controller %s in the cluster", r.Remove)
+		return notFound("controller %s is not a member of the cluster", r.Remove)
 	}
 	if r.Add != "" {
 		voters[r.Add] = ""
@@ -229,9 +229,9 @@ func (c *Controller) checkMajority(gone string, rest map[string]string) error {
 	slices.Sort(silent)
 	switch {
 	case len(rest) == 0:
-		return conflict("controller %s is the only one that votes", gone)
+		return conflict("controller %s is the only voter", gone)
 	case 2*(len(rest)-len(silent)) <= len(rest):
-		return conflict("without controller %s the others have no majority: %s does not answer", gone, strings.Join(silent, ", "))
+		return conflict("removing controller %s would lose quorum: %s is not responding", gone, strings.Join(silent, ", "))
 	}
 	return nil
 }
@@ -248,7 +248,7 @@ func (c *Controller) addController(ctx context.Context, id string) (voter bool, 
 			}
 		}
 		c.guests.forget(id)
-		c.log.Info("controller gets the log", "controller", id)
+		c.log.Info("replicating log to controller", "controller", id)
 	}
 	wait, cancel := context.WithTimeout(ctx, timeLeft(ctx)*4/5)
 	defer cancel()
@@ -321,7 +321,7 @@ func (c *Controller) listControllers(status string) *pb.ControllersResponse {
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
 	if n := len(c.node.Voters()); n%2 == 0 {
-		res.Warnings = append(res.Warnings, fmt.Sprintf("%d controllers vote: an even number survives no more failures than %d; add one or remove one", n, n-1))
+		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters, which tolerate no more failures than %d: add or remove one to get an odd number", n, n-1))
 	}
 	return res
 }

@@ -65,8 +65,8 @@ func testChangeVoters(t *testing.T) {
 		c.ID, c.Secret, c.DataDir, c.Lease, c.ElectionTimeout = "a", "s3cret", t.TempDir(), time.Second, 300*time.Millisecond
 	})
 	a.createTable(t)
-	changeTo(t, a, "b", "", "no controller b waits")
-	changeTo(t, a, "", "a", "the only one that votes")
+	changeTo(t, a, "b", "", "controller b is not waiting")
+	changeTo(t, a, "", "a", "the only voter")
 	nodes := []*testNode{a}
 	for _, id := range []string{"b", "c", "d"} {
 		n := guestOf(t, id, a)
@@ -76,7 +76,7 @@ func testChangeVoters(t *testing.T) {
 		}
 		nodes = append(nodes, n)
 	}
-	if res := changeTo(t, a, "b", "", ""); len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "an even number") {
+	if res := changeTo(t, a, "b", "", ""); len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "to get an odd number") {
 		t.Errorf("two voters: %v", res.Warnings)
 	}
 	if res := changeTo(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // asked of a follower
@@ -95,10 +95,10 @@ func testChangeVoters(t *testing.T) {
 	})
 	// The answer may have been lost: the same again is no fault.
 	changeTo(t, nodes[2], "d", old.id, "")
-	if res := changeTo(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "there is no controller "+old.id) {
+	if res := changeTo(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "controller "+old.id+" is not a member") {
 		t.Errorf("removing it again: %s", res.Status)
 	}
-	changeTo(t, nodes[2], "e", "nobody", "no controller e waits")
+	changeTo(t, nodes[2], "e", "nobody", "controller e is not waiting")
 	rest := 0
 	for _, m := range changeTo(t, nodes[3], "", "", "").Controllers {
 		if m.State == memberLeader || m.State == memberVoter {
@@ -195,7 +195,7 @@ func testOthersAreRefused(t *testing.T) {
 	twin := original.cfg
 	twin.DataDir, twin.RaftListener, twin.GRPCListener = copyTree(t, original.cfg.DataDir), nil, nil
 	twin.Others = []string{leader(t, nodes).grpcL.Addr().String()}
-	f("a copy of its data folder", start(t, twin))
+	f("a copy of its data directory", start(t, twin))
 
 	stranger := one(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
 	eventually(t, "the folder knows its cluster", func() bool { return stranger.node.Remember() == nil })

@@ -31,18 +31,18 @@ type metrics struct {
 
 func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 	m := &metrics{
-		applies:        counterVec("applies_total", "Commands applied by this controller as leader.", "command", "code"),
-		applySeconds:   histogramVec("apply_seconds", "Time from proposing a command to its being applied.", "command"),
-		requests:       counterVec("http_requests_total", "HTTP requests.", "route", "code"),
-		requestSeconds: histogramVec("http_request_seconds", "Time to answer an HTTP request.", "route"),
+		applies:        counterVec("applies_total", "Total number of commands applied by this controller as leader.", "command", "code"),
+		applySeconds:   histogramVec("apply_seconds", "Time from proposing a command until it is applied, in seconds.", "command"),
+		requests:       counterVec("http_requests_total", "Total number of HTTP requests.", "route", "code"),
+		requestSeconds: histogramVec("http_request_seconds", "HTTP request latency in seconds.", "route"),
 		watchers: prometheus.NewGauge(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
-			Name: "watch_clients", Help: "Clients that follow the state."}),
-		conflicts:         counter("segment_conflicts_total", "Segments that replicas built differently."),
-		reassigned:        counter("segments_reassigned_total", "Segments given to other servers because theirs was lost."),
-		expired:           counter("segments_expired_total", "Segments dropped by retention."),
-		leadershipChanges: counter("leadership_changes_total", "Times that this controller began or ceased to lead."),
-		units:             counterVec("task_units_total", "Attempts at pieces of background tasks, by what became of them.", "task", "result"),
-		swapped:           counterVec("task_segments_replaced_total", "Segments that background tasks replaced.", "task"),
+			Name: "watch_clients", Help: "Number of clients watching the cluster state."}),
+		conflicts:         counter("segment_conflicts_total", "Total number of segments whose replicas built different files."),
+		reassigned:        counter("segments_reassigned_total", "Total number of segments reassigned because their server was lost."),
+		expired:           counter("segments_expired_total", "Total number of segments dropped by retention."),
+		leadershipChanges: counter("leadership_changes_total", "Total number of times this controller gained or lost leadership."),
+		units:             counterVec("task_units_total", "Total number of subtask attempts, by result.", "task", "result"),
+		swapped:           counterVec("task_segments_replaced_total", "Total number of segments replaced by background tasks.", "task"),
 	}
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
 		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
@@ -60,7 +60,7 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 		"raft_snapshot_index": m.stat(func(s raft.Stats) uint64 { return s.SnapshotIndex }),
 	} {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
-			Name: name, Help: "Current " + name + " of this controller."}, f))
+			Name: name, Help: "Current value of " + name + " on this controller."}, f))
 	}
 	return m
 }
@@ -69,7 +69,7 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 type silence struct{ c *Controller }
 
 var silenceDesc = prometheus.NewDesc("alluvium_controller_instance_silent_seconds",
-	"Seconds since an instance was last heard of, at the leader.", []string{"id"}, nil)
+	"Time since the leader last received a heartbeat from the instance, in seconds.", []string{"id"}, nil)
 
 // Describe implements prometheus.Collector.
 func (silence) Describe(out chan<- *prometheus.Desc) { out <- silenceDesc }

@@ -72,7 +72,7 @@ func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[
 		return plan, nil
 	}
 	if p := plan.problem(); p != "" {
-		return nil, conflict("nothing was moved: %s", p)
+		return nil, conflict("offsets were not changed: %s", p)
 	}
 	if len(moves) == 0 {
 		return plan, nil
@@ -82,7 +82,7 @@ func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[
 		return nil, err
 	}
 	if def.Config.Together() && slices.ContainsFunc(moves, func(m *pb.OffsetMove) bool { return m.Reread }) {
-		return nil, conflict("nothing was moved: rows of table %s replace others in their order, so that records cannot be read again behind later ones", tab.Name)
+		return nil, conflict("offsets were not changed: table %s is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
 	}
 	cmd := &pb.Command{Key: newKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}
 	l, err := c.proposeLoad(ctx, cmd)
@@ -117,7 +117,7 @@ func (c *Controller) planMoves(ctx context.Context, tab *pb.Table, wanted map[ui
 	}
 	for p := range wanted {
 		if open[p] == nil {
-			return nil, nil, conflict("partition %d of table %s has no segment that consumes", p, tab.Name)
+			return nil, nil, conflict("partition %d of table %s has no consuming segment", p, tab.Name)
 		}
 	}
 	res, err := c.streamOffsets(ctx, r)
@@ -165,9 +165,9 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 func outside(o *pb.PartitionOffsets) string {
 	switch {
 	case bytes.Compare(o.At, o.Latest) > 0:
-		return fmt.Sprintf("offset %s lies beyond the end of the stream, %s", o.AtText, o.LatestText)
+		return fmt.Sprintf("offset %s is beyond the end of the stream (%s)", o.AtText, o.LatestText)
 	case bytes.Compare(o.At, o.Earliest) < 0:
-		return fmt.Sprintf("offset %s has left the stream, which begins at %s", o.AtText, o.EarliestText)
+		return fmt.Sprintf("offset %s has expired from the stream, which begins at %s", o.AtText, o.EarliestText)
 	}
 	return ""
 }
@@ -180,7 +180,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 			move.Reread, move.FromSequence = true, seg.Sequence
 			m.Action, m.To, move.OffsetText = moveReread, seg.StartOffsetText, seg.StartOffsetText
 			if bytes.Compare(seg.StartOffset, o.At) < 0 {
-				notes = append(notes, "segments are replaced whole: the first one begins at "+seg.StartOffsetText)
+				notes = append(notes, "only whole segments can be replaced: the first one begins at "+seg.StartOffsetText)
 			}
 		}
 		m.Segments = append(m.Segments, seg.Name)
@@ -195,7 +195,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 		switch {
 		case bytes.Compare(end, o.At) <= 0:
 		case bytes.Compare(seg.StartOffset, o.Earliest) < 0:
-			notes = append(notes, fmt.Sprintf("segment %s stays as it is: its first records have left the stream", seg.Name))
+			notes = append(notes, fmt.Sprintf("segment %s is unchanged: its first records have expired from the stream", seg.Name))
 		default:
 			take(seg, seg.Rows, seg.Records+more)
 		}
@@ -205,7 +205,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 	}
 	m.Note = strings.Join(notes, "; ")
 	if len(m.Segments) == 0 {
-		m.Problem = fmt.Sprintf("the stream begins at %s and has no whole segment any more", o.EarliestText)
+		m.Problem = fmt.Sprintf("the stream begins at %s and no longer covers any whole segment", o.EarliestText)
 		return m, nil
 	}
 	return m, move
@@ -221,7 +221,7 @@ func (c *Controller) streamOffsets(ctx context.Context, r *pb.StreamOffsetsReque
 		return err
 	})
 	if err != nil {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "no server tells where the stream stands: %v", err)
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not get the stream's offsets from any server: %v", err)
 	}
 	return res, nil
 }

@@ -23,7 +23,7 @@ const runCommits = 4096
 func (c *Controller) keepCommits(ctx context.Context) {
 	for sleep(ctx, ctx, min(jobPeriod, c.cfg.Lease/4)) {
 		if err := c.archiveCommits(ctx, c.cfg.WholeCommits); err != nil && ctx.Err() == nil {
-			c.log.Warn("old commits stay in the state for now", "err", err)
+			c.log.Warn("could not archive old commits", "err", err)
 			sleep(ctx, ctx, loadsPeriod)
 		}
 	}
@@ -73,11 +73,11 @@ func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest
 	run, records := c.State().CommitRecords(r.GetFirst())
 	switch {
 	case run == nil: // the one who asks may know more
-		return nil, api.Errorf(http.StatusServiceUnavailable, "no run of old commits begins with commit %d", r.GetFirst())
+		return nil, api.Errorf(http.StatusServiceUnavailable, "no commit archive begins with commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil
 	case c.cfg.DeepStore == nil:
-		return nil, api.Errorf(http.StatusServiceUnavailable, "this controller has no deep store (--deep-store), where old commits lie")
+		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot read archived commits: this controller has no deep store (--deep-store)")
 	}
 	in, err := c.cfg.DeepStore.Get(ctx, run.Object)
 	if err == nil {
@@ -86,7 +86,7 @@ func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest
 	}
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
-		return nil, notFound("the deep store has lost %s", run.Object)
+		return nil, notFound("%s is missing from the deep store", run.Object)
 	case err != nil:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "%s: %v", run.Object, err)
 	}

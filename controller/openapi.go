@@ -78,13 +78,13 @@ func operation(rt *route, types *typeSchemas) map[string]any {
 		"summary": rt.summary, "operationId": operationID(rt), "parameters": params,
 		"responses": map[string]any{
 			"200":     done,
-			"default": map[string]any{"description": "refused or failed", "content": jsonContent(types.of(reflect.TypeFor[Error]()))},
+			"default": map[string]any{"description": "the request was rejected or failed", "content": jsonContent(types.of(reflect.TypeFor[Error]()))},
 		},
 	}
 	if rt.redirects {
 		responses := op["responses"].(map[string]any)
 		delete(responses, "200")
-		responses["302"] = map[string]any{"description": "the browser goes on"}
+		responses["302"] = map[string]any{"description": "redirect"}
 	}
 	switch {
 	case rt.in != nil:
@@ -156,7 +156,7 @@ func (s *typeSchemas) of(t reflect.Type) map[string]any {
 	case reflect.Struct:
 		return s.object(t)
 	}
-	panic(fmt.Sprintf("openapi: a %v cannot be in a document", t)) // found by any test that makes a controller
+	panic(fmt.Sprintf("openapi: unsupported type %v", t)) // found by any test that makes a controller
 }
 
 // object returns a reference to the schema of a struct, which is made at first use.

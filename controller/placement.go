@@ -54,7 +54,7 @@ func checkSwitch(v string) error {
 
 func checkCount(v string) error {
 	if n, err := strconv.ParseInt(v, 10, 64); err != nil || n < 0 {
-		return fmt.Errorf("must be a whole number, 0 for no bound, not %q", v)
+		return fmt.Errorf("must be an integer (0 for no limit), not %q", v)
 	}
 	return nil
 }
@@ -126,13 +126,13 @@ func (c *Controller) carryOut(ctx context.Context, cmds []*pb.Command) error {
 		var refused *api.Error
 		switch {
 		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
-			c.log.Info("a decision about segments came too late", "command", state.Kind(cmd), "err", err)
+			c.log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
 		case err != nil:
 			c.keeper = balance.NewKeeper()
 			return err
 		case moves != nil:
 			c.metrics.reassigned.Add(float64(len(moves)))
-			c.log.Info("segments get other servers", "reason", cmd.GetAssignSegments().Reason, "segments", len(moves),
+			c.log.Info("reassigning segments", "reason", cmd.GetAssignSegments().Reason, "segments", len(moves),
 				"first", moves[0].Segment, "from", moves[0].Expected, "to", moves[0].Replicas, "leaving", moves[0].Leaving)
 		}
 	}
@@ -185,7 +185,7 @@ func (c *Controller) checkPlacement(ctx context.Context, typ schema.TableType, c
 // understand it.
 func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConfig) error {
 	if len(next.Indexing.Vector) > len(was.Indexing.Vector) || viewQuery(was) == "" && viewQuery(next) != "" {
-		if err := c.allKnow("vector indexes and Pinot's materialized views", knowsVectors); err != nil {
+		if err := c.allKnow("vector indexes and Pinot materialized views", knowsVectors); err != nil {
 			return err
 		}
 	}
@@ -197,7 +197,7 @@ func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConf
 // are refused here and not where configs are read, since earlier releases took them without effect, and such tables must stay readable.
 func (c *Controller) checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
-		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: a temporal table has no tiers, because its index of keys reads all of its rows")
+		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers, because the key index reads all rows")
 	}
 	if !slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Remote || t.StorageClass != "" }) {
 		return nil

@@ -116,15 +116,15 @@ func testAutoscalingCalls(t *testing.T) {
 		t.Errorf("after the rebalance %d and %d", c.held(old), c.held(fresh))
 	}
 
-	c.must("DELETE", "/instances/"+old, 409, "holds 2 segments, which would lack a copy")
-	c.must("PUT", "/instances/"+old+"/updateTags?tags=x_BROKER", 400, "which is one of brokers")
+	c.must("DELETE", "/instances/"+old, 409, "holds 2 segments that would lose a replica")
+	c.must("PUT", "/instances/"+old+"/updateTags?tags=x_BROKER", 400, "cannot assign broker tag")
 	c.must("PUT", "/instances/"+old+"/updateTags?tags=&updateBrokerResource=false", 200)
 	job := c.must("POST", fmt.Sprintf(rebalance, false), 200)
 	c.done(job)
 	if body := c.must("GET", "/segments/events/servers", 200, fresh); strings.Contains(body, old) {
 		t.Errorf("the old server still has segments: %s", body)
 	}
-	c.must("DELETE", "/instances/"+old, 200, "forgotten when it stops")
+	c.must("DELETE", "/instances/"+old, 200, "removed when it stops")
 	var res struct{ JobID string }
 	json.Unmarshal([]byte(job), &res)
 	c.must("GET", "/rebalanceStatus/"+res.JobID, 200, `"status":"DONE"`)
@@ -139,13 +139,13 @@ func testDrain(t *testing.T) {
 	c.join("Server_a_1")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2)
-	c.must("POST", "/v1/instances/Server_a_1/drain", 409, "3 segments of table events_REALTIME have no other server")
+	c.must("POST", "/v1/instances/Server_a_1/drain", 409, "3 segments of table events_REALTIME cannot be moved: no other server")
 	c.join("Server_b_1")
 	c.done(c.must("POST", "/v1/instances/Server_a_1/drain", 200, `"kind":"drain"`))
 	if c.held("Server_a_1") != 0 || c.held("Server_b_1") != 3 {
 		t.Errorf("after the drain %d and %d", c.held("Server_a_1"), c.held("Server_b_1"))
 	}
-	c.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "gets segments again")
+	c.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "is accepting segments again")
 }
 
 // TestSpreadsByItself lets a server join, without anybody asking for a rebalance.
@@ -182,18 +182,18 @@ func testTenants(t *testing.T) {
 			}
 		}
 	}
-	f("POST", "/tenants", `{"tenantRole":"SERVER","tenantName":"x","numberOfInstances":2}`, 409, "only 0 do or are untagged")
+	f("POST", "/tenants", `{"tenantRole":"SERVER","tenantName":"x","numberOfInstances":2}`, 409, "only 0 have that tag or are untagged")
 	f("PUT", "/instances/Server_b_1/updateTags?tags=", "", 200)
 	f("PUT", "/instances/Server_c_1/updateTags?tags=", "", 200)
 	f("POST", "/tenants", `{"tenantRole":"SERVER","tenantName":"x","numberOfInstances":2}`, 200, "2 more instances")
 	f("GET", "/tenants/x", "", 200, `"ServerInstances":["Server_b_1","Server_c_1"]`)
-	f("GET", "/tenants/y", "", 404, "no tenant")
+	f("GET", "/tenants/y", "", 404, `tenant \"y\" does not exist`)
 	f("POST", "/schemas", testSchema, 200)
 	on := func(tenant, replication string) string {
 		return strings.Replace(strings.Replace(testTable, `"tableType"`, `"tenants":{"server":"`+tenant+`"},"tableType"`, 1), `"replication":"1"`, `"replication":"`+replication+`"`, 1)
 	}
-	f("POST", "/tables", on("y", "1"), 422, "no server carries the tag y_REALTIME")
-	f("POST", "/tables", on("x", "3"), 422, "replication 3 needs as many servers with the tag x_REALTIME, there are 2")
+	f("POST", "/tables", on("y", "1"), 422, "no server has tag y_REALTIME")
+	f("POST", "/tables", on("x", "3"), 422, "replication 3 requires that many servers with tag x_REALTIME, found 2")
 	f("POST", "/tables", on("x", "2"), 200)
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)
@@ -201,7 +201,7 @@ func testTenants(t *testing.T) {
 		t.Error("the table lies on another tenant's server")
 	}
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
-		"replication 2 needs as many servers with the tag x_REALTIME, there are 1")
+		"replication 2 requires that many servers with tag x_REALTIME, found 1")
 	f("GET", "/tenants/x/tables", "", 200, "events_REALTIME")
 	f("DELETE", "/tenants/x?type=server", "", 409, "has 1 tables")
 	f("GET", "/tables/events/instancePartitions", "", 200, `"0_0":["Server_b_1","Server_c_1"]`)

@@ -67,7 +67,7 @@ func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 			return nil, err
 		}
 		if !sleep(ctx, c.ctx, backoff) {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "no leader took the change in time: %v", err)
+			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out waiting for a leader to accept the change: %v", err)
 		}
 	}
 }
@@ -167,7 +167,7 @@ func (c *Controller) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 	}
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
-		return nil, fmt.Errorf("encoding a command: %w", err)
+		return nil, fmt.Errorf("could not encode command: %w", err)
 	}
 	actx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
@@ -197,7 +197,7 @@ func stale(err error) error {
 	if err == nil {
 		return nil
 	}
-	return api.Errorf(http.StatusServiceUnavailable, "this controller cannot tell whether it is up to date: no leader answers in time")
+	return api.Errorf(http.StatusServiceUnavailable, "could not confirm that this controller is up to date: timed out waiting for the leader")
 }
 
 // LatestIndex implements api.Controller. Brokers that follow this controller hear of the index at once.

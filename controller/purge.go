@@ -69,7 +69,7 @@ func purgeable(before, now *state.State, observed map[string]observation, gone f
 func (c *Controller) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := c.cfg.DeepStore.Key(seg.Uri)
 	if err != nil {
-		c.log.Warn("file of a deleted segment is in no deep store of this cluster", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		c.log.Warn("file of deleted segment is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
 		return nil
 	}
 	return c.cfg.DeepStore.Delete(ctx, key)

@@ -70,17 +70,17 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	}
 	var req purgeRequest
 	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, invalid("the body is not the JSON of a condition: %s", jsontext.Explain(err))
+		return nil, invalid("invalid purge request body: %s", jsontext.Explain(err))
 	}
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
 	if def.Config.Temporal != nil {
-		return nil, invalid("table %s is temporal: ERASE FROM %s WHERE … erases the rows of keys", tab.Name, tab.Name)
+		return nil, invalid("table %s is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
 	if strings.TrimSpace(req.Where) == "" {
-		return nil, invalid("where is missing: the condition of the rows to purge")
+		return nil, invalid("where is required: specify a predicate for the rows to purge")
 	}
 	if c.cfg.CheckCondition != nil {
 		if err := c.cfg.CheckCondition(def, req.Where); err != nil {
@@ -90,7 +90,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	if req.DryRun {
 		// The count would answer any question about the table's values.
 		if table, _ := c.protected(tab.Name); !auth.IsAdmin(r.Context()) && !c.rights(r).ReadsWholly(table) {
-			return nil, forbidden(r, "the privilege SELECT on all rows and values of table %s", table.Name)
+			return nil, forbidden(r, "the SELECT privilege on all rows and columns of table %s", table.Name)
 		}
 		return c.countMatches(r, tab, req.Where)
 	}
@@ -115,7 +115,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
-		return conflict("table %s completes rows by those before them, which would carry purged values on: pause it until the purge is done", tab.Name)
+		return conflict("table %s uses partial upserts, which could copy purged values into new rows: pause it until the purge is done", tab.Name)
 	}
 	return c.allKnowErasure("purges of upsert and dedup tables")
 }
@@ -124,7 +124,7 @@ func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut 
 func (c *Controller) erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
 	tab := c.State().Table(asked.TableId)
 	if tab == nil || !tab.Temporal {
-		return nil, notFound("there is no temporal table with the id %d", asked.TableId)
+		return nil, notFound("temporal table with id %d does not exist", asked.TableId)
 	}
 	job := &pb.Job{Kind: kindPurge, TableId: tab.Id, Subject: tab.Name, Owner: r.User, Parameters: asked.Parameters, Locks: []string{tasks.Lock(tab.Id)}}
 	job, err := c.beginAlone(ctx, job)
@@ -139,7 +139,7 @@ func (c *Controller) erase(ctx context.Context, r *pb.DefineRequest, asked *pb.J
 func (c *Controller) beginAlone(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.State().Jobs() {
 		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
-			if err := c.steerTasks(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "rows of the table are purged"); err != nil {
+			if err := c.steerTasks(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}
 		}
@@ -186,7 +186,7 @@ func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) 
 		}
 		return out, nil
 	}
-	return nil, api.Errorf(http.StatusServiceUnavailable, "no broker can count the rows")
+	return nil, api.Errorf(http.StatusServiceUnavailable, "no broker is available to count the rows")
 }
 
 // purges tells whether rows of a table are being purged. Snapshots from before are refused as soon
@@ -204,7 +204,7 @@ func purges(st *state.State, table uint32) bool {
 func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	if tab == nil {
-		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table is gone"}, nil
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table no longer exists"}, nil
 	}
 	p := purgeProgress{HeldBy: relatives(st, tab)}
 	seen, open, failed := map[string]bool{}, "", ""
@@ -217,7 +217,7 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 			return nil, err
 		}
 		if state.JobOpen(part) {
-			open = fmt.Sprintf("%d of %d pieces are written anew", part.Done, part.Total)
+			open = fmt.Sprintf("%d of %d subtasks are complete", part.Done, part.Total)
 		} else if part.Status != pb.JobStatus_JOB_DONE {
 			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(state.JobStatusName(part.Status)), part.Error)
 		}
@@ -236,7 +236,7 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 	}
 	switch {
 	case failed != "":
-		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: failed + "; rows may be left, ask again", Progress: job.Progress}, nil
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: failed + "; some rows may remain, so retry the purge", Progress: job.Progress}, nil
 	case open != "":
 		p.Phase, p.Detail = "REWRITING", open
 		return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
@@ -307,7 +307,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 	ends, temporal := false, st.Table(job.TableId).GetTemporal()
 	how := purgeParameters{}
 	if err := json.Unmarshal(job.Parameters, &how); err != nil {
-		return nil, "", fmt.Errorf("parameters of the job %s: %w", job.Id, err)
+		return nil, "", fmt.Errorf("invalid parameters of job %s: %w", job.Id, err)
 	}
 	for seg := range st.TableSegments(job.TableId) {
 		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
@@ -318,10 +318,10 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 		switch {
 		case !api.Visible(seg) || !there || made || seen[seg.Name]:
 		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
-			waits = "segment " + seg.Name + " ends"
+			waits = "segment " + seg.Name + " is being sealed"
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
-			waits = "segment " + seg.Name + " gets into the deep store"
+			waits = "segment " + seg.Name + " is being uploaded to the deep store"
 		case seg.Rows > 0 || temporal && api.Numbers(seg) > 0: // what has gone before is told again
 			todo = append(todo, seg)
 		}
@@ -336,7 +336,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 func undeleted(st *state.State, job *pb.Job) string {
 	for seg := range st.RetiredSegments() {
 		if seg.TableId == job.TableId {
-			return "segment " + seg.Name + " is kept for queries that began before it was replaced"
+			return "segment " + seg.Name + " is retained for queries that started before it was replaced"
 		}
 	}
 	for seg := range st.Deleted() {

@@ -68,7 +68,7 @@ func (c *Controller) keepQuotas(ctx context.Context) error {
 		}
 		why := full[tab.Id]
 		if quota > 0 && used > quota {
-			why = fmt.Sprintf("its segments take %d bytes, quota.storage allows %d", used, quota)
+			why = fmt.Sprintf("its segments use %d bytes, but quota.storage allows %d", used, quota)
 		}
 		over := why != ""
 		if over == (tab.Pause != nil) || !over && tab.Pause.Code != state.PauseByQuota {
@@ -78,7 +78,7 @@ func (c *Controller) keepQuotas(ctx context.Context) error {
 		if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
 			return err
 		}
-		c.log.Warn("quota of storage", "table", tab.Name, "paused", over, "why", why)
+		c.log.Warn("storage quota status changed", "table", tab.Name, "paused", over, "reason", why)
 	}
 	return nil
 }
@@ -91,10 +91,10 @@ func (c *Controller) checkQuota(tab *pb.Table, size int64) error {
 	}
 	quota := def.Config.Quota.StorageBytes
 	if used := storedBytes(c.State(), tab.Id); quota > 0 && used+size > quota {
-		return api.Errorf(http.StatusForbidden, "table %s has %d bytes and no room for %d more: quota.storage is %d", tab.Name, used, size, quota)
+		return api.Errorf(http.StatusForbidden, "table %s uses %d bytes and cannot add %d more: quota.storage is %d", tab.Name, used, size, quota)
 	}
 	if why := c.overfull(c.State(), tab.Id, size)[tab.Id]; why != "" {
-		return api.Errorf(http.StatusForbidden, "table %s has no room for %d more bytes: with them %s", tab.Name, size, why)
+		return api.Errorf(http.StatusForbidden, "table %s cannot add %d more bytes: after the load, %s", tab.Name, size, why)
 	}
 	return nil
 }

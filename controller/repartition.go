@@ -41,7 +41,7 @@ func (c *Controller) pauseIfRepartitioned(ctx context.Context, r *pb.ProposePart
 	}
 	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
 		"recreate the table with stream.writable = true, or call resumeConsumption if no existing key has moved", names)
-	c.log.Error("pausing the table", "table", tab.Name, "reason", reason)
+	c.log.Error("pausing table", "table", tab.Name, "reason", reason)
 	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: api.TableRepartitioned, Reason: reason}
 	_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
 	return err

@@ -82,8 +82,7 @@ func (d *doubts) health() string {
 	if d.count() == 0 {
 		return "ok"
 	}
-	return fmt.Sprintf("%d segments are kept although they may be older than the retention (%s); "+
-		"system.segments names them, and the cluster setting %s applies to those with implausible times", d.segments, d.first, settingDoubtful)
+	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments, and cluster setting %s for segments with implausible timestamps", d.segments, d.first, settingDoubtful)
 }
 
 // expired returns the committed segments of a table that hold only rows older
@@ -170,7 +169,7 @@ func oldestFirst(st *state.State, tab *pb.Table, names []string) error {
 		case !goes[seg.Name]:
 			stays[seg.Partition] = seg.Name
 		case older != "":
-			return conflict("segment %s cannot go before the older segment %s: rows that it has replaced would show again. Delete that one as well, or send records with the deleteRecordColumn set", seg.Name, older)
+			return conflict("cannot delete segment %s before the older segment %s, because superseded rows would reappear: delete both, or send records with deleteRecordColumn set", seg.Name, older)
 		}
 	}
 	return nil

@@ -53,7 +53,7 @@ func testExpire(t *testing.T) {
 	if !slices.Equal(left, []uint64{1, 2, 3}) {
 		t.Errorf("segments left: %v", left)
 	}
-	if h, ready := n.Health(); !ready || !strings.Contains(h["retention"], "1 segments are kept") || !strings.Contains(h["retention"], "1970-01-2") {
+	if h, ready := n.Health(); !ready || !strings.Contains(h["retention"], "1 segments are retained") || !strings.Contains(h["retention"], "1970-01-2") {
 		t.Errorf("health %v", h)
 	}
 	set := &pb.PutSetting{Key: settingDoubtful, Value: doubtfulDelete}

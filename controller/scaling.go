@@ -38,8 +38,8 @@ type scaleAdvice struct {
 
 func (c *Controller) scaleRoutes() []route {
 	return []route{{
-		method: "GET", path: "/v1/scale", summary: "How many replicas each role of each tenant should have, and why",
-		params: [][2]string{{"role", "only this role: broker, server, minion"}, {"tenant", "only this tenant"}}, out: scaleAdvice{}, handle: c.getScale,
+		method: "GET", path: "/v1/scale", summary: "Get the recommended replica count for each role and tenant, with the reason",
+		params: [][2]string{{"role", "filter by role: broker, server or minion"}, {"tenant", "filter by tenant"}}, out: scaleAdvice{}, handle: c.getScale,
 	}}
 }
 
@@ -60,7 +60,7 @@ func (c *Controller) getScale(r *http.Request) (any, error) {
 		}
 	}
 	if len(out.Groups) == 0 && role+tenant != "" {
-		return nil, notFound("there is no group of role %q and tenant %q", role, tenant)
+		return nil, notFound("no scaling group has role %q and tenant %q", role, tenant)
 	}
 	return out, nil
 }
@@ -79,7 +79,7 @@ func (c *Controller) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.advice.AsOf.IsZero() {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "the leader has just begun and has not looked at the load yet")
+		return nil, api.Errorf(http.StatusServiceUnavailable, "the leader was just elected and has not measured the load yet")
 	}
 	raw, err := json.Marshal(s.advice)
 	return &pb.ScaleResponse{Advice: raw}, err
@@ -196,7 +196,7 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 type desired struct{ c *Controller }
 
 var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",
-	"Replicas that a role of a tenant should have, at the leader.", []string{"role", "tenant"}, nil)
+	"Recommended number of replicas for a role and tenant, as computed by the leader.", []string{"role", "tenant"}, nil)
 
 // Describe implements prometheus.Collector.
 func (desired) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }

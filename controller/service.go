@@ -167,7 +167,7 @@ func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentReq
 	}
 	if s := out.Segment; s.Crc != r.Crc || s.Bytes != r.Bytes {
 		c.metrics.conflicts.Inc()
-		c.log.Error("a replica built another file", "segment", s.Name, "replica", r.InstanceId,
+		c.log.Error("replica built a different segment file", "segment", s.Name, "replica", r.InstanceId,
 			"crc", r.Crc, "committed", s.Crc, "bytes", r.Bytes, "committedBytes", s.Bytes)
 		return nil, api.Errorf(http.StatusConflict, "segment %s is committed with crc %08x, %d bytes; this file has crc %08x, %d bytes",
 			s.Name, s.Crc, s.Bytes, r.Crc, r.Bytes)

@@ -85,15 +85,15 @@ func (c *Controller) getStatus(r *http.Request) (any, error) {
 // problems lists what is wrong, with what to do about it.
 func (c *Controller) problems(st *state.State, sum *summary, observed map[string]observation) (out []problemInfo) {
 	if c.leader() == "" {
-		out = append(out, problemInfo{"cluster", st.ClusterID, "no controller leads: nothing can be changed, and what is shown of the instances is not known",
-			"A majority of the controllers must run and reach each other.", true})
+		out = append(out, problemInfo{"cluster", st.ClusterID, "no controller is the leader: changes are rejected and instance status is unknown",
+			"A majority of the controllers must be running and able to reach each other.", true})
 	}
 	for in := range st.Instances() {
 		out = append(out, instanceProblems(in, observed[in.Id])...)
 	}
 	for i := range sum.tables {
 		if t := &sum.tables[i]; t.Problem != "" {
-			out = append(out, problemInfo{"table", t.Name, t.Problem, "The table's pages tell which partition or segment it is, and let it go on.", true})
+			out = append(out, problemInfo{"table", t.Name, t.Problem, "Open the table to see the affected partition or segment.", true})
 		}
 	}
 	return append(out, c.failedJobs(st)...)
@@ -112,16 +112,16 @@ const diskAlarm = 0.85
 func instanceProblems(in *pb.Instance, o observation) (out []problemInfo) {
 	if o.state == api.InstanceSilent {
 		return []problemInfo{{"instance", in.Id, o.silence(),
-			"See whether its process runs and reaches the controllers. If it is gone for good, remove it: others take over what it held.", true}}
+			"Check that the process is running and can reach the controllers. If it is permanently lost, remove it so that its segments are reassigned.", true}}
 	}
 	for part, fault := range o.beat.GetHealth() {
 		if fault != "ok" && !aboutAnother(part) {
-			out = append(out, problemInfo{"instance", in.Id, part + ": " + fault, "The log of this instance says more.", true})
+			out = append(out, problemInfo{"instance", in.Id, part + ": " + fault, "See the log of this instance for details.", true})
 		}
 	}
 	if use := o.beat.GetUsage(); use.GetDiskTotal() > 0 && float64(use.DiskUsed) > diskAlarm*float64(use.DiskTotal) {
-		out = append(out, problemInfo{"instance", in.Id, fmt.Sprintf("its disk is %.0f %% full", 100*float64(use.DiskUsed)/float64(use.DiskTotal)),
-			"Add a server, shorten a retention, or give it a larger disk.", false})
+		out = append(out, problemInfo{"instance", in.Id, fmt.Sprintf("its disk is %.0f%% full", 100*float64(use.DiskUsed)/float64(use.DiskTotal)),
+			"Add a server, shorten a retention period, or increase the disk size.", false})
 	}
 	return out
 }
@@ -135,7 +135,7 @@ func (c *Controller) failedJobs(st *state.State) (out []problemInfo) {
 			if api.JobQuotesValues(j.Kind) {
 				reason = "see GET /v1/jobs/" + j.Id
 			}
-			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + reason, "Resolve what it names and begin it again.", false})
+			out = append(out, problemInfo{"job", j.Id, j.Kind + " of " + j.Subject + " failed: " + reason, "Fix the reported cause and run the job again.", false})
 		}
 	}
 	return out

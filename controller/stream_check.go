@@ -32,7 +32,7 @@ func (c *Controller) checkStream(r *http.Request, d *definition) error {
 	}
 	err := c.checkStreamOf(r.Context(), d)
 	if errors.Is(err, api.ErrInvalid) {
-		err = invalid("%v (validationTypesToSkip=%s makes the table all the same)", err, skipStreamCheck)
+		err = invalid("%v (set validationTypesToSkip=%s to create the table anyway)", err, skipStreamCheck)
 	}
 	return err
 }

@@ -55,16 +55,16 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 	in.GrpcAddr = l.Addr().(*net.TCPAddr).String()
 	register(t, n, in)
 	beat(t, n, in.Id)
-	bad := &pb.CheckStreamResponse{Error: "no broker answers"}
+	bad := &pb.CheckStreamResponse{Error: "no Kafka broker is reachable"}
 	checkSuggestedStream(t, n, s, bad)
-	f("/tables/validate", bad, 400, "no broker answers")
+	f("/tables/validate", bad, 400, "no Kafka broker is reachable")
 	f("/tables", bad, 400, "validationTypesToSkip=STREAM")
 	f("/tables", &pb.CheckStreamResponse{Warnings: []string{"the topic does not exist yet"}}, 200, "the topic does not exist yet")
 	if code, body := n.call(t, "DELETE", "/tables/events", ""); code != 200 {
 		t.Fatal(body)
 	}
 	f("/tables?validationTypesToSkip=STREAM", bad, 200, "successfully added")
-	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: in.Id, Health: map[string]string{"stream events": "no broker answers"}}); err != nil {
+	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: in.Id, Health: map[string]string{"stream events": "no Kafka broker is reachable"}}); err != nil {
 		t.Fatal(err)
 	}
 	if _, body := n.call(t, "GET", "/health", ""); body != "OK\ntable events: Server_a_1 cannot read the stream: no broker answers" {
@@ -88,8 +88,8 @@ func checkSuggestedStream(t *testing.T, n *testNode, s *tester, bad *pb.CheckStr
 		}
 	}
 	f(kafka, &pb.CheckStreamResponse{Sample: [][]byte{[]byte(`{"a":1}`), []byte(`{"a":2}`)}}, 200, `"schema":"{\"a\":1}\n{\"a\":2}","config":{"stream.kafka.broker.list"`)
-	f(kafka, &pb.CheckStreamResponse{}, 400, "no record came")
-	f(kafka, bad, 400, "no broker answers")
+	f(kafka, &pb.CheckStreamResponse{}, 400, "returned no records")
+	f(kafka, bad, 400, "no Kafka broker is reachable")
 	f(`{"table":"x","streamConfigs":{"streamType":"carrier pigeon"}}`, nil, 400, "carrier pigeon")
 	f(`{"table":"x","stream":1}`, nil, 400, "stream")
 }

@@ -65,7 +65,7 @@ func (c *Controller) moveStuck(ctx context.Context) error {
 			} else {
 				moves = append(moves, &pb.Assignment{Segment: seg.Name, Replicas: replicas, Expected: seg.Replicas})
 			}
-			c.log.Warn("a stuck partition is given to another server", "table", tab.Name, "partition", seg.Partition, "from", id, "to", next, "offset", r.OffsetText)
+			c.log.Warn("reassigning stalled partition to another server", "table", tab.Name, "partition", seg.Partition, "from", id, "to", next, "offset", r.OffsetText)
 		}
 	}
 	if len(moves) == 0 {

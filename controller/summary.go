@@ -18,11 +18,11 @@ import (
 // and segments it has.
 func (c *Controller) summaryRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/status", summary: "How the cluster is: what is up, how much it holds, and what is wrong", out: clusterStatus{}, handle: c.getStatus},
-		{method: "GET", path: "/v1/tables", summary: "Tables with their size and what is wrong with them, a page at a time", out: tablePage{}, handle: c.tablePage,
-			params: [][2]string{{"name", "only this one"}, {"search", "words that the name has"}, {"problem", "true: only those with one"},
-				{"sort", "name (default), type, rows, bytes, segments, lag; -rows begins with the most"}, {"offset", "how many to leave out"}, {"limit", "at most so many; default 100"}}},
-		{method: "GET", path: "/v1/instances", summary: "Instances of all roles with their state, health and load", out: instanceInfos{}, handle: c.instanceInfos},
+		{method: "GET", path: "/v1/status", summary: "Get a cluster summary: instance status, data size and problems", out: clusterStatus{}, handle: c.getStatus},
+		{method: "GET", path: "/v1/tables", summary: "List tables with their size and problems, with pagination", out: tablePage{}, handle: c.tablePage,
+			params: [][2]string{{"name", "return only this one"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
+				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default 100"}}},
+		{method: "GET", path: "/v1/instances", summary: "List all instances with their state, health and load", out: instanceInfos{}, handle: c.instanceInfos},
 	}
 }
 
@@ -196,7 +196,7 @@ func sortBy[T any](rows []T, by string, orders map[string]func(a, b *T) int) err
 	name, down := strings.CutPrefix(by, "-")
 	order := orders[name]
 	if order == nil {
-		return invalid("parameter sort: %q is none of %s", name, strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
+		return invalid("parameter sort: invalid value %q; valid values: %s", name, strings.Join(slices.Sorted(maps.Keys(orders)), ", "))
 	}
 	slices.SortStableFunc(rows, func(a, b T) int {
 		if down {
@@ -231,7 +231,7 @@ func countParam(r *http.Request, name string, def int) (int, error) {
 	}
 	n, err := strconv.Atoi(v)
 	if err != nil || n < 0 {
-		return 0, invalid("parameter %s must be a number from 0 on, not %q", name, v)
+		return 0, invalid("parameter %s must be a non-negative number, not %q", name, v)
 	}
 	return n, nil
 }

@@ -142,7 +142,7 @@ func testSuggest(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d with %q", query, got, text, status, want)
 		}
 	}
-	f("table=x&file=a.json", "{}", 422, "reads no files")
+	f("table=x&file=a.json", "{}", 422, "cannot read files")
 	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, _ map[string]string) (*Suggestion, error) {
 		text, err := os.ReadFile(path)
 		return &Suggestion{Schema: text, Config: []byte(`{}`), Notes: []string{table, filepath.Base(path)}}, err

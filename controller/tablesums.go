@@ -136,7 +136,7 @@ func (l *lostSegments) problem(observed map[string]observation) string {
 		return ""
 	}
 	id := l.first.Replicas[0]
-	return fmt.Sprintf("queries fail for lack of %d of the segments: %s %s", l.n, id, observed[id].silence())
+	return fmt.Sprintf("queries fail because %d of the segments are unavailable: %s %s", l.n, id, observed[id].silence())
 }
 
 // unserved says which segments of a table are on silent servers alone, so that queries

@@ -75,7 +75,7 @@ func TestLostByTable(t *testing.T) {
 	if len(lost) != 1 || lost[1].n != 142 || lost[1].first.Name != "t0__0__104" {
 		t.Errorf("lost: %+v", lost[1])
 	}
-	if want := "queries fail for lack of 142 of the segments: s6 has not been heard of for 1h0m0s"; lost[1].problem(observed) != want {
+	if want := "queries fail because 142 of the segments are unavailable: s6 has sent no heartbeat for 1h0m0s"; lost[1].problem(observed) != want {
 		t.Errorf("%q, want %q", lost[1].problem(observed), want)
 	}
 }

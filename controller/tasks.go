@@ -68,7 +68,7 @@ func (c *Controller) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb
 		return nil, err
 	}
 	if !c.units.Grant(l.Id, c.cfg.Now()) {
-		reason := fmt.Sprintf("the worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
+		reason := fmt.Sprintf("worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
 		return nil, c.failAttempt(ctx, l, reason)
 	}
 	return unit, nil
@@ -86,7 +86,7 @@ func isRejection(err error) bool {
 func (c *Controller) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
 	st := c.State()
 	c.metrics.unitFailed(st, l)
-	c.log.Warn("an attempt at a subtask failed", "task", st.JobNumbered(l.Job).GetId(), "piece", l.Unit, "worker", l.Worker, "err", reason)
+	c.log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
 	_, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
 	return err
 }
@@ -99,7 +99,7 @@ func (c *Controller) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 		return nil, err
 	}
 	if int(l.Unit) >= len(plan.Units) {
-		return nil, fmt.Errorf("the task %s has no piece %d", job.GetId(), l.Unit)
+		return nil, fmt.Errorf("task %s has no subtask %d", job.GetId(), l.Unit)
 	}
 	of := &plan.Units[l.Unit]
 	u := &pb.TaskUnit{
@@ -113,7 +113,7 @@ func (c *Controller) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 	}
 	u.Replaces, u.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
 	if len(u.Replaces) < len(l.Replaces) || len(u.Reads) < len(l.Reads) {
-		return nil, conflict("a segment of piece %d of %s is gone", l.Unit, job.Id)
+		return nil, conflict("a segment of subtask %d of %s no longer exists", l.Unit, job.Id)
 	}
 	return u, nil
 }
@@ -160,7 +160,7 @@ func (c *Controller) reported(ctx context.Context, l *pb.Load, r *pb.ReportUnitR
 	switch r.Status {
 	case pb.UnitStatus_UNIT_BUILT:
 		if len(r.Segments) > 0 && tasks.EncryptionChanged(c.State(), l) {
-			_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table got another key while the piece was written"})
+			_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
 			return &pb.ReportUnitResponse{Lost: true}, err
 		}
 		_, err = c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
@@ -201,7 +201,7 @@ func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job)
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
 	}
 	for _, l := range c.units.Expired(st, job, c.cfg.Now()) {
-		reason := fmt.Sprintf("the worker %s was not heard of for %v", l.Worker, tasks.Lease)
+		reason := fmt.Sprintf("worker %s has sent no heartbeat for %v", l.Worker, tasks.Lease)
 		if err := c.failAttempt(ctx, l, reason); err != nil {
 			return nil, err
 		}
@@ -243,7 +243,7 @@ func (c *Controller) swap(ctx context.Context, st *state.State, job *pb.Job, l *
 	}
 	if err == nil {
 		c.metrics.unitDone(job.Kind, done)
-		c.log.Info("task replaced segments", "task", job.Id, "piece", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
+		c.log.Info("task replaced segments", "task", job.Id, "subtask", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
 	}
 	return err
 }
@@ -269,7 +269,7 @@ func (c *Controller) endSwaps(ctx context.Context) error {
 		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobNumbered(l.Job)) {
 			continue
 		}
-		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task is over"}); err != nil {
+		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {
 			return err
 		}
 	}
@@ -313,11 +313,11 @@ func (c *Controller) keepTasks(ctx context.Context) {
 			continue // jobs would hold their tables and get nowhere
 		}
 		if err := c.endForgotten(ctx, st); err != nil && ctx.Err() == nil {
-			c.log.Warn("segments with forgotten rows could not be ended", "err", err)
+			c.log.Warn("could not seal segments with expired history", "err", err)
 		}
 		for _, job := range c.planner.Due(st, c.cfg.Now()) {
 			if _, err := c.beginJob(ctx, job); err != nil && !errors.Is(err, api.ErrConflict) && ctx.Err() == nil {
-				c.log.Warn("a task could not begin", "task", job.Kind, "subject", job.Subject, "err", err)
+				c.log.Warn("could not start task", "task", job.Kind, "subject", job.Subject, "err", err)
 			}
 		}
 		c.planner.Forget(st)

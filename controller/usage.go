@@ -22,7 +22,7 @@ func (c *Controller) keepUsage(ctx context.Context) {
 	for wait := metering.Period; sleep(ctx, ctx, wait); {
 		tables, err := c.chargeStorage(ctx, c.cfg.Now())
 		if err != nil && ctx.Err() == nil {
-			c.log.Debug("storage is charged later", "err", err)
+			c.log.Debug("could not record storage usage; retrying", "err", err)
 		}
 		wait = max(metering.Period, time.Duration(tables)*storagePerTable)
 	}

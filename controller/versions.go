@@ -36,7 +36,7 @@ func (c *Controller) tooNew(cmd *pb.Command) *pb.ApplyResponse {
 		return nil
 	}
 	return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: fmt.Sprintf(
-		"the change (%s) needs version %d of commands, which not every controller knows: upgrade %s, then try again",
+		"the change (%s) requires command version %d, which some controllers do not support: upgrade %s and retry",
 		state.Kind(cmd), cmd.Version, strings.Join(behind, ", "))}
 }
 
@@ -92,7 +92,7 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	if state.Restricts(cmd) {
-		if err := c.allKnow("privileges, and would show everything to everybody", knowsPrivileges); err != nil {
+		if err := c.allKnow("privileges and would expose all data to every user", knowsPrivileges); err != nil {
 			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 		}
 	}
@@ -110,7 +110,7 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 func (c *Controller) allKnowHorizons() error {
 	for in := range c.State().Instances() {
 		if !api.KnowsHorizons(in) && c.leases.silent(in.Id) <= c.leases.lease {
-			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not know that the past of temporal tables has an end: upgrade it, then try again", in.Id, in.Build)
+			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
 		}
 	}
 	return nil
@@ -122,7 +122,7 @@ func (c *Controller) allKnowHorizons() error {
 func (c *Controller) allKnow(what string, knows func(*pb.Instance) bool) error {
 	for in := range c.State().Instances() {
 		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !neverStarted(in) && !knows(in) {
-			return api.Errorf(http.StatusServiceUnavailable, "%s does not know %s: upgrade it, or remove it, then try again", strings.TrimSpace(in.Id+" "+in.Build), what)
+			return api.Errorf(http.StatusServiceUnavailable, "%s does not support %s: upgrade or remove it and retry", strings.TrimSpace(in.Id+" "+in.Build), what)
 		}
 	}
 	return nil

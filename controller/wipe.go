@@ -47,7 +47,7 @@ func (c *Controller) postWipe(r *http.Request) (any, error) {
 // allKnowErasure refuses what needs state.WithErasure of every instance.
 func (c *Controller) allKnowErasure(what string) error {
 	if level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); level < state.WithErasure {
-		return api.Errorf(http.StatusServiceUnavailable, "not every controller knows %s: upgrade %s, then try again", what, strings.Join(behind, ", "))
+		return api.Errorf(http.StatusServiceUnavailable, "some controllers do not support %s: upgrade %s and retry", what, strings.Join(behind, ", "))
 	}
 	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
 }
@@ -67,7 +67,7 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].beat.GetWiped() >= job.Number })
 	for _, id := range waiting {
 		if c.leases.silent(id) > wipeSilence {
-			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is away, and its disk may have purged rows: start it or remove it, and ask again", id)
+			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
 		}
 	}
 	if c.cfg.DeepStore != nil {
@@ -127,7 +127,7 @@ func (c *Controller) keepWiped() {
 			}
 		}
 		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.ctx.Err() == nil {
-			c.log.Warn("the log could not be wiped; this is tried again", "err", err)
+			c.log.Warn("could not wipe the log; retrying", "err", err)
 		}
 	}
 }

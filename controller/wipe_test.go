@@ -18,5 +18,5 @@ func testWipeNeedsWhoHasRun(t *testing.T) {
 		{"POST", "/v1/wipe", "", 200, `"wipe"`},
 	})
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.WithPrivileges})
-	n.ask(t, []asked{{"POST", "/v1/wipe", "", 503, "Broker_b_1 does not know wipes"}})
+	n.ask(t, []asked{{"POST", "/v1/wipe", "", 503, "Broker_b_1 does not support wipes"}})
 }

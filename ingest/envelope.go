@@ -11,7 +11,7 @@ func EnvelopeReason(value []byte) string {
 		return ""
 	}
 	if _, err := kpl.Unpack(nil, value); err != nil {
-		return "record is aggregated by the Kinesis Producer Library, and damaged: " + err.Error()
+		return "corrupt Kinesis Producer Library aggregated record: " + err.Error()
 	}
-	return "record is aggregated by the Kinesis Producer Library: only those of Kinesis streams are taken apart, and only once"
+	return "cannot deaggregate Kinesis Producer Library record: only one level of aggregation is supported, and only in Kinesis streams"
 }

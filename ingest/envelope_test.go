@@ -15,8 +15,8 @@ func TestEnvelopeReason(t *testing.T) {
 			t.Errorf("%q: %q, want %q", value, got, want)
 		}
 	}
-	f("\xf3\x89\x9a\xc2rest", "Kinesis Producer Library, and damaged")
-	f(string(kpl.Pack(nil)), "only those of Kinesis streams")
+	f("\xf3\x89\x9a\xc2rest", "Kinesis Producer Library aggregated record")
+	f(string(kpl.Pack(nil)), "only one level of aggregation is supported")
 	f("\xf3\x89\x9a\xc2", "Kinesis Producer Library")
 	f("\xf3\x89\x9a", "")
 	f(`{"a":1}`, "")

@@ -182,9 +182,9 @@ type ReplacedError struct {
 
 func (e *ReplacedError) Error() string {
 	if e.Is == "" {
-		return "the stream was made anew: it no longer holds what was read of it"
+		return "the stream was recreated and no longer holds the consumed records"
 	}
-	return fmt.Sprintf("the stream was made anew: it was %s and is %s", e.Was, e.Is)
+	return fmt.Sprintf("the stream was recreated: its identity changed from %s to %s", e.Was, e.Is)
 }
 
 // OutOfRangeError is returned by Fetch when the wanted offset is no longer (or

@@ -68,7 +68,7 @@ expect ldap:ann=42 as ann of-ann "$ask"
 expect ldap:ann=42 as ANN of-ann "$ask"
 expect "authentication failed" as ann of-bob "$ask"
 expect "authentication failed" as 'a*' of-ann "$ask"
-expect "no group of ldap:bob" as bob of-bob "$ask"
+expect "none of the groups of ldap:bob" as bob of-bob "$ask"
 expect ldap:ann=42 web -u ann:of-ann "$url/sql" -d "{\"sql\": \"$ask\"}"
 expect "missing or wrong" web -u ann: "$url/v1/session"
 
@@ -88,10 +88,10 @@ expect admin=1000 as token "$("$alluvium" token --filter "orders=tenant = 'other
 
 kill $slapd
 wait $slapd || true
-expect "cannot be asked" as bob of-bob "$ask"
+expect "is unavailable" as bob of-bob "$ask"
 password=$("$alluvium" emergency open --data-dir "$dir/data" 2> /dev/null)
 expect emergency=1042 web -u "emergency:$password" "$url/sql" -d "{\"sql\": \"$ask\"}"
-grep -q "emergency way in" "$dir/log" || fail "the emergency way in left no trace"
+grep -q "break-glass access" "$dir/log" || fail "the emergency way in left no trace"
 "$alluvium" emergency close --data-dir "$dir/data"
 expect '"error"' web -u "emergency:$password" "$url/v1/session"
 echo "logins ok: $SECONDS s"

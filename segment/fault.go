@@ -18,7 +18,7 @@ func (e *FaultError) Error() string {
 	if e.Damage != nil {
 		return e.Damage.Error()
 	}
-	return fmt.Sprintf("%v: a mapped file cannot be read at address %#x: it was cut short, or its disk fails", ErrCorrupt, e.Addr)
+	return fmt.Sprintf("%v: could not read a memory-mapped file at address %#x: the file was truncated or the disk is failing", ErrCorrupt, e.Addr)
 }
 
 // Is implements errors.Is for ErrCorrupt.

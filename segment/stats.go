@@ -164,7 +164,7 @@ func DecodeStats(src []byte) (*Stats, error) {
 		return nil, d.err
 	}
 	if len(d.src) != 0 {
-		return nil, fmt.Errorf("%w: %d bytes follow", ErrStats, len(d.src))
+		return nil, fmt.Errorf("%w: %d trailing bytes", ErrStats, len(d.src))
 	}
 	return s, nil
 }

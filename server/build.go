@@ -55,7 +55,7 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	start := time.Now()
 	src, ok := h.acquire()
 	if !ok {
-		return errors.New("the segment has no rows here")
+		return errors.New("the segment has no rows on this server")
 	}
 	defer src.Release()
 	path := s.path(seg.TableId, seg.Name)
@@ -86,7 +86,7 @@ func (s *Server) build(ctx context.Context, t *clusterview.Table, seg *pb.Segmen
 	}
 	if h.journal != nil {
 		if err := h.journal.Remove(); err != nil {
-			s.log.Warn("rows of a built segment could not be removed", "segment", seg.Name, "err", err) // sweep does
+			s.log.Warn("could not remove journal of built segment", "segment", seg.Name, "err", err) // sweep does
 		}
 	}
 	took := time.Since(start)
@@ -229,7 +229,7 @@ func (s *Server) tellDurable(ctx context.Context, key string, seg *pb.Segment, k
 func (s *Server) verify(seg *pb.Segment) error {
 	h := s.set.get(seg.Name)
 	if h == nil {
-		return errors.New("the segment is not held any more")
+		return errors.New("the segment is no longer hosted on this server")
 	}
 	if h.verified.Load() {
 		return nil
@@ -239,7 +239,7 @@ func (s *Server) verify(seg *pb.Segment) error {
 	case err != nil:
 		return err
 	case crc != seg.Crc:
-		err := segment.Corruptf("file of segment %s has checksum %08x, committed is %08x", seg.Name, crc, seg.Crc)
+		err := segment.Corruptf("file of segment %s has checksum %08x, expected %08x", seg.Name, crc, seg.Crc)
 		s.Quarantine(seg.Name, err)
 		return err
 	}

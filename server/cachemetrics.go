@@ -20,9 +20,9 @@ func newCacheMetrics(e *exec.Engine, temporals *cache.Cache) *cacheMetrics {
 		return prometheus.NewDesc("alluvium_server_query_cache_"+name, help, []string{"kind"}, nil)
 	}
 	return &cacheMetrics{
-		e: e, temporals: temporals, hits: desc("hits_total", "Uses of what is kept between queries."), misses: desc("misses_total", "Look-ups in vain."),
-		evictions: desc("evictions_total", "Items dropped for want of room."), bytes: desc("bytes", "Memory of what is kept."),
-		entries: desc("entries", "Items that are kept."),
+		e: e, temporals: temporals, hits: desc("hits_total", "Total number of query cache hits."), misses: desc("misses_total", "Total number of query cache misses."),
+		evictions: desc("evictions_total", "Total number of entries evicted from the query cache."), bytes: desc("bytes", "Memory used by the query cache, in bytes."),
+		entries: desc("entries", "Number of entries in the query cache."),
 	}
 }
 

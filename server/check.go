@@ -42,12 +42,12 @@ func (s *Server) CheckStream(ctx context.Context, configJSON []byte, sample uint
 	res.Warnings = warnings
 	switch err := tryStream(ctx, src, cfg.Stream); {
 	case errors.Is(err, ingest.ErrNoStream):
-		res.Warnings = append(res.Warnings, fmt.Sprintf("%v; the table reads it as soon as it is there, and system.consumers says so until then", err))
+		res.Warnings = append(res.Warnings, fmt.Sprintf("%v; ingestion starts as soon as the stream exists, and system.consumers shows the error until then", err))
 	case err != nil:
-		res.Error = "the stream cannot be read: " + err.Error()
+		res.Error = "could not read the stream: " + err.Error()
 	case sample > 0:
 		if res.Sample, err = ingest.Sample(ctx, src, int(min(sample, maxSample)), maxSampleBytes); err != nil {
-			res.Error = "the stream cannot be read: " + err.Error()
+			res.Error = "could not read the stream: " + err.Error()
 		}
 	}
 	return res

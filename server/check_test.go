@@ -28,10 +28,10 @@ func testCheckStream(t *testing.T) {
 		t.Errorf("a sample of two records: %v", res)
 	}
 	c.stream.Fail(errors.New("authentication failed"))
-	f("the stream cannot be read: authentication failed", "")
+	f("could not read the stream: authentication failed", "")
 	c.stream.Fail(nil)
 	c.stream.Delete()
-	f("", "as soon as it is there")
+	f("", "as soon as the stream exists")
 }
 
 // A table whose stream was never there is in system.consumers, with the reason.

@@ -124,7 +124,7 @@ func (s *Server) removeForgotten(seg *pb.Segment) {
 		return // dropping it removes them
 	}
 	if err := s.removeFile(seg.TableId, seg.Name); err != nil {
-		s.log.Warn("file of a deleted segment could not be removed", "segment", seg.Name, "err", err)
+		s.log.Warn("could not remove file of deleted segment", "segment", seg.Name, "err", err)
 	}
 }
 
@@ -132,7 +132,7 @@ func (s *Server) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := s.cfg.DeepStore.Key(seg.Uri)
 	if err != nil {
 		// It lies in a store that this server does not use (any more).
-		s.log.Warn("object of a deleted segment cannot be deleted", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		s.log.Warn("could not remove deleted segment from the deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
 		return nil
 	}
 	err = s.cfg.DeepStore.Delete(ctx, key)
@@ -164,7 +164,7 @@ func (s *Server) sweep(st *clusterview.State) {
 func (s *Server) sweepFolder(st *clusterview.State, first bool) {
 	tables, err := s.cfg.FS.List(s.segmentDir())
 	if err != nil {
-		s.log.Warn("data folder cannot be listed", "err", err)
+		s.log.Warn("could not list data directory", "err", err)
 		return
 	}
 	for _, dir := range tables {
@@ -180,7 +180,7 @@ func (s *Server) sweepFolder(st *clusterview.State, first bool) {
 		for _, name := range names {
 			path := filepath.Join(folder, name)
 			if s.leftOver(st, uint32(id), path, name, first) {
-				s.log.Info("file that belongs to no segment is removed", "file", path)
+				s.log.Info("removing orphaned file", "file", path)
 				s.cfg.FS.Remove(path) // a file that stays is found again next time
 			}
 		}
@@ -230,7 +230,7 @@ func (s *Server) bindCluster() error {
 		s.emptyAtStart = true
 		return nil
 	case err != nil:
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	s.clusterID = strings.TrimSpace(string(raw))
 	sum, err := vfs.ReadFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterSumFile))
@@ -239,7 +239,7 @@ func (s *Server) bindCluster() error {
 	}
 	if string(raw) != s.clusterID+"\n" || string(sum) != withSum(s.clusterID) {
 		if err := s.writeCluster(s.clusterID); err != nil {
-			return fmt.Errorf("data folder: %w", err)
+			return fmt.Errorf("data directory: %w", err)
 		}
 	}
 	s.view.Expect(s.clusterID)

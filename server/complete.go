@@ -51,7 +51,7 @@ func (c *consumer) ended(res *pb.EndSegmentResponse, reason string) bool {
 		if end.Status < pb.SegmentStatus_SEGMENT_COMMITTED || time.Since(c.goalSet) < c.srv.catchUpTime {
 			return false
 		}
-		c.abandon(end, fmt.Errorf("the others are ahead by %d rows", int64(end.Rows)-int64(c.live.Rows())))
+		c.abandon(end, fmt.Errorf("other replicas are ahead by %d rows", int64(end.Rows)-int64(c.live.Rows())))
 		return true
 	}
 	c.over(end, res.Next, reason)
@@ -76,7 +76,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 		left = c.leftover(view.Position(), next)
 		c.h.seal(view, c.srv.nameHere(next))
 	} else {
-		c.srv.log.Error("what was read here is not the segment: it is fetched, or read again", "segment", end.Name, "err", err)
+		c.srv.log.Error("local rows do not match the committed segment; downloading or re-ingesting it", "segment", end.Name, "err", err)
 		c.srv.set.remove(end.Name)
 	}
 	c.goOver(next, left)
@@ -85,7 +85,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 // abandon drops rows that cannot be brought up to the fixed end. Those in the data
 // folder stay, in case nobody else has the segment.
 func (c *consumer) abandon(end *pb.Segment, why error) {
-	c.srv.log.Warn("this replica does not reach the end of a segment and takes the file of another", "segment", end.Name, "end", end.EndOffsetText, "err", why)
+	c.srv.log.Warn("replica cannot reach the end of the segment; downloading it from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
 	if err := c.keep(); err != nil {
 		c.srv.keptFailed(c.name(), err)
 	}
@@ -111,7 +111,7 @@ func (c *consumer) cut(end *pb.Segment) (*mutable.View, error) {
 	at := all.Position()
 	if at.NextOffset == string(end.EndOffset) {
 		if uint64(at.Rows) != end.Rows {
-			return nil, fmt.Errorf("%d rows were read, recorded are %d", at.Rows, end.Rows)
+			return nil, fmt.Errorf("consumed %d rows, expected %d", at.Rows, end.Rows)
 		}
 		return all, nil
 	}

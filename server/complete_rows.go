@@ -21,7 +21,7 @@ import (
 // segment whose records are read again gets the rows that it had: its keys are looked up as they
 // were when it began.
 
-var errKeys = errors.New("rows cannot be completed before the keys of those before them were read")
+var errKeys = errors.New("cannot apply partial upserts until the primary key index has caught up")
 
 // newMerger returns what completes the rows of a table, nil where they stay as they come.
 func newMerger(t *schema.Table) *upsert.Merger {
@@ -66,7 +66,7 @@ func (c *consumer) complete() error {
 		}
 	}
 	if x.Next() != next {
-		return fmt.Errorf("%w: they are known up to row %d of %d", errKeys, x.Next(), next)
+		return fmt.Errorf("%w: indexed up to row %d of %d", errKeys, x.Next(), next)
 	}
 	if c.out.Runs != nil { // rows of a block
 		c.out.Rows.Cols = make([]*column.Vector, len(c.out.Runs))
@@ -130,7 +130,7 @@ func (k *keySet) before(ctx context.Context, row uint64) (*upsert.Index, error) 
 	x := k.upTo(row)
 	err := k.advance(ctx, x, row)
 	if err == nil && x.Next() != row {
-		err = fmt.Errorf("%w: they are known up to row %d of %d", errKeys, x.Next(), row)
+		err = fmt.Errorf("%w: indexed up to row %d of %d", errKeys, x.Next(), row)
 	}
 	if err != nil {
 		x.Close()

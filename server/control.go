@@ -69,7 +69,7 @@ func (c *consumer) pauseError() error {
 // skip ends the segment, so that the next one begins further on.
 func (c *consumer) skip(ctx context.Context, to ingest.Offset) (done bool, err error) {
 	c.closeReader()
-	l := &leap{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped: the offsets of the table were moved"}
+	l := &leap{from: c.next, to: to, missing: c.src.Distance(c.next, to), reason: "skipped because the table's offsets were changed"}
 	c.srv.log.Info("skipping records", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "records", l.missing)
 	return c.overTo(ctx, l, "skip")

@@ -56,7 +56,7 @@ func (s *Server) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Se
 			out[i], err = s.masked(seg, name, sets)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("dead rows: %w", err)
+			return nil, fmt.Errorf("deleted rows: %w", err)
 		}
 	}
 	return out, nil
@@ -67,7 +67,7 @@ func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
 	sets := seg.GetDead()
 	for len(sets) > 0 && sets[len(sets)-1].Index > index {
 		if sets[len(sets)-1].United {
-			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: which rows of segment %s were dead then is not known any more", seg.Name)
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: the delete bitmap of segment %s at that snapshot is no longer available", seg.Name)
 		}
 		sets = sets[:len(sets)-1]
 	}
@@ -113,7 +113,7 @@ func deadInNeighbors(t *clusterview.Table, seg segment.Segment, index uint64) ([
 		}
 		rows, err := api.UnionOfDead(sets)
 		if err != nil {
-			return nil, fmt.Errorf("dead rows of segment %s: %w", other.Name, err)
+			return nil, fmt.Errorf("deleted rows of segment %s: %w", other.Name, err)
 		}
 		dead.Or(roaring.AddOffset64(rows, int64(other.FirstSeq)-int64(m.FirstSeq)))
 		next = otherEnd

@@ -38,9 +38,9 @@ type decrypted struct {
 
 func (d *decrypted) register(r prometheus.Registerer) {
 	r.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_server_decrypted_bytes", Help: "Memory that holds parts of encrypted segment files in clear."},
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_server_decrypted_bytes", Help: "Memory holding decrypted parts of encrypted segment files, in bytes."},
 			func() float64 { return float64(d.held.Load()) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "alluvium_server_decrypted_misses_total", Help: "Encrypted segments that a query read in pieces, for lack of that memory."},
+		prometheus.NewCounterFunc(prometheus.CounterOpts{Name: "alluvium_server_decrypted_misses_total", Help: "Total number of times a query read an encrypted segment in parts because decryption memory was full."},
 			func() float64 { return float64(d.passed.Load()) }))
 }
 

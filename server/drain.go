@@ -23,7 +23,7 @@ func (s *Server) Leave(ctx context.Context) {
 		return in == nil || in.Starting
 	})
 	if err != nil {
-		s.log.Warn("the brokers could not be told that this server ends", "err", err)
+		s.log.Warn("could not notify brokers of shutdown", "err", err)
 	}
 	s.handOver(ctx)
 }
@@ -60,7 +60,7 @@ func (s *Server) handOver(ctx context.Context) {
 		return
 	}
 	if err := s.claim(ctx, nil, off); err != nil {
-		s.log.Warn("partitions could not be left to other replicas", "segments", len(off), "err", err)
+		s.log.Warn("could not hand partitions over to other replicas", "segments", len(off), "err", err)
 	}
 }
 

@@ -138,7 +138,7 @@ func (c *consumer) endFailed(ctx context.Context, err error) {
 		return
 	}
 	c.srv.metrics.stepErrors.WithLabelValues(stepSeal).Inc()
-	c.srv.log.Warn("the end of a segment could not be proposed", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+	c.srv.log.Warn("could not propose segment end", "table", c.table.Name, "segment", c.seg.Name, "err", err)
 	refused := errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrFenced)
 	if !refused {
 		c.srv.health.set("controller", err.Error())
@@ -179,7 +179,7 @@ func (c *consumer) beginNext(next *pb.Segment, left *leftover) {
 		return
 	}
 	if err := s.launch(c.rt, t, next, &heritage{left: left, cold: c.h.cold.Load(), refilling: c.h.refilling.Load()}); err != nil {
-		s.log.Warn("the next segment cannot be consumed yet", "table", t.Name, "segment", next.Name, "err", err)
+		s.log.Warn("cannot consume next segment yet", "table", t.Name, "segment", next.Name, "err", err)
 	}
 }
 

@@ -42,7 +42,7 @@ func (s *Server) outlet(ctx context.Context, to plan.Receiver, port int) (exchan
 	me := s.cfg.Instance.Id
 	inst := s.view.State().Instances[to.Instance]
 	if inst == nil || inst.GrpcAddr == "" {
-		return nil, sqlerr.New(sqlerr.ConnectionFailure, "server %s does not know where server %s is", me, to.Instance)
+		return nil, sqlerr.New(sqlerr.ConnectionFailure, "server %s does not know the address of server %s", me, to.Instance)
 	}
 	client, err := s.peers.client(inst.GrpcAddr)
 	if err != nil {

@@ -194,7 +194,7 @@ func (f *feeder) copies(list []*pb.WriteBlock, files []blocks.Block) (out []stri
 			continue
 		}
 		if err := f.copyTo(in, list, files); err != nil {
-			f.srv.log.Warn("another server could not keep rows of a stream", "table", f.table.Name, "server", id, "err", api.Plain(err))
+			f.srv.log.Warn("could not replicate stream rows to another server", "table", f.table.Name, "server", id, "err", api.Plain(err))
 			continue
 		}
 		out = append(out, id)

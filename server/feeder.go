@@ -43,7 +43,7 @@ const (
 )
 
 // errFeedsNoMore ends a session of a feeder that is to go on otherwise, or not at all.
-var errFeedsNoMore = errors.New("the table is fed otherwise from now on")
+var errFeedsNoMore = errors.New("the table's ingestion settings changed")
 
 // keepFed feeds a table from its stream whenever that is this server's part.
 func (rt *tableRuntime) keepFed() {
@@ -66,7 +66,7 @@ func (rt *tableRuntime) keepFed() {
 			wait.reset()
 		}
 		rt.fed.fault(err)
-		rt.srv.log.Warn("feeding from the stream was interrupted", "table", def.Name, "err", err)
+		rt.srv.log.Warn("transactional stream ingestion interrupted", "table", def.Name, "err", err)
 		sleep(rt.ctx, wait.next())
 	}
 }
@@ -166,11 +166,11 @@ func (rt *tableRuntime) feed(def *schema.Table) error {
 	}
 	defer src.Close()
 	for _, w := range warnings {
-		s.log.Info("stream configuration", "table", def.Name, "warning", w)
+		s.log.Info("stream configuration warning", "table", def.Name, "warning", w)
 	}
 	ctx, cancel := context.WithCancelCause(rt.ctx)
 	f := &feeder{srv: s, rt: rt, table: def, rules: rules, src: src, ctx: ctx, cancel: cancel, parts: make(chan *feedPart), cuts: make(chan *feedCut), id: newFeedID(), moves: rt.moves()}
-	s.log.Info("feeding a table from its stream", "table", def.Name)
+	s.log.Info("transactional stream ingestion started", "table", def.Name)
 	var tasks sync.WaitGroup
 	for _, run := range []func() error{f.watch, f.discover, f.gather, f.commits} {
 		safego.Go(&tasks, run, f.abortOn)
@@ -224,7 +224,7 @@ func (f *feeder) discover() error {
 			return err
 		case err != nil:
 			f.srv.metrics.stepErrors.WithLabelValues(stepFetch).Inc()
-			f.srv.log.Warn("new partitions of the stream cannot be read yet", "table", f.table.Name, "err", err)
+			f.srv.log.Warn("cannot read new stream partitions yet", "table", f.table.Name, "err", err)
 		}
 		f.rt.fed.keeps(f.src.RetentionMillis(f.ctx))
 		if !sleep(f.ctx, f.srv.cfg.DiscoveryInterval) {
@@ -240,7 +240,7 @@ func (f *feeder) look(readers map[uint32]*partFeeder, running *sync.WaitGroup) e
 		f.rt.fed.heard(err)
 	}
 	if err != nil {
-		return fmt.Errorf("partitions of the stream: %w", err)
+		return fmt.Errorf("could not list stream partitions: %w", err)
 	}
 	if err := f.register(parts); err != nil {
 		return err
@@ -324,7 +324,7 @@ func (f *feeder) register(parts []ingest.Partition) error {
 		}
 		off, err := f.src.Resolve(f.ctx, p.ID, startIn(p, start))
 		if err != nil {
-			return fmt.Errorf("start of partition %s: %w", p.Name, err)
+			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
 		}
 		w.Fed = append(w.Fed, &pb.FedRange{To: &pb.FedPartition{Partition: p.ID, Offset: []byte(off), OffsetText: f.src.FormatOffset(off), Stream: p.Stream}})
 	}

@@ -150,7 +150,7 @@ func testStreamOfTemporalTable(t *testing.T) {
 		}
 		awaitResult(t, conn, fmt.Sprintf(q, "fed"), want)
 	}
-	told := fmt.Sprintf("%[1]d %[1]d the valid time ends", refused)
+	told := fmt.Sprintf("%[1]d %[1]d the end of valid time", refused)
 	awaitRows(t, conn, "SELECT count(*), count(DISTINCT partition || ':' || offset_text), min(reason) FROM system.ingestion_errors WHERE table_name = 'fed'",
 		told, func(rows string) bool { return strings.HasPrefix(rows, told) })
 	if got, err := rowsText(conn, "SELECT DISTINCT author FROM system.commits WHERE 'fed' = ANY (tables)"); got != "kafka:rates\n" || err != nil {

@@ -259,11 +259,11 @@ func (r *partFeeder) lost(err error) error {
 		if time.Since(r.otherSince) < returnPatience { // brokers that lag tell of a deleted topic
 			break
 		}
-		return r.leap(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was made anew"})
+		return r.leap(other.Start, other.Is, &pb.Gap{Missing: -1, Reason: "the stream was recreated"})
 	case errors.As(err, &out) && out.Earliest > out.Wanted && resumes:
 		return r.leap(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
 	case errors.As(err, &out):
-		why := fmt.Errorf("%w: wanted offset %s, the stream has %s to %s; \"alluvium.on.gap\": \"resume\" in the table's streamConfigs goes on behind records that were lost",
+		why := fmt.Errorf(`%w: requested offset %s, but the stream has %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
 			err, r.at.OffsetText, f.src.FormatOffset(out.Earliest), f.src.FormatOffset(out.Latest))
 		r.report.set(consumerStoppedGap, why)
 		sleep(f.ctx, gapRecheck)
@@ -281,7 +281,7 @@ func (r *partFeeder) leap(to ingest.Offset, stream string, g *pb.Gap) error {
 	next := r.position(to, "")
 	next.Stream = stream
 	g.FromOffset, g.FromText, g.ToOffset, g.ToText = r.at.Offset, r.at.OffsetText, next.Offset, next.OffsetText
-	r.f.srv.log.Error("going on behind a gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
+	r.f.srv.log.Error("resuming after gap", "table", r.f.table.Name, "partition", r.part.ID, "from", g.FromText, "to", g.ToText, "missing", g.Missing)
 	return r.hand(&feedPart{from: r.at, to: next, gaps: []*pb.Gap{g}})
 }
 

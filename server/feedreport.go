@@ -212,7 +212,7 @@ func (s *fedState) committed(f *feeder, c *feedCut) {
 		}
 		if x := part.refused; x.Count > 0 {
 			m.rejected.WithLabelValues(f.table.Name, strconv.Itoa(int(part.to.Partition))).Add(float64(x.Count))
-			f.srv.log.Warn("records refused", "table", f.table.Name, "partition", part.to.Partition, "count", x.Count,
+			f.srv.log.Warn("records rejected", "table", f.table.Name, "partition", part.to.Partition, "count", x.Count,
 				"offset", x.List[0].Offset, "reason", x.List[0].Reason)
 		}
 	}
@@ -265,7 +265,7 @@ func (rt *tableRuntime) describeFed() (out []*pb.ConsumerReport) {
 			Rows: p.report.Rows, RowsPerSecond: p.rate.perSecond(now), FreshnessMillis: -1, HeardMicros: p.asOf.UnixMicro(),
 		}
 		if silent := time.Since(p.asOf); silent > streamSilence && (r.State == consumerConsuming || r.State == consumerCatchingUp) {
-			r.State, r.Error = consumerRetrying, "the stream has not answered for "+silent.Round(time.Second).String()
+			r.State, r.Error = consumerRetrying, "the stream has not responded for "+silent.Round(time.Second).String()
 			r.LagRecords, r.LagMillis = -1, -1
 		}
 		if p.newest > 0 {

@@ -72,7 +72,7 @@ func (r *eventRules) fault(rows []column.Encoded, i int) string {
 	name := func(col int) string { return r.schema.Fields[col].Name }
 	switch op := rows[r.op].Values.Int32s[i]; {
 	case op == schema.OpClose && r.to >= 0:
-		return "CLOSE is for tables whose rows have no end: here a DELETE says from when to when"
+		return "CLOSE applies only to tables without a valid-time end column: use DELETE with a period instead"
 	case op == schema.OpPut:
 		for _, col := range r.needed {
 			if rows[col].IDs == nil && rows[col].Values.IsNull(i) {
@@ -81,7 +81,7 @@ func (r *eventRules) fault(rows []column.Encoded, i int) string {
 		}
 	}
 	if r.to >= 0 && rows[r.from].Values.Value(i).I >= rows[r.to].Values.Value(i).I {
-		return fmt.Sprintf("the valid time ends (%s) before it has begun (%s)", name(r.to), name(r.from))
+		return fmt.Sprintf("the end of valid time (%s) is not after its start (%s)", name(r.to), name(r.from))
 	}
 	return ""
 }

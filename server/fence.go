@@ -15,7 +15,7 @@ import (
 func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 	st := s.view.State()
 	if want := f.Fence.Cluster; want != "" && st.ClusterID != "" && want != st.ClusterID {
-		return sqlerr.New(sqlerr.IOError, "%w: server %s belongs to cluster %s, the broker follows cluster %s",
+		return sqlerr.New(sqlerr.IOError, "%w: server %s belongs to cluster %s, but the broker belongs to cluster %s",
 			plan.ErrFenced, s.cfg.Instance.Id, st.ClusterID, want)
 	}
 	if f.Leaf == nil || f.Leaf.Table == nil || defined(st, f) && st.Index >= f.Fence.Dead {
@@ -33,7 +33,7 @@ func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 	case ctx.Err() != nil:
 		return interruption(ctx)
 	}
-	return sqlerr.New(sqlerr.IOError, "%w: server %s has that of index %d, and table %q changed up to %d",
+	return sqlerr.New(sqlerr.IOError, "%w: server %s is at index %d, but table %q was changed at index %d",
 		plan.ErrFenced, s.cfg.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)
 }
 

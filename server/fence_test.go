@@ -59,7 +59,7 @@ func testServerBehindThePlanRefuses(t *testing.T) {
 		t.Errorf("%d rows, %v", rows, err)
 	}
 	f.Fence.Cluster = "another"
-	if _, err := ask(); !errors.Is(err, plan.ErrFenced) || !strings.Contains(err.Error(), "the broker follows cluster another") {
+	if _, err := ask(); !errors.Is(err, plan.ErrFenced) || !strings.Contains(err.Error(), "the broker belongs to cluster another") {
 		t.Errorf("a broker of another cluster: %v", err)
 	}
 }

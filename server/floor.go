@@ -149,5 +149,5 @@ func (c *consumer) show(rows uint32) {
 
 // behindText explains why a partition cannot be asked.
 func (h *holder) behindText() string {
-	return fmt.Sprintf("partition %d of table %q is not yet where it was before its rows had to be read again", h.partition, h.table)
+	return fmt.Sprintf("partition %d of table %q is still catching up after replaying its rows", h.partition, h.table)
 }

@@ -28,7 +28,7 @@ func (s *Server) keepHeld() {
 	for sleep(s.ctx, fileHeldInterval) {
 		if err := s.fileHeld(); err != nil && s.ctx.Err() == nil {
 			s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
-			s.log.Warn("rows that came with their commits could not be put into files yet", "err", err)
+			s.log.Warn("could not flush committed rows to files yet", "err", err)
 		}
 	}
 }

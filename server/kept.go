@@ -64,10 +64,10 @@ func (s *Server) openRows(seg *pb.Segment, cfg mutable.Config) (*journal.Journal
 	}
 	if res.Fault != nil {
 		s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
-		s.log.Warn("rows in the data folder are damaged and read again from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
+		s.log.Warn("journaled rows are damaged; re-ingesting them from the stream", "segment", seg.Name, "rows", live.Rows(), "err", res.Fault)
 	}
 	if live.Rows() > 0 {
-		s.log.Info("rows taken up from the data folder", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
+		s.log.Info("rows recovered from journal", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
 	}
 	return j, live, res, nil
 }
@@ -177,7 +177,7 @@ const keptHealth = "consuming rows on disk"
 func (s *Server) keptFailed(name string, err error) {
 	s.metrics.stepErrors.WithLabelValues(stepKeep).Inc()
 	s.health.set(keptHealth, fmt.Sprintf("segment %s: %v", name, err))
-	s.log.Warn("rows of a consuming segment could not be written; they are read again from the stream after a restart", "segment", name, "err", err)
+	s.log.Warn("could not journal rows of consuming segment; they will be re-ingested after a restart", "segment", name, "err", err)
 }
 
 // forgetRows removes the rows of a segment that is built, gone or elsewhere.
@@ -209,7 +209,7 @@ func (s *Server) sweepRows(st *clusterview.State) {
 		}
 		for _, name := range names {
 			if s.rowsLeftOver(st, uint32(id), name) {
-				s.log.Info("rows of a segment that does not consume are removed", "segment", name)
+				s.log.Info("removing journal of segment that is not consuming", "segment", name)
 				s.forgetRows(uint32(id), name) // what stays is found again next time
 			}
 		}
@@ -227,7 +227,7 @@ func (s *Server) rowsLeftOver(st *clusterview.State, tableID uint32, name string
 // takeUpAgain restores a segment that is not yet built after its files in the data
 // folder could not be read: from what is whole of them, and from the stream.
 func (s *Server) takeUpAgain(name string, cause error) {
-	s.log.Error("rows of a segment that is not built yet cannot be read: they are taken up again", "segment", name, "err", cause)
+	s.log.Error("could not read rows of unbuilt segment; recovering them again", "segment", name, "err", cause)
 	s.task("take up "+name, func(context.Context) error {
 		s.set.remove(name)
 		s.tables.stopConsumer(name)

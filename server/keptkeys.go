@@ -105,10 +105,10 @@ func (k *keySet) resume() {
 	x, err := k.readKept()
 	if err == nil && x.First() > k.begin {
 		x.Close()
-		err = errors.New("the partition begins earlier by now")
+		err = errors.New("the partition now starts at an earlier row")
 	}
 	if err != nil {
-		k.srv.log.Warn("keys are found anew from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)
+		k.srv.log.Warn("rebuilding primary key index from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)
 		k.dropKept()
 		return
 	}

@@ -16,9 +16,9 @@ func newKeyMetrics(s *Server) *keyMetrics {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("alluvium_server_keys"+name, help, []string{"table"}, nil)
 	}
-	return &keyMetrics{s: s, keys: desc("", "Primary keys whose latest rows are known."),
-		bytes: desc("_map_bytes", "Memory of the map from keys to rows, beside the heap."),
-		total: desc("_bytes", "Memory of all that is kept of keys and of the rows that were replaced.")}
+	return &keyMetrics{s: s, keys: desc("", "Number of keys in the primary key index."),
+		bytes: desc("_map_bytes", "Off-heap memory used by the primary key map, in bytes."),
+		total: desc("_bytes", "Total memory used by the primary key index, including superseded-row tracking, in bytes.")}
 }
 
 // Describe implements prometheus.Collector.

@@ -194,7 +194,7 @@ func (k *keySet) reach(ctx context.Context, end uint64) error {
 	if err != nil && ctx.Err() == nil {
 		k.dropKept()
 		k.reset() // it may be anywhere in the rows that failed
-		return fmt.Errorf("keys of table %q, partition %d: %w", k.def.Name, k.id.partition, err)
+		return fmt.Errorf("primary key index of table %q, partition %d: %w", k.def.Name, k.id.partition, err)
 	}
 	return err
 }
@@ -278,7 +278,7 @@ func (k *keySet) follow(live *mutable.Segment) {
 		return
 	}
 	if err := k.take(x, view, k.came(view)); err != nil && !k.gone {
-		k.srv.log.Warn("keys are read again", "table", k.def.Name, "partition", k.id.partition, "err", err)
+		k.srv.log.Warn("rebuilding primary key index", "table", k.def.Name, "partition", k.id.partition, "err", err)
 		k.dropKept()
 		k.reset()
 	}

@@ -54,7 +54,7 @@ func (k *keySet) reconcileLateRows(t *clusterview.Table) {
 		x := k.index()
 		rows := x.Late(first, lateRowsPerCommit)
 		if err := k.recordLateRows(ctx, rows); err != nil {
-			return fmt.Errorf("recording late rows: %w", err)
+			return fmt.Errorf("could not record late rows: %w", err)
 		}
 		if x.ForgetLate(rows); len(rows) < lateRowsPerCommit {
 			k.lateRowsDue.Store(k.srv.cfg.Now().Add(lateRowsInterval).UnixMicro())

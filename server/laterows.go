@@ -55,7 +55,7 @@ func (c *consumer) reportLateRows() {
 	c.srv.metrics.lateRows.WithLabelValues(c.table.Name).Add(float64(late))
 	if !c.lateRows.logged {
 		c.lateRows.logged = true
-		c.srv.log.Warn("rows arrived behind the time boundary; queries see them only in the REALTIME table",
+		c.srv.log.Warn("rows arrived with times before the time boundary; they are visible only in the REALTIME table",
 			"table", c.table.Name, "segment", c.seg.Name, "rows", late)
 	}
 }

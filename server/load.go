@@ -50,7 +50,7 @@ func (s *Server) load(ctx context.Context, t *clusterview.Table, seg *pb.Segment
 	// intact segments by one that has no good copy in the deep store. The task is retried instead.
 	rebuildable := (streamed || seg.Partition == api.WritePartition) && seg.FileOf == "" && (!seg.Staged || seg.Rereads != "")
 	if rebuildable && isLost(err) {
-		s.log.Warn("segment has no good copy here, in the deep store or on another server: reading it again from the stream", "segment", seg.Name, "err", err)
+		s.log.Warn("no intact copy of segment found locally, in the deep store or on peers; re-ingesting it from the stream", "segment", seg.Name, "err", err)
 		return s.rebuild(ctx, t, seg)
 	}
 	if err != nil {
@@ -112,9 +112,9 @@ func (s *Server) checkFile(seg *pb.Segment) error {
 	case err != nil:
 		return err
 	case seg.Bytes != 0 && size != seg.Bytes:
-		return segment.Corruptf("file has %d bytes, committed are %d", size, seg.Bytes)
+		return segment.Corruptf("file has %d bytes, expected %d", size, seg.Bytes)
 	case crc != seg.Crc:
-		return segment.Corruptf("file has checksum %08x, committed is %08x", crc, seg.Crc)
+		return segment.Corruptf("file has checksum %08x, expected %08x", crc, seg.Crc)
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (s *Server) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 		return nil, err
 	}
 	if seg.Bytes != 0 && uint64(info.Size) != seg.Bytes {
-		return nil, segment.Corruptf("file has %d bytes, committed are %d", info.Size, seg.Bytes)
+		return nil, segment.Corruptf("file has %d bytes, expected %d", info.Size, seg.Bytes)
 	}
 	file, err := immutable.Open(s.cfg.FS, path, immutable.Options{})
 	if err != nil {
@@ -155,9 +155,9 @@ func (s *Server) quarantineFile(seg *pb.Segment, cause error) {
 	s.metrics.quarantined.Inc()
 	s.removeDerived(seg.TableId, seg.Name)
 	path := s.path(seg.TableId, seg.Name)
-	s.log.Error("segment file is corrupt and set aside", "segment", seg.Name, "file", path+".corrupt", "err", cause)
+	s.log.Error("corrupt segment file quarantined", "segment", seg.Name, "file", path+".corrupt", "err", cause)
 	if err := s.cfg.FS.Rename(path, path+".corrupt"); err != nil {
-		s.log.Error("corrupt file could not be renamed", "file", path, "err", err)
+		s.log.Error("could not rename corrupt file", "file", path, "err", err)
 	}
 }
 
@@ -176,7 +176,7 @@ func (s *Server) Quarantine(name string, cause error) {
 	if seg == nil {
 		return
 	}
-	s.log.Warn("segment is taken out of service: its file seems to be corrupt", "segment", name, "err", cause)
+	s.log.Warn("segment taken offline: file appears to be corrupt", "segment", name, "err", cause)
 	s.suspects.Store(name, cause)
 	s.set.remove(name)
 	s.removeDerived(seg.TableId, name)
@@ -239,7 +239,7 @@ func (s *Server) store(path string, r io.Reader, seg *pb.Segment) error {
 	h := crc32.New(castagnoli)
 	_, err = io.Copy(io.MultiWriter(f, h), r)
 	if err == nil && h.Sum32() != seg.Crc {
-		err = segment.Corruptf("the copy has checksum %08x, committed is %08x", h.Sum32(), seg.Crc)
+		err = segment.Corruptf("the copy has checksum %08x, expected %08x", h.Sum32(), seg.Crc)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -276,7 +276,7 @@ func (s *Server) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 	m := file.Metadata()
 	if m.Name != seg.Name || m.EndOffset != string(seg.EndOffset) || uint64(m.NumDocs) != seg.Rows || m.SealedMicros != seg.EndedMicros {
 		file.Release()
-		return nil, fmt.Errorf("file is of another end of segment %s", seg.Name)
+		return nil, fmt.Errorf("file does not match the committed end of segment %s", seg.Name)
 	}
 	return file, nil
 }
@@ -305,7 +305,7 @@ func (s *Server) rebuild(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 	h.seal(live.Snapshot(), "")
 	s.set.add(h)
 	s.metrics.steps.WithLabelValues(stepRebuild).Observe(time.Since(start).Seconds())
-	s.log.Info("segment read again from the stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
+	s.log.Info("segment re-ingested from stream", "segment", seg.Name, "rows", live.Rows(), "took", time.Since(start))
 	return s.buildAndPublish(ctx, t, seg, h)
 }
 
@@ -334,7 +334,7 @@ func (s *Server) reread(ctx context.Context, rt *tableRuntime, t *clusterview.Ta
 		return nil, nil, err
 	}
 	if seg.Rereads == "" && uint64(live.Rows()) != seg.Rows {
-		err := fmt.Errorf("the stream gives %d rows for segment %s, %d were recorded", live.Rows(), seg.Name, seg.Rows)
+		err := fmt.Errorf("the stream produced %d rows for segment %s, expected %d", live.Rows(), seg.Name, seg.Rows)
 		return nil, nil, errors.Join(err, j.Remove()) // the next attempt asks the stream alone
 	}
 	live.Seal()
@@ -386,7 +386,7 @@ func (c *consumer) fetchAgain(ctx context.Context) (*ingest.RawBatch, error) {
 	defer cancel()
 	b, err := c.nextBatch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("the stream gave nothing for %v at offset %s; the segment ends at %s",
+		return nil, fmt.Errorf("the stream returned no records for %v at offset %s; the segment ends at %s",
 			rereadStall, c.src.FormatOffset(c.next), c.seg.EndOffsetText)
 	}
 	return b, err

@@ -19,7 +19,7 @@ import (
 // from the cluster.
 
 // errBlockLost is returned for a block that is in no file of any server any more.
-var errBlockLost = errors.New("no server has the rows any more")
+var errBlockLost = errors.New("the rows are no longer on any server")
 
 // blockFrom asks another server for a block. It returns errBlockLost if that has it no more.
 func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc uint32) ([]byte, error) {
@@ -27,7 +27,7 @@ func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc 
 	case in == nil: // removed
 		return nil, errBlockLost
 	case in.GrpcAddr == "":
-		return nil, fmt.Errorf("server %s cannot be asked", in.Id)
+		return nil, fmt.Errorf("server %s is unavailable", in.Id)
 	}
 	client, err := s.peers.client(in.GrpcAddr)
 	if err != nil {
@@ -40,7 +40,7 @@ func (s *Server) blockFrom(ctx context.Context, in *pb.Instance, id string, crc 
 	case err != nil:
 		return nil, fmt.Errorf("server %s: %w", in.Id, api.Plain(err))
 	case blocks.Sum(res.Data) != crc:
-		return nil, fmt.Errorf("server %s sent the block %s with a wrong checksum", in.Id, id)
+		return nil, fmt.Errorf("server %s sent block %s with a wrong checksum", in.Id, id)
 	}
 	return res.Data, nil
 }
@@ -69,12 +69,12 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError) (done bool, err error) {
 	if c.order() != nil {
 		return c.goOn(ctx, &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing,
-			reason: "rows that SQL wrote were lost with the disks of all servers that had them, and given up by hand"})
+			reason: "rows written with SQL were lost on all replicas and abandoned manually"})
 	}
 	if c.rowsFromPeers(ctx) {
 		return true, nil
 	}
-	c.stop(ctx, c.rt.table(), fmt.Errorf("%d committed rows, from number %s on, are on no server any more: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.giveUp()))
+	c.stop(ctx, c.rt.table(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.giveUp()))
 	return false, errStopped
 }
 
@@ -88,7 +88,7 @@ func (s *Server) lostWrites(table uint32) string {
 	if why == "" {
 		return ""
 	}
-	return "table " + t.Name + " lacks rows: " + strings.TrimSpace(why)
+	return "table " + t.Name + " is missing rows: " + strings.TrimSpace(why)
 }
 
 // FetchBlock implements pb.ServerServer.

@@ -43,7 +43,7 @@ func (m *memory) seals() bool {
 
 func (m *memory) over() bool { return m.held.Load() > m.hardLimit() }
 
-var errMemory = errors.New("consuming memory is at its limit: waiting for segments to be sealed and built")
+var errMemory = errors.New("consuming segment memory is at its limit: waiting for segments to be sealed and built")
 
 // mustWait holds the consumer for a moment while the server is over its hard
 // limit, and tells whether it did. A segment without rows goes on when no build
@@ -70,7 +70,7 @@ func (s *Server) countKeys() {
 	resource.Yield()
 	if crowded := filed > 0 || n > m.limit.Load()/4*3; crowded != m.crowded {
 		if m.crowded = crowded; crowded {
-			s.log.Warn("the keys of tables whose rows replace others take most of the memory for consuming segments, which are sealed early; further keys lie in files, which is slower; more memory or more servers help, or a TTL for the keys",
+			s.log.Warn("primary key indexes use most of the memory for consuming segments; sealing early and spilling keys to disk (add memory or servers, or set a key TTL)",
 				"bytes", n, "filed", filed, "limit", m.limit.Load())
 		}
 	}
@@ -89,6 +89,6 @@ func (s *Server) sealLargest() {
 		}
 	}
 	if largest != nil && !largest.forced.Swap(true) {
-		s.log.Warn("consuming memory is over its limit: sealing early", "bytes", s.memory.held.Load(), "keys", s.memory.keys.Load(), "limit", s.memory.limit.Load(), "segment", largest.name())
+		s.log.Warn("consuming segment memory is over its limit; sealing early", "bytes", s.memory.held.Load(), "keys", s.memory.keys.Load(), "limit", s.memory.limit.Load(), "segment", largest.name())
 	}
 }

@@ -16,13 +16,13 @@ import (
 func (s *Server) StreamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	rt := s.tables.runtime(r.TableId)
 	if rt == nil {
-		return nil, api.Errorf(http.StatusNotFound, "no table with the id %d consumes a stream here", r.TableId)
+		return nil, api.Errorf(http.StatusNotFound, "table with id %d does not consume a stream on this server", r.TableId)
 	}
 	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
 	defer cancel()
 	src, done, err := rt.openPositions(ctx)
 	if err != nil {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "the stream cannot be opened: %v", err)
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not open the stream: %v", err)
 	}
 	defer done()
 	res := &pb.StreamOffsetsResponse{}

@@ -18,7 +18,7 @@ func (s *Server) partitions(t *schema.Table, h *holder) map[uint32]*segment.Part
 	defer seg.Release()
 	out, err := segment.PartitionsOf(seg, t)
 	if err != nil {
-		s.log.Warn("partitions of a segment are not known", "segment", h.name, "err", err)
+		s.log.Warn("could not determine segment partitions", "segment", h.name, "err", err)
 	}
 	return out
 }

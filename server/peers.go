@@ -58,7 +58,7 @@ func (p *peers) close() {
 }
 
 // errNoPeer is returned when no other server can be asked for a segment.
-var errNoPeer = errors.New("no other server can be asked for it")
+var errNoPeer = errors.New("no other server is available to provide it")
 
 // peersOf lists the servers that may have a copy of a segment, those that answer
 // queries of it first, then those that should have one, then all others: one that a
@@ -89,7 +89,7 @@ func (s *Server) fromPeers(ctx context.Context, r *pb.CopySegmentRequest, server
 	for _, in := range servers {
 		err := s.fromPeer(ctx, in, r, fetch)
 		if err == nil {
-			s.log.Info("another server has the copy of a segment", "segment", r.Segment, "server", in.Id, "rows", r.Rows, "taken", !r.Probe)
+			s.log.Info("segment copied from another server", "segment", r.Segment, "server", in.Id, "rows", r.Rows, "taken", !r.Probe)
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -273,7 +273,7 @@ func (c *consumer) rowsFromPeers(ctx context.Context) bool {
 		err = s.cfg.FS.Rename(tmp, dir)
 	}
 	if err != nil {
-		s.log.Warn("rows that the stream has forgotten cannot be had from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
+		s.log.Warn("could not fetch expired stream rows from another replica", "table", c.table.Name, "segment", c.seg.Name, "err", err)
 		s.cfg.FS.RemoveAll(tmp)
 		return false
 	}
@@ -302,7 +302,7 @@ func (c *consumer) further(dir string) error {
 	}
 	j.Close()
 	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
-		return fmt.Errorf("it has %d rows, here are %d", at.Rows, c.live.Rows())
+		return fmt.Errorf("it has %d rows, but this server has %d", at.Rows, c.live.Rows())
 	}
 	return nil
 }
@@ -324,7 +324,7 @@ func (s *Server) fetchRows(ctx context.Context, seg *pb.Segment, dir string) err
 			case err != nil:
 				return err
 			case !journal.IsFile(name):
-				return fmt.Errorf("a file with the name %q is sent", name)
+				return fmt.Errorf("received unexpected file name %q", name)
 			}
 			if err := s.storeRows(filepath.Join(dir, name), r); err != nil {
 				return err
@@ -352,11 +352,11 @@ const chunkBytes = 256 << 10
 // sendCopy sends the copy of a segment to another server.
 func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send func(*pb.CopySegmentChunk) error) error {
 	if rt := s.tables.runtime(r.TableId); r.Feeds && rt != nil && rt.fed.cutOff(s.feedPatience) {
-		return api.Errorf(http.StatusServiceUnavailable, "the stream cannot be read here")
+		return api.Errorf(http.StatusServiceUnavailable, "this server cannot read the stream")
 	}
 	seg := s.view.State().Segment(r.TableId, r.Segment)
 	if seg == nil {
-		return api.Errorf(http.StatusNotFound, "segment %s is not known here", r.Segment)
+		return api.Errorf(http.StatusNotFound, "segment %s is not known to this server", r.Segment)
 	}
 	if r.Probe {
 		return s.answerProbe(seg, send)
@@ -377,7 +377,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 	dir := s.journalDir(seg.TableId, seg.Name)
 	names, err := s.cfg.FS.List(dir)
 	if err != nil {
-		return api.Errorf(http.StatusNotFound, "segment %s has no rows in files here: %v", seg.Name, err)
+		return api.Errorf(http.StatusNotFound, "segment %s has no journaled rows on this server: %v", seg.Name, err)
 	}
 	slices.SortFunc(names, func(a, b string) int { return strings.Compare(b, a) }) // the latest rows before they are superseded
 	for _, name := range names {
@@ -396,7 +396,7 @@ func (s *Server) sendCopy(ctx context.Context, r *pb.CopySegmentRequest, send fu
 func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) error) error {
 	h := s.set.get(seg.Name)
 	if can, _ := s.answers(seg); !can || h == nil {
-		return api.Errorf(http.StatusNotFound, "segment %s is not served here", seg.Name)
+		return api.Errorf(http.StatusNotFound, "segment %s is not served by this server", seg.Name)
 	}
 	raw, err := json.Marshal(s.hot.of(seg.TableId))
 	if err == nil {
@@ -411,7 +411,7 @@ func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) er
 func (s *Server) sendFile(path, name string, send func(*pb.CopySegmentChunk) error) error {
 	f, err := s.cfg.FS.Open(path)
 	if err != nil {
-		return api.Errorf(http.StatusNotFound, "no such copy here: %v", err)
+		return api.Errorf(http.StatusNotFound, "no such copy on this server: %v", err)
 	}
 	defer f.Close()
 	size, err := f.Size()

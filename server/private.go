@@ -108,7 +108,7 @@ func (s *Server) privateSegment(ctx context.Context, table uint32, blocks []plan
 		data, err := b.Data, error(nil)
 		if len(data) == 0 {
 			if data, err = s.block(ctx, b.ID, b.Servers, b.CRC); err != nil {
-				return nil, sqlerr.New(sqlerr.IOError, "rows that the transaction has written cannot be read: %w", err)
+				return nil, sqlerr.New(sqlerr.IOError, "could not read the transaction's uncommitted rows: %w", err)
 			}
 		}
 		runs, n, err := dec.decode(data)
@@ -133,7 +133,7 @@ func privateTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, er
 	}
 	own := &schema.Schema{}
 	if err := json.Unmarshal(b.Schema, own); err != nil {
-		return nil, fmt.Errorf("the columns of table %s in a transaction: %w", t.Name, err)
+		return nil, fmt.Errorf("invalid uncommitted schema of table %s: %w", t.Name, err)
 	}
 	cfg := *t.Def.Config
 	cfg.Indexing = cfg.Indexing.For(own)
@@ -150,7 +150,7 @@ func (r *privateRows) withoutDead(dead []plan.DeadRows) (segment.Segment, error)
 		}
 		rows, err := api.ParseDead(d.Rows)
 		if err != nil {
-			return nil, fmt.Errorf("rows that the transaction has deleted: %w", err)
+			return nil, fmt.Errorf("could not read the transaction's uncommitted deletes: %w", err)
 		}
 		from := uint32(0)
 		if i > 0 {

@@ -80,7 +80,7 @@ func (k *keySet) renew(ctx context.Context, sealed, purged uint64) error {
 		return err
 	}
 	if x.Next() < old.Next() || x.First() > k.begin {
-		return fmt.Errorf("keys of table %q, partition %d: its segments changed while they were read", k.def.Name, k.id.partition)
+		return fmt.Errorf("primary key index of table %q, partition %d: its segments changed while they were being read", k.def.Name, k.id.partition)
 	}
 	for _, path := range []string{k.keptPath(), k.keptPath() + ".tmp"} {
 		if err := k.srv.cfg.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {

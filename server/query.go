@@ -160,7 +160,7 @@ func (s *Server) runLeaf(ctx context.Context, end context.CancelCauseFunc, f *pl
 // other queries use at the same time.
 func (s *Server) resolve(f *plan.Fragment) (*plan.Leaf, error) {
 	if f.Leaf == nil || f.Leaf.Table == nil {
-		return nil, sqlerr.New(sqlerr.InternalError, "fragment without a table")
+		return nil, sqlerr.New(sqlerr.InternalError, "query fragment has no table")
 	}
 	t := s.view.State().Tables[f.Leaf.Table.ID]
 	if t == nil || t.Def == nil {

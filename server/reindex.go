@@ -70,7 +70,7 @@ func (s *Server) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return nil
 	}
 	s.metrics.steps.WithLabelValues(stepReindex).Observe(time.Since(start).Seconds())
-	s.log.Info("segment has the indexes of the table's config", "table", t.Name, "segment", seg.Name,
+	s.log.Info("segment reindexed", "table", t.Name, "segment", seg.Name,
 		"layout", layout, "bytes", bytes, "took", time.Since(start))
 	return nil
 }
@@ -80,7 +80,7 @@ func (s *Server) reindex(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 func (s *Server) derive(ctx context.Context, t *clusterview.Table, seg *pb.Segment, h *holder) (*immutable.Segment, error) {
 	src, ok := h.acquire()
 	if !ok {
-		return nil, errors.New("the segment has no rows here")
+		return nil, errors.New("the segment has no rows on this server")
 	}
 	defer src.Release()
 	def, err := wanted(t, src.Metadata())
@@ -118,7 +118,7 @@ func (s *Server) openDerived(def *schema.Table, seg *pb.Segment) (*immutable.Seg
 		return file, nil
 	}
 	file.Release()
-	return nil, errors.New("the derived file is of other rows or of another config")
+	return nil, errors.New("the reindexed file does not match the segment's rows or the table config")
 }
 
 // preferDerived returns the derived file in place of the committed one if that
@@ -139,7 +139,7 @@ func (s *Server) preferDerived(t *clusterview.Table, seg *pb.Segment, file *immu
 func (s *Server) removeDerived(tableID uint32, name string) {
 	path := s.derivedPath(tableID, name)
 	if err := s.cfg.FS.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("derived file could not be removed", "file", path, "err", err)
+		s.log.Warn("could not remove reindexed file", "file", path, "err", err)
 	}
 }
 

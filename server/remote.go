@@ -98,7 +98,7 @@ func (s *Server) openRemote(ctx context.Context, seg *pb.Segment) (*immutable.Re
 		return nil, fmt.Errorf("%s: %w", seg.Uri, err)
 	}
 	if m := r.Metadata(); seg.RowSum != 0 && m.RowSum != seg.RowSum {
-		err = segment.Corruptf("%s has other rows than those that were committed", seg.Uri)
+		err = segment.Corruptf("%s does not contain the committed rows", seg.Uri)
 	} else {
 		err = checkIdentity(m, seg)
 	}

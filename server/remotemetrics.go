@@ -15,16 +15,16 @@ func newRemoteMetrics(s *Server) *remoteMetrics {
 	}
 	return &remoteMetrics{
 		s:             s,
-		segments:      desc("remote_segments", "Segments that are read from the deep store.", "table", "type"),
-		stored:        desc("remote_segment_bytes", "Size of the segments that are read from the deep store.", "table", "type"),
-		requests:      desc("remote_requests_total", "Ranged reads of the deep store.", "table", "type"),
-		failures:      desc("remote_request_errors_total", "Ranged reads of the deep store that failed.", "table", "type"),
-		read:          desc("remote_read_bytes_total", "Bytes of remote segments by where they were found: store, disk or memory.", "table", "type", "from"),
-		cached:        desc("block_cache_bytes", "What the block cache has in memory and on the disk.", "place"),
-		limit:         desc("block_cache_limit_bytes", "What the block cache may have there.", "place"),
-		held:          desc("block_cache_held_bytes", "Memory of the block cache that running queries hold."),
-		evictions:     desc("block_cache_evictions_total", "Pieces that left the block cache for want of room.", "place"),
-		cacheFailures: desc("block_cache_disk_errors_total", "Files of the block cache that could not be written, or were damaged."),
+		segments:      desc("remote_segments", "Number of remote segments, which are read from the deep store.", "table", "type"),
+		stored:        desc("remote_segment_bytes", "Total size of remote segments, in bytes.", "table", "type"),
+		requests:      desc("remote_requests_total", "Total number of range reads from the deep store.", "table", "type"),
+		failures:      desc("remote_request_errors_total", "Total number of failed range reads from the deep store.", "table", "type"),
+		read:          desc("remote_read_bytes_total", "Total bytes read from remote segments, by source (store, disk or memory).", "table", "type", "from"),
+		cached:        desc("block_cache_bytes", "Size of the block cache in memory and on disk, in bytes.", "place"),
+		limit:         desc("block_cache_limit_bytes", "Capacity of the block cache in memory and on disk, in bytes.", "place"),
+		held:          desc("block_cache_held_bytes", "Block cache memory pinned by running queries, in bytes."),
+		evictions:     desc("block_cache_evictions_total", "Total number of blocks evicted from the block cache.", "place"),
+		cacheFailures: desc("block_cache_disk_errors_total", "Total number of block cache files that could not be written or were damaged."),
 	}
 }
 

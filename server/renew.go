@@ -67,11 +67,11 @@ func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done b
 	start := e.Start
 	if last := c.lastOf(e.Is); last != nil {
 		if !c.insists(e.Is) {
-			return false, fmt.Errorf("%w; that one was read before, and is gone back to if it stays", e)
+			return false, fmt.Errorf("%w; that stream was consumed earlier, and ingestion switches back to it if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
-	c.srv.log.Error("going over to a new stream", "table", c.table.Name, "partition", c.seg.Partition,
+	c.srv.log.Error("switching to new stream", "table", c.table.Name, "partition", c.seg.Partition,
 		"was", e.Was, "is", e.Is, "read", c.src.FormatOffset(c.next), "start", c.src.FormatOffset(start))
 	return c.overTo(ctx, &leap{from: c.next, to: start, missing: -1, reason: c.renewal(e), anew: true, stream: e.Is}, "new_stream")
 }
@@ -82,7 +82,7 @@ func (c *consumer) renewal(e *ingest.ReplacedError) string {
 	behind := c.report.LagRecords
 	c.mu.Unlock()
 	if behind > 0 {
-		return fmt.Sprintf("%v; at least %d records of the old one were not read", e, behind)
+		return fmt.Sprintf("%v; at least %d records of the old stream were not consumed", e, behind)
 	}
 	return e.Error()
 }
@@ -134,7 +134,7 @@ func (ts *tableSet) lookAgain(tableID uint32, parts []ingest.Partition) {
 func (c *consumer) cannotReread() error {
 	seg, t := c.seg, c.srv.view.State().Tables[c.table.ID]
 	if t != nil && seg.Stream == "" && seg.Generation != t.Partitions[seg.Partition].GetGeneration() {
-		return fmt.Errorf("the %d records of segment %s cannot be read again: their stream was made anew since; %s", seg.Records, seg.Name, c.giveUp())
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: the stream has been recreated; %s", seg.Records, seg.Name, c.giveUp())
 	}
 	return nil
 }
@@ -145,12 +145,12 @@ func (c *consumer) rereadFailed(err error) error {
 	var other *ingest.ReplacedError
 	var out *ingest.OutOfRangeError
 	if errors.As(err, &other) || errors.As(err, &out) {
-		return fmt.Errorf("the %d records of segment %s cannot be read again: %w; %s", c.seg.Records, c.seg.Name, err, c.giveUp())
+		return fmt.Errorf("cannot re-ingest the %d records of segment %s: %w; %s", c.seg.Records, c.seg.Name, err, c.giveUp())
 	}
 	return err
 }
 
 // giveUp names the call that lets a table go on without a segment.
 func (c *consumer) giveUp() string {
-	return fmt.Sprintf("if no server and no deep store has it any more, DELETE /segments/%s/%s?lost=true gives it up", c.table.Name, c.seg.Name)
+	return fmt.Sprintf("if the segment is on no server and not in the deep store, abandon it with DELETE /segments/%s/%s?lost=true", c.table.Name, c.seg.Name)
 }

@@ -52,7 +52,7 @@ func testStreamMadeAnewWhileConsuming(t *testing.T) {
 		c.add(0, 100, n)
 		c.holds(100 + n)
 		g := c.gaps(1)[0]
-		if g.FromText != "100" || g.ToText != "0" || g.Missing != -1 || !strings.Contains(g.Reason, "made anew") {
+		if g.FromText != "100" || g.ToText != "0" || g.Missing != -1 || !strings.Contains(g.Reason, "recreated") {
 			t.Errorf("gap %v", g)
 		}
 		p := c.exact()[0]
@@ -172,7 +172,7 @@ func testOldGenerationIsNotReadFromTheNewStream(t *testing.T) {
 	c.start()
 	eventually(t, "the reason", func() bool {
 		h, _ := c.srv.Health()
-		return strings.Contains(h["segments"], "100 records of segment "+seg.Name+" cannot be read again") &&
+		return strings.Contains(h["segments"], "cannot re-ingest the 100 records of segment "+seg.Name) &&
 			strings.Contains(h["segments"], "DELETE /segments/events/"+seg.Name+"?lost=true")
 	})
 	c.call("DELETE", "/segments/events/"+seg.Name+"?lost=true", nil)

@@ -198,7 +198,7 @@ func testHealthAfterAnOutage(t *testing.T) {
 	r[1].await("deep store is away")
 	eventually(t, "the table's problem", func() bool {
 		health, _ := r[0].ctl.Health()
-		return strings.Contains(health["table events"], "cannot keep a segment safe")
+		return strings.Contains(health["table events"], "cannot keep a durable copy of a segment")
 	})
 	r[0].deep.down.Store(false)
 	r[0].await("")
@@ -221,7 +221,7 @@ func testObjectPutBack(t *testing.T) {
 	for _, c := range r {
 		c.scrub = 20 * time.Millisecond
 		c.restart()
-		c.await("it is gone")
+		c.await("it is missing")
 	}
 	if err := os.Rename(filepath.Join(r[0].dir, "aside"), object); err != nil {
 		t.Fatal(err)

@@ -60,7 +60,7 @@ func (c *consumer) count(b *ingest.RawBatch) {
 		return
 	}
 	m.rejected.WithLabelValues(name, strconv.Itoa(int(c.seg.Partition))).Add(float64(n))
-	c.srv.log.Warn("records refused", "table", name, "partition", c.seg.Partition, "count", n,
+	c.srv.log.Warn("records rejected", "table", name, "partition", c.seg.Partition, "count", n,
 		"offset", c.rowErrs[0].Offset, "reason", c.rowErrs[0].Reason)
 }
 
@@ -166,7 +166,7 @@ func (c *consumer) silent(r *pb.ConsumerReport, now time.Time) {
 	}
 	r.LagRecords, r.LagMillis = -1, -1
 	if r.State == consumerConsuming || r.State == consumerCatchingUp {
-		r.State, r.Error = consumerRetrying, fmt.Sprintf("the stream has not answered for %v", since.Round(time.Second))
+		r.State, r.Error = consumerRetrying, fmt.Sprintf("the stream has not responded for %v", since.Round(time.Second))
 	}
 }
 
@@ -195,7 +195,7 @@ func (c *consumer) describe() *pb.ConsumerReport {
 	r.MinTime, r.HasTime = c.live.Oldest()
 	c.silent(r, now)
 	if c.stuck.Load() {
-		r.State, r.Error = consumerStuck, "the stream has records that do not arrive here, also after it was opened anew"
+		r.State, r.Error = consumerStuck, "the stream has new records, but this server is not receiving them, even after reconnecting"
 	}
 	if c.shown != r.State {
 		c.shown, c.report.SinceMicros = r.State, now.UnixMicro()

@@ -52,7 +52,7 @@ func (s *Server) reset(table uint32, names []string) []string {
 		rt.reopen()
 	}
 	s.poke()
-	s.log.Info("copies are looked at anew by request", "segments", len(found))
+	s.log.Info("resetting segment replicas on request", "segments", len(found))
 	return found
 }
 

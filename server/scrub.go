@@ -110,9 +110,9 @@ func (b *scrubber) pass(ctx context.Context, st *clusterview.State) {
 func (c *scrubbed) damaged() error {
 	switch {
 	case c.gone:
-		return errors.New("it is gone")
+		return errors.New("it is missing")
 	case uint64(c.size) != c.seg.Bytes:
-		return fmt.Errorf("it has %d bytes, committed are %d", c.size, c.seg.Bytes)
+		return fmt.Errorf("it has %d bytes, expected %d", c.size, c.seg.Bytes)
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 		return // its file was given up meanwhile
 	}
 	s.metrics.scrubDamaged.WithLabelValues(c.place).Inc()
-	s.log.Error("a copy of a segment is damaged and is restored from another", "segment", c.seg.Name, "copy", c.place, "err", damage)
+	s.log.Error("segment copy is damaged; restoring it from another copy", "segment", c.seg.Name, "copy", c.place, "err", damage)
 	c.copyState.version, c.copyState.hurt = "", true
 	s.task(c.seg.Name, func(ctx context.Context) error {
 		repair := s.repairObject
@@ -222,7 +222,7 @@ func (b *scrubber) check(ctx context.Context, c *scrubbed) {
 			return failed(stepScrub, fmt.Errorf("the %s is damaged (%w) and could not be restored: %w", c.place, damage, err))
 		}
 		s.metrics.scrubRepaired.WithLabelValues(c.place).Inc()
-		s.log.Info("a damaged copy of a segment was restored", "segment", c.seg.Name, "copy", c.place)
+		s.log.Info("damaged segment copy restored", "segment", c.seg.Name, "copy", c.place)
 		return nil
 	})
 }
@@ -241,7 +241,7 @@ func (s *Server) readCopy(ctx context.Context, c *scrubbed, rate int64) error {
 		return err
 	}
 	if h.Sum32() != c.seg.Crc {
-		return segment.Corruptf("checksum %08x, committed is %08x", h.Sum32(), c.seg.Crc)
+		return segment.Corruptf("checksum is %08x, expected %08x", h.Sum32(), c.seg.Crc)
 	}
 	return nil
 }
@@ -329,16 +329,16 @@ func (s *Server) repairFile(ctx context.Context, c *scrubbed, cause error) error
 func (s *Server) restoreMapped(seg *pb.Segment) error {
 	h := s.set.get(seg.Name)
 	if h == nil {
-		return errors.New("the segment is not held any more")
+		return errors.New("the segment is no longer hosted on this server")
 	}
 	held, ok := h.acquire()
 	if !ok {
-		return errors.New("the segment has no rows here")
+		return errors.New("the segment has no rows on this server")
 	}
 	defer held.Release()
 	mapped, ok := held.(interface{ Raw() []byte })
 	if !ok {
-		return errors.New("the segment has no file here")
+		return errors.New("the segment has no file on this server")
 	}
 	path := s.path(seg.TableId, seg.Name)
 	if err := s.cfg.FS.MkdirAll(filepath.Dir(path)); err != nil {

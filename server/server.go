@@ -317,7 +317,7 @@ func (s *Server) View() *clusterview.View { return s.view }
 // at once; Health tells when the server is ready.
 func (s *Server) Start() error {
 	if err := s.cfg.FS.MkdirAll(s.segmentDir()); err != nil {
-		return fmt.Errorf("data folder: %w", err)
+		return fmt.Errorf("data directory: %w", err)
 	}
 	if err := s.bindCluster(); err != nil {
 		return err
@@ -436,7 +436,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 	h := s.health.copy()
 	h["segments"] = "ok"
 	if missing > 0 {
-		h["segments"] = fmt.Sprintf("%d not yet ready to be asked", missing)
+		h["segments"] = fmt.Sprintf("%d not yet ready for queries", missing)
 	}
 	for name, err := range s.failures() {
 		h["segments"] = fmt.Sprintf("%s: %v", name, err)

@@ -90,7 +90,7 @@ func (s *Server) tellServing(st *clusterview.State) {
 		if err := s.claim(s.ctx, on, off); err != nil {
 			c.retryAt = time.Now().Add(c.wait.next())
 			if s.ctx.Err() == nil {
-				s.log.Warn("the cluster could not be told which copies answer queries", "on", len(on), "off", len(off), "err", err)
+				s.log.Warn("could not report serving status to the controllers", "on", len(on), "off", len(off), "err", err)
 			}
 			return
 		}
@@ -161,7 +161,7 @@ func (s *Server) settleIn(st *clusterview.State) {
 	}
 	c.starting.Store(false)
 	s.reportSoon()
-	s.log.Info("this server serves again what it served before", "behind", consuming)
+	s.log.Info("server ready", "behind", consuming)
 }
 
 // awaited counts the copies that answered queries before the start and do not yet.

@@ -17,7 +17,7 @@ func openSides(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 		return nil // a broker of this process gives tables
 	}
 	if len(sides) != len(leaf.Joins) {
-		return sqlerr.New(sqlerr.InternalError, "the fragment has %d joins and rows for %d", len(leaf.Joins), len(sides))
+		return sqlerr.New(sqlerr.InternalError, "the fragment has %d joins but %d build sides", len(leaf.Joins), len(sides))
 	}
 	leaf.Joins = slices.Clone(leaf.Joins)
 	for i, raw := range sides {
@@ -34,7 +34,7 @@ func openSides(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 		}
 		for _, k := range j.BuildKeys {
 			if k >= len(rows.Cols) {
-				return sqlerr.New(sqlerr.InternalError, "join %d has %d columns and column %d as a key", i+1, len(rows.Cols), k)
+				return sqlerr.New(sqlerr.InternalError, "join %d has %d columns but uses column %d as a key", i+1, len(rows.Cols), k)
 			}
 		}
 		need := join.Need(rows.N)

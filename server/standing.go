@@ -47,7 +47,7 @@ func (s *Server) standing(ctx context.Context, f *plan.Fragment, segs []segment.
 		case !m.Consuming && beforePurge(s.view.State().Tables[t.Def.ID], m): // the index may not know which of its rows were replaced
 			return nil, &MissingError{Segments: []string{m.Name}}
 		case errors.Is(err, upsert.ErrForgotten):
-			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: which rows of table %q stood then is not known any more", t.Name)
+			return nil, sqlerr.New(sqlerr.SnapshotTooOld, "snapshot too old: row visibility for table %q at that snapshot is no longer available", t.Name)
 		case errors.Is(err, upsert.ErrClosed):
 			return nil, k.behind(f)
 		case err != nil:
@@ -105,5 +105,5 @@ const maxLacking = 1 << 20
 
 // behind tells a broker that a partition cannot be asked yet.
 func (k *keySet) behind(f *plan.Fragment) error {
-	return &MissingError{Segments: f.Segments, behind: fmt.Sprintf("partition %d of table %q still reads which rows took the place of others", k.id.partition, k.def.Name)}
+	return &MissingError{Segments: f.Segments, behind: fmt.Sprintf("partition %d of table %q is still building its primary key index", k.id.partition, k.def.Name)}
 }

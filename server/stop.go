@@ -33,7 +33,7 @@ func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) 
 		l, err := c.obey(ctx, order, out)
 		if err != nil {
 			c.refused = order.TimeMicros
-			c.stop(ctx, def, fmt.Errorf("resumeConsumption?consumeFrom=%s cannot be carried out: %w; %w", order.From, err, c.loss(out)))
+			c.stop(ctx, def, fmt.Errorf("could not apply resumeConsumption?consumeFrom=%s: %w; %w", order.From, err, c.loss(out)))
 			return false, errStopped
 		}
 		return c.goOn(ctx, l)
@@ -50,7 +50,7 @@ func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) 
 
 // goOn begins the next segment behind a leap.
 func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
-	c.srv.log.Error("going on behind a gap", "table", c.table.Name, "partition", c.seg.Partition,
+	c.srv.log.Error("resuming after gap", "table", c.table.Name, "partition", c.seg.Partition,
 		"from", c.src.FormatOffset(l.from), "to", c.src.FormatOffset(l.to), "missing", l.missing)
 	c.standsNoMore()
 	return c.overTo(ctx, l, "gap")
@@ -60,18 +60,16 @@ func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
 func (c *consumer) loss(out *ingest.OutOfRangeError) error {
 	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
 	if out.Earliest <= out.Wanted {
-		return fmt.Errorf("offset %s is beyond the end of the stream (%s), which was cut off: %slargest goes on with new records, "+
-			"%ssmallest reads again all that the stream holds", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
+		return fmt.Errorf("offset %s is beyond the end of the stream (%s), which was truncated: use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
 	}
 	if out.Reason != "" {
-		return fmt.Errorf("%s; %ssmallest goes on behind it", out.Reason, call)
+		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)
 	}
 	missing := "an unknown number"
 	if out.Missing >= 0 {
 		missing = fmt.Sprint(out.Missing)
 	}
-	return fmt.Errorf("records left the stream before they were read: wanted offset %s, the earliest is %s (%s missing); "+
-		"%ssmallest goes on there, \"alluvium.on.gap\": \"resume\" in the table's streamConfigs does so always",
+	return fmt.Errorf(`records expired from the stream before they were consumed: requested offset %s, but the earliest is %s (%s missing); use %ssmallest to resume there, or set "alluvium.on.gap": "resume" in the table's streamConfigs to resume automatically`,
 		c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Earliest), missing, call)
 }
 
@@ -91,7 +89,7 @@ func (c *consumer) order() *pb.PartitionResume {
 
 // obey returns the leap to where somebody wants the partition to go on.
 func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ingest.OutOfRangeError) (*leap, error) {
-	l := &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "left out by resumeConsumption?consumeFrom=" + order.From}
+	l := &leap{from: out.Wanted, to: out.Earliest, missing: out.Missing, reason: "skipped by resumeConsumption?consumeFrom=" + order.From}
 	cut := out.Earliest <= out.Wanted
 	switch order.From {
 	case schema.ResumeLast:
@@ -187,7 +185,7 @@ func (c *consumer) tell(ctx context.Context, why string) bool {
 		ProtocolVersion: api.ProtocolVersion, InstanceId: c.srv.cfg.Instance.Id, Segment: c.seg.Name, Reason: why,
 	})
 	if err != nil {
-		c.srv.log.Warn("the controller could not be told how a partition is", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
+		c.srv.log.Warn("could not report partition status to the controller", "table", c.table.Name, "partition", c.seg.Partition, "err", err)
 		return false
 	}
 	c.toldStop = why != ""

@@ -23,7 +23,7 @@ type tableStream struct {
 }
 
 // errNoTable is returned to those that want the stream of a table that is gone.
-var errNoTable = errors.New("the table is gone")
+var errNoTable = errors.New("the table no longer exists")
 
 // open returns the table's stream for use until release; it is opened at first
 // use.
@@ -54,7 +54,7 @@ func (rt *tableRuntime) openSource(ctx context.Context, def *schema.Table) (inge
 		return nil, err
 	}
 	for _, w := range warnings {
-		rt.srv.log.Info("stream configuration", "table", def.Name, "warning", w)
+		rt.srv.log.Info("stream configuration warning", "table", def.Name, "warning", w)
 	}
 	return src, nil
 }
@@ -100,7 +100,7 @@ func (rt *tableRuntime) retire() (closeUnused func()) {
 
 func (rt *tableRuntime) closeStream(s *tableStream) {
 	if err := s.Close(); err != nil {
-		rt.srv.log.Warn("stream could not be closed", "table", rt.table().Name, "err", err)
+		rt.srv.log.Warn("could not close stream", "table", rt.table().Name, "err", err)
 	}
 }
 
@@ -172,7 +172,7 @@ func (s *Server) leaveStream(def *schema.Table) {
 				return
 			}
 			if attempt == leaveAttempts {
-				s.log.Warn("the consumer of a stream stays registered, and is charged for", "table", def.Name, "err", err)
+				s.log.Warn("could not deregister stream consumer; it continues to incur charges", "table", def.Name, "err", err)
 				return
 			}
 			sleep(s.ctx, wait.next())

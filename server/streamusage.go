@@ -30,9 +30,9 @@ func newUsageMetrics(read func() []ingest.Usage) *usageMetrics {
 		return prometheus.NewDesc("alluvium_server_stream_"+name, help, append([]string{"stream"}, labels...), nil)
 	}
 	return &usageMetrics{
-		read: read, calls: desc("calls_total", "Requests to Kinesis."), throttled: desc("throttled_total", "Requests that Kinesis refused for a rate limit."),
-		dollars: desc("cost_dollars_total", "What reading cost at the list prices of us-east-1."),
-		bytes:   desc("read_bytes_total", "Bytes of records, pushed or polled.", "way"), shards: desc("shards", "Shards that are pushed or polled now.", "way"),
+		read: read, calls: desc("calls_total", "Total number of requests to Kinesis."), throttled: desc("throttled_total", "Total number of requests throttled by Kinesis."),
+		dollars: desc("cost_dollars_total", "Estimated total cost of reading from Kinesis, in US dollars at us-east-1 list prices."),
+		bytes:   desc("read_bytes_total", "Total bytes of records received, by fan-out or polling.", "way"), shards: desc("shards", "Number of shards currently being read, by fan-out or polling.", "way"),
 	}
 }
 

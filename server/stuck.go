@@ -38,7 +38,7 @@ func (rt *tableRuntime) findStuck(ctx context.Context, src ingest.Source) {
 		case !p.restarted:
 			restart = true
 			p.restarted, p.since = true, now
-			rt.srv.log.Warn("a partition stands still although its stream has records: opening the stream anew",
+			rt.srv.log.Warn("partition stalled although the stream has records; reopening stream",
 				"table", c.table.Name, "partition", c.seg.Partition, "offset", offset, "heard", heard)
 		default:
 			c.stuck.Store(true)

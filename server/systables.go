@@ -24,7 +24,7 @@ func (s *Server) SystemTable(_ context.Context, name string) (*column.Batch, err
 	case api.SystemRemoteReads:
 		return s.remoteRows(), nil
 	}
-	return nil, fmt.Errorf("no system table %q on servers", name)
+	return nil, fmt.Errorf("system table %q does not exist on servers", name)
 }
 
 // newRows returns an empty batch with columns of the given types.

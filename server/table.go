@@ -249,7 +249,7 @@ func (rt *tableRuntime) run() {
 	for rt.ctx.Err() == nil {
 		pause := rt.srv.cfg.DiscoveryInterval
 		if err := safego.Call(rt.look); err != nil {
-			rt.srv.log.Warn("partitions of the stream could not be listed", "table", rt.table().Name, "err", err)
+			rt.srv.log.Warn("could not list stream partitions", "table", rt.table().Name, "err", err)
 			rt.show(err.Error())
 			pause = min(pause, wait.next())
 		} else {
@@ -333,7 +333,7 @@ func (rt *tableRuntime) discover(ctx context.Context, src ingest.Source) error {
 		}
 		off, err := src.Resolve(ctx, p.ID, at)
 		if err != nil {
-			return fmt.Errorf("start of partition %s: %w", p.Name, err)
+			return fmt.Errorf("could not find the start of partition %s: %w", p.Name, err)
 		}
 		fresh = append(fresh, &pb.Partition{TableId: def.ID, Id: p.ID, Name: p.Name, Parents: p.Parents,
 			StartOffset: []byte(off), StartOffsetText: src.FormatOffset(off), Stream: p.Stream})
@@ -372,7 +372,7 @@ func startOf(cfg *schema.StreamConfig) (ingest.Start, error) {
 	}
 	t, err := time.Parse(time.RFC3339Nano, cfg.Start)
 	if err != nil {
-		return ingest.Start{}, fmt.Errorf("stream start %q is neither smallest, largest, offset:N, a time nor epoch milliseconds", cfg.Start)
+		return ingest.Start{}, fmt.Errorf("stream start %q must be smallest, largest, offset:N, a timestamp or epoch milliseconds", cfg.Start)
 	}
 	return ingest.Start{Kind: ingest.StartTimestamp, Timestamp: t.UnixMilli()}, nil
 }
@@ -422,13 +422,13 @@ func (e streamEvents) FetchRetry(partition uint32, attempt int, err error) {
 		return
 	}
 	if attempt == 1 || attempt%10 == 0 {
-		s.log.Warn("fetch failed and is tried again", "table", def.Name, "partition", partition, "attempt", attempt, "err", err)
+		s.log.Warn("fetch failed; retrying", "table", def.Name, "partition", partition, "attempt", attempt, "err", err)
 	}
 }
 
 // PartitionsChanged implements ingest.Events.
 func (e streamEvents) PartitionsChanged(count int) {
-	e.rt.srv.log.Info("the stream's partitions changed", "table", e.rt.table().Name, "partitions", count)
+	e.rt.srv.log.Info("stream partitions changed", "table", e.rt.table().Name, "partitions", count)
 	e.rt.lookNow()
 }
 

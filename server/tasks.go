@@ -173,7 +173,7 @@ func (s *Server) task(name string, f func(context.Context) error) {
 func (s *Server) taskFailed(name string, err error) {
 	step := stepOf(err)
 	s.metrics.stepErrors.WithLabelValues(step).Inc()
-	s.log.Error("work on a segment failed and is tried again", "segment", name, "step", step, "err", err)
+	s.log.Error("segment operation failed; retrying", "segment", name, "step", step, "err", err)
 }
 
 // slot takes a place in a bounded pool; an error means that ctx ended.

@@ -72,7 +72,7 @@ func (s *Server) keepTemporal(t *temporalTable, name string) {
 	room.Hit(t.item)
 	if limit := room.Room(); limit > 0 && bytes > limit {
 		if now, last := s.cfg.Now().Unix(), s.temporals.warned.Load(); now-last >= 600 && s.temporals.warned.CompareAndSwap(last, now) {
-			s.log.Warn("the keys of a temporal table do not fit into memory, so that every query reads them anew: raise --cache-bytes",
+			s.log.Warn("temporal table keys do not fit in the cache and are reread by every query; increase --cache-bytes",
 				"table", name, "needs", resource.Bytes(bytes), "has", resource.Bytes(limit))
 		}
 	}
@@ -282,7 +282,7 @@ func (s *Server) knowCommits(ctx context.Context, leaf *plan.Leaf) (*clusterview
 			if ctx.Err() != nil {
 				return nil, interruption(ctx)
 			}
-			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s knows commit %d, and table %q is read as of %d", plan.ErrFenced, s.cfg.Instance.Id, st.Head(), leaf.Table.Name, want)
+			return nil, sqlerr.New(sqlerr.IOError, "%w: server %s is at commit %d, but table %q is being read as of commit %d", plan.ErrFenced, s.cfg.Instance.Id, st.Head(), leaf.Table.Name, want)
 		}
 	}
 	t := st.Tables[leaf.Table.ID]

@@ -105,19 +105,19 @@ func (s *Server) toRemote(ctx context.Context, t *clusterview.Table, seg *pb.Seg
 	start, object := time.Now(), &scrubbed{t: t, seg: seg, place: placeObject}
 	err := s.readCopy(ctx, object, math.MaxInt64)
 	if isLost(err) {
-		s.log.Warn("the object of a segment is written anew before its file goes", "segment", seg.Name, "err", err)
+		s.log.Warn("uploading segment again before removing its local file", "segment", seg.Name, "err", err)
 		err = s.repairObject(ctx, object, err)
 	}
 	s.deepStoreAnswered(ctx, err)
 	if err != nil {
-		return fmt.Errorf("the file stays, since the deep store shows no good copy: %w", err)
+		return fmt.Errorf("keeping the local file because the deep store has no intact copy: %w", err)
 	}
 	r, err := s.openRemote(ctx, seg)
 	if err != nil || !h.swapRemote(r) {
 		return err
 	}
 	s.metrics.steps.WithLabelValues(stepTier).Observe(time.Since(start).Seconds())
-	s.log.Info("segment is read from the deep store", "table", t.Name, "segment", seg.Name, "took", time.Since(start))
+	s.log.Info("serving segment from the deep store", "table", t.Name, "segment", seg.Name, "took", time.Since(start))
 	return s.removeFile(seg.TableId, seg.Name)
 }
 
@@ -136,7 +136,7 @@ func (s *Server) toLocal(ctx context.Context, t *clusterview.Table, seg *pb.Segm
 		return nil
 	}
 	s.cache.Forget(r.Object())
-	s.log.Info("segment is read from a file", "table", t.Name, "segment", seg.Name)
+	s.log.Info("serving segment from local file", "table", t.Name, "segment", seg.Name)
 	return nil
 }
 
@@ -148,8 +148,7 @@ const diskReserve = 4 << 30
 func (s *Server) roomFor(seg *pb.Segment) error {
 	used, total := s.cfg.DiskBytes(s.cfg.DataDir)
 	if reserve := min(total/10, diskReserve); total > 0 && used+seg.Bytes+reserve > total {
-		return fmt.Errorf("the segment is read from the deep store until the disk has room for its file: add servers or disk, or give the table a tier in S3 "+
-			"(%d MiB of it are to stay free)", reserve>>20)
+		return fmt.Errorf("the segment is read from the deep store until there is disk space for it: add servers or disk space, or give the table an S3 tier (%d MiB of disk are reserved)", reserve>>20)
 	}
 	return nil
 }

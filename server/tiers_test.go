@@ -154,7 +154,7 @@ func testTierTakenBackMovesNothing(t *testing.T) {
 	c.age(8)
 	eventually(t, "moves that wait", busy(true))
 	c.putTiers("")
-	eventually(t, "no tiers", func() bool { return tiers() == 0 })
+	eventually(t, "do not support tiers", func() bool { return tiers() == 0 })
 	<-c.srv.tierSlots
 	eventually(t, "the end of the moves", busy(false))
 	if n := c.store.ranges.Load(); n != 0 {
@@ -222,7 +222,7 @@ func testFilesWaitForRoom(t *testing.T) {
 	for range 2 {
 		eventually(t, "the reason why there are no files", func() bool {
 			health, ready := c.srv.Health()
-			return ready && strings.Contains(health["segments"], "until the disk has room")
+			return ready && strings.Contains(health["segments"], "until there is disk space")
 		})
 		c.forms(true)
 		c.holds(1000)
@@ -241,7 +241,7 @@ func testRemoteFailures(t *testing.T) {
 	c.age(8)
 	eventually(t, "the reason why files stay", func() bool {
 		health, ready := c.srv.Health()
-		return ready && strings.Contains(health["segments"], "the file stays")
+		return ready && strings.Contains(health["segments"], "keeping the local file")
 	})
 	c.holds(1000)
 	c.deep.gone.Store(false)

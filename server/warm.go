@@ -124,7 +124,7 @@ func (s *Server) learnHot(ctx context.Context, seg *pb.Segment, now time.Time) {
 		return nil
 	})
 	if err != nil {
-		s.log.Info("no other server tells which columns are used", "table", seg.TableId, "err", err)
+		s.log.Info("could not get column usage from other servers", "table", seg.TableId, "err", err)
 	}
 }
 
@@ -161,7 +161,7 @@ func (c *hotColumns) save(fsys vfs.FS, dir string, force bool) error {
 // a cold start.
 func (s *Server) saveHot(force bool) {
 	if err := s.hot.save(s.cfg.FS, s.cfg.DataDir, force); err != nil {
-		s.log.Warn("the columns that queries use could not be written down", "err", err)
+		s.log.Warn("could not save column usage", "err", err)
 	}
 }
 

@@ -58,10 +58,10 @@ func (s *Server) openBlocks() (err error) {
 // error they outlive a crash.
 func (s *Server) StageBlock(_ context.Context, b *pb.WriteBlock, data []byte) error {
 	if s.draining.Load() {
-		return api.Errorf(http.StatusServiceUnavailable, "server %s is going and takes no rows", s.cfg.Instance.Id)
+		return api.Errorf(http.StatusServiceUnavailable, "server %s is shutting down and does not accept writes", s.cfg.Instance.Id)
 	}
 	if got := blocks.Sum(data); got != b.GetCrc() {
-		return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, not %08x", b.GetId(), got, b.GetCrc())
+		return api.Errorf(http.StatusBadRequest, "block %s arrived with checksum %08x, expected %08x", b.GetId(), got, b.GetCrc())
 	}
 	return s.blocks.Put(blocks.Block{ID: b.Id, Staged: time.UnixMicro(b.StagedMicros), Data: data, Sum: b.Crc})
 }

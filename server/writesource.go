@@ -206,7 +206,7 @@ func (d *writeDecoder) Decode(records []ingest.Record, out *ingest.Decoded) {
 	d.refused = refusals{}
 	if tail := records[0].Key; len(tail) > 0 {
 		if err := json.Unmarshal(tail, &d.refused); err != nil {
-			out.Rejected = append(out.Rejected, ingest.Rejected{Reason: "what it tells of refused records cannot be read: " + err.Error()})
+			out.Rejected = append(out.Rejected, ingest.Rejected{Reason: "could not decode the block's rejected records: " + err.Error()})
 		}
 	}
 	runs, n, err := d.decode(records[0].Value)
@@ -224,11 +224,11 @@ func (d *writeDecoder) decode(data []byte) ([]column.Encoded, int, error) {
 		return nil, 0, err
 	}
 	if len(runs) != len(d.fields) {
-		return nil, 0, fmt.Errorf("the block has %d columns, the segment %d", len(runs), len(d.fields))
+		return nil, 0, fmt.Errorf("the block has %d columns, but the segment has %d", len(runs), len(d.fields))
 	}
 	for i := range runs {
 		if f, t := &d.fields[i], runs[i].Values.Type; t != f.Type {
-			return nil, 0, fmt.Errorf("column %q of the block is of type %s, not %s", f.Name, t, f.Type)
+			return nil, 0, fmt.Errorf("column %q of the block has type %s, expected %s", f.Name, t, f.Type)
 		}
 	}
 	return runs, n, nil

@@ -94,7 +94,7 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 	in.run(in.ingest(dir), exitLeftOut, "loaded 202 rows", `left out: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
 	in.count(202)
 
-	in.run(in.ingest("--replace", beyond), 1, "no row fits the table", "nothing was published")
+	in.run(in.ingest("--replace", beyond), 1, "no row matches the table", "nothing was published")
 	in.count(202)
 	in.run(in.ingest("--replace", "--rows-per-segment", "40", across), exitLeftOut, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
 	in.count(70)

@@ -202,7 +202,7 @@ func TestSegmentConvertFaults(t *testing.T) {
 			t.Errorf("%v: %v\n%s", args, err, out)
 		}
 	}
-	f("there is no format", "--to", "xml", "--out", "x", seg)
+	f("unknown format", "--to", "xml", "--out", "x", seg)
 	f("standard output", "--out", "-", seg)
 	f("belong to --to segment", "--to", "csv", "--schema", "x", "--out", "-", seg)
 	f("no such file", "--out", "x", filepath.Join(dir, "nothing"))

@@ -41,7 +41,7 @@ const (
 // ErrOther is returned when the deep store has a later state of the cluster than
 // the log: another cluster of the same id writes there, as a copy of a data folder
 // does.
-var ErrOther = errors.New("the deep store has a later state of this cluster than its controllers")
+var ErrOther = errors.New("the deep store has a newer cluster state than the controllers")
 
 // object is one file of the archive.
 type object struct {
@@ -126,7 +126,7 @@ func get(ctx context.Context, store objstore.Store, key string, read func(io.Rea
 	defer r.Close()
 	in := bufio.NewReader(r)
 	if head, _ := in.Peek(16); crypt.Encrypted(head) { // an error comes again
-		return fmt.Errorf("%s is encrypted: name the cluster's key (--cluster-key)", key)
+		return fmt.Errorf("%s is encrypted: specify the cluster key with --cluster-key", key)
 	}
 	z, err := zstd.NewReader(in, zstd.WithDecoderConcurrency(1))
 	if err != nil {

@@ -34,9 +34,9 @@ func Read(ctx context.Context, store objstore.Store, cluster, clusterSecret stri
 		case err != nil:
 			return nil, err
 		case len(ids) == 0:
-			return nil, fmt.Errorf("%s holds the state of no cluster", store.URI(prefix))
+			return nil, fmt.Errorf("no cluster state found in %s", store.URI(prefix))
 		case len(ids) > 1:
-			return nil, fmt.Errorf("%s holds the state of several clusters, name one: %s", store.URI(prefix), strings.Join(ids, ", "))
+			return nil, fmt.Errorf("%s contains the state of several clusters; specify one of: %s", store.URI(prefix), strings.Join(ids, ", "))
 		}
 		cluster = ids[0]
 	}
@@ -46,7 +46,7 @@ func Read(ctx context.Context, store objstore.Store, cluster, clusterSecret stri
 	}
 	links, _ := chain(objects)
 	if len(links) == 0 {
-		return nil, fmt.Errorf("%s holds no state of cluster %s", store.URI(prefix), cluster)
+		return nil, fmt.Errorf("%s contains no state for cluster %s", store.URI(prefix), cluster)
 	}
 	_, open := Seal(clusterSecret)
 	var st *state.State

@@ -17,7 +17,7 @@ import (
 )
 
 // ErrGone is returned by a Log that no longer has the commands asked for.
-var ErrGone = errors.New("the log begins later")
+var ErrGone = errors.New("the log starts at a later index")
 
 // Log gives the commands behind the index after, up to the index to, in order.
 type Log interface {
@@ -93,7 +93,7 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > index {
-		return fmt.Errorf("%w (%d, not %d): a copy of a data folder may be running, or this one is older than it was", ErrOther, objects[n-1].to, index)
+		return fmt.Errorf("%w (index %d, expected %d): this data directory is out of date, or a copy of it is running", ErrOther, objects[n-1].to, index)
 	}
 	links, reached := chain(objects)
 	w.reached, w.snapshotBytes, w.journals, w.count = reached, 0, 0, 0

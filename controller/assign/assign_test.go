@@ -210,11 +210,11 @@ func TestNobodyToTakeIt(t *testing.T) {
 	if p := c.plan(Scope{Even: true}); len(p.Moves) != 0 || p.Stuck != 3 {
 		t.Errorf("plan: %+v", p)
 	}
-	if why := c.rules().Check(c.survey()); !strings.Contains(why, "no server carries the tag x_REALTIME") {
+	if why := c.rules().Check(c.survey()); !strings.Contains(why, "no server has tag x_REALTIME") {
 		t.Errorf("check: %q", why)
 	}
 	c.join("c//x", "d//x_OFFLINE")
-	if why := c.rules().Check(c.survey()); !strings.Contains(why, "replication 2 needs as many servers with the tag x_REALTIME, there are 1") {
+	if why := c.rules().Check(c.survey()); !strings.Contains(why, "replication 2 requires that many servers with tag x_REALTIME, found 1") {
 		t.Errorf("check: %q", why)
 	}
 	p := c.plan(Scope{})

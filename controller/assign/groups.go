@@ -29,7 +29,7 @@ func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstanceP
 	}
 	for i, g := range d.groups {
 		if len(g) == 0 || len(g) < size || len(g) < class.Groups.PerPartition {
-			return nil, fmt.Errorf("%s: replica group %d of %d would have %d servers, it needs %d with the tag %s%s",
+			return nil, fmt.Errorf("%s: replica group %d of %d would have %d servers but needs %d with tag %s%s",
 				class.Name, i, d.n, len(g), max(size, class.Groups.PerPartition, 1), class.Tag, d.inPools(i))
 		}
 	}
@@ -108,7 +108,7 @@ func (d *division) inPools(group int) string {
 			own = append(own, p)
 		}
 	}
-	return fmt.Sprintf(" in the pools %q", own)
+	return fmt.Sprintf(" in pools %q", own)
 }
 
 // keep takes over what can stay of an earlier division.

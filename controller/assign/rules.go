@@ -138,11 +138,11 @@ func (r *Rules) Check(c *Cluster) string {
 		switch {
 		case n == 0 && TenantOf(class.Tag) == schema.DefaultTenant:
 		case n == 0:
-			return fmt.Sprintf("no server carries the tag %s, which %s segments need", class.Tag, class.Name)
+			return fmt.Sprintf("no server has tag %s, which %s segments require", class.Tag, class.Name)
 		case n < r.Replication:
-			return fmt.Sprintf("replication %d needs as many servers with the tag %s, there are %d", r.Replication, class.Tag, n)
+			return fmt.Sprintf("replication %d requires that many servers with tag %s, found %d", r.Replication, class.Tag, n)
 		case class.Clustered() && class.Groups.ReplicaGroups != r.Replication:
-			return fmt.Sprintf("%s: numReplicaGroups is %d, but the replication is %d: each group holds one copy", class.Name, class.Groups.ReplicaGroups, r.Replication)
+			return fmt.Sprintf("%s: numReplicaGroups (%d) must equal the replication (%d), because each group holds one replica", class.Name, class.Groups.ReplicaGroups, r.Replication)
 		case class.Clustered():
 			if _, err := Divide(c, class, nil); err != nil {
 				return err.Error()

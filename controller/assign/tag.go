@@ -50,13 +50,13 @@ func CheckTags(role pb.Role, tags []string) string {
 		broker, server := strings.HasSuffix(tag, api.SuffixBroker), strings.HasSuffix(tag, api.SuffixRealtime) || strings.HasSuffix(tag, api.SuffixOffline)
 		switch {
 		case strings.TrimSpace(tag) != tag || tag == "" || strings.ContainsAny(tag, ",/%\"\\"):
-			return "the tag " + strings.TrimSpace(tag) + " is empty or has a character that tags cannot have"
+			return "tag " + strings.TrimSpace(tag) + " is empty or contains an invalid character"
 		case slices.Contains(tags[:i], tag):
-			return "the tag " + tag + " is named twice"
+			return "tag " + tag + " is specified more than once"
 		case role == pb.Role_ROLE_BROKER && server:
-			return "a broker cannot carry the tag " + tag + ", which is one of servers: brokers' end in " + api.SuffixBroker
+			return "cannot assign server tag " + tag + " to a broker: broker tags end in " + api.SuffixBroker
 		case role == pb.Role_ROLE_SERVER && broker:
-			return "a server cannot carry the tag " + tag + ", which is one of brokers: servers' end in " + api.SuffixRealtime + " or " + api.SuffixOffline
+			return "cannot assign broker tag " + tag + " to a server: server tags end in " + api.SuffixRealtime + " or " + api.SuffixOffline
 		}
 	}
 	return ""

@@ -194,15 +194,15 @@ func (k *Keeper) replan(st *state.State, c *assign.Cluster, now time.Time, job *
 		m.rounds--
 		return nil
 	case len(m.plan) > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, "the cluster changes faster than its segments move")
+		return m.end(job, pb.JobStatus_JOB_FAILED, "the cluster is changing faster than segments can be moved")
 	case len(m.failed) > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("new copies of %d segments did not serve in time: %s", len(m.failed), first(m.failed)))
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("timed out waiting for new replicas of %d segments: %s", len(m.failed), first(m.failed)))
 	case job.Kind == KindDrain && st.Held(0, job.Subject) != (state.Held{}):
 		held := st.Held(0, job.Subject)
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments have no other server to go to: add one with the same tags, and room on its disk",
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments cannot be moved: add a server with the same tags and enough free disk space",
 			held.Consuming+held.Sealed))
 	case p.Stuck > 0:
-		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments stay where they should not be, since too few servers carry the tags of their table", p.Stuck))
+		return m.end(job, pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d segments remain misplaced because too few servers have the table's tags", p.Stuck))
 	}
 	return m.end(job, pb.JobStatus_JOB_DONE, "")
 }
@@ -222,11 +222,11 @@ func (k *Keeper) planOf(st *state.State, c *assign.Cluster, now time.Time, job *
 	}
 	tab := st.Table(job.TableId)
 	if tab == nil {
-		return nil, fmt.Errorf("the table is gone")
+		return nil, fmt.Errorf("the table no longer exists")
 	}
 	w := k.of(tab)
 	if w == nil {
-		return nil, fmt.Errorf("the config of the table cannot be read")
+		return nil, fmt.Errorf("could not read the table config")
 	}
 	return c.Table(w.rules, assign.Scope{Even: true, Consuming: !params.KeepConsuming}, now.UnixMicro()), nil
 }

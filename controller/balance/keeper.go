@@ -282,7 +282,7 @@ func (k *Keeper) tidy(st *state.State, c *assign.Cluster, now time.Time) []*pb.C
 		p := c.Table(w.rules, assign.Scope{Even: true, Consuming: true}, now.UnixMicro())
 		budget -= p.Segments
 		if len(p.Moves) > 0 {
-			out = append(out, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{Reason: "servers, tags, the table or the age of segments changed"}, "")}}})
+			out = append(out, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: Rebalance(tab, &Params{Reason: "servers, tags, table config or segment ages changed"}, "")}}})
 			open++
 		}
 	}

@@ -23,7 +23,7 @@ func Bind(sql string) (string, []string, error) {
 		}
 		switch {
 		case sql[i] == '$' && i+1 < len(sql) && isDigit(sql[i+1]) && (i == 0 || !isWord(sql[i-1])):
-			return "", nil, errors.New("write parameters as {name}, with a filter of that name, not as $1")
+			return "", nil, errors.New("use {name} to refer to a filter; $1 is not supported")
 		case sql[i] != '{':
 			out.WriteByte(sql[i])
 			i++
@@ -31,7 +31,7 @@ func Bind(sql string) (string, []string, error) {
 		}
 		length := strings.IndexByte(sql[i:], '}') + 1
 		if length == 0 || !filterName.MatchString(sql[i+1:i+length-1]) {
-			return "", nil, fmt.Errorf("at byte %d stands { without the name of a filter and }", i+1)
+			return "", nil, fmt.Errorf(`"{" at byte %d must be followed by a filter name and "}"`, i+1)
 		}
 		name := sql[i+1 : i+length-1]
 		n := slices.Index(names, name)

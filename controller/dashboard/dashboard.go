@@ -78,10 +78,10 @@ func Decode(raw []byte, into any) error {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.DisallowUnknownFields()
 	if err := dec.Decode(into); err != nil {
-		return fmt.Errorf("the document: %s", jsontext.Explain(err))
+		return fmt.Errorf("invalid document: %s", jsontext.Explain(err))
 	}
 	if _, err := dec.Token(); err != io.EOF {
-		return fmt.Errorf("the document goes on behind its end")
+		return fmt.Errorf("unexpected data after the end of the document")
 	}
 	return nil
 }
@@ -89,9 +89,9 @@ func Decode(raw []byte, into any) error {
 func (d *Dashboard) check() error {
 	switch {
 	case len(d.Panels) > maxPanels || len(d.Filters) > maxFilters:
-		return fmt.Errorf("a dashboard has at most %d panels and %d filters, not %d and %d", maxPanels, maxFilters, len(d.Panels), len(d.Filters))
+		return fmt.Errorf("a dashboard can have at most %d panels and %d filters, got %d and %d", maxPanels, maxFilters, len(d.Panels), len(d.Filters))
 	case d.RefreshSeconds < 0 || d.RefreshSeconds > maxRefresh:
-		return fmt.Errorf("refreshSeconds is between 0 and %d, not %d", maxRefresh, d.RefreshSeconds)
+		return fmt.Errorf("refreshSeconds must be between 0 and %d, not %d", maxRefresh, d.RefreshSeconds)
 	}
 	if err := checkText("title", d.Title); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (d *Dashboard) check() error {
 			return err
 		}
 		if seen[f.Name] {
-			return fmt.Errorf("two filters are called %q", f.Name)
+			return fmt.Errorf("duplicate filter name %q", f.Name)
 		}
 		seen[f.Name] = true
 	}
@@ -116,7 +116,7 @@ func (d *Dashboard) check() error {
 
 func (f *Filter) check() error {
 	if !filterName.MatchString(f.Name) {
-		return fmt.Errorf("a filter is called by letters, digits and _, not %q", f.Name)
+		return fmt.Errorf("filter name %q can contain only letters, digits and underscores", f.Name)
 	}
 	if len(f.Options) > maxOptions {
 		return fmt.Errorf("filter %s has more than %d options", f.Name, maxOptions)
@@ -133,7 +133,7 @@ func (f *Filter) check() error {
 func (p *Panel) Check() error {
 	switch {
 	case len(p.SQL) == 0 || len(p.SQL) > maxSQL:
-		return fmt.Errorf("sql has 1 to %d bytes, not %d", maxSQL, len(p.SQL))
+		return fmt.Errorf("sql must be 1 to %d bytes long, not %d", maxSQL, len(p.SQL))
 	case !slices.Contains(views, p.View):
 		return fmt.Errorf("view must be one of %q, not %q", views[1:], p.View)
 	}
@@ -148,7 +148,7 @@ func (p *Panel) checkAmong(filters []Filter) error {
 	_, names, err := Bind(p.SQL)
 	for _, n := range names {
 		if err == nil && !slices.ContainsFunc(filters, func(f Filter) bool { return f.Name == n }) {
-			err = fmt.Errorf("sql uses {%s}, and there is no such filter", n)
+			err = fmt.Errorf("sql refers to undefined filter {%s}", n)
 		}
 	}
 	return err
@@ -156,7 +156,7 @@ func (p *Panel) checkAmong(filters []Filter) error {
 
 func checkText(what, text string) error {
 	if len(text) > maxText || !utf8.ValidString(text) {
-		return fmt.Errorf("%s has at most %d bytes of UTF-8", what, maxText)
+		return fmt.Errorf("%s must be valid UTF-8 of at most %d bytes", what, maxText)
 	}
 	return nil
 }

@@ -68,11 +68,11 @@ func TestParse(t *testing.T) {
 	f(`{"panels":[{"title":"p","sql":"x","view":"map"}]}`, `not "map"`)
 	f(`{"panels":[{"title":"p","sq":"x"}]}`, "sq")
 	f(`{"filters":[{"name":"a b"}]}`, "a b")
-	f(`{"filters":[{"name":"a"},{"name":"a"}]}`, "two filters")
+	f(`{"filters":[{"name":"a"},{"name":"a"}]}`, "duplicate filter name")
 	f(`{"refreshSeconds":-1}`, "refreshSeconds")
 	f(`{"title":"`+strings.Repeat("x", 300)+`"}`, "title")
 	f(`{"panels":[`+strings.Repeat(`{"title":"p","sql":"x"},`, 50)+`{"title":"p","sql":"x"}]}`, "at most 40")
-	f(`{} {}`, "behind its end")
+	f(`{} {}`, "unexpected data after the end of the document")
 	f(`[`, "document")
 }
 

@@ -92,7 +92,7 @@ func account(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
 			p.follows(list[i-1], s, gaps)
 		}
 		if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING && i < len(list)-1 {
-			p.fault("segment %s is consuming but not the last", s.Name)
+			p.fault("segment %s is consuming but is not the last segment", s.Name)
 		}
 	}
 	return p
@@ -111,7 +111,7 @@ func (p *Partition) generation(s *pb.Segment) {
 	}
 	for _, g := range p.Generations {
 		if s.Stream != "" && g.Stream == s.Stream && bytes.Compare(s.StartOffset, g.end) < 0 {
-			p.fault("segment %s begins at offset %s, but the stream was read up to %s before", s.Name, s.StartOffsetText, g.End)
+			p.fault("segment %s begins at offset %s, but the stream had been consumed up to %s", s.Name, s.StartOffsetText, g.End)
 		}
 	}
 	p.Generations = append(p.Generations, Generation{Number: s.Generation, Stream: s.Stream, Start: s.StartOffsetText, End: s.StartOffsetText})
@@ -174,7 +174,7 @@ func (p *Partition) follows(a, b *pb.Segment, gaps []*pb.Gap) {
 		return
 	}
 	if next := a.FirstSeq + api.Numbers(a); b.FirstSeq < next || b.FirstSeq > next && !numbersTaken(a, b) {
-		p.fault("segment %s begins at row %d, %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
+		p.fault("segment %s begins at row %d, but %s ended at row %d", b.Name, b.FirstSeq, a.Name, next)
 	}
 	if a.Generation == b.Generation && bytes.Equal(a.EndOffset, b.StartOffset) {
 		return
@@ -186,8 +186,8 @@ func (p *Partition) follows(a, b *pb.Segment, gaps []*pb.Gap) {
 		}
 	}
 	if a.Generation != b.Generation {
-		p.fault("segment %s is of another stream than %s, and no gap is recorded", b.Name, a.Name)
+		p.fault("segment %s is from a different stream than %s, and no gap is recorded", b.Name, a.Name)
 		return
 	}
-	p.fault("segment %s begins at offset %s, %s ended at %s, and no gap is recorded", b.Name, b.StartOffsetText, a.Name, a.EndOffsetText)
+	p.fault("segment %s begins at offset %s, but %s ended at %s, and no gap is recorded", b.Name, b.StartOffsetText, a.Name, a.EndOffsetText)
 }

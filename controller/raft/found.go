@@ -21,7 +21,7 @@ const foundFile = "founded.state"
 // the only voter of a new cluster that begins with that state.
 func Found(dir string, st *state.State, box *crypt.Box) error {
 	if HasState(dir) {
-		return fmt.Errorf("%s holds the state of a cluster already: a new one needs an empty folder", dir)
+		return fmt.Errorf("%s already contains a cluster state: a new cluster requires an empty directory", dir)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err

@@ -92,7 +92,7 @@ func (f *fsm) wake() {
 
 // halt stops applying for good.
 func (f *fsm) halt(err error) {
-	f.log.Error("this controller stops following the cluster; it goes on voting", "err", err)
+	f.log.Error("this controller stopped applying the log but is still voting", "err", err)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.stopped = err
@@ -143,10 +143,10 @@ type snapshot struct {
 // Persist implements raft.FSMSnapshot.
 func (s snapshot) Persist(sink raft.SnapshotSink) error {
 	if _, err := s.st.WriteTo(sink); err != nil {
-		return fmt.Errorf("writing a snapshot: %w", errors.Join(err, sink.Cancel()))
+		return fmt.Errorf("could not write snapshot: %w", errors.Join(err, sink.Cancel()))
 	}
 	if err := sink.Close(); err != nil {
-		return fmt.Errorf("closing a snapshot: %w", err)
+		return fmt.Errorf("could not close snapshot: %w", err)
 	}
 	s.fsm.snapshotIndex.Store(s.st.Index)
 	return nil

@@ -21,7 +21,7 @@ func Identity(dir string) (string, error) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("reading the controller's id: %w", err)
+		return "", fmt.Errorf("could not read controller id: %w", err)
 	}
 	return strings.TrimSpace(string(b)), nil
 }
@@ -35,10 +35,10 @@ func setIdentity(dir, id string) error {
 	case old == id:
 		return nil
 	case old != "":
-		return fmt.Errorf("the data folder %s belongs to the controller %q, not %q", dir, old, id)
+		return fmt.Errorf("data directory %s belongs to controller %q, not %q", dir, old, id)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("raft folder: %w", err)
+		return fmt.Errorf("raft directory: %w", err)
 	}
 	return writeSynced(dir, idFile, id+"\n")
 }
@@ -103,7 +103,7 @@ func writeSynced(dir, name, content string) error {
 	}
 	_, err = f.WriteString(content)
 	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return fmt.Errorf("writing %s: %w", tmp, err)
+		return fmt.Errorf("could not write %s: %w", tmp, err)
 	}
 	if err := os.Rename(tmp, filepath.Join(dir, name)); err != nil {
 		return err

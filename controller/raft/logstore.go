@@ -88,7 +88,7 @@ const markFile = "last"
 func newLogStore(inner raft.LogStore, dir string, box *crypt.Box) (*logStore, error) {
 	f, err := os.OpenFile(filepath.Join(dir, markFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("raft folder: %w", err)
+		return nil, fmt.Errorf("raft directory: %w", err)
 	}
 	return &logStore{LogStore: inner, box: box, mark: f}, nil
 }
@@ -123,7 +123,7 @@ func (s *logStore) setMark(index uint64) error {
 	b := binary.LittleEndian.AppendUint64(nil, index)
 	b = binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 	if _, err := s.mark.WriteAt(b, 0); err != nil {
-		return fmt.Errorf("marking the end of the raft log: %w", err)
+		return fmt.Errorf("could not mark the end of the raft log: %w", err)
 	}
 	return nil
 }
@@ -172,11 +172,11 @@ func placeOf(l *raft.Log) []byte {
 func (s *logStore) checkEntry(index uint64, l *raft.Log) error {
 	switch {
 	case l.Index != index:
-		return fmt.Errorf("entry %d of the log is %w: it has the index %d", index, ErrDamaged, l.Index)
+		return fmt.Errorf("entry %d of the log is %w: it has index %d", index, ErrDamaged, l.Index)
 	case len(l.Extensions) == 0 && !s.summed.covers(l.Term, index):
 		return nil // of an older release
 	case !bytes.Equal(l.Extensions, entrySum(l)):
-		return fmt.Errorf("entry %d of the log is %w: its checksum is wrong", index, ErrDamaged)
+		return fmt.Errorf("entry %d of the log is %w: checksum mismatch", index, ErrDamaged)
 	}
 	l.Extensions = nil
 	s.summed.add(l.Term, index)
@@ -265,7 +265,7 @@ func (s *logStore) verify(snapshot uint64) (good uint64, err error) {
 		return snapshot, err
 	}
 	if last > snapshot && first > snapshot+1 {
-		return snapshot, fmt.Errorf("the log is %w: it begins with entry %d, the state before it is of entry %d", ErrDamaged, first, snapshot)
+		return snapshot, fmt.Errorf("the log is %w: it begins at entry %d, but the snapshot ends at entry %d", ErrDamaged, first, snapshot)
 	}
 	var l raft.Log
 	for i := max(snapshot+1, first); last > 0 && i <= last; i++ {
@@ -274,7 +274,7 @@ func (s *logStore) verify(snapshot uint64) (good uint64, err error) {
 		}
 	}
 	if marked := s.marked(); marked > max(last, snapshot) {
-		return max(last, snapshot), fmt.Errorf("the log is %w: it ends with entry %d, and had %d", ErrDamaged, last, marked)
+		return max(last, snapshot), fmt.Errorf("the log is %w: it ends at entry %d, expected %d", ErrDamaged, last, marked)
 	}
 	return max(last, snapshot), nil
 }

@@ -44,7 +44,7 @@ func (n *Node) Voters() map[string]string {
 // same. It is only for those that all have nothing.
 func (n *Node) Bootstrap(peers map[string]string) error {
 	if err := n.raft.BootstrapCluster(voters(peers, n.id, n.advertise)).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-		return fmt.Errorf("making a new cluster: %w", err)
+		return fmt.Errorf("could not bootstrap cluster: %w", err)
 	}
 	n.refill.free.Store(true)
 	return nil

@@ -156,7 +156,7 @@ func (n *Node) open(cfg Config) error {
 	}
 	has, err := raft.HasExistingState(st.logs, st.stable, st.snaps)
 	if err != nil {
-		return fmt.Errorf("looking for raft state: %w", err)
+		return fmt.Errorf("could not check for raft state: %w", err)
 	}
 	switch {
 	case n.Refilling():
@@ -166,7 +166,7 @@ func (n *Node) open(cfg Config) error {
 		err = raft.BootstrapCluster(conf, st.logs, st.stable, st.snaps, n.transport, voters(cfg.Peers, cfg.ID, n.advertise))
 	}
 	if err != nil {
-		return fmt.Errorf("making a new cluster: %w", err)
+		return fmt.Errorf("could not bootstrap cluster: %w", err)
 	}
 	return n.run(conf, st)
 }
@@ -177,7 +177,7 @@ func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	transport := &outgrowing{guardedTransport: n.votes, past: make(chan uint64, 1)}
 	if n.raft, err = raft.NewRaft(conf, n.fsm, st.logs, st.stable, st.snaps, transport); err != nil {
-		return fmt.Errorf("starting raft: %w", err)
+		return fmt.Errorf("could not start raft: %w", err)
 	}
 	n.workers.Go(func() { n.outgrow(transport.past) })
 	members := n.Members()
@@ -254,7 +254,7 @@ func (n *Node) result(ctx context.Context, f raft.ApplyFuture) (*state.Result, e
 	}
 	res, ok := f.Response().(*state.Result)
 	if !ok {
-		return nil, fmt.Errorf("the state machine answered %T", f.Response())
+		return nil, fmt.Errorf("unexpected state machine response of type %T", f.Response())
 	}
 	return res, nil
 }

@@ -46,7 +46,7 @@ func (n *Node) outgrow(past <-chan uint64) {
 		select {
 		case index := <-past:
 			if err := n.snapshotBehind(index); err != nil {
-				n.fsm.log.Warn("no snapshot could be taken for a controller whose log was longer", "err", err)
+				n.fsm.log.Warn("could not take snapshot for a controller with a longer log", "err", err)
 			}
 		case <-n.closing:
 			return

@@ -116,7 +116,7 @@ func testRefusesOtherFolders(t *testing.T) {
 	}
 	dir := t.TempDir()
 	open(t, Config{ID: "a", Dir: dir, Peers: map[string]string{"a": "127.0.0.1:1", "b": "127.0.0.1:2"}}).Close()
-	f(`belongs to the controller "a", not "b"`, Config{ID: "b", Dir: dir})
+	f(`belongs to controller "a", not "b"`, Config{ID: "b", Dir: dir})
 }
 
 func TestApplyErrors(t *testing.T) { testutil.VirtualTime(t, testApplyErrors) }

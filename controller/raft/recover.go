@@ -38,9 +38,9 @@ type LostEntry struct {
 // Errors of Recover.
 var (
 	// ErrNothingDamaged is returned for a folder that a controller can start with.
-	ErrNothingDamaged = errors.New("the log and the snapshots are good: there is nothing to recover")
+	ErrNothingDamaged = errors.New("the log and snapshots are intact: there is nothing to recover")
 	// ErrOthers is returned for a voter of a cluster.
-	ErrOthers = errors.New("the folder belongs to one of several controllers: start it, and the others refill it")
+	ErrOthers = errors.New("the directory belongs to a cluster with several controllers: start the controller, and it will replicate the log from its peers")
 )
 
 // Recover makes the folder of a lone controller that is damaged usable again: its
@@ -48,7 +48,7 @@ var (
 // aside.
 func Recover(dir string, box *crypt.Box, log *slog.Logger) (*Recovery, error) {
 	if _, err := os.Stat(filepath.Join(dir, logDir)); err != nil {
-		return nil, fmt.Errorf("%s holds no log of a controller: %w", dir, err)
+		return nil, fmt.Errorf("%s does not contain a controller log: %w", dir, err)
 	}
 	rec := &Recovery{Aside: asideDir(dir)}
 	st, err := openLog(dir, box, newLogger(log))
@@ -117,7 +117,7 @@ func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
 	case whole:
 		return nil, ErrNothingDamaged
 	case g.index == 0 || g.fsm.state().ClusterID == "":
-		return nil, fmt.Errorf("neither a snapshot nor the beginning of the log is good: nothing can be recovered from %s", rec.Aside)
+		return nil, fmt.Errorf("cannot recover from %s: neither a snapshot nor the start of the log is intact", rec.Aside)
 	}
 	rec.Index = g.index
 	return g, nil

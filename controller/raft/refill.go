@@ -112,7 +112,7 @@ func moveAside(dir, aside string) error {
 	}
 	for _, name := range []string{logDir, markFile, snapshotDir} {
 		if err := os.Rename(filepath.Join(dir, name), filepath.Join(aside, name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("setting the damaged log aside: %w", err)
+			return fmt.Errorf("could not move the damaged log aside: %w", err)
 		}
 	}
 	return syncFolder(dir)
@@ -224,7 +224,7 @@ func (g *guardedTransport) run() {
 	}
 }
 
-var errRefilling = errors.New("this voter lost its log and is refilled: it does not vote yet")
+var errRefilling = errors.New("this controller lost its log and cannot vote until it has replicated it")
 
 // refuse answers a request for a vote or for taking over; false means that it is
 // neither.
@@ -268,14 +268,14 @@ func (n *Node) watchRefill() {
 			continue
 		}
 		if err := n.refill.end(); err != nil {
-			n.fsm.log.Error("the end of refilling could not be noted", "err", err)
+			n.fsm.log.Error("could not record completion of log recovery", "err", err)
 			continue
 		}
 		if err := n.raft.ReloadConfig(n.usual); err != nil {
-			n.fsm.log.Error("the refilled voter does not stand for election before its next start", "err", err)
+			n.fsm.log.Error("recovered voter will not stand for election until it restarts", "err", err)
 		}
 		if whole {
-			n.fsm.log.Info("the log was filled by the other controllers", "index", n.raft.AppliedIndex())
+			n.fsm.log.Info("log recovered from peers", "index", n.raft.AppliedIndex())
 		}
 		return
 	}

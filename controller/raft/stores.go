@@ -41,7 +41,7 @@ func (s *stores) close() error {
 func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 	path := filepath.Join(dir, logDir)
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("raft folder: %w", err)
+		return nil, fmt.Errorf("raft directory: %w", err)
 	}
 	meta := &metadb.BoltMetaDB{} // ours to close: the log does not
 	log, err := openWAL(path, logger, meta)
@@ -59,7 +59,7 @@ func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 	}
 	snaps, err := raft.NewFileSnapshotStoreWithLogger(dir, retainSnapshots, logger)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("opening the snapshots in %s: %w", dir, err), st.close())
+		return nil, errors.Join(fmt.Errorf("could not open snapshots in %s: %w", dir, err), st.close())
 	}
 	st.snaps = &snapshotStore{SnapshotStore: snaps, dir: filepath.Join(dir, snapshotDir), box: box}
 	return st, nil
@@ -98,11 +98,11 @@ func openGood(cfg Config, single bool, logger hclog.Logger) (*stores, error) {
 	}
 	if single || !errors.Is(err, ErrDamaged) {
 		if errors.Is(err, ErrDamaged) {
-			err = fmt.Errorf("%w. No other controller has a copy: `alluvium controller recover` starts from the last good state and tells what is lost", err)
+			err = fmt.Errorf("%w; no other controller has a copy: run `alluvium controller recover` to restore the last intact state and report what was lost", err)
 		}
 		return nil, errors.Join(err, st.close())
 	}
-	newSlog(cfg.Logger).Error("this controller's part of the cluster's log is damaged; it is set aside, and the others refill it", "err", err)
+	newSlog(cfg.Logger).Error("raft log is damaged; moving it aside and recovering from peers", "err", err)
 	if err := beginRefill(cfg.Dir, good, st.stable, st.close); err != nil {
 		return nil, err
 	}
@@ -134,7 +134,7 @@ func (s *stores) check(dir string, log *slog.Logger) (reached uint64, err error)
 		return max(reached, index), errors.Join(append(damaged, err)...)
 	}
 	for _, d := range damaged {
-		log.Warn("a damaged snapshot is set aside; an older one and the log make up for it", "err", d)
+		log.Warn("snapshot is damaged; moving it aside and recovering from an older snapshot and the log", "err", d)
 	}
 	return max(reached, index), nil
 }

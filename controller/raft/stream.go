@@ -50,8 +50,8 @@ func newStreamLayer(l net.Listener, advertise, secret string, cluster func() str
 const handshakeTimeout = 5 * time.Second
 
 var (
-	errHandshake = errors.New("the other controller does not know the cluster secret")
-	errCluster   = errors.New("the other controller belongs to another cluster")
+	errHandshake = errors.New("the peer controller has a different cluster secret")
+	errCluster   = errors.New("the peer controller belongs to another cluster")
 )
 
 // Addr returns the address that the other nodes dial.

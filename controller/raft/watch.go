@@ -89,7 +89,7 @@ func pause(ctx context.Context, d time.Duration) error {
 func (w *watcher) catchUp(first bool) (<-chan struct{}, error) {
 	st, news, ok, changed, closed := w.n.fsm.look(w.at)
 	if closed {
-		return nil, api.Errorf(http.StatusServiceUnavailable, "the controller is closing")
+		return nil, api.Errorf(http.StatusServiceUnavailable, "the controller is shutting down")
 	}
 	if err := w.n.Halted(); err != nil && len(w.n.Voters()) > 1 {
 		return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err) // the others know more

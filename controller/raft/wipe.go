@@ -16,7 +16,7 @@ import (
 // the place of all older files.
 
 // ErrNotYet is returned by Wipe while entries that are to go are not applied.
-var ErrNotYet = errors.New("entries of the log are still to be applied")
+var ErrNotYet = errors.New("some log entries have not been applied yet")
 
 // Seal has later entries lie in other files than those so far, and returns the index of the last of these.
 func (n *Node) Seal() (uint64, error) {
@@ -71,7 +71,7 @@ func (s *logStore) seal() (last uint64, err error) {
 	}
 	s.filled = true
 	if err := s.LogStore.StoreLog(&raft.Log{Index: last + 1, Type: raft.LogNoop, Extensions: filler}); err != nil {
-		return 0, fmt.Errorf("closing a file of the raft log: %w", err)
+		return 0, fmt.Errorf("could not close raft log file: %w", err)
 	}
 	return last, s.unfill()
 }
@@ -82,7 +82,7 @@ func (s *logStore) unfill() error {
 		return nil
 	}
 	if err := s.dropFiller(); err != nil {
-		return fmt.Errorf("closing a file of the raft log: %w", err)
+		return fmt.Errorf("could not close raft log file: %w", err)
 	}
 	s.filled = false
 	return nil

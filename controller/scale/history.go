@@ -85,7 +85,7 @@ func (h *History) Hold(g Group, a *Advice, p Policy, now time.Time) {
 	// Instances that fell silent are no reason to want fewer.
 	if highest = min(highest, largest(past.had)); a.Desired < highest {
 		a.Desired = highest
-		a.first(Reason{signalHold, highest, "fewer must have been enough for " + p.Hold.String()})
+		a.first(Reason{signalHold, highest, "scale-down is delayed until load has stayed low for " + p.Hold.String()})
 	}
 }
 

@@ -41,7 +41,7 @@ func terms(text string) (map[string]string, error) {
 		k, v, ok := strings.Cut(term, "=")
 		k, v = strings.TrimSpace(k), strings.TrimSpace(v)
 		if _, again := out[k]; again || !ok || v == "" {
-			return nil, fmt.Errorf("%q is no name=value, or comes twice", term)
+			return nil, fmt.Errorf("%q is not a name=value pair, or is a duplicate", term)
 		}
 		out[k] = v
 	}
@@ -78,7 +78,7 @@ func share(to *float64) field {
 			x /= 100
 		}
 		if err != nil || !(x > 0 && x <= 1) {
-			return fmt.Errorf("must be a share such as 60%%, not %q", v)
+			return fmt.Errorf("must be a percentage such as 60%%, not %q", v)
 		}
 		*to = x
 		return nil
@@ -112,7 +112,7 @@ func fill(written string, fields map[string]field) error {
 	for _, k := range slices.Sorted(maps.Keys(values)) {
 		f := fields[k]
 		if f == nil {
-			return fmt.Errorf("%q is not known: use %s", k, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
+			return fmt.Errorf("unknown key %q: use %s", k, strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
 		}
 		if err := f(values[k]); err != nil {
 			return fmt.Errorf("%s %w", k, err)
@@ -130,7 +130,7 @@ func ParsePolicy(name, value string) (Policy, error) {
 	p := DefaultPolicy
 	role, _, _ := strings.Cut(strings.TrimPrefix(name, PolicyPrefix), ".")
 	if roleOf(role) == "" {
-		return p, fmt.Errorf("is named after no role: use %sserver or %sserver.TENANT", PolicyPrefix, PolicyPrefix)
+		return p, fmt.Errorf("does not name a role: use %sserver or %sserver.TENANT", PolicyPrefix, PolicyPrefix)
 	}
 	err := fill(value, map[string]field{
 		"min": number(&p.Min), "max": number(&p.Max), "cpu": share(&p.CPU), "queue": positive(&p.Queue),

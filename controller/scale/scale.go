@@ -92,17 +92,17 @@ func Advise(g Group, p Policy, schedules []Schedule, now time.Time) Advice {
 	if g.Role == Server {
 		a.late(g, p)
 		a.disk(g, p)
-		a.ask(signalReplication, max(g.Replication, 1), "tables keep %d copies on different servers", max(g.Replication, 1))
+		a.ask(signalReplication, max(g.Replication, 1), "tables require %d replicas on different servers", max(g.Replication, 1))
 	}
 	if g.Role == Broker {
-		a.ask(signalMinimum, 1, "without a broker no query is answered")
+		a.ask(signalMinimum, 1, "at least one broker is required to serve queries")
 	}
 	for _, s := range schedules {
 		if s.about(g) && s.Active(now) {
-			a.ask(signalSchedule, s.Replicas, "the schedule %s asks for it until %s", s.Name, s.until(now).Format(time.RFC3339))
+			a.ask(signalSchedule, s.Replicas, "required by schedule %s until %s", s.Name, s.until(now).Format(time.RFC3339))
 		}
 	}
-	a.ask(signalMinimum, p.Min, "the policy's minimum")
+	a.ask(signalMinimum, p.Min, "policy minimum")
 	a.decide(p)
 	return a
 }
@@ -117,7 +117,7 @@ func (a *Advice) ask(signal string, replicas int, format string, args ...any) {
 func (a *Advice) processor(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.CPU })
 	if !ok {
-		a.ask(signalCurrent, a.Current, "it is not known how busy the cores are")
+		a.ask(signalCurrent, a.Current, "CPU utilization is unknown")
 		return
 	}
 	mean := sum / float64(a.Current)
@@ -125,7 +125,7 @@ func (a *Advice) processor(g Group, p Policy) {
 	if math.Abs(mean/p.CPU-1) <= tolerance {
 		need = a.Current
 	}
-	a.ask(signalCPU, max(need, 1), "cores are %.0f %% busy, wanted are %.0f %%", 100*mean, 100*p.CPU)
+	a.ask(signalCPU, max(need, 1), "CPU utilization is %.0f%% (target %.0f%%)", 100*mean, 100*p.CPU)
 }
 
 // total sums a figure, unless one instance lacks it or there is none.
@@ -144,7 +144,7 @@ func total(instances []Instance, figure func(Instance) float64) (sum float64, ok
 func (a *Advice) waiting(g Group, p Policy) {
 	sum, ok := total(g.Instances, func(i Instance) float64 { return i.Queue })
 	if mean := sum / float64(a.Current); ok && mean > p.Queue {
-		a.ask(signalQueue, a.more(), "%.1f queries wait for each core, %.1f may", mean, p.Queue)
+		a.ask(signalQueue, a.more(), "%.1f queries are queued per core (limit %.1f)", mean, p.Queue)
 	}
 }
 
@@ -156,7 +156,7 @@ func (a *Advice) late(g Group, p Policy) {
 		return
 	}
 	if n := min(a.more(), g.Consuming); n > a.Current {
-		a.ask(signalLag, n, "rows are %s late, %s is allowed", g.Lag.Round(time.Second), p.Lag)
+		a.ask(signalLag, n, "ingestion lag is %s (limit %s)", g.Lag.Round(time.Second), p.Lag)
 	}
 }
 
@@ -168,7 +168,7 @@ func (a *Advice) disk(g Group, p Policy) {
 	var used, size float64
 	for _, i := range g.Instances {
 		if i.DiskTotal == 0 {
-			a.ask(signalCurrent, a.Current, "it is not known how full the disks are")
+			a.ask(signalCurrent, a.Current, "disk usage is unknown")
 			return
 		}
 		used += float64(i.DiskUsed)
@@ -179,7 +179,7 @@ func (a *Advice) disk(g Group, p Policy) {
 	}
 	coming := max(g.Growth, 0) * p.Disk.Seconds()
 	each := diskLimit * size / float64(a.Current)
-	a.ask(signalDisk, int(math.Ceil((used+coming)/each-1e-9)), "disks are %.0f %% full and %.0f %% in %s, %.0f %% may be",
+	a.ask(signalDisk, int(math.Ceil((used+coming)/each-1e-9)), "disk usage is %.0f%%, projected to be %.0f%% in %s (limit %.0f%%)",
 		100*used/size, 100*(used+coming)/size, p.Disk, 100*diskLimit)
 }
 
@@ -193,7 +193,7 @@ func (a *Advice) decide(p Policy) {
 	a.Desired = a.Reasons[0].Replicas
 	if p.Max > 0 && a.Desired > p.Max {
 		a.Desired = p.Max
-		a.first(Reason{signalMaximum, p.Max, "the policy's maximum"})
+		a.first(Reason{signalMaximum, p.Max, "policy maximum"})
 	}
 }
 

@@ -37,7 +37,7 @@ func TestAdvise(t *testing.T) {
 		{"near enough", Group{Instances: alike(4, Instance{CPU: 0.62, DiskTotal: gb})}, nil, 0, 4, signalCPU},
 		{"busy", Group{Instances: alike(4, busy)}, nil, 0, 6, signalCPU},
 		{"unknown", Group{Instances: append(alike(3, calm), Instance{CPU: -1, DiskTotal: gb})}, nil, 0, 4, signalCurrent},
-		{"queries wait", Group{Instances: alike(8, Instance{CPU: 0.6, Queue: 2, DiskTotal: gb})}, nil, 0, 10, signalQueue},
+		{"queries are queued per", Group{Instances: alike(8, Instance{CPU: 0.6, Queue: 2, DiskTotal: gb})}, nil, 0, 10, signalQueue},
 		{"late", Group{Instances: alike(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 12}, nil, 0, 5, signalLag},
 		{"late, few partitions", Group{Instances: alike(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 4}, nil, 0, 4, signalCPU},
 		{"late by the stream", Group{Instances: alike(4, Instance{CPU: 0.1, DiskTotal: gb}), Lag: time.Hour, Consuming: 12}, nil, 0, 1, signalCPU},
@@ -123,15 +123,15 @@ func TestSettings(t *testing.T) {
 	for _, c := range []struct{ name, value, want string }{
 		{PolicyPrefix + "server", "min=2; max=5; cpu=70%", ""},
 		{PolicyPrefix + "server.a.b", "hold=1m", ""},
-		{PolicyPrefix + "tenant", "min=2", "no role"},
+		{PolicyPrefix + "tenant", "min=2", "does not name a role"},
 		{PolicyPrefix + "broker", "min=5; max=2", "above its maximum"},
-		{PolicyPrefix + "broker", "cpu=170%", "cpu must be a share"},
+		{PolicyPrefix + "broker", "cpu=170%", "cpu must be a percentage"},
 		{PolicyPrefix + "broker", "min=2; min=3", "twice"},
-		{PolicyPrefix + "broker", "size=2", `"size" is not known`},
+		{PolicyPrefix + "broker", "size=2", `unknown key "size"`},
 		{SchedulePrefix + "x", "role=server; replicas=4; cron=0 8 * * *; for=1h", ""},
 		{SchedulePrefix + "x", "role=server; replicas=4; cron=0 88 * * *; for=1h", "cron"},
 		{SchedulePrefix + "x", "role=server; replicas=4; cron=0 8 * * *; for=1h; zone=Mars", "zone"},
-		{SchedulePrefix + "x", "role=server; cron=0 8 * * *; for=1h", "how many replicas"},
+		{SchedulePrefix + "x", "role=server; cron=0 8 * * *; for=1h", "specify replicas"},
 		{SchedulePrefix, "role=server; replicas=4; cron=0 8 * * *; for=1h", "no name"},
 	} {
 		if err := Check(c.name, c.value); (c.want == "") != (err == nil) || err != nil && !strings.Contains(err.Error(), c.want) {

@@ -43,13 +43,13 @@ func ParseSchedule(name, value string) (Schedule, error) {
 	case s.Role == "":
 		return s, errors.New("must name a role, such as role=broker")
 	case s.Replicas == 0 || s.For == 0 || when == "":
-		return s, errors.New("must say how many replicas, when and for how long, such as replicas=6; cron=0 8 * * 1-5; for=2h")
+		return s, errors.New("must specify replicas, a start time and a duration, such as replicas=6; cron=0 8 * * 1-5; for=2h")
 	}
 	if zone == "" {
 		zone = "UTC"
 	}
 	if _, err := time.LoadLocation(zone); err != nil {
-		return s, fmt.Errorf("zone %q is not known", zone)
+		return s, fmt.Errorf("unknown time zone %q", zone)
 	}
 	if s.begins, err = cron.ParseStandard("CRON_TZ=" + zone + " " + when); err != nil {
 		return s, fmt.Errorf("cron %q: %w", when, err)

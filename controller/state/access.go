@@ -23,11 +23,11 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 	case name == "":
 		return nil, invalid("the user has no name")
 	case c.Deleted && old == nil:
-		return nil, notFound("no user %q", name)
+		return nil, notFound("user %q does not exist", name)
 	case c.Checked && c.Before == nil && old != nil:
 		return nil, conflict("role %q already exists", name)
 	case c.Checked && c.Before != nil && !proto.Equal(c.Before, old):
-		return nil, conflict("role %q was changed meanwhile", name)
+		return nil, conflict("role %q was modified concurrently", name)
 	case c.Deleted && !access.Closes(old):
 		return nil, t.dropRole(old)
 	case !c.Deleted && !access.Closes(c.User) && !old.GetAdmin(): // which a demo may have without an administrator
@@ -35,7 +35,7 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 		if c.Deleted {
 			return nil, conflict("user %q cannot be deleted: there is no other administrator", name)
 		}
-		return nil, conflict("user %q must be an administrator, role ADMIN, who can log in for ever with a password: there is no other administrator", name)
+		return nil, conflict("user %q is the only administrator and must keep role ADMIN and a password login that does not expire", name)
 	case c.Deleted:
 		return nil, t.dropRole(old)
 	}
@@ -44,7 +44,7 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 			return nil, notFound("role %q does not exist", m.Role)
 		}
 		if slices.Contains(access.Reach(t.User, []string{m.Role}, access.AnyMembership), name) {
-			return nil, conflict("role %q is a member of role %q: roles cannot form a circle", m.Role, name)
+			return nil, conflict("role %q is a member of role %q: circular membership is not allowed", m.Role, name)
 		}
 	}
 	t.setUser(clone(c.User))
@@ -73,7 +73,7 @@ func (s *State) hasRole(name string) bool { return s.User(name) != nil || access
 func (t *tx) dropRole(u *pb.User) error {
 	for o := range t.Objects() {
 		if roles, _ := access.RolesOf(o); slices.Contains(roles, u.Name) {
-			return conflict("role %q cannot be dropped because it owns objects, or privileges or policies name it: DROP OWNED BY and REASSIGN OWNED BY take them away", u.Name)
+			return conflict("role %q cannot be dropped because it owns objects or is referenced by privileges or policies: use DROP OWNED BY or REASSIGN OWNED BY first", u.Name)
 		}
 	}
 	t.users.delete(u.Name)
@@ -103,7 +103,7 @@ func Restricts(cmd *pb.Command) bool {
 func (t *tx) knowsRoles(o *pb.SQLObject) error {
 	roles, err := access.RolesOf(o)
 	if err != nil {
-		return invalid("%s %s cannot be read: %v", o.Kind, o.Name, err)
+		return invalid("could not read %s %s: %v", o.Kind, o.Name, err)
 	}
 	if t.cmd.Owner != "" { // a view without its owner would be the administrators', and read everything
 		roles = append(roles, t.cmd.Owner)

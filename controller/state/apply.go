@@ -272,7 +272,7 @@ func (t *tx) runManifest(cmd *pb.Command) (proto.Message, error) {
 	case *pb.Command_JoinParts:
 		return t.joinParts(b.JoinParts)
 	}
-	return nil, api.Errorf(http.StatusUnprocessableEntity, "the command has no body that this controller knows")
+	return nil, api.Errorf(http.StatusUnprocessableEntity, "unknown command type")
 }
 
 // remember keeps the answer of a command with a key and forgets the oldest.

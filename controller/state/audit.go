@@ -48,11 +48,11 @@ func (t *tx) recordAudit(c *pb.RecordAudit) error {
 	}
 	head := t.changeAuditHead()
 	if held := head.HeldBytes; held >= maxAuditReserved || held >= maxAuditHeld && !c.Reserved {
-		return api.Errorf(http.StatusInsufficientStorage, "the controllers hold %d MB of the audit trail that the deep store has not taken", held>>20)
+		return api.Errorf(http.StatusInsufficientStorage, "%d MB of audit log entries are waiting to be written to the deep store", held>>20)
 	}
 	entries, err := audit.Unpack(nil, c.Data)
 	if err != nil || len(entries) == 0 {
-		return invalid("the entries of the audit trail cannot be read")
+		return invalid("could not decode audit log entries")
 	}
 	end, err := audit.Chain(audit.Link{Seq: head.Last, Hash: head.Hash}, entries, nil)
 	if err != nil {
@@ -83,7 +83,7 @@ func (t *tx) forgetAuditSources() {
 // tendAudit does nothing more when it comes again.
 func (t *tx) tendAudit(c *pb.TendAudit) error {
 	if t.auditHead == nil {
-		return conflict("the audit trail has no entry")
+		return conflict("the audit log is empty")
 	}
 	head := t.changeAuditHead()
 	for b := range t.AuditBlocks(0) { // of the state before
@@ -115,7 +115,7 @@ func (t *tx) archiveAudit(head *pb.AuditHead, run *pb.AuditBlock) error {
 		return nil
 	}
 	if run.Object == "" || run.First != head.Archived+1 || run.Last < run.First || last == nil || last.Hash != run.Hash {
-		return conflict("entries %d to %d of the audit trail are not the next to go to the deep store", run.First, run.Last)
+		return conflict("audit log entries %d to %d are not the next to be archived", run.First, run.Last)
 	}
 	for b := range t.AuditBlocks(run.First) { // of the state before
 		if b.Last > run.Last {

@@ -34,7 +34,7 @@ func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 	next := clone(in)
 	if old != nil {
 		if old.Role != in.Role {
-			return nil, conflict("instance %q is already registered as another role", in.Id)
+			return nil, conflict("instance %q is already registered with a different role", in.Id)
 		}
 		next.JoinedMicros = old.JoinedMicros
 		keepTuned(next, old)
@@ -51,10 +51,10 @@ func (t *tx) putInstance(c *pb.PutInstance) (proto.Message, error) {
 func (t *tx) removeInstance(c *pb.RemoveInstance) (proto.Message, error) {
 	in := t.Instance(c.Id)
 	if in == nil {
-		return nil, notFound("no instance %q", c.Id)
+		return nil, notFound("instance %q does not exist", c.Id)
 	}
 	if held := t.HeldBy(c.Id); len(held) > 0 {
-		return nil, conflict("instance %s holds %d segments, which would be lost or unserved: %s", c.Id, len(held), firstNames(held))
+		return nil, conflict("instance %s holds %d segments that would be lost or unavailable: %s", c.Id, len(held), firstNames(held))
 	}
 	t.instances.delete(c.Id)
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Instance{Instance: in}})

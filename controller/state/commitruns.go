@@ -99,7 +99,7 @@ func (t *tx) archiveCommits(c *pb.ArchiveCommits) (proto.Message, error) {
 	}
 	switch {
 	case last == nil || r.GetFirst() != first || !bytes.Equal(last.Hash, r.Hash):
-		return nil, conflict("commits %d to %d are not the oldest that the state has: these begin with %d", r.GetFirst(), r.GetLast(), first)
+		return nil, conflict("commits %d to %d are not the oldest in the state, which begins at commit %d", r.GetFirst(), r.GetLast(), first)
 	case last.Number == t.head:
 		return nil, conflict("commit %d is the latest", last.Number)
 	case r.Object == "" && len(c.Records) == 0:

@@ -82,7 +82,7 @@ func TestOldCommits(t *testing.T) {
 	if c := h.commit(99, nil, &pb.TableWrites{TableId: h.a, Rollback: 2}); c.Number != 11 || !bytes.Equal(c.Hash, api.CommitHash(whole[9].Hash, c)) {
 		t.Errorf("behind them comes %v", c)
 	}
-	h.refused(api.ErrNotFound, "no commit 12", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
+	h.refused(api.ErrNotFound, "commit 12 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 12}))
 }
 
 // BenchmarkStreamedCommits tells how much a day of a stream adds to the state: four commits a second.

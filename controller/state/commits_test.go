@@ -71,8 +71,8 @@ func TestCommits(t *testing.T) {
 	if back.Number != 3 || back.Tables[0].Rollback != 1 || back.Tables[0].FirstSeq != 7 {
 		t.Errorf("a rollback is %v", back)
 	}
-	h.refused(api.ErrNotFound, "no commit 9", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
-	h.refused(api.ErrInvalid, "none of its rows goes", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
+	h.refused(api.ErrNotFound, "commit 9 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
+	h.refused(api.ErrInvalid, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
 	h.refused(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND}}})
 
 	st, err := Read(bytes.NewReader(snapshotOf(t, h.st)))
@@ -176,7 +176,7 @@ func TestHistoryStays(t *testing.T) {
 	s.setSegment(sealed)
 	s.setSegment(merged)
 	h.st = &s.State
-	h.refused(api.ErrConflict, "DROP TABLE forgets them all", deleteSegments(h.a, "merged", "old"))
+	h.refused(api.ErrConflict, "DROP TABLE to remove all history", deleteSegments(h.a, "merged", "old"))
 	h.must(deleteSegments(h.a, "merged"))
 	lost := deleteSegments(h.a, "old")
 	lost.GetDeleteSegments().Lost = true

@@ -29,7 +29,7 @@ func commitLoad(id, segments uint64) *pb.Command {
 func TestPause(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
-	m.refused(api.ErrNotFound, "no table", pauseTable(99, true))
+	m.refused(api.ErrNotFound, "table with id 99 does not exist", pauseTable(99, true))
 	m.must(pauseTable(id, true))
 	if p := m.st.Table(id).Pause; p.GetUser() != "ann" || p.Reason != "repairs" || p.TimeMicros == 0 {
 		t.Errorf("pause %v", p)
@@ -60,7 +60,7 @@ func TestCommitJobs(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
 	m.must(propose(id, partition(1)))
-	m.refused(api.ErrConflict, "no segment that consumes", commitSegments(id, 7))
+	m.refused(api.ErrConflict, "no consuming segment", commitSegments(id, 7))
 	one := m.must(commitSegments(id, 1)).Index
 	all := m.must(commitSegments(id)).Index
 	count := func(job uint64, want int) {
@@ -99,7 +99,7 @@ func TestSkip(t *testing.T) {
 	m.must(end(first.Name, "010", 10))
 	second := m.last(id, 0)
 	wish(second.Name)
-	m.refused(api.ErrConflict, "look again", moveOffsets(id, &pb.OffsetMove{Segment: first.Name, Offset: []byte("060")}))
+	m.refused(api.ErrConflict, "retry the request", moveOffsets(id, &pb.OffsetMove{Segment: first.Name, Offset: []byte("060")}))
 	m.must(end(second.Name, "020", 10, func(r *pb.EndSegmentRequest) {
 		r.Gap = &pb.Gap{ToOffset: []byte("050"), ToText: "50"}
 	}))
@@ -136,7 +136,7 @@ func TestReread(t *testing.T) {
 	if l.Segments != 3 || m.st.WaitsForEnd(l) {
 		t.Fatalf("load %v", l)
 	}
-	m.refused(api.ErrConflict, "not read again yet", commitLoad(load, 3))
+	m.refused(api.ErrConflict, "not been re-ingested yet", commitLoad(load, 3))
 	for _, twin := range slices.Collect(m.st.LoadSegments(l)) {
 		cmd := publish(twin.Name, 7)
 		r := cmd.GetPublishSegment()
@@ -200,5 +200,5 @@ func TestRereadOfWhatIsGone(t *testing.T) {
 		m.must(publish(twin.Name, 2))
 	}
 	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: id, Segments: []string{first.Name}}}})
-	m.refused(api.ErrConflict, "is gone or was replaced", commitLoad(load, 2))
+	m.refused(api.ErrConflict, "was deleted or replaced", commitLoad(load, 2))
 }

@@ -30,11 +30,11 @@ func (t *tx) kill(tab *pb.Table, dead []*pb.DeadRows) error {
 	size := 0
 	for _, d := range dead {
 		if size += len(d.Rows); size > maxDeadBytes {
-			return invalid("table %s: the rows to take away are too scattered for one commit: their numbers need more than %d MiB", tab.Name, maxDeadBytes>>20)
+			return invalid("table %s: the deleted rows are too scattered for one commit: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
 		}
 		seg := t.Segment(d.Segment)
 		if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-			return conflict("table %s: other writes replaced segment %s meanwhile", tab.Name, d.Segment)
+			return conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 		}
 		if err := t.killIn(seg, d); err != nil {
 			return err
@@ -109,7 +109,7 @@ func (t *tx) killFresh(tab *pb.Table, dead []*freshDead) error {
 		seg := t.writeSegment(tab.Id)
 		rows, err := api.ParseDead(d.rows.Rows)
 		if err != nil || seg == nil {
-			return invalid("table %s: the numbers of dead rows of block %s: %v", tab.Name, d.rows.Segment, err)
+			return invalid("table %s: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
 		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
@@ -130,12 +130,12 @@ func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 	rows, err := api.ParseDead(d.Rows)
 	switch {
 	case err != nil:
-		return nil, invalid("segment %s: the numbers of dead rows: %v", seg.Name, err)
+		return nil, invalid("segment %s: invalid delete bitmap: %v", seg.Name, err)
 	case rows.IsEmpty():
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.Numbers(seg):
 	case seg.Partition == api.WritePartition: // whoever chose the rows read them where it still consumes
-		return nil, conflict("segment %s ended before its row %d, which is in the next one", seg.Name, rows.Maximum())
+		return nil, conflict("segment %s was sealed before row %d, which is in the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
 	}
@@ -148,7 +148,7 @@ func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 			return nil, err
 		}
 		if gone.Intersects(rows) {
-			return nil, conflict("segment %s: other writes took some of the rows away meanwhile", seg.Name)
+			return nil, conflict("segment %s: some of the rows were deleted by a concurrent write", seg.Name)
 		}
 	}
 	return rows, nil
@@ -160,7 +160,7 @@ func (t *tx) holds(tab *pb.Table, held []*pb.DeadRows) error {
 	for _, d := range held {
 		seg := t.Segment(d.Segment)
 		if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-			return conflict("table %s: other writes replaced segment %s meanwhile", tab.Name, d.Segment)
+			return conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 		}
 		if n := len(seg.Dead); n > 0 && seg.Dead[n-1].Index == t.Index {
 			seg = clone(seg)

@@ -52,7 +52,7 @@ func TestDeadRows(t *testing.T) {
 	m.refused(api.ErrConflict, "meanwhile", deleteRows(tab, "gone", 0, 0))
 	bad := deleteRows(tab, "one", 0)
 	bad.GetCommitWrites().Tables[0].Dead[0].Rows = []byte("no bitmap")
-	m.refused(api.ErrInvalid, "dead rows", bad)
+	m.refused(api.ErrInvalid, "invalid delete bitmap", bad)
 	if got := m.deadIn("one"); got != "[1 2][3]" {
 		t.Errorf("dead are %s", got)
 	}

@@ -140,9 +140,9 @@ func (t *tx) changeOther(tab *pb.Table, c *pb.ChangeTable) error {
 	other := t.OtherHalf(tab)
 	switch {
 	case c.Other != nil && other == nil:
-		return conflict("table %s_%s has no other half", tab.Name, tab.Type)
+		return conflict("table %s_%s is not part of a hybrid table", tab.Name, tab.Type)
 	case c.Other != nil && c.Other.ExpectedVersion != other.Version:
-		return conflict("table %s_%s was changed meanwhile (version %d, not %d)", other.Name, other.Type, other.Version, c.Other.ExpectedVersion)
+		return conflict("table %s_%s was modified concurrently (version %d, expected %d)", other.Name, other.Type, other.Version, c.Other.ExpectedVersion)
 	case other == nil || len(c.SchemaJson) == 0 && len(c.Other.GetConfigJson()) == 0:
 		return nil
 	}
@@ -194,7 +194,7 @@ func (t *tx) batch(c *pb.Batch) (proto.Message, error) {
 	defer func() { t.cmd = outer }()
 	for _, part := range c.Commands {
 		if part.GetBatch() != nil {
-			return nil, invalid("a batch within a batch")
+			return nil, invalid("batches cannot be nested")
 		}
 		t.cmd = clone(part)
 		t.cmd.User, t.cmd.TimeMicros = outer.User, outer.TimeMicros

@@ -55,7 +55,7 @@ func TestChangeTable(t *testing.T) {
 	if string(m.st.Schema("t").Json) != "a,b" || tab.Version != 6 {
 		t.Errorf("schema %s, table version %d", m.st.Schema("t").Json, tab.Version)
 	}
-	m.refused(api.ErrConflict, "changed meanwhile", changeTable(&pb.Table{Id: id, Version: 2}, withColumns("a")))
+	m.refused(api.ErrConflict, "modified concurrently", changeTable(&pb.Table{Id: id, Version: 2}, withColumns("a")))
 	m.refused(api.ErrNotFound, `no column "z"`, changeTable(tab, func(c *pb.ChangeTable) {
 		withColumns("y")(c)
 		c.Renamed = map[string]string{"y": "z"}
@@ -84,12 +84,12 @@ func TestBatch(t *testing.T) {
 	batch := func(cmds ...*pb.Command) *pb.Command {
 		return &pb.Command{User: "ann", Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 	}
-	m.refused(api.ErrNotFound, "no schema", batch(putSchema("t", "a"), createTable("t", "a"), deleteTable("t"), createTable("u", "a")))
+	m.refused(api.ErrNotFound, `schema "u" does not exist`, batch(putSchema("t", "a"), createTable("t", "a"), deleteTable("t"), createTable("u", "a")))
 	m.must(batch(putSchema("t", "a"), createTable("t", "a")))
 	for v := range m.st.TableVersions(m.st.TableByName("t").GetId()) {
 		if v.User != "ann" || v.TimeMicros == 0 {
 			t.Errorf("version %v", v)
 		}
 	}
-	m.refused(api.ErrInvalid, "within a batch", batch(batch()))
+	m.refused(api.ErrInvalid, "batches cannot be nested", batch(batch()))
 }

@@ -14,7 +14,7 @@ import (
 func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {
-		return nil, notFound("no table with the id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	}
 	locked := tab.Disabled.GetCode() == api.TableLocked
 	switch {
@@ -22,7 +22,7 @@ func (t *tx) disableTable(c *pb.DisableTable) (proto.Message, error) {
 		t.lockTable(tab, c)
 		return nil, nil
 	case locked && !c.Disabled:
-		return nil, conflict("%s; it comes back by itself with the key", api.Locked(tab.Name, tab.Disabled))
+		return nil, conflict("%s; it is unlocked automatically when the key is available", api.Locked(tab.Name, tab.Disabled))
 	case !locked && c.Disabled == (tab.Disabled != nil):
 		return nil, nil
 	}

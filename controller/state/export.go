@@ -91,10 +91,10 @@ func Import(r io.Reader) (*State, error) {
 		if line = bytes.TrimSpace(line); len(line) > 0 {
 			rec := &pb.SnapshotRecord{}
 			if err := protojson.Unmarshal(line, rec); err != nil {
-				return nil, fmt.Errorf("line %d is no record of a state: %w", n, err)
+				return nil, fmt.Errorf("line %d is not a valid state record: %w", n, err)
 			}
 			if (n == 1) != (rec.GetHeader() != nil) {
-				return nil, fmt.Errorf("line %d: the header must be the first line, and only that", n)
+				return nil, fmt.Errorf("line %d: the header must appear exactly once, on the first line", n)
 			}
 			if err := s.restore(rec); err != nil {
 				return nil, fmt.Errorf("line %d: %w", n, err)

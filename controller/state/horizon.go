@@ -18,9 +18,9 @@ import (
 func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	switch {
 	case !tab.Temporal:
-		return invalid("table %s is not temporal: it has no past to forget", tab.Name)
+		return invalid("table %s is not temporal and has no history to expire", tab.Name)
 	case to.Commit > t.head:
-		return notFound("there is no commit %d", to.Commit)
+		return notFound("commit %d does not exist", to.Commit)
 	}
 	next := api.NextHorizon(tab.Horizon, to, tab.Id, t.Objects())
 	if next == nil {
@@ -59,14 +59,14 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told api.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return invalid("load %d leaves %d rows of table %s out, and tells the digest of %d", l.Id, gone, tab.Name, told.Rows)
+		return invalid("load %d drops %d rows of table %s, but its digest covers %d", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.forgets(l)
 	job := t.JobNumbered(l.Job)
 	if erases {
 		for o := range t.Objects() {
 			if _, hold := api.Names(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
-				return conflict("the hold %s was made meanwhile", o.Name)
+				return conflict("legal hold %s was created concurrently", o.Name)
 			}
 		}
 	}
@@ -131,7 +131,7 @@ func (s *State) remembers(o *pb.SQLObject) error {
 	}
 	h := s.Table(id).GetHorizon()
 	if _, known := api.Retains(h, commit); !known {
-		return api.Errorf(api.Forgotten, "%s %s: the table has forgotten what was known as of commit %d, and knows its past from commit %d on", o.Kind, o.Name, commit, h.Commit)
+		return api.Errorf(api.Forgotten, "%s %s: commit %d has expired; the table retains history from commit %d", o.Kind, o.Name, commit, h.Commit)
 	}
 	return nil
 }

@@ -96,11 +96,11 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
 	case tab == nil:
-		return nil, notFound("no table with the id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	case tab.Type != "OFFLINE" || t.OtherHalf(tab) == nil:
-		return nil, conflict("table %s is no hybrid table: it has no time boundary", tab.Name)
+		return nil, conflict("table %s is not a hybrid table and has no time boundary", tab.Name)
 	case !proto.Equal(tab.Boundary, c.Expected):
-		return nil, conflict("the time boundary of %s was moved meanwhile", tab.Name)
+		return nil, conflict("the time boundary of %s was moved concurrently", tab.Name)
 	}
 	if c.Boundary != nil {
 		if last := t.lastBoundary(tab.Id); last == nil || last.Time < c.Boundary.Time {

@@ -64,7 +64,7 @@ func TestHalvesShareNameAndColumns(t *testing.T) {
 	cmd := func() *pb.Command { return &pb.Command{Body: &pb.Command_ChangeTable{ChangeTable: change}} }
 	m.must(cmd())
 	change.ExpectedVersion++
-	m.refused(api.ErrConflict, "t_OFFLINE was changed meanwhile", cmd())
+	m.refused(api.ErrConflict, "t_OFFLINE was modified concurrently", cmd())
 	a, b := m.st.Table(off), m.st.Table(real)
 	if columnIDs(a) != columnIDs(b) || a.SchemaVersion != b.SchemaVersion || string(a.SchemaJson) != "a,d" || string(a.ConfigJson) != `{"x":1}` {
 		t.Errorf("the halves differ: %v and %v", a, b)
@@ -97,7 +97,7 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m.refused(api.ErrConflict, "do not reach", moveBoundary(m, off, 20))
 	stale := moveBoundary(m, off, 7)
 	m.must(moveBoundary(m, off, 19))
-	m.refused(api.ErrConflict, "moved meanwhile", stale)
+	m.refused(api.ErrConflict, "moved concurrently", stale)
 
 	l := m.load(begin(off, "later", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(l.Id, "newest", 1, 20, 29))
@@ -121,7 +121,7 @@ func TestBoundaryGoesWithTheOtherHalf(t *testing.T) {
 	m, off, _ := hybrid(t)
 	m.must(deleteHalf("t", "REALTIME"))
 	m.boundary(off, nil)
-	m.refused(api.ErrConflict, "no hybrid table", moveBoundary(m, off, 5))
+	m.refused(api.ErrConflict, "not a hybrid table", moveBoundary(m, off, 5))
 	m.refused(api.ErrNotFound, "t_REALTIME", deleteHalf("t", "REALTIME"))
 }
 

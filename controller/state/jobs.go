@@ -58,7 +58,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 	case in.GetKind() == "":
 		return nil, invalid("the job has no kind")
 	case in.TableId != 0 && t.Table(in.TableId) == nil:
-		return nil, notFound("no table with id %d", in.TableId)
+		return nil, notFound("table with id %d does not exist", in.TableId)
 	}
 	for other := range t.Jobs() {
 		if !JobOpen(other) {
@@ -66,7 +66,7 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 		}
 		for _, lock := range in.Locks {
 			if slices.Contains(other.Locks, lock) {
-				return nil, conflict("the job %s (%s of %s) is %s and works on the same: wait for it, or cancel it",
+				return nil, conflict("conflicting job %s (%s of %s) is %s: wait for it or cancel it",
 					other.Id, other.Kind, other.Subject, strings.ToLower(JobStatusName(other.Status)))
 			}
 		}
@@ -87,10 +87,10 @@ func (t *tx) beginJob(c *pb.BeginJob) (proto.Message, error) {
 func (t *tx) openJob(id string) (*pb.Job, error) {
 	j := t.Job(id)
 	if j == nil {
-		return nil, notFound("no job %q", id)
+		return nil, notFound("job %q does not exist", id)
 	}
 	if !JobOpen(j) {
-		return nil, conflict("the job %s is over: it is %s", id, JobStatusName(j.Status))
+		return nil, conflict("job %s has already finished: it is %s", id, JobStatusName(j.Status))
 	}
 	return clone(j), nil
 }
@@ -102,7 +102,7 @@ func (t *tx) advanceJob(c *pb.AdvanceJob) (proto.Message, error) {
 		return nil, err
 	}
 	if c.ExpectedVersion != j.Version {
-		return nil, conflict("the job %s was changed meanwhile", j.Id)
+		return nil, conflict("job %s was modified concurrently", j.Id)
 	}
 	j.Progress, j.Done, j.Total, j.Error = c.Progress, c.Done, c.Total, c.Error
 	switch c.Status {
@@ -111,7 +111,7 @@ func (t *tx) advanceJob(c *pb.AdvanceJob) (proto.Message, error) {
 	case pb.JobStatus_JOB_DONE, pb.JobStatus_JOB_FAILED:
 		t.finishJob(j, c.Status, c.Error)
 	default:
-		return nil, invalid("a step cannot make a job %s", JobStatusName(c.Status))
+		return nil, invalid("a step cannot set the job status to %s", JobStatusName(c.Status))
 	}
 	return j, nil
 }
@@ -140,7 +140,7 @@ func (t *tx) steer(j *pb.Job, c *pb.SteerJob) error {
 	case pb.JobStatus_JOB_CANCELLED:
 		t.finishJob(j, c.Status, c.Reason)
 	default:
-		return invalid("a job cannot be made %s", JobStatusName(c.Status))
+		return invalid("cannot set the job status to %s", JobStatusName(c.Status))
 	}
 	return nil
 }
@@ -181,7 +181,7 @@ func (t *tx) forgetJobs(c *pb.ForgetJobs) error {
 		switch j := t.JobNumbered(number); {
 		case j == nil:
 		case JobOpen(j):
-			return conflict("the job %s is not over", j.Id)
+			return conflict("job %s has not finished", j.Id)
 		default:
 			t.forgetJob(j)
 		}

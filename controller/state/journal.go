@@ -53,7 +53,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 	}
 	h := head.GetHeader()
 	if h == nil || h.After > s.Index || h.ClusterId != s.ClusterID && s.ClusterID != "" {
-		return nil, fmt.Errorf("%w: the journal does not continue the state of index %d", ErrSnapshot, s.Index)
+		return nil, fmt.Errorf("%w: the journal does not continue from index %d", ErrSnapshot, s.Index)
 	}
 	for {
 		before := in.crc
@@ -63,7 +63,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 		}
 		if end := rec.GetTrailer(); end != nil {
 			if end.Crc != before || end.Records != in.records-1 {
-				return nil, fmt.Errorf("%w: checksum or count of the journal is wrong", ErrSnapshot)
+				return nil, fmt.Errorf("%w: journal checksum or record count mismatch", ErrSnapshot)
 			}
 			next := *s
 			next.Index = max(s.Index, h.Index)

@@ -89,8 +89,8 @@ func TestReferred(t *testing.T) {
 	child := keyed("child", "t", "child")
 	before := m.index
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{child, remove(1, before)}}}})
-	m.refused(api.ErrConflict, "refers to it", remove(2, before))
-	m.refused(api.ErrConflict, "refers to it", m.writes(tab, &pb.TableWrites{Truncate: true, KnownIndex: before}))
+	m.refused(api.ErrConflict, "that references it", remove(2, before))
+	m.refused(api.ErrConflict, "that references it", m.writes(tab, &pb.TableWrites{Truncate: true, KnownIndex: before}))
 	m.must(remove(2, m.index))
 	m.must(m.writes(tab, &pb.TableWrites{Blocks: []*pb.WriteBlock{{Id: "2", Rows: 1, Data: []byte("x")}}}))
 	for _, name := range []string{"t", "child"} {

@@ -85,23 +85,23 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	switch {
 	case tab == nil:
-		return nil, notFound("no table with id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	case tab.Type != "OFFLINE" && !c.BesideStream:
-		return nil, conflict("table %s_%s is not OFFLINE; only OFFLINE tables take batch loads", tab.Name, tab.Type)
+		return nil, conflict("table %s_%s is not OFFLINE; only OFFLINE tables accept batch loads", tab.Name, tab.Type)
 	case tab.Temporal:
-		return nil, conflict("table %s is temporal: its rows come by SQL, such as COPY, each with its commit", tab.Name)
+		return nil, conflict("table %s is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 	case c.Key == "":
 		return nil, invalid("the load has no key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:
 		return nil, invalid("the load has no mode")
 	case c.Mode == pb.LoadMode_LOAD_REPLACE_RANGE && c.FromTime >= c.ToTime:
-		return nil, invalid("the range of time to replace is empty: from %d to %d", c.FromTime, c.ToTime)
+		return nil, invalid("the time range to replace is empty: from %d to %d", c.FromTime, c.ToTime)
 	case len(c.Files)%2 != 0:
-		return nil, invalid("a file of the load has no hash of its content")
+		return nil, invalid("a file in the load has no content hash")
 	}
 	if old := t.loadOfKey(tab.Id, c.Key); old != nil && standing(old) {
 		if old.Mode != c.Mode || old.FromTime != c.FromTime || old.ToTime != c.ToTime {
-			return nil, conflict("load %d has the same key and replaces something else", old.Id)
+			return nil, conflict("load %d has the same key but replaces different data", old.Id)
 		}
 		return t.touchLoad(old), nil
 	}
@@ -158,11 +158,11 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 	l := t.Load(id)
 	switch {
 	case l == nil:
-		return nil, notFound("no load %d", id)
+		return nil, notFound("load %d does not exist", id)
 	case l.Status == pb.LoadStatus_LOAD_ABORTED:
 		return nil, conflict("load %d was aborted: %s", id, l.Reason)
 	case l.Status == pb.LoadStatus_LOAD_COMMITTED:
-		return nil, conflict("load %d is committed", id)
+		return nil, conflict("load %d is already committed", id)
 	}
 	return l, nil
 }
@@ -172,7 +172,7 @@ func (t *tx) openLoad(id uint64) (*pb.Load, error) {
 func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 	in := c.Segment
 	if in.GetName() == "" || in.GetUri() == "" {
-		return nil, invalid("the staged segment has no name or no place in the deep store")
+		return nil, invalid("the staged segment has no name or no deep store location")
 	}
 	l, err := t.openLoad(c.Load)
 	if err != nil {
@@ -182,10 +182,10 @@ func (t *tx) stageSegment(c *pb.StageSegment) (proto.Message, error) {
 		if old.Load == l.Id && old.Crc == in.Crc && old.Bytes == in.Bytes {
 			return old, nil
 		}
-		return nil, conflict("a segment %s exists with other content", in.Name)
+		return nil, conflict("segment %s already exists with different content", in.Name)
 	}
 	if other := t.AnnouncedBy(l.TableId, in.Name); other != nil && other.Id != l.Id {
-		return nil, conflict("load %d is to bring segment %s", other.Id, in.Name)
+		return nil, conflict("load %d has already reserved segment %s", other.Id, in.Name)
 	}
 	if err := checkRange(l, in); err != nil {
 		return nil, err
@@ -214,9 +214,9 @@ func checkRange(l *pb.Load, seg *pb.Segment) error {
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_RANGE || seg.Rows == 0:
 		return nil
 	case !seg.HasTime:
-		return invalid("segment %s has rows without a time, and the load replaces a range of time", seg.Name)
+		return invalid("segment %s has rows without a time value, but the load replaces a time range", seg.Name)
 	case seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime:
-		return invalid("segment %s has times from %d to %d, outside of the range that the load replaces, %d to %d",
+		return invalid("segment %s spans %d to %d, outside the range that the load replaces (%d to %d)",
 			seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 	}
 	return nil
@@ -295,7 +295,7 @@ func (s *State) replacedBy(l *pb.Load) ([]*pb.Segment, error) {
 				continue
 			}
 			if seg.MinTime < l.FromTime || seg.MaxTime >= l.ToTime {
-				return nil, conflict("segment %s has times from %d to %d and lies only partly in the range to replace, %d to %d",
+				return nil, conflict("segment %s spans %d to %d and is only partly within the range to replace (%d to %d)",
 					seg.Name, seg.MinTime, seg.MaxTime, l.FromTime, l.ToTime)
 			}
 		}

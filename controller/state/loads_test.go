@@ -87,7 +87,7 @@ func TestLoadBecomesVisibleTogether(t *testing.T) {
 	m.must(stage(l.Id, "b", 1))
 	m.must(stage(l.Id, "a", 1)) // once more: nothing new
 	m.sees(tab)
-	m.refused(api.ErrConflict, "other content", stage(l.Id, "a", 2))
+	m.refused(api.ErrConflict, "different content", stage(l.Id, "a", 2))
 	m.refused(api.ErrConflict, "2 staged segments, not 1", commitOf(l.Id, 1))
 	res := m.must(commitOf(l.Id, 2))
 	if len(res.Changes) != 2 {
@@ -108,7 +108,7 @@ func TestBeginLoadIsIdempotent(t *testing.T) {
 	if again := m.load(begin(tab, "k", all)); again.Id != first.Id {
 		t.Errorf("an open load was begun again")
 	}
-	m.refused(api.ErrConflict, "replaces something else", begin(tab, "k", pb.LoadMode_LOAD_APPEND))
+	m.refused(api.ErrConflict, "replaces different data", begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(first.Id, "a", 1))
 	m.must(commitOf(first.Id, 1))
 	if again := m.load(begin(tab, "k", all)); again.Id != first.Id || again.Status != pb.LoadStatus_LOAD_COMMITTED {
@@ -164,7 +164,7 @@ func TestReplaceRange(t *testing.T) {
 	mode := pb.LoadMode_LOAD_REPLACE_RANGE
 	m.refused(api.ErrInvalid, "empty", begin(tab, "r", mode, 20, 20))
 	r := m.load(begin(tab, "r", mode, 20, 30))
-	m.refused(api.ErrInvalid, "outside of the range", stage(r.Id, "new2", 1, 20, 30))
+	m.refused(api.ErrInvalid, "outside the range", stage(r.Id, "new2", 1, 20, 30))
 	m.refused(api.ErrInvalid, "without a time", stage(r.Id, "new2", 1))
 	m.must(stage(r.Id, "new2", 1, 20, 29))
 	m.must(commitOf(r.Id, 1))
@@ -197,7 +197,7 @@ func TestAbortLoad(t *testing.T) {
 	}
 	m.refused(api.ErrConflict, "aborted: by test", stage(l.Id, "a", 1))
 	m.refused(api.ErrConflict, "aborted: by test", commitOf(l.Id, 0))
-	m.refused(api.ErrNotFound, "no load", abortOf(12345, 0))
+	m.refused(api.ErrNotFound, "load 12345 does not exist", abortOf(12345, 0))
 }
 
 func TestLoadRefusals(t *testing.T) {
@@ -205,10 +205,10 @@ func TestLoadRefusals(t *testing.T) {
 	m.must(putSchema("rt", "a"))
 	m.must(createTable("rt", "a"))
 	m.refused(api.ErrConflict, "not OFFLINE", begin(m.st.TableByName("rt").Id, "k", pb.LoadMode_LOAD_APPEND))
-	m.refused(api.ErrNotFound, "no table", begin(99, "k", pb.LoadMode_LOAD_APPEND))
+	m.refused(api.ErrNotFound, "table with id 99 does not exist", begin(99, "k", pb.LoadMode_LOAD_APPEND))
 	m.refused(api.ErrInvalid, "no key", begin(tab, "", pb.LoadMode_LOAD_APPEND))
 	m.refused(api.ErrInvalid, "no mode", begin(tab, "k", 0))
-	m.refused(api.ErrNotFound, "no load", stage(77, "a", 1))
+	m.refused(api.ErrNotFound, "load 77 does not exist", stage(77, "a", 1))
 }
 
 func TestDeleteTableForgetsLoads(t *testing.T) {
@@ -294,7 +294,7 @@ func TestLoadedFiles(t *testing.T) {
 	f("[{0 0}]", 1, 10)
 	m.must(commitOf(a, 1))
 	f(fmt.Sprintf("[{1 %d} {2 %d} {0 0}]", a, a), 1, 10, 2, 21, 3, 30)
-	m.refused(api.ErrConflict, "has loaded some of these files", commitOf(other, 1))
+	m.refused(api.ErrConflict, "loaded some of these files", commitOf(other, 1))
 	m.must(tidy(a))
 	for i := range maxFinishedLoads + 5 {
 		l := loadFiles(fmt.Sprint("more", i), uint64(100+i), 1)

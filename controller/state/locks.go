@@ -88,7 +88,7 @@ func (t *tx) checkRowsExist(locks []*pb.Lock) error {
 		}
 		tab := t.Table(l.TableId)
 		if tab == nil {
-			return notFound("no table with id %d", l.TableId)
+			return notFound("table with id %d does not exist", l.TableId)
 		}
 		if err := t.holds(tab, []*pb.DeadRows{{Segment: l.Segment, Rows: l.Rows}}); err != nil {
 			return err

@@ -60,10 +60,10 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	reserved := c.ExpectedVersion == 0 && next.Id < t.nextTableID && t.Table(next.Id) == nil
 	reserved = reserved || c.ExpectedVersion == 0 && next.Kind == access.KindACL && len(next.Uses) == 1 && next.Id == access.ACLID(next.Uses[0])
 	if old == nil && c.Object.Id != 0 && !reserved {
-		return nil, notFound("%s %q was dropped meanwhile", next.Kind, next.Name)
+		return nil, notFound("%s %q was dropped concurrently", next.Kind, next.Name)
 	}
 	if old != nil && old.Version != c.ExpectedVersion {
-		return nil, conflict("%s %q was changed meanwhile (version %d, not %d)", old.Kind, old.Name, old.Version, c.ExpectedVersion)
+		return nil, conflict("%s %q was modified concurrently (version %d, expected %d)", old.Kind, old.Name, old.Version, c.ExpectedVersion)
 	}
 	if same := t.objectNamed(next.Kind, next.Name); same != nil && same.Id != next.Id {
 		return nil, conflict("%s %q already exists", next.Kind, same.Name)
@@ -78,7 +78,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	}
 	for _, id := range next.Uses {
 		if t.Table(id) == nil && t.Object(id) == nil {
-			return nil, notFound("%s %q: what it uses was dropped meanwhile", next.Kind, next.Name)
+			return nil, notFound("%s %q: a dependency was dropped concurrently", next.Kind, next.Name)
 		}
 	}
 	if err := cmp.Or(t.remembers(next), t.knowsRoles(next)); err != nil {
@@ -90,7 +90,7 @@ func (t *tx) putObject(c *pb.PutObject) (proto.Message, error) {
 	case bytes.Equal(old.Definition, next.Definition):
 		next.Drawn = old.Drawn
 	case next.Drawn != 0 && next.Drawn != old.Drawn:
-		return nil, conflict("numbers of %s %q were drawn meanwhile", old.Kind, old.Name)
+		return nil, conflict("values of %s %q were allocated concurrently", old.Kind, old.Name)
 	default: // its numbers are counted anew
 		next.Drawn = 0
 	}
@@ -121,7 +121,7 @@ func (t *tx) drawNumbers(c *pb.DrawNumbers) (proto.Message, error) {
 	case c.Count == 0:
 		return o, nil
 	case o.Drawn > math.MaxInt64-min(c.Count, math.MaxInt64):
-		return nil, invalid("sequence %q has no numbers left", o.Name)
+		return nil, invalid("sequence %q is exhausted", o.Name)
 	}
 	o = clone(o)
 	o.Drawn += c.Count
@@ -133,7 +133,7 @@ func (t *tx) drawNumbers(c *pb.DrawNumbers) (proto.Message, error) {
 func (t *tx) deleteObject(c *pb.DeleteObject) (proto.Message, error) {
 	o := t.Object(c.Id)
 	if o == nil {
-		return nil, notFound("no object with the id %d", c.Id)
+		return nil, notFound("object with id %d does not exist", c.Id)
 	}
 	if err := t.checkUnused(o.Id, o.Kind+" "+o.Name); err != nil {
 		return nil, err

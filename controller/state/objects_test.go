@@ -32,9 +32,9 @@ func TestObjects(t *testing.T) {
 	m.refused(api.ErrConflict, `table "t" already exists`, putObject(&pb.SQLObject{Kind: "view", Name: "t"}, 0))
 	m.must(putSchema("v", "a"))
 	m.refused(api.ErrConflict, `view "v" already exists`, createTable("v", "a"))
-	m.refused(api.ErrConflict, "changed meanwhile", putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w"}, 7))
-	m.refused(api.ErrNotFound, "what it uses was dropped", putObject(&pb.SQLObject{Kind: "view", Name: "x", Uses: []uint32{99}}, 0))
-	m.refused(api.ErrNotFound, "no object", dropObject(99))
+	m.refused(api.ErrConflict, "modified concurrently", putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w"}, 7))
+	m.refused(api.ErrNotFound, "a dependency was dropped", putObject(&pb.SQLObject{Kind: "view", Name: "x", Uses: []uint32{99}}, 0))
+	m.refused(api.ErrNotFound, "object with id", dropObject(99))
 
 	m.must(putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w", Uses: []uint32{table}}, 1))
 	if read, err := Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || read.Object(v.Id).GetName() != "w" || read.Object(v.Id).Version != 2 {
@@ -67,7 +67,7 @@ func TestRenameTable(t *testing.T) {
 		t.Fatal("the table of a transaction is like any other")
 	}
 	m.refused(api.ErrConflict, `table "t" already exists`, changeTable(next, renamed("T")))
-	m.refused(api.ErrInvalid, "needs both", changeTable(next, func(c *pb.ChangeTable) { c.Name = "u" }))
+	m.refused(api.ErrInvalid, "requires both", changeTable(next, func(c *pb.ChangeTable) { c.Name = "u" }))
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
 		changeTable(m.st.Table(old), renamed("t_backup")), changeTable(next, renamed("t")),
 	}}}})
@@ -102,7 +102,7 @@ func TestDrawNumbers(t *testing.T) {
 	f(draw(0), 32)
 	f(draw(64), 96)
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "renamed", Uses: []uint32{table}, Definition: []byte("1")}, 1), 96)
-	m.refused(api.ErrConflict, "drawn meanwhile", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
+	m.refused(api.ErrConflict, "allocated concurrently", putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Definition: []byte("2"), Drawn: 95}, 2))
 	f(putObject(&pb.SQLObject{Id: id, Kind: "sequence", Name: "s", Uses: []uint32{table}, Definition: []byte("2"), Drawn: 96}, 2), 0)
 	m.refused(api.ErrConflict, "already exists", createTable("s", "a"))
 	m.must(deleteTable("t")) // which has the sequence

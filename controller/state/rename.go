@@ -9,7 +9,7 @@ func (t *tx) checkRename(tab *pb.Table, c *pb.ChangeTable) error {
 		return nil
 	}
 	if len(c.SchemaJson) == 0 || len(c.ConfigJson) == 0 {
-		return invalid("a new name of a table needs both of its documents")
+		return invalid("renaming a table requires both its schema and its config")
 	}
 	other := t.OtherHalf(tab)
 	for _, same := range t.TablesNamed(c.Name) {

@@ -31,13 +31,13 @@ func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	}
 	for _, name := range c.Announced {
 		if s.Segment(name) != nil {
-			return conflict("a segment %s exists: new segments need new names", name)
+			return conflict("segment %s already exists: new segments must have new names", name)
 		}
 	}
 	for _, names := range [][]string{c.Announced, c.Replaces} {
 		for _, name := range names {
 			if id := taken[name]; id != 0 {
-				return conflict("load %d is about segment %s already", id, name)
+				return conflict("load %d already involves segment %s", id, name)
 			}
 		}
 	}
@@ -50,30 +50,30 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 	l := t.Load(c.Load)
 	switch {
 	case l == nil:
-		return nil, notFound("no load %d", c.Load)
+		return nil, notFound("load %d does not exist", c.Load)
 	case l.Status == pb.LoadStatus_LOAD_ABORTED:
 		return l, nil
 	case l.Status == pb.LoadStatus_LOAD_OPEN:
 		return t.abortLoad(&pb.AbortLoad{Load: c.Load, Reason: c.Reason})
 	case l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS:
-		return nil, conflict("load %d does not name the segments that it replaced and cannot be reverted", l.Id)
+		return nil, conflict("load %d did not record the segments that it replaced and cannot be reverted", l.Id)
 	}
 	var old, brought []*pb.Segment
 	for _, name := range l.Replaces {
 		seg := t.Segment(name)
 		if seg == nil || seg.RetiredMicros != l.FinishedMicros {
-			return nil, conflict("segment %s is not kept any more: see the cluster setting alluvium.snapshot.retention", name)
+			return nil, conflict("segment %s is no longer retained: see cluster setting alluvium.snapshot.retention", name)
 		}
 		old = append(old, seg)
 	}
 	for seg := range t.LoadSegments(l) {
 		if !api.Visible(seg) {
-			return nil, conflict("segment %s was replaced since: revert that first", seg.Name)
+			return nil, conflict("segment %s has since been replaced: revert that replacement first", seg.Name)
 		}
 		brought = append(brought, seg)
 	}
 	if uint64(len(brought)) != l.Segments {
-		return nil, conflict("of the %d segments that load %d brought only %d are left", l.Segments, l.Id, len(brought))
+		return nil, conflict("of the %d segments that load %d added, only %d remain", l.Segments, l.Id, len(brought))
 	}
 	for _, seg := range brought {
 		t.retire(seg)

@@ -26,14 +26,14 @@ func TestReplaceSegments(t *testing.T) {
 	m.sees(id, "a")
 	m.must(commitOf(second, 1))
 	m.sees(id, "b")
-	m.refused(api.ErrConflict, "was replaced since", revert(first))
+	m.refused(api.ErrConflict, "has since been replaced", revert(first))
 	m.must(revert(second))
 	m.must(revert(second))
 	m.sees(id, "a")
 	third := m.must(begin("4", []string{"a"}, nil)).Index
 	m.must(revert(third))
 	m.sees(id, "a")
-	m.refused(api.ErrNotFound, "no load", revert(999))
+	m.refused(api.ErrNotFound, "load 999 does not exist", revert(999))
 }
 
 // TestRevertedSegmentsCountAsLoaded repeats a load whose segments were replaced and put
@@ -69,7 +69,7 @@ func TestAnnouncedSegmentsComeWithTheirLoad(t *testing.T) {
 	m, id := offline(t)
 	l := m.load(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: id, Key: "r", Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Announced: []string{"b"}}}})
 	other := m.load(begin(id, "upload", pb.LoadMode_LOAD_APPEND))
-	m.refused(api.ErrConflict, "is to bring segment b", stage(other.Id, "b", 1))
+	m.refused(api.ErrConflict, "has already reserved segment b", stage(other.Id, "b", 1))
 	m.must(stage(l.Id, "b", 1))
 }
 

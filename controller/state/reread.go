@@ -33,7 +33,7 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 	for _, m := range moves {
 		seg := t.Segment(m.Segment)
 		if other := t.rereading(tab.Id, m.Partition); other != 0 {
-			return nil, conflict("partition %d of table %s is being read again already, by load %d", m.Partition, tab.Name, other)
+			return nil, conflict("partition %d of table %s is already being re-ingested by load %d", m.Partition, tab.Name, other)
 		}
 		t.askForEnd(seg, l.Id)
 		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence, FromText: m.OffsetText})
@@ -165,16 +165,16 @@ func (s *State) WaitsForEnd(l *pb.Load) bool {
 // for good.
 func (s *State) originals(l *pb.Load) ([]*pb.Segment, error) {
 	if s.WaitsForEnd(l) {
-		return nil, conflict("load %d waits for a segment to end", l.Id)
+		return nil, conflict("load %d is waiting for a segment to be sealed", l.Id)
 	}
 	var out []*pb.Segment
 	for twin := range s.LoadSegments(l) {
 		old := s.Segment(twin.Rereads)
 		switch {
 		case old == nil || !api.Visible(old):
-			return nil, conflict("segment %s is gone or was replaced while its records were read again", twin.Rereads)
+			return nil, conflict("segment %s was deleted or replaced during re-ingestion", twin.Rereads)
 		case twin.Status == pb.SegmentStatus_SEGMENT_ENDED:
-			return nil, conflict("segment %s is not read again yet", old.Name)
+			return nil, conflict("segment %s has not been re-ingested yet", old.Name)
 		}
 		out = append(out, old)
 	}

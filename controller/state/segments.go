@@ -23,7 +23,7 @@ func (t *tx) proposePartitions(c *pb.ProposePartitions) (proto.Message, error) {
 	r := c.Request
 	tab := t.Table(r.GetTableId())
 	if tab == nil {
-		return nil, notFound("no table with id %d", r.GetTableId())
+		return nil, notFound("table with id %d does not exist", r.GetTableId())
 	}
 	for _, p := range r.Partitions {
 		if old := t.Partition(tab.Id, p.Id); old != nil {
@@ -148,10 +148,10 @@ func (t *tx) endSegment(c *pb.EndSegment) (proto.Message, error) {
 func (t *tx) ownSegment(name, instance string) (*pb.Segment, error) {
 	seg := t.Segment(name)
 	if seg == nil {
-		return nil, notFound("no segment %q", name)
+		return nil, notFound("segment %q does not exist", name)
 	}
 	if !slices.Contains(seg.Replicas, instance) {
-		return nil, fenced("segment %s is not placed on %q but on %v", name, instance, seg.Replicas)
+		return nil, fenced("segment %s is not assigned to %q but to %v", name, instance, seg.Replicas)
 	}
 	return seg, nil
 }
@@ -160,13 +160,13 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 	order := bytes.Compare(r.EndOffset, seg.StartOffset)
 	switch {
 	case order < 0:
-		return invalid("segment %s: the end offset %s lies before the start %s", seg.Name, r.EndOffsetText, seg.StartOffsetText)
+		return invalid("segment %s: end offset %s is before start offset %s", seg.Name, r.EndOffsetText, seg.StartOffsetText)
 	case order == 0 && (r.Rows > 0 || r.Records > 0):
-		return invalid("segment %s: %d records in an empty range of offsets", seg.Name, r.Records)
+		return invalid("segment %s: %d records in an empty offset range", seg.Name, r.Records)
 	case r.Gap != nil && r.PartitionDone:
-		return invalid("segment %s: a gap after the end of the partition", seg.Name)
+		return invalid("segment %s: gap is after the end of the partition", seg.Name)
 	case r.NewGeneration && r.Gap == nil:
-		return invalid("segment %s: a new stream without the offset where it begins", seg.Name)
+		return invalid("segment %s: new stream has no start offset", seg.Name)
 	case r.Gap != nil && !r.NewGeneration && bytes.Compare(r.Gap.ToOffset, r.EndOffset) < 0:
 		return invalid("segment %s: the gap ends before the segment does", seg.Name)
 	}
@@ -288,7 +288,7 @@ func (t *tx) durableSegment(r *pb.DurableSegmentRequest) (proto.Message, error) 
 	case seg == nil && t.Lent(r.GetUri()): // who hears "not found" deletes the file
 		return &pb.SegmentResponse{}, nil
 	case seg == nil:
-		return nil, notFound("no segment %q", r.GetSegment())
+		return nil, notFound("segment %q does not exist", r.GetSegment())
 	case r.Uri == "":
 		return nil, invalid("segment %s: the uri is empty", seg.Name)
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
@@ -336,8 +336,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, conflict("segment %s belongs to the open load %d; abort the load instead", name, seg.Load)
 		}
 		if seg.RetiredMicros == 0 && !c.Lost && t.Table(c.TableId).GetTemporal() {
-			return nil, conflict("segment %s holds a part of the history of the temporal table %s and cannot be deleted. "+
-				"DELETE in SQL says that rows are true no more, DROP TABLE forgets them all; a segment whose files are gone is given up with lost=true",
+			return nil, conflict("cannot delete segment %s because it holds history of temporal table %s: use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
 				name, t.Table(c.TableId).GetName())
 		}
 		if c.Lost {

@@ -50,7 +50,7 @@ func (s *State) hasFile(seg *pb.Segment) bool {
 // borrow adds a borrower to the file of a segment of a manifest.
 func (t *tx) borrow(seg *pb.Segment) error {
 	if seg.FileOf == "" || !t.hasFile(seg) {
-		return conflict("the file of segment %s was deleted meanwhile: ask again", seg.FileOf)
+		return conflict("the file of segment %s was deleted concurrently: retry the request", seg.FileOf)
 	}
 	t.lend(fileID(seg.Uri), 1)
 	return nil
@@ -104,9 +104,9 @@ func (t *tx) deleteBackup(c *pb.DeleteBackup) error {
 	b := t.Backup(c.Name)
 	switch {
 	case b == nil:
-		return notFound("no backup %q", c.Name)
+		return notFound("backup %q does not exist", c.Name)
 	case b.Uri != c.Uri:
-		return conflict("backup %q was made anew meanwhile", c.Name)
+		return conflict("backup %q was recreated concurrently", c.Name)
 	}
 	t.backups.delete(b.Name)
 	for _, file := range b.Files {

@@ -118,8 +118,8 @@ func TestStaleManifest(t *testing.T) {
 	m.loadFile(tab)
 	manifest := m.manifestOf(tab)
 	m.must(&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "t"}}})
-	m.refused(api.ErrConflict, "was deleted meanwhile", adoption("u", manifest))
-	m.refused(api.ErrConflict, "was deleted meanwhile", &pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments}}})
+	m.refused(api.ErrConflict, "was deleted concurrently", adoption("u", manifest))
+	m.refused(api.ErrConflict, "was deleted concurrently", &pb.Command{Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: &pb.Backup{Name: "b", Uri: "u"}, Files: manifest.Segments}}})
 }
 
 // A clone of a clone knows the files that its rows came from, and would not load them again.
@@ -150,8 +150,8 @@ func TestCommandInParts(t *testing.T) {
 	}
 	m.must(part("a", 0, raw[:5]))
 	m.must(part("b", 0, raw[:5]))
-	m.refused(api.ErrConflict, "part 2 of a change in 2 parts is missing", join("a", 2))
-	m.refused(api.ErrInvalid, "not those of a command", join("b", 1))
+	m.refused(api.ErrConflict, "part 2 of 2 of the change is missing", join("a", 2))
+	m.refused(api.ErrInvalid, "not form a valid command", join("b", 1))
 	m.must(join("b", 0))
 	m.must(part("a", 1, raw[5:]))
 	if m.st, err = Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || m.st.TableByName("t") != nil {

@@ -19,7 +19,7 @@ import (
 const maxRecordBytes = 64 << 20
 
 // ErrSnapshot is returned for a snapshot that is damaged or not one.
-var ErrSnapshot = errors.New("damaged snapshot of the cluster state")
+var ErrSnapshot = errors.New("damaged cluster state snapshot")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -209,11 +209,11 @@ func Read(r io.Reader) (*State, error) {
 			return nil, err
 		}
 		if first != (rec.GetHeader() != nil) {
-			return nil, fmt.Errorf("%w: no header, or two", ErrSnapshot)
+			return nil, fmt.Errorf("%w: missing or duplicate header", ErrSnapshot)
 		}
 		if end := rec.GetTrailer(); end != nil {
 			if end.Crc != before || end.Records != in.records-1 {
-				return nil, fmt.Errorf("%w: checksum or count of records is wrong", ErrSnapshot)
+				return nil, fmt.Errorf("%w: checksum or record count mismatch", ErrSnapshot)
 			}
 			s.loaded()
 			return s, nil
@@ -250,7 +250,7 @@ func (r *snapshotReader) frame() error {
 		return fmt.Errorf("%w: %w", ErrSnapshot, err)
 	}
 	if size > maxRecordBytes {
-		return fmt.Errorf("%w: a record of %d bytes", ErrSnapshot, size)
+		return fmt.Errorf("%w: invalid record size of %d bytes", ErrSnapshot, size)
 	}
 	// Read through a growing buffer: a damaged length must not allocate more
 	// than there is.
@@ -298,7 +298,7 @@ func Verify(r io.Reader) error {
 	}
 	last, err := in.record()
 	if end := last.GetTrailer(); err != nil || end == nil || end.Crc != before || end.Records != in.records-1 {
-		return fmt.Errorf("%w: checksum or count of records is wrong", ErrSnapshot)
+		return fmt.Errorf("%w: checksum or record count mismatch", ErrSnapshot)
 	}
 	return nil
 }

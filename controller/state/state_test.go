@@ -189,10 +189,10 @@ func TestNames(t *testing.T) {
 	m.must(putSchema("T", "a"))
 	m.refused(api.ErrConflict, "differs only by case", createTable("T", "a"))
 	m.refused(api.ErrConflict, "already exists", createTable("t", "a,b"))
-	m.refused(api.ErrNotFound, "no schema", createTable("u", "a"))
+	m.refused(api.ErrNotFound, `schema "u" does not exist`, createTable("u", "a"))
 	m.refused(api.ErrConflict, "is used by", &pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "t"}}})
 	m.must(&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: "T"}}})
-	m.refused(api.ErrNotFound, "no table", deleteTable("u"))
+	m.refused(api.ErrNotFound, `table "u" does not exist`, deleteTable("u"))
 	old := m.st.TableByName("t").Id
 	m.must(deleteTable("t"))
 	m.must(createTable("t", "a", "b"))
@@ -208,9 +208,9 @@ func TestSchemaGuards(t *testing.T) {
 	create.GetPutSchema().Create = true
 	m.refused(api.ErrConflict, "already exists", create)
 	stale.GetPutSchema().ExpectedVersion = 7
-	m.refused(api.ErrConflict, "changed meanwhile", stale)
+	m.refused(api.ErrConflict, "modified concurrently", stale)
 	m.refused(api.ErrInvalid, "no columns", putSchema("t"))
-	m.refused(api.ErrConflict, "changed meanwhile", createTable("t", "z"))
+	m.refused(api.ErrConflict, "modified concurrently", createTable("t", "z"))
 }
 
 func TestIdempotencyKey(t *testing.T) {
@@ -241,7 +241,7 @@ func TestIdempotencyKey(t *testing.T) {
 
 func TestUnknownCommands(t *testing.T) {
 	m := newMachine(t)
-	m.refused(api.ErrUnsupported, "no body", &pb.Command{})
+	m.refused(api.ErrUnsupported, "unknown command type", &pb.Command{})
 }
 
 func TestBootstrapOnce(t *testing.T) {
@@ -263,17 +263,17 @@ func TestInstances(t *testing.T) {
 	m.refused(api.ErrConflict, m.last(id, 0).Name, remove)
 	m.must(deleteTable("t"))
 	m.must(remove)
-	m.refused(api.ErrNotFound, "no instance", remove)
+	m.refused(api.ErrNotFound, "does not exist", remove)
 }
 
 func TestEndSegment(t *testing.T) {
 	m := newMachine(t)
 	id := m.table()
 	seg := m.last(id, 0)
-	m.refused(api.ErrInvalid, "before the start", end(seg.Name, "", 0))
-	m.refused(api.ErrInvalid, "empty range", end(seg.Name, "000", 1))
-	m.refused(api.ErrFenced, "is not placed on", end(seg.Name, "001", 1, func(r *pb.EndSegmentRequest) { r.InstanceId = "x" }))
-	m.refused(api.ErrNotFound, "no segment", end("x", "001", 1))
+	m.refused(api.ErrInvalid, "before start", end(seg.Name, "", 0))
+	m.refused(api.ErrInvalid, "empty offset range", end(seg.Name, "000", 1))
+	m.refused(api.ErrFenced, "is not assigned to", end(seg.Name, "001", 1, func(r *pb.EndSegmentRequest) { r.InstanceId = "x" }))
+	m.refused(api.ErrNotFound, `segment "x" does not exist`, end("x", "001", 1))
 	m.refused(api.ErrInvalid, "gap", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))
 
 	m.must(putSchema("t", "a", "b", "c"))
@@ -400,7 +400,7 @@ func TestAssignAndDelete(t *testing.T) {
 		t.Error("a segment was moved that is no longer where it was expected")
 	}
 	m.must(assign(second, "s", "x"))
-	m.refused(api.ErrFenced, "is not placed on", end(second, "020", 1))
+	m.refused(api.ErrFenced, "is not assigned to", end(second, "020", 1))
 	if got := m.st.HeldBy("x"); len(got) != 1 || got[0] != second {
 		t.Errorf("held by x: %v", got)
 	}

@@ -142,7 +142,7 @@ func (t *tx) stopPartition(r *pb.StopPartitionRequest) (proto.Message, error) {
 func (t *tx) resumePartitions(c *pb.ResumePartitions) (proto.Message, error) {
 	tab := t.Table(c.TableId)
 	if tab == nil {
-		return nil, notFound("no table with the id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	}
 	for _, p := range slices.Collect(t.TablePartitions(tab.Id)) {
 		if p.Stop == nil || len(c.Partitions) > 0 && !slices.Contains(c.Partitions, p.Id) {

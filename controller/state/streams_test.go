@@ -83,7 +83,7 @@ func TestStreamMadeAnew(t *testing.T) {
 	if first.Stream != "x" || first.Generation != 0 {
 		t.Fatalf("first segment %v", first)
 	}
-	m.refused(api.ErrInvalid, "without the offset", end(first.Name, "100", 100, func(r *pb.EndSegmentRequest) { r.NewGeneration = true }))
+	m.refused(api.ErrInvalid, "has no start offset", end(first.Name, "100", 100, func(r *pb.EndSegmentRequest) { r.NewGeneration = true }))
 	m.must(end(first.Name, "100", 100, anew("y", "000")))
 	next := m.last(id, 0)
 	if next.Stream != "y" || next.Generation != 1 || string(next.StartOffset) != "000" || next.FirstSeq != 100 || next.Sequence != 1 {

@@ -43,11 +43,11 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	job := t.JobNumbered(c.Job)
 	switch {
 	case job.GetStatus() != pb.JobStatus_JOB_RUNNING:
-		return nil, conflict("the job %d does not run", c.Job)
+		return nil, conflict("job %d is not running", c.Job)
 	case c.Worker == "":
 		return nil, invalid("the attempt has no worker")
 	case c.TableId != 0 && t.Table(c.TableId) == nil:
-		return nil, notFound("no table with id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	}
 	for l := range t.JobLoads(c.Job) {
 		switch {
@@ -55,7 +55,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 		case l.Status == pb.LoadStatus_LOAD_OPEN && l.Worker == c.Worker:
 			return l, nil
 		default:
-			return nil, conflict("piece %d of the job %s is done or is worked on by %s", c.Unit, job.Id, l.Worker)
+			return nil, conflict("subtask %d of job %s is complete or assigned to %s", c.Unit, job.Id, l.Worker)
 		}
 	}
 	l := &pb.Load{
@@ -76,7 +76,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
 	for _, name := range l.Reads {
 		if !api.Visible(s.Segment(name)) || s.Segment(name) == nil {
-			return nil, conflict("segment %s is gone or was replaced meanwhile", name)
+			return nil, conflict("segment %s was deleted or replaced concurrently", name)
 		}
 	}
 	var out []*pb.Segment
@@ -84,16 +84,16 @@ func (s *State) swapped(l *pb.Load) ([]*pb.Segment, error) {
 		seg := s.Segment(name)
 		switch {
 		case seg == nil || !api.Visible(seg):
-			return nil, conflict("segment %s is gone or was replaced meanwhile", name)
+			return nil, conflict("segment %s was deleted or replaced concurrently", name)
 		case seg.TableId != l.TableId:
-			return nil, invalid("segment %s is of another table", name)
+			return nil, invalid("segment %s belongs to another table", name)
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			return nil, conflict("segment %s is not in the deep store yet", name)
 		case api.DeadIndex(seg) > l.Id:
-			return nil, conflict("rows of segment %s were deleted meanwhile", name)
+			return nil, conflict("rows of segment %s were deleted concurrently", name)
 		}
 		if other := s.rereading(seg.TableId, seg.Partition); other != 0 {
-			return nil, conflict("partition %d is being read again, by load %d", seg.Partition, other)
+			return nil, conflict("partition %d is being re-ingested by load %d", seg.Partition, other)
 		}
 		out = append(out, seg)
 	}
@@ -107,7 +107,7 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	case err != nil:
 		return nil, err
 	case l.Mode != pb.LoadMode_LOAD_SWAP:
-		return nil, conflict("load %d is none of a task", l.Id)
+		return nil, conflict("load %d does not belong to a task", l.Id)
 	case l.Built:
 		return l, nil
 	}
@@ -124,11 +124,11 @@ func (t *tx) stageSwap(c *pb.StageSwap) (proto.Message, error) {
 	for _, in := range c.Segments {
 		switch {
 		case in.GetName() == "" || in.GetUri() == "":
-			return nil, invalid("a new segment has no name or no place in the deep store")
+			return nil, invalid("a new segment has no name or no deep store location")
 		case l.TableId == 0:
 			return nil, invalid("segment %s: the task has no table", in.Name)
 		case t.Segment(in.Name) != nil:
-			return nil, conflict("a segment %s exists already", in.Name)
+			return nil, conflict("segment %s already exists", in.Name)
 		}
 		t.setSegment(t.madeOf(l, in, old))
 		l.Segments, l.Rows, l.Bytes = l.Segments+1, l.Rows+in.Rows, l.Bytes+in.Bytes
@@ -188,11 +188,11 @@ func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	}
 	switch {
 	case dropped != 0 && tab.GetTemporal() && !forgets:
-		return invalid("table %s is temporal: none of its rows goes, and the new segments lack some", tab.Name)
+		return invalid("table %s is temporal and cannot lose rows, but the new segments are missing some", tab.Name)
 	case was != is:
-		return invalid("the new segments stand for %d rows, the old ones for %d", is, was)
+		return invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
-		return invalid("the rows of the new segments are not those of the old ones: their checksum is %x, not %x", isSum, wasSum)
+		return invalid("the rows of the new segments differ from the old ones: checksum is %x, expected %x", isSum, wasSum)
 	case !slices.ContainsFunc(old, func(s *pb.Segment) bool { return api.InPlace(tab.GetType(), s) }):
 		return nil
 	}
@@ -208,7 +208,7 @@ func samePlaces(old, made []*pb.Segment) error {
 			return api.LastSequence(o) == api.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return invalid("segment %s does not end where an old one did", s.Name)
+			return invalid("segment %s does not end at the boundary of an old segment", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||
@@ -217,7 +217,7 @@ func samePlaces(old, made []*pb.Segment) error {
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Adjoin(o, next) {
-				return invalid("segment %s covers %s and %s, which do not follow one another", s.Name, o.Name, next.Name)
+				return invalid("segment %s covers %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
 			}
 		}
 		old = old[n+1:]
@@ -240,10 +240,10 @@ func (t *tx) setMarks(marks []*pb.TaskMark) error {
 	for _, m := range marks {
 		tab := t.Table(m.TableId)
 		if tab == nil {
-			return notFound("no table with id %d", m.TableId)
+			return notFound("table with id %d does not exist", m.TableId)
 		}
 		if m.Type == "" {
-			return invalid("the mark has no type of task")
+			return invalid("the watermark has no task type")
 		}
 		tab = clone(tab)
 		if m.Value == "" {
@@ -278,7 +278,7 @@ func (t *tx) runsOn(l *pb.Load) error {
 		return conflict("the job of load %d is %s", l.Id, JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {
-		return conflict("load %d is still worked on", l.Id)
+		return conflict("load %d is still in progress", l.Id)
 	}
 	return nil
 }

@@ -94,20 +94,20 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	if again := m.load(beginSwap(job.Number, 0, "w", tab, names[:3]...)); again.Id != l.Id {
 		t.Error("the same worker got another attempt")
 	}
-	m.refused(api.ErrConflict, "worked on by w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
+	m.refused(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
 	good := merged(m, "m", names[:3]...)
 	for what, change := range map[string]func(*pb.Segment){
-		"stand for 29 rows":  func(s *pb.Segment) { s.Rows-- },
+		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
 		"checksum":           func(s *pb.Segment) { s.RowSum++ },
 		"does not cover":     func(s *pb.Segment) { s.EndOffset = offset(29) },
-		"where an old one":   func(s *pb.Segment) { s.LastSequence = 7 },
+		"at the boundary of an old segment":   func(s *pb.Segment) { s.LastSequence = 7 },
 		"has no name or no ": func(s *pb.Segment) { s.Uri = "" },
 	} {
 		bad := clone(good)
 		change(bad)
 		m.refused(api.ErrInvalid, what, stageSwap(l.Id, bad))
 	}
-	m.refused(api.ErrConflict, "still worked on", commitOf(l.Id, 0))
+	m.refused(api.ErrConflict, "still in progress", commitOf(l.Id, 0))
 	m.must(stageSwap(l.Id, good))
 	m.must(stageSwap(l.Id, good)) // once more: nothing new
 	m.sees(tab, append(names, m.consuming(tab))...)
@@ -116,7 +116,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	}
 	m.sees(tab, "m", names[3], m.consuming(tab))
 	m.balanced(tab)
-	m.refused(api.ErrConflict, "is done", beginSwap(job.Number, 0, "x", tab, names[3]))
+	m.refused(api.ErrConflict, "is complete", beginSwap(job.Number, 0, "x", tab, names[3]))
 }
 
 // consuming returns the last segment of partition 0.
@@ -153,14 +153,14 @@ func TestSwapConflicts(t *testing.T) {
 		}
 		m.balanced(tab)
 	}
-	f("gone or was replaced", func(m *machine, _ *pb.Job, tab uint32, names []string) { m.must(deleteSegments(tab, names[0])) })
+	f("was deleted or replaced", func(m *machine, _ *pb.Job, tab uint32, names []string) { m.must(deleteSegments(tab, names[0])) })
 	f("is PAUSED", func(m *machine, job *pb.Job, _ uint32, _ []string) { m.must(steer(job.Id, pb.JobStatus_JOB_PAUSED)) })
 	f("is CANCELLED", func(m *machine, job *pb.Job, _ uint32, _ []string) { m.must(steer(job.Id, pb.JobStatus_JOB_CANCELLED)) })
-	f("is being read again", func(m *machine, _ *pb.Job, tab uint32, names []string) {
+	f("being re-ingested", func(m *machine, _ *pb.Job, tab uint32, names []string) {
 		m.must(&pb.Command{Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab, Moves: []*pb.OffsetMove{
 			{Segment: m.consuming(tab), Offset: offset(0), Reread: true}}}}})
 	})
-	f("gone or was replaced", func(m *machine, _ *pb.Job, tab uint32, names []string) {
+	f("was deleted or replaced", func(m *machine, _ *pb.Job, tab uint32, names []string) {
 		other := m.job(beginJob(tab))
 		l := m.load(beginSwap(other.Number, 0, "x", tab, names[0]))
 		purged := merged(m, "p", names[0])

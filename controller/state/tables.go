@@ -22,11 +22,11 @@ func (t *tx) putSchema(c *pb.PutSchema) (proto.Message, error) {
 	old := t.Schema(in.Name)
 	switch {
 	case old == nil && c.ExpectedVersion != 0:
-		return nil, conflict("schema %q was deleted meanwhile", in.Name)
+		return nil, conflict("schema %q was deleted concurrently", in.Name)
 	case old != nil && c.Create:
 		return nil, conflict("schema %q already exists", in.Name)
 	case old != nil && c.ExpectedVersion != 0 && c.ExpectedVersion != old.Version:
-		return nil, conflict("schema %q was changed meanwhile (version %d, not %d)", in.Name, old.Version, c.ExpectedVersion)
+		return nil, conflict("schema %q was modified concurrently (version %d, expected %d)", in.Name, old.Version, c.ExpectedVersion)
 	}
 	next := &pb.Schema{Name: in.Name, Version: old.GetVersion() + 1, Json: in.Json}
 	t.setSchema(next)
@@ -83,10 +83,10 @@ func bindColumns(tab *pb.Table, columns []string, known map[string]uint32) {
 func (t *tx) deleteSchema(c *pb.DeleteSchema) (proto.Message, error) {
 	old := t.Schema(c.Name)
 	if old == nil {
-		return nil, notFound("no schema %q", c.Name)
+		return nil, notFound("schema %q does not exist", c.Name)
 	}
 	for _, tab := range t.schemaUsers(c.Name) {
-		return nil, conflict("schema %q is used by the table %s_%s", c.Name, tab.Name, tab.Type)
+		return nil, conflict("schema %q is used by table %s_%s", c.Name, tab.Name, tab.Type)
 	}
 	t.schemas.delete(c.Name)
 	t.changed(&pb.Change{Deleted: true, Entity: &pb.Change_Schema{Schema: old}})
@@ -115,14 +115,14 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	sch := t.Schema(in.Name)
 	switch {
 	case other != nil && c.Schema != nil && string(sch.GetJson()) != string(c.Schema.Json):
-		return nil, conflict("schema %q is that of the table %s_%s as well; change it there first", in.Name, other.Name, other.Type)
+		return nil, conflict("schema %q is also used by table %s_%s; change it there first", in.Name, other.Name, other.Type)
 	case c.Schema != nil && (sch == nil || string(sch.Json) != string(c.Schema.Json)):
 		sch = &pb.Schema{Name: in.Name, Version: sch.GetVersion() + 1, Json: c.Schema.Json}
 		t.setSchema(sch)
 	case sch == nil:
-		return nil, notFound("no schema %q; create it before the table", in.Name)
+		return nil, notFound("schema %q does not exist; create it before the table", in.Name)
 	case string(sch.Json) != string(in.SchemaJson):
-		return nil, conflict("schema %q was changed meanwhile", in.Name)
+		return nil, conflict("schema %q was modified concurrently", in.Name)
 	}
 	tab := &pb.Table{
 		Id: t.nextTableID, Name: in.Name, Type: in.Type,
@@ -153,7 +153,7 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 	for _, old := range t.TablesNamed(in.Name) {
 		switch {
 		case old.Name != in.Name:
-			return nil, conflict("table %q differs only by case from the table %q", in.Name, old.Name)
+			return nil, conflict("table %q differs only by case from table %q", in.Name, old.Name)
 		case old.Type == in.Type:
 			return nil, conflict("table %s_%s already exists", old.Name, old.Type)
 		case t.cmd.Version < withReplicas:
@@ -169,9 +169,9 @@ func (t *tx) tableAt(id, version uint32) (*pb.Table, error) {
 	tab := t.Table(id)
 	switch {
 	case tab == nil:
-		return nil, notFound("no table with the id %d", id)
+		return nil, notFound("table with id %d does not exist", id)
 	case tab.Version != version:
-		return nil, conflict("table %s_%s was changed meanwhile (version %d, not %d)", tab.Name, tab.Type, tab.Version, version)
+		return nil, conflict("table %s_%s was modified concurrently (version %d, expected %d)", tab.Name, tab.Type, tab.Version, version)
 	}
 	return tab, nil
 }
@@ -197,7 +197,7 @@ func (t *tx) updateTable(c *pb.UpdateTable) (proto.Message, error) {
 func (t *tx) deleteTable(c *pb.DeleteTable) (proto.Message, error) {
 	list := slices.DeleteFunc(t.TablesNamed(c.Name), func(tab *pb.Table) bool { return c.Type != "" && tab.Type != c.Type })
 	if len(list) == 0 {
-		return nil, notFound("no table %q", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
+		return nil, notFound("table %q does not exist", strings.TrimSuffix(c.Name+"_"+c.Type, "_"))
 	}
 	if other := t.OtherHalf(list[0]); other == nil || len(list) == 2 { // what uses one half goes on with the other
 		if err := t.checkUnused(list[0].Id, "table "+list[0].Name); err != nil {

@@ -33,7 +33,7 @@ func (t *tx) tuneInstances(c *pb.TuneInstances) (proto.Message, error) {
 func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 	old := t.Instance(c.Id)
 	if old == nil {
-		return notFound("no instance %q", c.Id)
+		return notFound("instance %q does not exist", c.Id)
 	}
 	in := clone(old)
 	if c.Tags != nil {
@@ -59,7 +59,7 @@ func (t *tx) tuneInstance(c *pb.TuneInstance) error {
 func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
 	old := t.Table(c.TableId)
 	if old == nil {
-		return nil, notFound("no table with id %d", c.TableId)
+		return nil, notFound("table with id %d does not exist", c.TableId)
 	}
 	tab := clone(old)
 	for _, p := range c.Partitions {

@@ -478,9 +478,9 @@ type NewerError struct {
 func (e *NewerError) Error() string {
 	release := "a newer release"
 	if e.Release != "" {
-		release = "release " + e.Release + " or a newer one"
+		release = "release " + e.Release + " or later"
 	}
-	return fmt.Sprintf("entry %d of the cluster's log needs %s (version %d of commands, this program knows %d): upgrade this controller",
+	return fmt.Sprintf("cluster log entry %d requires %s (command version %d; this binary supports %d): upgrade this controller",
 		e.Index, release, e.Needs, CommandVersion)
 }
 

@@ -104,17 +104,17 @@ func (t *tx) write(w *pb.TableWrites) error {
 	tab := t.Table(w.TableId)
 	switch {
 	case tab == nil:
-		return notFound("no table with id %d", w.TableId)
+		return notFound("table with id %d does not exist", w.TableId)
 	case t.recordsLateRows(tab, w):
 		return t.kill(tab, w.Dead)
 	case t.streamOnly(tab):
-		return invalid("table %s follows a stream: its rows come from there alone", tab.Name)
+		return invalid("table %s is populated from a stream and does not accept writes", tab.Name)
 	case tab.Disabled.GetCode() == api.TableLocked:
 		return conflict("%s", api.Locked(tab.Name, tab.Disabled))
 	case tab.Disabled != nil:
 		return conflict("table %s is disabled", tab.Name)
 	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Dead) > 0):
-		return invalid("table %s is temporal: none of its rows goes", tab.Name)
+		return invalid("table %s is temporal: its rows cannot be physically deleted", tab.Name)
 	}
 	if w.Horizon != nil {
 		return t.moveHorizon(tab, w.Horizon)
@@ -144,7 +144,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	}
 	first := p.GetWritten()
 	if p == nil || !p.Opened {
-		return conflict("table %s has no servers yet that take rows", tab.Name)
+		return conflict("table %s has no servers ready to accept rows yet", tab.Name)
 	}
 	p = clone(p)
 	if err := t.feed(tab, p, w.Fed); err != nil {
@@ -153,7 +153,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	t.claimKeys(tab, p, w.Keys)
 	for _, in := range w.Blocks {
 		if in.SchemaVersion != tab.SchemaVersion {
-			return conflict("the columns of table %s were changed meanwhile", tab.Name)
+			return conflict("the columns of table %s were modified concurrently", tab.Name)
 		}
 		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > api.StagedFor.Microseconds() {
 			return fenced("the transaction wrote to table %s more than %v ago", tab.Name, api.StagedFor)
@@ -241,7 +241,7 @@ func mayLose(seg *pb.Segment, r *pb.EndSegmentRequest, wish *pb.PartitionResume)
 	if seg.Partition != api.WritePartition || r.Gap == nil || wish != nil {
 		return nil
 	}
-	return conflict("segment %s: nobody has given up the rows from %s to %s", seg.Name, r.Gap.FromText, r.Gap.ToText)
+	return conflict("segment %s: rows %s to %s have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
 }
 
 // writeSegment returns the segment that takes the written rows of a table, nil if it has none.

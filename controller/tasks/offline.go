@@ -59,9 +59,9 @@ func MovedUntil(tab *pb.Table) (at int64, ok bool) {
 }
 
 var (
-	errNoOffline = errors.New("there is no OFFLINE table of that name that rows could be moved to")
-	errNoStream  = errors.New("the task belongs into the config of the REALTIME table")
-	errNoTimes   = errors.New("the time column holds no timestamps, dates or numbers since 1970: rows cannot be divided into buckets of time")
+	errNoOffline = errors.New("there is no OFFLINE table of the same name to move rows to")
+	errNoStream  = errors.New("the task must be configured on the REALTIME table")
+	errNoTimes   = errors.New("the time column must hold timestamps, dates or epoch numbers so that rows can be bucketed by time")
 )
 
 func planOffline(s *Scope) ([]Unit, error) {

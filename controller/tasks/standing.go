@@ -137,7 +137,7 @@ func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
 			next.Done++
 		}
 		if u.Status == Failed {
-			failed, why = failed+1, fmt.Sprintf("piece %d: %s", i, u.Error)
+			failed, why = failed+1, fmt.Sprintf("subtask %d: %s", i, u.Error)
 		}
 	}
 	raw, err := json.Marshal(Progress{units})
@@ -151,7 +151,7 @@ func Step(st *state.State, job *pb.Job, plan Plan) *pb.AdvanceJob {
 			return nil
 		}
 	case failed > 0:
-		next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d of %d pieces failed, %s", failed, len(units), why)
+		next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%d of %d subtasks failed, %s", failed, len(units), why)
 	default:
 		next.Status = pb.JobStatus_JOB_DONE
 	}

@@ -105,7 +105,7 @@ func Names() []string { return slices.Sorted(maps.Keys(types)) }
 func Job(kind string, tab *pb.Table, owner string, plan Plan) (*pb.Job, error) {
 	raw, err := json.Marshal(plan)
 	if err != nil {
-		return nil, fmt.Errorf("encoding the plan of a task: %w", err)
+		return nil, fmt.Errorf("could not encode task plan: %w", err)
 	}
 	job := &pb.Job{Kind: kind, TableId: tab.GetId(), Subject: tab.GetName(), Owner: owner, Parameters: raw, Total: uint64(len(plan.Units))}
 	tables := map[uint32]bool{tab.GetId(): true}
@@ -129,7 +129,7 @@ func Lock(table uint32) string { return fmt.Sprintf("rewrite/%d", table) }
 func PlanOf(job *pb.Job) (Plan, error) {
 	var p Plan
 	if err := json.Unmarshal(job.GetParameters(), &p); err != nil {
-		return p, fmt.Errorf("the plan of the task %s cannot be read: %w", job.GetId(), err)
+		return p, fmt.Errorf("could not read the plan of task %s: %w", job.GetId(), err)
 	}
 	return p, nil
 }

@@ -127,7 +127,7 @@ func (s *Source) note(err error) {
 
 func checkPartition(partition uint32) error {
 	if partition != 0 {
-		return fmt.Errorf("%w: %d; files are one partition", ingest.ErrUnknownPartition, partition)
+		return fmt.Errorf("%w: %d; a file source has only one partition", ingest.ErrUnknownPartition, partition)
 	}
 	return nil
 }
@@ -192,7 +192,7 @@ func (s *Source) Open(ctx context.Context, partition uint32, at ingest.Position)
 	}
 	p, ok := positionOf(at.Offset)
 	if !ok {
-		return nil, fmt.Errorf("s3: %x is no offset of files", string(at.Offset))
+		return nil, fmt.Errorf("s3: invalid file offset %x", string(at.Offset))
 	}
 	return s.startReader(p), nil
 }

@@ -142,9 +142,9 @@ func TestEachFinishedFileOnce(t *testing.T) {
 	w.put("p/z.json", "no longer empty")
 	f.expect("no longer")
 	w.Put("in", "p/bad.json.gz", "\x1f\x8b no gzip")
-	f.expect("!s3://in/p/bad.json.gz: the file is left out from here on: corrupt file")
+	f.expect("!s3://in/p/bad.json.gz: the rest of the file was skipped: corrupt file")
 	w.Put("in", "p/readme", "words")
-	f.expect("!s3://in/p/readme: the file is left out from here on: not supported: the name tells no format")
+	f.expect("!s3://in/p/readme: the rest of the file was skipped: not supported: cannot infer the format from the file name")
 	w.Put("in", "p/c.csv", "n,m\nc1,0\nlacks\nc3,0\n")
 	f.expect("c1", "!s3://in/p/c.csv: 1 fields", "c3")
 
@@ -324,7 +324,7 @@ func TestFaultsOfTheStore(t *testing.T) {
 		return s3test.Refuse(rw, http.StatusForbidden, "AccessDenied", "")
 	})
 	go f.r.Fetch(t.Context()) // the empty batch at the end
-	const want = "s3:ListObjectsV2 on s3://in/p/: the permission s3:ListBucket is missing"
+	const want = "s3:ListObjectsV2 on s3://in/p/: missing permission s3:ListBucket"
 	for !strings.Contains((<-w.faults).Error(), want) {
 	}
 	// A listing that began before the refusals must not find this file, or no further listing would fail.
@@ -434,9 +434,9 @@ func TestOptions(t *testing.T) {
 	f("s3://b/_d/", "stream.s3.queue", "https://q/1/q", "_d/ 1h0m0s  true")
 	f("s3://b/_d/**/*.csv", "stream.rolearn", "arn:aws:iam::1:role/r", "_d/ 10s arn:aws:iam::1:role/r true")
 	f("s3://b/_d/*.csv", "stream.s3.colour", "red", "[stream property stream.s3.colour has no effect] _d/ 10s  false")
-	f("b/p", "stream.format", "csv", "is not like s3://bucket/prefix/")
-	f("s3://b/[", "stream.format", "csv", "is no glob")
+	f("b/p", "stream.format", "csv", "is not of the form s3://bucket/prefix/")
+	f("s3://b/[", "stream.format", "csv", "is not a valid glob")
 	f("s3://b", "stream.format", "xml", `unknown file format "xml"`)
-	f("s3://b", "stream.poll", "0s", "is no time")
-	f("s3://b", "stream.delimiter", "::", "one byte")
+	f("s3://b", "stream.poll", "0s", "must be a duration")
+	f("s3://b", "stream.delimiter", "::", "single byte")
 }

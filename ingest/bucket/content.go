@@ -74,7 +74,7 @@ func (c *content) check(ctx context.Context) error {
 	}
 	c.unsure = false
 	now, err := c.store.Head(ctx, c.Key)
-	const early = " before it was read to its end"
+	const early = " before it was fully read"
 	switch {
 	case errors.Is(err, objstore.ErrNotFound):
 		c.fault = c.missing(ctx, c.store.URI(c.Key)+" was deleted"+early)

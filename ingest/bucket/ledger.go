@@ -102,7 +102,7 @@ func (l *ledger) entry(ctx context.Context, number uint64) (*entry, error) {
 		return nil, err
 	}
 	if e = new(entry); json.Unmarshal(raw, e) != nil || len(e.Files) == 0 {
-		return nil, fmt.Errorf("ledger of files: %s is damaged", l.store.URI(l.key(number)))
+		return nil, fmt.Errorf("file ledger: %s is damaged", l.store.URI(l.key(number)))
 	}
 	return e, nil
 }
@@ -113,7 +113,7 @@ func (l *ledger) read(ctx context.Context, key string) ([]byte, error) {
 	}
 	r, err := l.store.Get(ctx, key)
 	if err != nil {
-		return nil, fmt.Errorf("ledger of files: %w", err)
+		return nil, fmt.Errorf("file ledger: %w", err)
 	}
 	defer r.Close()
 	return io.ReadAll(r)
@@ -204,7 +204,7 @@ func (l *ledger) append(ctx context.Context, e *entry) (won bool, err error) {
 		case errors.Is(err, objstore.ErrExists):
 			return false, l.readOn(ctx)
 		case err != nil:
-			return false, fmt.Errorf("ledger of files: %w", err)
+			return false, fmt.Errorf("file ledger: %w", err)
 		}
 	}
 	l.takeIn(e)

@@ -51,7 +51,7 @@ func (s *Source) FormatOffset(o ingest.Offset) string {
 func (s *Source) ParseOffset(text string) (ingest.Offset, error) {
 	var p position
 	if _, err := fmt.Sscanf(text, "%d:%d:%d", &p.entry, &p.file, &p.row); err != nil || p.String() != text {
-		return "", fmt.Errorf("s3: %q is no offset of files, which is written entry:file:row", text)
+		return "", fmt.Errorf("s3: invalid file offset %q: expected entry:file:row", text)
 	}
 	return p.offset(), nil
 }

@@ -79,11 +79,11 @@ func readOptions(cfg *schema.StreamConfig) (o options, warnings []string, err er
 func (o *options) setAddress(address string) error {
 	rest, ok := strings.CutPrefix(address, "s3://")
 	if o.bucket, o.prefix, _ = strings.Cut(rest, "/"); !ok || o.bucket == "" || strings.ContainsAny(o.bucket, "?#@*") {
-		return fmt.Errorf("%q is not like s3://bucket/prefix/", address)
+		return fmt.Errorf("%q is not of the form s3://bucket/prefix/", address)
 	}
 	if at := strings.IndexAny(o.prefix, "*?[{"); at >= 0 {
 		if o.glob, o.prefix = o.prefix, o.prefix[:at]; !doublestar.ValidatePattern(o.glob) {
-			return fmt.Errorf("%q is no glob", address)
+			return fmt.Errorf("%q is not a valid glob pattern", address)
 		}
 	}
 	return nil
@@ -98,7 +98,7 @@ func (o *options) set(name, value string) (known bool, err error) {
 		o.files.Format, err = file.ParseFormat(value)
 	case "delimiter":
 		if value = strings.ReplaceAll(value, `\t`, "\t"); len(value) != 1 {
-			return true, errors.New("a delimiter is one byte")
+			return true, errors.New("the delimiter must be a single byte")
 		}
 		o.files.Delimiter = value[0]
 	case "columns":
@@ -110,7 +110,7 @@ func (o *options) set(name, value string) (known bool, err error) {
 		o.files.Null = value
 	case "poll":
 		if o.poll, err = time.ParseDuration(value); err != nil || o.poll < leastPoll {
-			return true, fmt.Errorf("%q is no time such as 10s or 5m, of %v at least", value, leastPoll)
+			return true, fmt.Errorf("%q must be a duration such as 10s or 5m, and at least %v", value, leastPoll)
 		}
 	case "queue":
 		o.queueURL = value

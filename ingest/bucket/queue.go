@@ -35,7 +35,7 @@ const queueTime = 20 * time.Second
 func openQueue(ctx context.Context, address string, access awsconf.Access) (*queue, error) {
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" || strings.Trim(u.Path, "/") == "" {
-		return nil, fmt.Errorf("the queue %q is not like https://sqs.eu-west-1.amazonaws.com/123456789012/name", address)
+		return nil, fmt.Errorf("queue URL %q is not of the form https://sqs.eu-west-1.amazonaws.com/123456789012/name", address)
 	}
 	cfg, conns, err := awsconf.Load(ctx, access)
 	if err != nil {

@@ -207,7 +207,7 @@ func (r *reader) readFile(ctx context.Context, e *entry, c *content) error {
 		if named := new(file.Error); errors.As(bad, &named) {
 			bad = named.Err
 		}
-		_ = b.add(ctx, ingest.Record{Fault: fmt.Sprintf("the file is left out from here on: %v", bad)}) // b.err has it
+		_ = b.add(ctx, ingest.Record{Fault: fmt.Sprintf("the rest of the file was skipped: %v", bad)}) // b.err has it
 	}
 	if b.err != nil {
 		return b.err

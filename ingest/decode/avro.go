@@ -37,7 +37,7 @@ func (d *jsonDecoder) avroRows(w *ingest.WriterSchema) (valueReader, error) {
 		return nil, err
 	}
 	if t.Kind != AvroRecord && t.Kind != AvroUnion && t.Kind != AvroMap && len(d.root.targets) == 0 {
-		return nil, errors.New("its values are no records")
+		return nil, errors.New("the top-level type is not a record")
 	}
 	r := &avroRows{d: d, root: avroStep{typ: t}}
 	if d.changes != nil {
@@ -223,7 +223,7 @@ func (r *avroRows) change() (row bool, reason string, err error) {
 	}
 	if kind != ingest.ChangeTruncate {
 		if r.in.b = e.starts[at]; r.absent(body.typ) {
-			return false, "the change has no row as " + e.fields[at].Name, nil
+			return false, "the change event has no row in field " + e.fields[at].Name, nil
 		}
 		if reason, err = r.value(body, 1); reason != "" || err != nil {
 			return false, reason, err

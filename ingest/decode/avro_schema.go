@@ -121,7 +121,7 @@ func (p *avroParser) parse(doc any, space string, depth int) (*AvroType, error) 
 	case map[string]any:
 		return p.object(d, space, depth)
 	}
-	return nil, fmt.Errorf("schema: %v is no type", doc)
+	return nil, fmt.Errorf("schema: %v is not a valid type", doc)
 }
 
 func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroType, error) {
@@ -165,7 +165,7 @@ func (p *avroParser) object(d map[string]any, space string, depth int) (*AvroTyp
 	case "fixed":
 		t.Kind, t.size = AvroFixed, wholeOf(d["size"])
 		if t.size < 0 || t.size > maxAvroFixed {
-			return nil, fmt.Errorf("schema: fixed of %d bytes", t.size)
+			return nil, fmt.Errorf("schema: invalid fixed size of %d bytes", t.size)
 		}
 	default:
 		k, ok := avroPrimitives[kind]

@@ -44,7 +44,7 @@ func (a *AvroReader) Left() int { return len(a.b) }
 // step accounts for a value.
 func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
-		return errors.New("far more values than bytes")
+		return errors.New("too many values for the size of the record")
 	}
 	if depth > MaxAvroDepth {
 		return errors.New("nested too deeply")
@@ -55,7 +55,7 @@ func (a *AvroReader) step(depth int) error {
 func (a *AvroReader) long() (int64, error) {
 	v, n := binary.Varint(a.b)
 	if n <= 0 {
-		return 0, fmt.Errorf("a value ends early")
+		return 0, fmt.Errorf("a value is truncated")
 	}
 	a.b = a.b[n:]
 	return v, nil
@@ -63,7 +63,7 @@ func (a *AvroReader) long() (int64, error) {
 
 func (a *AvroReader) take(n int64) ([]byte, error) {
 	if n < 0 || n > int64(len(a.b)) {
-		return nil, fmt.Errorf("a value of %d bytes in %d bytes", n, len(a.b))
+		return nil, fmt.Errorf("value length %d exceeds the remaining %d bytes", n, len(a.b))
 	}
 	b := a.b[:n]
 	a.b = a.b[n:]
@@ -82,7 +82,7 @@ func (a *AvroReader) sized() ([]byte, error) {
 func (a *AvroReader) Branch(t *AvroType) (int, error) {
 	i, err := a.long()
 	if err == nil && (i < 0 || i >= int64(len(t.Options))) {
-		err = fmt.Errorf("branch %d of a union of %d", i, len(t.Options))
+		err = fmt.Errorf("branch %d is out of range for a union of %d types", i, len(t.Options))
 	}
 	return int(i), err
 }
@@ -101,7 +101,7 @@ func (a *AvroReader) blocks(f func() error) error {
 			n = -n
 		}
 		if n < 0 || n > int64(len(a.b)) && n > 1<<16 {
-			return fmt.Errorf("%d items in %d bytes", n, len(a.b))
+			return fmt.Errorf("%d items cannot fit in %d bytes", n, len(a.b))
 		}
 		for ; n > 0; n-- {
 			if err := f(); err != nil {
@@ -271,7 +271,7 @@ func (a *AvroReader) symbol(t *AvroType) (string, error) {
 		return "", err
 	}
 	if i < 0 || i >= int64(len(t.symbols)) {
-		return "", fmt.Errorf("symbol %d of an enum of %d", i, len(t.symbols))
+		return "", fmt.Errorf("symbol %d is out of range for an enum of %d symbols", i, len(t.symbols))
 	}
 	return t.symbols[i], nil
 }
@@ -321,7 +321,7 @@ func fillAvroBytes(t *AvroType, f *Filler, b []byte) string {
 		return f.Decimal(d)
 	}
 	if !f.TakesBinary() && !utf8.Valid(b) {
-		return "bytes are no text"
+		return "bytes are not valid text"
 	}
 	return f.Binary(b)
 }

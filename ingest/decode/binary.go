@@ -10,9 +10,9 @@ import (
 // maxTextBytes bounds a binary value as JSON, where names and zero values take what the record does not.
 const maxTextBytes = 128 << 20
 
-var errLongText = errors.New("as JSON it would take more than 128 MB")
+var errLongText = errors.New("the value would exceed 128 MB as JSON")
 
-var errLongList = errors.New("an array would take more than 128 MB")
+var errLongList = errors.New("an array would exceed 128 MB")
 
 // NanosToMicros rounds half up, as text with nine fraction digits is rounded.
 func NanosToMicros(x int64) int64 {

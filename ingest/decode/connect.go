@@ -139,7 +139,7 @@ func (t *connectType) fillString(f *Filler, raw []byte) string {
 	}
 	scale, err := t.Parameters.Scale.Int64()
 	if err != nil {
-		return "the schema of the decimal has no scale"
+		return "the decimal's schema has no scale"
 	}
 	return fillConnectDecimal(f, b, scale)
 }

@@ -26,14 +26,14 @@ func newCSV(s *schema.Schema, opt Options) (ingest.Decoder, error) {
 		return nil, err
 	}
 	if len(d.levels) > 1 {
-		return nil, errors.New("records of CSV have no arrays that a path could go through")
+		return nil, errors.New("paths into arrays are not supported for CSV records")
 	}
 	r := &csvRows{d: d, RecordFormat: opt.Format}
 	if d.plain = r; r.Header == "" {
 		return d, nil
 	}
 	if _, reason := r.header([]byte(r.Header)); reason != "" {
-		return nil, errors.New("the decoder's header: " + reason)
+		return nil, errors.New("invalid decoder header: " + reason)
 	}
 	return d, nil
 }
@@ -87,7 +87,7 @@ func (r *csvRows) row(b []byte) (rest []byte, reason string) {
 	case reason != "":
 		return nil, reason
 	case cells != len(r.columns):
-		return nil, fmt.Sprintf("malformed CSV: %d cells, the header has %d", cells, len(r.columns))
+		return nil, fmt.Sprintf("malformed CSV: found %d fields, but the header has %d", cells, len(r.columns))
 	}
 	return rest, r.d.endRow()
 }
@@ -117,7 +117,7 @@ func (r *csvRows) line(b []byte, f func(i int, cell []byte, quoted bool) string)
 		quoted := len(b) > 0 && b[0] == r.Quote
 		if quoted {
 			if cell, b = r.unquote(b[1:]); cell == nil {
-				return nil, "malformed CSV: a quote is not closed"
+				return nil, "malformed CSV: unterminated quoted field"
 			}
 		} else {
 			end := 0
@@ -133,7 +133,7 @@ func (r *csvRows) line(b []byte, f func(i int, cell []byte, quoted bool) string)
 		case len(b) == 0 || b[0] == '\n' || b[0] == '\r':
 			return b, ""
 		case b[0] != r.Delimiter:
-			return nil, "malformed CSV: text after the closing quote of a cell"
+			return nil, "malformed CSV: text after the closing quote of a field"
 		}
 		b = b[1:]
 	}

@@ -285,7 +285,7 @@ func (c *debezium) envelope(e *jsonEvent, typ *connectType) string {
 	}
 	if kind != ingest.ChangeTruncate {
 		if !isObject(row) {
-			return "the change has no row as " + name
+			return "the change event has no row in field " + name
 		}
 		if reason := c.value(row, typ.field([]byte(name)), &c.d.root); reason != "" {
 			return reason

@@ -18,5 +18,5 @@ func (t *target) eventFromText(s, raw []byte) string {
 			return ""
 		}
 	}
-	return fmt.Sprintf("%s is none of PUT, DELETE and CLOSE", clip(raw))
+	return fmt.Sprintf("%s is not one of PUT, DELETE or CLOSE", clip(raw))
 }

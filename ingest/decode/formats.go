@@ -26,7 +26,7 @@ type refusal string
 
 func (r refusal) read([]byte) string { return string(r) }
 
-const unframed = refusal("the record does not begin with the id of a schema, as the serializers of a registry write it")
+const unframed = refusal("the record does not begin with a schema registry header (magic byte and schema id)")
 
 // skipping reads values behind some bytes that mean nothing.
 type skipping struct {
@@ -36,7 +36,7 @@ type skipping struct {
 
 func (s skipping) read(b []byte) string {
 	if len(b) < s.n {
-		return fmt.Sprintf("record of %d bytes is shorter than the %d that are to be left out", len(b), s.n)
+		return fmt.Sprintf("record of %d bytes is shorter than the %d-byte prefix to skip", len(b), s.n)
 	}
 	return s.valueReader.read(b[s.n:])
 }
@@ -63,7 +63,7 @@ func newBinary(s *schema.Schema, opt Options, format string) (ingest.Decoder, er
 		err = p.only(opt.Format.Message)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the decoder's schema: %w", err)
+		return nil, fmt.Errorf("invalid decoder schema: %w", err)
 	}
 	d.plain = skipping{r, opt.Format.Skip}
 	return d, nil
@@ -91,7 +91,7 @@ func (d *jsonDecoder) readerOf(w *ingest.WriterSchema) valueReader {
 func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	switch {
 	case w.Format == "":
-		return nil, errors.New("the registry has no such schema")
+		return nil, errors.New("the schema does not exist in the registry")
 	case w.Format == formatJSON && d.changes != nil:
 		return d.changes, nil
 	case w.Format == formatJSON:
@@ -99,7 +99,7 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	case w.Format == formatAvro:
 		return d.avroRows(w)
 	case w.Format == formatProtobuf && d.changes != nil:
-		return nil, errors.New("changes of Debezium are read in Avro and JSON, not in Protobuf")
+		return nil, errors.New("Debezium change events are supported in Avro and JSON, not in Protobuf")
 	case w.Format == formatProtobuf:
 		return d.protobufRows(w)
 	}

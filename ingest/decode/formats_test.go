@@ -95,11 +95,11 @@ func TestAvroRecords(t *testing.T) {
 		"2,NULL,NULL,NULL,OLD,NULL,NULL,NULL,NULL",
 		"3,1970-01-01T00:00:00,0,0.00,NEW,[],NULL,NULL,NULL",
 		"5,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL",
-		"#2 id: 1099511627776 is out of range of INT",
-		"#3 malformed Avro: a value ends early",
+		"#2 id: 1099511627776 is out of range for INT",
+		"#3 malformed Avro: a value is truncated",
 		"#4 malformed Avro: 1 bytes follow the record",
-		"#6 malformed Avro: far more values than bytes",
-		"#7 schema 9: the registry has no such schema",
+		"#6 malformed Avro: too many values for the size of the record",
+		"#7 schema 9: the schema does not exist in the registry",
 		`#8 schema 10: schema: unknown type "Unknown"`,
 		"#10 "+string(unframed))
 }
@@ -109,7 +109,7 @@ func TestAvroWithoutRegistry(t *testing.T) {
 		{"name":"items","type":{"type":"array","items":{"type":"record","name":"i","fields":[{"name":"at","type":{"type":"long","logicalType":"timestamp-micros"}}]}}}]}`}}
 	d := decoderOf(t, "avro", opt, schema.Field{Name: "id", Type: schema.Int32}, schema.Field{Name: "at", Path: "items[*].at", Type: schema.Timestamp})
 	expect(t, decodeAll(d, "xx"+string(avro(1, 2, 1000, 1500, 0)), "x"),
-		"1,1970-01-01T00:00:00.001", "1,1970-01-01T00:00:00.0015", "#1 record of 1 bytes is shorter than the 2 that are to be left out")
+		"1,1970-01-01T00:00:00.001", "1,1970-01-01T00:00:00.0015", "#1 record of 1 bytes is shorter than the 2-byte prefix to skip")
 }
 
 func TestAvroNestedBytes(t *testing.T) {
@@ -136,7 +136,7 @@ func TestDebeziumAvro(t *testing.T) {
 		framed(w, avro(0, 0, "db", 103, "t", 0)),
 		framed(w, avro(0, 0, "db", 104, "d", 0)),
 		framed(&ingest.WriterSchema{ID: 2, Format: formatJSON}, []byte(`{"after":{"id":2},"op":"r","source":{"ts_ms":5}}`))),
-		"1,1970-01-02,false,c,100", "1,1970-01-03,false,u,101", "1,1970-01-03,true,d,102", "NULL,NULL,true,t,103", "2,NULL,false,r,5", "#4 the change has no row as before")
+		"1,1970-01-02,false,c,100", "1,1970-01-03,false,u,101", "1,1970-01-03,true,d,102", "NULL,NULL,true,t,103", "2,NULL,false,r,5", "#4 the change event has no row in field before")
 }
 
 var orderProto = &ingest.WriterSchema{ID: 8, Format: formatProtobuf,
@@ -188,9 +188,9 @@ func TestProtobufRecords(t *testing.T) {
 		"0,NULL,NULL,NULL,NEW,[],NULL,NULL,NULL,[],NULL,,NULL",
 		`3,NULL,NULL,NULL,NEW,[],{"city":"Rome","zip":5},Rome,NULL,[1|2],NULL,,NULL`,
 		"4,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL",
-		"#4 malformed Protobuf: a field ends early or has no type",
-		"#5 malformed Protobuf: it names no message of its schema",
-		"#6 malformed Protobuf: id is written as another type than int64")
+		"#4 malformed Protobuf: a field is truncated or has an invalid wire type",
+		"#5 malformed Protobuf: the message index does not match any message in the schema",
+		"#6 malformed Protobuf: id has a wire type that does not match int64")
 
 	opt := Options{Format: schema.RecordFormat{Schema: `syntax = "proto3"; message A { int32 x = 1; message B { int32 id = 1; } }`, Message: "com.shop.Outer$B"}}
 	expect(t, decodeAll(decoderOf(t, "protobuf", opt, orderFields[0]), "\x08\x07"), "7")
@@ -243,8 +243,8 @@ func TestCSVRecords(t *testing.T) {
 	opt.Format.Header = "id, other ,state,tags"
 	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5", "5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",
-		"#3 tags: cannot convert string x to INT", "#4 malformed CSV: 1 cells, the header has 4", "#5 malformed CSV: a quote is not closed",
-		"#6 malformed CSV: text after the closing quote of a cell", "#7 state: text is not valid UTF-8")
+		"#3 tags: cannot convert string x to INT", "#4 malformed CSV: found 1 fields, but the header has 4", "#5 malformed CSV: unterminated quoted field",
+		"#6 malformed CSV: text after the closing quote of a field", "#7 state: text is not valid UTF-8")
 }
 
 func TestLenient(t *testing.T) {

@@ -26,7 +26,7 @@ type level struct {
 	places []uint32 // of the rows, while a batch has columns that name them
 }
 
-var errTwoArrays = errors.New("another field explodes another array, and neither lies in the other ([*])")
+var errTwoArrays = errors.New("another field unnests a different array ([*]), and neither array is nested in the other")
 
 // items returns the node of the elements of an array that lies at n.
 func (d *jsonDecoder) items(n *node) (*node, error) {
@@ -172,7 +172,7 @@ func (d *jsonDecoder) tooWide(record int) string {
 	if size <= limit {
 		return ""
 	}
-	return fmt.Sprintf("the record has %d rows, in each of which its other values repeat: that would take %d MB, more than %d", rows.row-rows.mark, size>>20, limit>>20)
+	return fmt.Sprintf("the record expands to %d rows, which would use %d MB and exceed the limit of %d MB", rows.row-rows.mark, size>>20, limit>>20)
 }
 
 // repeatedBytes returns what the values of the batch, or of its latest record alone, take when they repeat.

@@ -119,7 +119,7 @@ func (r *protobufRows) only(name string) error {
 	visit(r.file.Messages(), nil)
 	switch len(best) {
 	case 0:
-		return fmt.Errorf("it has no message %s", wanted[len(wanted)-1])
+		return fmt.Errorf("message %s is not defined", wanted[len(wanted)-1])
 	case 1:
 		r.fixed = best[0]
 		return nil
@@ -329,7 +329,7 @@ func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error)
 			at = next()
 		}
 		if at < 0 || at >= int64(in.Len()) {
-			return nil, nil, errors.New("it names no message of its schema")
+			return nil, nil, errors.New("the message index does not match any message in the schema")
 		}
 		md = in.Get(int(at))
 		in = md.Messages()
@@ -374,7 +374,7 @@ func (r *protobufRows) split(b []byte, depth int) ([]protoValue, error) {
 			n = v.consume(b)
 		}
 		if n < 0 {
-			return nil, errors.New("a field ends early or has no type")
+			return nil, errors.New("a field is truncated or has an invalid wire type")
 		}
 		sorted = sorted && (len(r.values) == from || r.values[len(r.values)-1].number <= v.number)
 		r.values, b = append(r.values, v), b[n:]
@@ -496,7 +496,7 @@ func (r *protobufRows) list(f *protoField, values []protoValue, n *node, depth i
 				v.wire = f.wire
 				size := v.consume(b)
 				if size < 0 {
-					return fmt.Errorf("%s ends early", f.name)
+					return fmt.Errorf("%s is truncated", f.name)
 				}
 				b = b[size:]
 			}
@@ -542,7 +542,7 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) e
 func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) error {
 	switch {
 	case v.wire != f.wire:
-		return fmt.Errorf("%s is written as another type than %v", f.name, f.kind)
+		return fmt.Errorf("%s has a wire type that does not match %v", f.name, f.kind)
 	case f.message != nil:
 		return r.message(f.message, v.b, n, depth+1)
 	case f.kind == protoreflect.StringKind && !utf8.Valid(v.b):

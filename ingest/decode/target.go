@@ -304,7 +304,7 @@ func (t *target) cannot(what string, value []byte) string {
 
 // outOfRange words the refusal of a number that the type cannot hold.
 func (t *target) outOfRange(value []byte) string {
-	return fmt.Sprintf("%s is out of range of %s", clip(value), t.typeName())
+	return fmt.Sprintf("%s is out of range for %s", clip(value), t.typeName())
 }
 
 // clip shortens a value for a reason.

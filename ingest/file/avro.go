@@ -71,14 +71,14 @@ func (r *avroReader) named(err error) error {
 // take returns the next n bytes of the file.
 func (r *avroReader) take(n int) ([]byte, error) {
 	if n < 0 || n > r.in.recordLimit() {
-		return nil, errPage("block of %d bytes", n)
+		return nil, errPage("invalid block size of %d bytes", n)
 	}
 	for len(r.buf)-r.at < n {
 		if !r.fill() {
 			if r.err != nil {
 				return nil, r.err
 			}
-			return nil, errPage("the file ends early")
+			return nil, errPage("unexpected end of file")
 		}
 	}
 	b := r.buf[r.at : r.at+n]
@@ -103,7 +103,7 @@ func (r *avroReader) long() (int64, error) {
 			return v, nil
 		}
 	}
-	return 0, errPage("bad number")
+	return 0, errPage("invalid number")
 }
 
 func (r *avroReader) header() error {
@@ -112,7 +112,7 @@ func (r *avroReader) header() error {
 		return err
 	}
 	if string(magic) != "Obj\x01" {
-		return errPage("no Avro object container file")
+		return errPage("not an Avro object container file")
 	}
 	meta, err := r.metadata()
 	if err != nil {
@@ -156,7 +156,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 					return nil, err
 				}
 				if size < 0 || size > maxRecordBytes {
-					return nil, errPage("metadata of %d bytes", size)
+					return nil, errPage("invalid metadata size of %d bytes", size)
 				}
 				b, err := r.take(int(size))
 				if err != nil {
@@ -174,7 +174,7 @@ func (r *avroReader) metadata() (map[string][]byte, error) {
 // makePlan finds the field of each value.
 func (r *avroReader) makePlan() error {
 	if r.root.Kind != decode.AvroRecord {
-		return fmt.Errorf("%w: the file holds no records", ErrMismatch)
+		return fmt.Errorf("%w: the file's top-level type is not a record", ErrMismatch)
 	}
 	names := make([]string, len(r.root.Fields))
 	for i, f := range r.root.Fields {
@@ -200,7 +200,7 @@ func (r *avroReader) makePlan() error {
 }
 
 // errPathIntoMap is returned by openAvro for a schema that needs a recordReader.
-var errPathIntoMap = errors.New("a path leads into a map")
+var errPathIntoMap = errors.New("a path refers into a map")
 
 // avroPlanner lists the values that fields can take, with their dotted names.
 type avroPlanner struct {
@@ -279,7 +279,7 @@ func (r *avroReader) next() (*column.Batch, error) {
 		}
 		r.rows.endRow()
 		if r.left--; r.left == 0 && r.block.Left() > 0 {
-			return nil, errPage("%d bytes are left in a block", r.block.Left())
+			return nil, errPage("%d unexpected bytes at the end of a block", r.block.Left())
 		}
 	}
 	return r.rows.finish()
@@ -317,14 +317,14 @@ func (r *avroReader) nextBlock() error {
 		return err
 	}
 	if count < 0 || size < 0 || size > maxRecordBytes || size == 0 && count > 1<<20 {
-		return errPage("block of %d objects in %d bytes", count, size)
+		return errPage("invalid block of %d objects in %d bytes", count, size)
 	}
 	data, err := r.take(int(size) + len(r.sync))
 	if err != nil {
 		return err
 	}
 	if !bytes.Equal(data[size:], r.sync[:]) {
-		return errPage("a block is not followed by the file's mark")
+		return errPage("a block is not followed by the sync marker")
 	}
 	data, err = r.unpack(data[:size])
 	r.block.Reset(data)
@@ -367,11 +367,11 @@ func (r *avroReader) unpack(b []byte) ([]byte, error) {
 // unpackSnappy reads a block that ends in a checksum of its content.
 func unpackSnappy(b []byte, limit int) ([]byte, error) {
 	if len(b) < 4 {
-		return nil, errPage("snappy block of %d bytes", len(b))
+		return nil, errPage("invalid snappy block size of %d bytes", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if n, err := snappy.DecodedLen(body); err != nil {
-		return nil, errPage("bad snappy block")
+		return nil, errPage("invalid snappy block")
 	} else if n > limit {
 		return nil, tooLarge("a block", limit)
 	}
@@ -380,7 +380,7 @@ func unpackSnappy(b []byte, limit int) ([]byte, error) {
 		return nil, corrupt(err)
 	}
 	if crc32.ChecksumIEEE(out) != sum {
-		return nil, errPage("checksum of a snappy block differs")
+		return nil, errPage("snappy block checksum mismatch")
 	}
 	return out, nil
 }

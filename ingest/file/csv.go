@@ -71,7 +71,7 @@ func (r *csvReader) names() (names []string, err error) {
 }
 
 // notUTF8 is the fault of text in another encoding.
-const notUTF8 = "text is not valid UTF-8; if it has another encoding, name it (--encoding windows-1252)"
+const notUTF8 = "text is not valid UTF-8; specify the file's encoding, for example --encoding windows-1252"
 
 func openCSV(ctx context.Context, in Input, s *schema.Schema, opt Options) (*csvReader, error) {
 	rows, err := newRowFiller(in, s, opt)
@@ -100,7 +100,7 @@ func (r *csvReader) header() error {
 	taken := map[string]bool{}
 	for i, name := range names {
 		if taken[name] {
-			return r.rows.corrupt("the header names column %q twice", name)
+			return r.rows.corrupt("column %q appears twice in the header", name)
 		}
 		taken[name] = r.fields[i] >= 0
 	}
@@ -134,7 +134,7 @@ func (r *csvReader) Next(ctx context.Context) (*column.Batch, error) {
 
 func (r *csvReader) addRow() error {
 	if r.trim(len(r.fields)); len(r.cells) != len(r.fields) {
-		return r.rows.corrupt("%d fields, the header has %d", len(r.cells), len(r.fields))
+		return r.rows.corrupt("found %d fields, but the header has %d", len(r.cells), len(r.fields))
 	}
 	for i, f := range r.fields {
 		if f < 0 {
@@ -199,9 +199,9 @@ func (r *csvReader) record() (bool, error) {
 		case end == tooManyCells:
 			return false, &Error{Path: r.in.Path, Row: r.rows.row, Err: fmt.Errorf("%w: more than %d fields in a row", ErrUnsupported, maxCells)}
 		case end == badQuotes && r.slashQuote:
-			return false, r.rows.corrupt(`text after the closing quote of a field; say so if backslashes escape quotes here (--csv-escape '\')`)
+			return false, r.rows.corrupt(`text after the closing quote of a field; if backslashes escape quotes, use --csv-escape '\'`)
 		case end == badQuotes:
-			return false, r.rows.corrupt("text after the closing quote of a field; say so if fields are never quoted (--csv-no-quotes)")
+			return false, r.rows.corrupt("text after the closing quote of a field; if fields are never quoted, use --csv-no-quotes")
 		case end == needMore && r.at < len(r.buf):
 			return false, r.rows.corrupt("the file ends within a quoted field")
 		case end == needMore || end == 0:

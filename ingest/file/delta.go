@@ -26,7 +26,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 		return nil, nil, err
 	}
 	if block == 0 || block > 1<<20 || minis == 0 || block%minis != 0 || block/minis%8 != 0 || count > uint64(limit) {
-		return nil, nil, errPage("bad header of deltas")
+		return nil, nil, errPage("invalid delta encoding header")
 	}
 	if count == 0 {
 		return nil, b, nil
@@ -39,7 +39,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 			return nil, nil, err
 		}
 		if uint64(len(b)) < minis {
-			return nil, nil, errPage("deltas end early")
+			return nil, nil, errPage("delta-encoded data is truncated")
 		}
 		widths := b[:minis]
 		b = b[minis:]
@@ -49,7 +49,7 @@ func readDeltas(b []byte, limit int) (values []int64, rest []byte, err error) {
 			}
 			size := perMini / 8 * int(w)
 			if w > 64 || len(b) < size {
-				return nil, nil, errPage("deltas end early")
+				return nil, nil, errPage("delta-encoded data is truncated")
 			}
 			values = appendDeltas(values, b[:size], int(w), min(perMini, int(count)-len(values)), low)
 			b = b[size:]
@@ -90,7 +90,7 @@ func bitsAt(b []byte, bit, width int) uint64 {
 func uvarint(b []byte) (uint64, []byte, error) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 {
-		return 0, nil, errPage("bad number")
+		return 0, nil, errPage("invalid number")
 	}
 	return v, b[n:], nil
 }
@@ -98,7 +98,7 @@ func uvarint(b []byte) (uint64, []byte, error) {
 func zigzag(b []byte) (int64, []byte, error) {
 	v, n := binary.Varint(b)
 	if n <= 0 {
-		return 0, nil, errPage("bad number")
+		return 0, nil, errPage("invalid number")
 	}
 	return v, b[n:], nil
 }
@@ -110,7 +110,7 @@ func appendDeltaInts(v *column.Vector, b []byte, n int) error {
 		return err
 	}
 	if len(values) != n {
-		return errPage("%d deltas for %d values", len(values), n)
+		return errPage("found %d deltas for %d values", len(values), n)
 	}
 	switch v.Kind() {
 	case schema.KindInt64:
@@ -120,7 +120,7 @@ func appendDeltaInts(v *column.Vector, b []byte, n int) error {
 			v.Int32s = append(v.Int32s, int32(x))
 		}
 	default:
-		return errPage("deltas of %v", v.Kind())
+		return errPage("delta encoding is invalid for %v", v.Kind())
 	}
 	v.N += n
 	return nil
@@ -133,11 +133,11 @@ func appendDeltaLengths(v *column.Vector, b []byte, n int) error {
 		return err
 	}
 	if len(lengths) != n {
-		return errPage("%d lengths for %d values", len(lengths), n)
+		return errPage("found %d lengths for %d values", len(lengths), n)
 	}
 	for _, l := range lengths {
 		if l < 0 || l > int64(len(b)) {
-			return errPage("byte array of %d bytes in %d bytes", l, len(b))
+			return errPage("byte array length %d exceeds the remaining %d bytes", l, len(b))
 		}
 		if uint64(len(v.Data))+uint64(l) > math.MaxUint32 {
 			return errTooMuchText
@@ -161,12 +161,12 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 		return err
 	}
 	if len(prefixes) != n {
-		return errPage("%d prefixes for %d values", len(prefixes), n)
+		return errPage("found %d prefixes for %d values", len(prefixes), n)
 	}
 	var last []byte
 	for i, p := range prefixes {
 		if p < 0 || p > int64(len(last)) {
-			return errPage("prefix of %d bytes of a value of %d", p, len(last))
+			return errPage("prefix length %d exceeds the previous value's length %d", p, len(last))
 		}
 		if err := reserve(int(p)); err != nil {
 			return err
@@ -185,7 +185,7 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 func appendSplit(v *column.Vector, b []byte, n int, t parquet.Type, length int) error {
 	width := fixedWidth(t, length)
 	if width <= 0 || bits.Len(uint(n)) > 31 || len(b) != n*width {
-		return errPage("%d split values of %d bytes in %d bytes", n, width, len(b))
+		return errPage("%d byte-stream-split values of %d bytes do not match a buffer of %d bytes", n, width, len(b))
 	}
 	joined := make([]byte, len(b))
 	for k := range width {

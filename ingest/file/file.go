@@ -29,11 +29,11 @@ var (
 	// that ends too early.
 	ErrCorrupt = errors.New("corrupt file")
 	// ErrMismatch marks a file whose columns or values do not fit the schema.
-	ErrMismatch = errors.New("file does not fit the schema")
+	ErrMismatch = errors.New("file does not match the schema")
 	// ErrUnsupported marks something that the format allows and the reader lacks.
 	ErrUnsupported = errors.New("not supported")
 	// ErrNoFiles is returned by Find when a path leads to no file.
-	ErrNoFiles = errors.New("no files")
+	ErrNoFiles = errors.New("no files found")
 )
 
 // Error is a fault of one file.

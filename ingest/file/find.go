@@ -238,7 +238,7 @@ func (f *finder) add(in Input, named bool) error {
 		return nil
 	}
 	if !ok {
-		return &Error{Path: in.Path, Err: errors.New("the name does not tell the format; name one of parquet, csv, json, avro, pinot")}
+		return &Error{Path: in.Path, Err: errors.New("cannot infer the format from the file name; specify parquet, csv, json, avro or pinot")}
 	}
 	if !f.seen[in.Path] {
 		f.seen[in.Path] = true
@@ -308,7 +308,7 @@ func splitURI(uri string) (base, key string, err error) {
 		return "", "", fmt.Errorf("%s has no bucket", uri)
 	}
 	if strings.Contains(bucket, "?") { // objstore would take an endpoint or a role from there
-		return "", "", fmt.Errorf("%s: options behind the bucket are not supported", uri)
+		return "", "", fmt.Errorf("%s: options after the bucket are not supported", uri)
 	}
 	return "s3://" + bucket, key, nil
 }

@@ -98,7 +98,7 @@ func infer(ctx context.Context, inputs []Input, opt InferOptions) (*Inferred, er
 		sampled = append(sampled, f.keys)
 	}
 	if len(f.cols) == 0 {
-		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: it has no columns to make a table of", ErrMismatch)}
+		return nil, &Error{Path: inputs[0].Path, Err: fmt.Errorf("%w: the file has no columns to create a table from", ErrMismatch)}
 	}
 	f.lookPartitions(inputs, sampled)
 	for _, c := range f.cols {
@@ -174,7 +174,7 @@ func (f *inferrer) noteParquet(root *parquetNode) {
 		case n.kind == structNode:
 			return true
 		case seen[name]:
-			f.leaveOut(name, "the file has another one of that name before it")
+			f.leaveOut(name, "an earlier column in the file has the same name")
 		default:
 			f.column(name, path...).guess.declare(n.fieldType())
 		}
@@ -195,7 +195,7 @@ func (f *inferrer) lookAvro(ctx context.Context, in Input) error {
 		return r.named(err)
 	}
 	if r.root.Kind != decode.AvroRecord {
-		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file holds no records", ErrMismatch)}
+		return &Error{Path: in.Path, Err: fmt.Errorf("%w: the file's top-level type is not a record", ErrMismatch)}
 	}
 	f.keys.records++
 	for _, field := range r.root.Fields {
@@ -216,7 +216,7 @@ func (f *inferrer) lookCSV(ctx context.Context, in Input, rows int) error {
 		return err
 	}
 	if len(names) == 1 && strings.ContainsAny(names[0], " ,;:/#$%&*+") {
-		f.note("Only one column was found in %s; if there are more, --csv-delimiter says what is between them.", in.Path)
+		f.note("Only one column was found in %s. If there should be more, set --csv-delimiter.", in.Path)
 	}
 	f.keys.records++
 	for _, name := range names {
@@ -300,7 +300,7 @@ func (f *inferrer) note(format string, args ...any) {
 
 // leaveOut notes why a column gets no field.
 func (f *inferrer) leaveOut(name, why string) {
-	f.note("Column %q is left out: %s.", name, why)
+	f.note("Column %q is skipped: %s.", name, why)
 	f.leftOut = append(f.leftOut, fmt.Sprintf("column %q: %s", name, why))
 }
 
@@ -313,10 +313,10 @@ func (f *inferrer) schema() *schema.Schema {
 		if field.Name != c.name {
 			var ok bool
 			if field.Path, ok = keyPath(c.keys); !ok {
-				f.leaveOut(c.name, "no path can name it")
+				f.leaveOut(c.name, "its name cannot be expressed as a path")
 				continue
 			}
-			f.note("Column %q is called %s.", c.name, field.Name)
+			f.note("Column %q is renamed to %s.", c.name, field.Name)
 		}
 		s.Fields = append(s.Fields, field)
 		f.fields = append(f.fields, c)

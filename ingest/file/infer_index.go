@@ -50,7 +50,7 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 		other, same := by[st.firsts]
 		switch {
 		case same && len(st.distinct) >= sameFrom:
-			alike = append(alike, name+" (changes with "+other+")")
+			alike = append(alike, name+" (correlated with "+other+")")
 			continue
 		case c.rank == few:
 			filters = append(filters, name+" ("+c.why+")")
@@ -62,10 +62,10 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 		}
 		chosen[c.field], by[st.firsts] = true, name
 	}
-	f.noteList("Inverted indexes for filters, as there are few values of each: %s.", filters)
-	f.noteList("Inverted indexes for look-ups of single values, 2 to 5 bytes a row each: %s.", lookUps)
-	f.noteList("No indexes beside those of the columns that they go with: %s.", alike)
-	f.noteList("No indexes, though queries may look up single values; name them in invertedIndexColumns if yours do: %s.", beyond)
+	f.noteList("Inverted indexes on low-cardinality filter columns: %s.", filters)
+	f.noteList("Inverted indexes for point lookups, at 2 to 5 bytes per row each: %s.", lookUps)
+	f.noteList("Not indexed, because a correlated column is: %s.", alike)
+	f.noteList("Not indexed; add these to invertedIndexColumns if your queries use them for point lookups: %s.", beyond)
 	names := []string{}
 	for i, ok := range chosen {
 		if ok {
@@ -97,11 +97,11 @@ func candidateOf(field *schema.Field, st *columnStats) (c candidate, ok bool) {
 	case rows < lookUpsFrom:
 		return c, false
 	case key && comesBack:
-		c = candidate{rank: 1, why: fmt.Sprintf("named like a key, %d values in %d rows", n, rows)}
+		c = candidate{rank: 1, why: fmt.Sprintf("name suggests a key, %d values in %d rows", n, rows)}
 	case key:
-		c = candidate{rank: 2, why: "named like a key, nearly each row has its own"}
+		c = candidate{rank: 2, why: "name suggests a key, nearly unique"}
 	case comesBack && t.ID == schema.TypeText:
-		c = candidate{rank: 3, why: fmt.Sprintf("%d texts in %d rows", n, rows)}
+		c = candidate{rank: 3, why: fmt.Sprintf("%d distinct strings in %d rows", n, rows)}
 	default:
 		return c, false
 	}

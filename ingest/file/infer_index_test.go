@@ -52,13 +52,13 @@ func TestProposedIndexes(t *testing.T) {
 		{"region_code", text, 5, 3}, {"session", schema.TypeUUID, 15000, 7},
 	}
 	f(20000, orders, "order_id custkey region product region_code session", "region (5 values)",
-		"custkey (named like a key, 12000 values in 20000 rows)", "order_id (named like a key, nearly each row has its own)",
-		"product (9000 texts in 20000 rows)", "customer (changes with custkey)")
+		"custkey (name suggests a key, 12000 values in 20000 rows)", "order_id (name suggests a key, nearly unique)",
+		"product (9000 distinct strings in 20000 rows)", "customer (changes with custkey)")
 	// A small table is read as quickly.
 	f(2000, []col{{"custkey", long, 1200, 1}, {"region", text, 5, 2}}, "region")
 	// Keys go before texts, and there is an end.
 	f(20000, []col{{"name", text, 5000, 1}, {"a_id", long, 5000, 2}, {"b_id", long, 5000, 3}, {"c_id", long, 5000, 4}, {"d_id", long, 5000, 5}},
-		"a_id b_id c_id d_id", "if yours do: name.")
+		"a_id b_id c_id d_id", "if your queries use them for point lookups: name.")
 }
 
 func TestColumnsThatChangeTogether(t *testing.T) {

@@ -124,7 +124,7 @@ func (f *inferrer) role(field *schema.Field, c *columnStats) {
 		if unit, ok := epochUnit(c.lo, c.hi); ok {
 			field.Role = schema.DateTime
 			field.Format = schema.TimeFormat{Kind: schema.FormatEpoch, Unit: unit, Size: 1}
-			f.note("%s holds numbers that look like times since 1970.", field.Name)
+			f.note("%s appears to hold epoch timestamps.", field.Name)
 		}
 	case t.ID == schema.TypeFloat32, t.ID == schema.TypeFloat64, t.ID == schema.TypeNumeric:
 		field.Role = schema.Metric
@@ -185,7 +185,7 @@ func (f *inferrer) timeColumn(s *schema.Schema, stats []columnStats) int {
 		}
 	}
 	if best >= 0 {
-		f.note("%s is the time column and the rows of a segment are sorted by it: it had no NULL in the sample.", s.Fields[best].Name)
+		f.note("%s is the time column and sort key; it had no NULLs in the sample.", s.Fields[best].Name)
 	}
 	return best
 }

@@ -14,20 +14,20 @@ func errPage(format string, args ...any) error {
 // bit-packed groups, and returns the largest.
 func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error) {
 	if width > 32 {
-		return dst, 0, errPage("numbers of %d bits", width)
+		return dst, 0, errPage("invalid bit width %d", width)
 	}
 	var top uint32
 	for n > 0 {
 		head, size := binary.Uvarint(b)
 		if size <= 0 {
-			return dst, 0, errPage("runs end %d values early", n)
+			return dst, 0, errPage("run-length data is missing %d values", n)
 		}
 		b = b[size:]
 		if head&1 == 0 {
 			run := min(uint64(n), head>>1)
 			bytes := (width + 7) / 8
 			if run == 0 || len(b) < bytes {
-				return dst, 0, errPage("bad run")
+				return dst, 0, errPage("invalid run")
 			}
 			v := littleEndian(b[:bytes])
 			b = b[bytes:]
@@ -38,7 +38,7 @@ func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error
 		}
 		groups := head >> 1
 		if groups == 0 || width > 0 && groups > uint64(len(b)/width) {
-			return dst, 0, errPage("bit-packed values end early")
+			return dst, 0, errPage("bit-packed values are truncated")
 		}
 		count := int(min(uint64(n), groups*8))
 		var m uint32

@@ -21,7 +21,7 @@ func lz4Block(dst, src []byte) error {
 	}
 	n, err := lz4.UncompressBlock(src, dst)
 	if err == nil && n != len(dst) {
-		err = fmt.Errorf("LZ4 block of %d bytes in place of %d", n, len(dst))
+		err = fmt.Errorf("LZ4 block has %d bytes, expected %d", n, len(dst))
 	}
 	return err
 }
@@ -44,7 +44,7 @@ func lz4Hadoop(dst, src []byte) error {
 		plain, packed := binary.BigEndian.Uint32(src), binary.BigEndian.Uint32(src[4:])
 		src = src[8:]
 		if uint64(plain) > uint64(len(dst)) || uint64(packed) > uint64(len(src)) {
-			return errPage("LZ4 frame beyond the page")
+			return errPage("LZ4 frame extends beyond the page")
 		}
 		if err := lz4Block(dst[:plain], src[:packed]); err != nil {
 			return err
@@ -52,7 +52,7 @@ func lz4Hadoop(dst, src []byte) error {
 		dst, src = dst[plain:], src[packed:]
 	}
 	if len(dst) > 0 || len(src) > 0 {
-		return errPage("LZ4 frames of another length than the page")
+		return errPage("LZ4 frame lengths do not match the page size")
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func (p *ParquetFile) readMetadata(ctx context.Context) error {
 	}
 	for _, g := range footer.groups {
 		if len(g.chunks) != leaves {
-			return errPage("row group of %d columns in a file of %d", len(g.chunks), leaves)
+			return errPage("row group has %d columns, but the file has %d", len(g.chunks), leaves)
 		}
 		if p.rows += g.rows; p.rows > maxGroupRows {
 			return errPage("more than %d rows", int64(maxGroupRows))
@@ -94,7 +94,7 @@ func (p *ParquetFile) readMetadata(ctx context.Context) error {
 func guard(f func() error) (err error) {
 	defer func() {
 		if recover() != nil {
-			err = errPage("its bytes make no sense")
+			err = errPage("malformed data")
 		}
 	}()
 	return f()
@@ -140,7 +140,7 @@ func (p *ParquetFile) resolve() error {
 			c.standIn = partition
 		}
 		if err == nil && c.node == nil && c.standIn == nil && p.rows > 0 && p.required(i) {
-			err = fmt.Errorf("%w: the file has no such column, and the field must have a value", ErrMismatch)
+			err = fmt.Errorf("%w: required column is missing from the file", ErrMismatch)
 		}
 		if err != nil {
 			return &Error{Path: p.in.Path, Column: f.Name, Err: err}
@@ -148,7 +148,7 @@ func (p *ParquetFile) resolve() error {
 		p.cols = append(p.cols, c)
 	}
 	if !found {
-		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column has the name of a field", ErrMismatch)}
+		return &Error{Path: p.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
 	}
 	return nil
 }
@@ -217,7 +217,7 @@ func (c *parquetColumn) check(f *schema.Field) error {
 		switch f.Type.Elem().ID {
 		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
 		default:
-			return fmt.Errorf("%w: the file has lists or nested values, the field is %v; JSON or text takes them", ErrMismatch, f.Type)
+			return fmt.Errorf("%w: the file has lists or nested values, but the column has type %v; use JSON or text", ErrMismatch, f.Type)
 		}
 	}
 	_, err := decode.NewFiller(f, decode.Options{})

@@ -40,7 +40,7 @@ const (
 func readFooter(ctx context.Context, b blob, size int64) (*parquetFooter, error) {
 	var tail [8]byte
 	if size <= int64(len(tail)) {
-		return nil, errPage("%d bytes are too few for a Parquet file", size)
+		return nil, errPage("file of %d bytes is too small to be a Parquet file", size)
 	}
 	size -= int64(len(tail))
 	if err := b.ReadAt(ctx, tail[:], size); err != nil {
@@ -53,7 +53,7 @@ func readFooter(ctx context.Context, b blob, size int64) (*parquetFooter, error)
 	case magic != "PAR1":
 		return nil, errPage("the file does not end with Parquet's magic bytes")
 	case length > size:
-		return nil, errPage("footer of %d bytes in %d bytes", length, size)
+		return nil, errPage("footer length %d exceeds the file size of %d bytes", length, size)
 	case length > maxFooterBytes:
 		return nil, tooLarge("the footer", maxFooterBytes)
 	}
@@ -96,7 +96,7 @@ func readRowGroup(r *thriftReader, size int64) rowGroup {
 		}
 	})
 	if g.rows < 0 || g.rows > maxGroupRows {
-		r.fail("row group of %d rows", g.rows)
+		r.fail("invalid row group size of %d rows", g.rows)
 	}
 	return g
 }

@@ -58,7 +58,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 				}
 				null = def < list.def
 			} else if row < 0 {
-				return errPage("an element before the first list")
+				return errPage("list element appears before the first list")
 			}
 			at := uint32(present)
 			if def == d.leaf.maxDef {

@@ -100,7 +100,7 @@ func TestNestedParquet(t *testing.T) {
 		t.Fatal(err)
 	}
 	inf, err := Infer(t.Context(), inputs, InferOptions{Table: "t"})
-	if err != nil || strings.Contains(strings.Join(inf.Notes, " "), "left out") {
+	if err != nil || strings.Contains(strings.Join(inf.Notes, " "), "is skipped") {
 		t.Fatalf("notes %q (%v)", inf.Notes, err)
 	}
 	if got, want := describe(t, inf), "t: id bigint DIM, lists json DIM, items json DIM, map json DIM, st_a bigint DIM, st_in json DIM"; !strings.HasPrefix(got, want) {

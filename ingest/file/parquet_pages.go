@@ -124,7 +124,7 @@ func (d *pageDecoder) open(ctx context.Context, p *ParquetFile, group int, l *le
 		return fmt.Errorf("%w: Parquet columns that are encrypted or stored in another file", ErrUnsupported)
 	}
 	if l.maxRep == 0 && c.values != p.groups[group] {
-		return errPage("column chunk of %d values in a row group of %d rows", c.values, p.groups[group])
+		return errPage("column chunk has %d values, but its row group has %d rows", c.values, p.groups[group])
 	}
 	if d.rest = make([]byte, c.size); c.size == 0 {
 		return nil
@@ -180,7 +180,7 @@ func (d *pageDecoder) release() {
 
 func (d *pageDecoder) readDictionary(h *pageHeader, stored []byte) error {
 	if d.dict != nil {
-		return errPage("a second dictionary")
+		return errPage("duplicate dictionary page")
 	}
 	b, err := d.decompress(stored, h.size)
 	if err != nil {
@@ -235,7 +235,7 @@ func (d *pageDecoder) readLevelsV1(h *pageHeader, stored []byte) ([]byte, error)
 func (d *pageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte, err error) {
 	levels := h.repBytes + h.defBytes
 	if levels > len(stored) || levels > h.size {
-		return nil, errPage("levels end early")
+		return nil, errPage("levels are truncated")
 	}
 	if d.leaf.maxRep > 0 {
 		d.reps, err = readLevels(d.reps, stored[:h.repBytes], d.leaf.maxRep, d.n)
@@ -254,7 +254,7 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 		return dst, nil, fmt.Errorf("%w: levels encoded as %v", ErrUnsupported, enc)
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
-		return dst, nil, errPage("levels end early")
+		return dst, nil, errPage("levels are truncated")
 	}
 	size := binary.LittleEndian.Uint32(b)
 	dst, err := readLevels(dst, b[4:4+size], highest, n)
@@ -264,7 +264,7 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 func readLevels(dst []uint32, b []byte, highest, n int) ([]uint32, error) {
 	dst, top, err := appendHybrid(dst, b, bits.Len(uint(highest)), n)
 	if err == nil && int(top) > highest {
-		err = errPage("level %d above %d", top, highest)
+		err = errPage("level %d exceeds the maximum of %d", top, highest)
 	}
 	return dst, err
 }
@@ -293,7 +293,7 @@ func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 		return appendSplit(native, b, n, d.leaf.physical, d.leaf.length)
 	case parquet.Encodings.DeltaLengthByteArray, parquet.Encodings.DeltaByteArray:
 		if d.leaf.physical != parquet.Types.ByteArray && d.leaf.physical != parquet.Types.FixedLenByteArray {
-			return errPage("%v encoded as %v", d.leaf.physical, enc)
+			return errPage("%v cannot be encoded as %v", d.leaf.physical, enc)
 		}
 		if enc == parquet.Encodings.DeltaByteArray {
 			return appendDeltaStrings(native, b, n, d.reserve)
@@ -308,21 +308,21 @@ func (d *pageDecoder) readIDs(b []byte) error {
 	case d.dict == nil:
 		return errPage("dictionary ids without a dictionary")
 	case len(b) == 0:
-		return errPage("dictionary ids end early")
+		return errPage("dictionary ids are truncated")
 	}
 	if err := d.reserve(4 * d.present); err != nil {
 		return err
 	}
 	ids, top, err := appendHybrid(d.ids, b[1:], int(b[0]), d.present)
 	if d.ids = ids; err == nil && int(top) >= d.dict.N {
-		err = errPage("id %d in a dictionary of %d", top, d.dict.N)
+		err = errPage("id %d is out of range for a dictionary of %d values", top, d.dict.N)
 	}
 	return err
 }
 
 func (d *pageDecoder) readBoolRuns(b []byte) (err error) {
 	if d.leaf.physical != parquet.Types.Boolean || len(b) < 4 {
-		return errPage("runs of %v", d.leaf.physical)
+		return errPage("run-length encoding is invalid for %v", d.leaf.physical)
 	}
 	d.ids, _, err = appendHybrid(d.ids, b[4:], 1, d.present)
 	for _, x := range d.ids {

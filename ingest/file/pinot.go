@@ -122,7 +122,7 @@ func (f *inferrer) lookPinot(ctx context.Context, in Input) error {
 	for _, c := range seg.Columns {
 		switch t, ok := pinotTypes[c.Type]; {
 		case !ok:
-			f.leaveOut(c.Name, fmt.Sprintf("values of %s have no type here", c.Type))
+			f.leaveOut(c.Name, fmt.Sprintf("type %s is not supported", c.Type))
 		case c.List:
 			f.column(c.Name).guess.declare(t.AsList())
 		default:
@@ -165,7 +165,7 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 // maxHeldBytes bounds the dictionaries and chunks that are in memory while a segment is read.
 const maxHeldBytes = 4 << 30
 
-var errHeld = fmt.Errorf("%w: columns that take more than %d GiB of memory together", pinotseg.ErrUnsupported, maxHeldBytes>>30)
+var errHeld = fmt.Errorf("%w: columns that need more than %d GiB of memory in total", pinotseg.ErrUnsupported, maxHeldBytes>>30)
 
 // resolve finds the column of each field. A segment holds a table's columns, not its records, so the name of a
 // field comes before its path.
@@ -186,7 +186,7 @@ func (r *pinotReader) resolve(opt *Options) error {
 		}
 		c := r.seg.Columns[at]
 		if c.List && !fields[i].Type.List {
-			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, the field is %v", ErrMismatch, fields[i].Type)}
+			return &Error{Path: r.rows.in.Path, Column: c.Name, Err: fmt.Errorf("%w: the file has lists, but the column has type %v", ErrMismatch, fields[i].Type)}
 		}
 		cursor, err := r.seg.Cursor(c)
 		if err != nil {
@@ -246,7 +246,7 @@ func (r *pinotReader) read(c *pinotColumn) (size int, err error) {
 	switch {
 	case null && f.Null() == "": // a field that must have a value takes the default, which Pinot has stored
 	case size > maxRecordBytes:
-		reason = fmt.Sprintf("value of more than %d bytes", maxRecordBytes)
+		reason = fmt.Sprintf("value exceeds %d bytes", maxRecordBytes)
 	case c.List:
 		reason = r.putList(f, c.Type, values)
 	default:

@@ -91,11 +91,11 @@ func TestPinotFaults(t *testing.T) {
 	}
 	id := schema.Field{Name: "id_dict", Type: schema.Int64}
 	f(pinotSamples+"refused.tar.gz", id, nil, "")
-	f(pinotSamples+"refused.tar.gz", schema.Field{Name: "text_clp", Type: schema.Text}, ErrUnsupported, `column "text_clp": not supported: the codec CLP`)
+	f(pinotSamples+"refused.tar.gz", schema.Field{Name: "text_clp", Type: schema.Text}, ErrUnsupported, `column "text_clp": not supported: the CLP codec`)
 	f(pinotSamples+"few.tar.gz", schema.Field{Name: "ints_dict", Type: schema.Int32}, ErrMismatch, "the file has lists")
 	f(pinotSamples+"few.tar.gz", schema.Field{Name: "long_dict", Type: schema.Int32}, ErrMismatch, "out of range")
 	f(pinotSamples+"every.tar.gz", schema.Field{Name: "long_dict", Type: schema.Int64, NotNull: true}, nil, "")
-	f(pinotSamples+"rows.jsonl", id, ErrCorrupt, "no tar archive")
+	f(pinotSamples+"rows.jsonl", id, ErrCorrupt, "not a tar archive")
 	whole, err := os.ReadFile(pinotSamples + "few.tar.gz")
 	if err != nil {
 		t.Fatal(err)

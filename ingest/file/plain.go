@@ -53,7 +53,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 	}
 	width := fixedWidth(t, length)
 	if width <= 0 || n > len(b)/width {
-		return errPage("%d values of %d bytes in %d bytes", n, width, len(b))
+		return errPage("%d values of %d bytes cannot fit in %d bytes", n, width, len(b))
 	}
 	b = b[:n*width]
 	switch v.Kind() {
@@ -86,7 +86,7 @@ func appendPlain(v *column.Vector, b []byte, n int, t parquet.Type, length int) 
 
 func appendPlainBools(v *column.Vector, b []byte, n int) error {
 	if n > 8*len(b) {
-		return errPage("%d booleans in %d bytes", n, len(b))
+		return errPage("%d booleans cannot fit in %d bytes", n, len(b))
 	}
 	for i := range n {
 		v.Bools = append(v.Bools, b[i>>3]>>(i&7)&1 != 0)
@@ -112,7 +112,7 @@ func appendFixedBytes(v *column.Vector, b []byte, n, width int) error {
 // appendByteArrays appends values that have their length in front.
 func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	if n > len(b)/4 {
-		return errPage("%d byte arrays in %d bytes", n, len(b))
+		return errPage("%d byte arrays cannot fit in %d bytes", n, len(b))
 	}
 	if uint64(len(v.Data))+uint64(len(b)) > math.MaxUint32 {
 		return errTooMuchText
@@ -126,12 +126,12 @@ func appendByteArrays(v *column.Vector, b []byte, n int) error {
 	}
 	for i := range offsets {
 		if len(b) < 4 {
-			return errPage("byte arrays end %d values early", n-i)
+			return errPage("byte array data is missing %d values", n-i)
 		}
 		size := binary.LittleEndian.Uint32(b)
 		b = b[4:]
 		if uint64(size) > uint64(len(b)) {
-			return errPage("byte array of %d bytes in %d bytes", size, len(b))
+			return errPage("byte array length %d exceeds the remaining %d bytes", size, len(b))
 		}
 		data = append(data, b[:size]...)
 		b = b[size:]

@@ -36,7 +36,7 @@ func Records(ctx context.Context, in Input, content Content, opt Options, each E
 	opt.content = borrowed{content}
 	format, ok := formatOf(in.Path, opt)
 	if !ok {
-		return fmt.Errorf("%w: the name tells no format", ErrUnsupported)
+		return fmt.Errorf("%w: cannot infer the format from the file name", ErrUnsupported)
 	}
 	in.Format = format
 	return readRecords(ctx, in, opt, each)
@@ -53,7 +53,7 @@ func readRecords(ctx context.Context, in Input, opt Options, each EachRecord) er
 	case Parquet:
 		return parquetRecords(ctx, in, opt, each)
 	}
-	return fmt.Errorf("%w: segments of Pinot as records of a stream", ErrUnsupported)
+	return fmt.Errorf("%w: Pinot segments as stream input", ErrUnsupported)
 }
 
 func jsonRecords(ctx context.Context, in Input, opt Options, each EachRecord) error {
@@ -152,7 +152,7 @@ func csvRecords(ctx context.Context, in Input, opt Options, each EachRecord) err
 // appendObject appends the cells at hand under their keys.
 func (r *csvReader) appendObject(dst []byte, keys [][]byte) (_ []byte, fault string) {
 	if r.trim(len(keys)); len(r.cells) != len(keys) {
-		return dst, fmt.Sprintf("%d fields, the header has %d", len(r.cells), len(keys))
+		return dst, fmt.Sprintf("found %d fields, but the header has %d", len(r.cells), len(keys))
 	}
 	dst = append(dst, '{')
 	for i, cell := range r.cells {

@@ -72,7 +72,7 @@ func TestRecordsOfBadFiles(t *testing.T) {
 	f("a.json", `{"a":1}{"a":2} {"a"`, Options{}, `{"a":1}`, `{"a":2}`, "!!a.json, row 3: corrupt file")
 	f("a.csv", "a,b\n1,\n1,2,3\n\"\",\xff\n\"x,y\",4\n\"open", Options{}, `{"a":"1","b":null}`, "!3 fields", "!text is not valid", `{"a":"x,y","b":"4"}`, "!!a.csv")
 	f("labels", "tabby, cat: 0.5\n", Options{Format: CSV, Delimiter: ':', Header: []string{"l", "p"}}, `{"l":"tabby, cat","p":" 0.5"}`)
-	f("a.txt", "x", Options{}, "!!not supported: the name tells no format")
+	f("a.txt", "x", Options{}, "!!not supported: cannot infer the format from the file name")
 	f("a.parquet", "PAR1 no more", Options{}, "!!a.parquet: corrupt file")
 	f("a.parquet", string(nestedParquet(t)), Options{},
 		`{"id":1,"lists":[[1,2],[3],[],null],"items":[{"k":1,"v":"a\"b"},{"k":2,"v":null}],"map":{"x":1.5},"st":{"a":7,"in":[{"k":9,"v":null}]}}`,

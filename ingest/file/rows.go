@@ -137,5 +137,5 @@ func (r *rowFiller) anyFound() error {
 			return nil
 		}
 	}
-	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column has the name of a field", ErrMismatch)}
+	return &Error{Path: r.in.Path, Err: fmt.Errorf("%w: no column in the file matches a table column", ErrMismatch)}
 }

@@ -30,7 +30,7 @@ var (
 
 // archives are forms that hold files rather than a text.
 var archives = map[string]string{
-	"PK\x03\x04": "a ZIP archive", "\xfd7zXZ\x00": "compressed by xz", "7z\xbc\xaf\x27\x1c": "a 7-Zip archive", "Rar!": "a RAR archive",
+	"PK\x03\x04": "a ZIP archive", "\xfd7zXZ\x00": "compressed with xz", "7z\xbc\xaf\x27\x1c": "a 7-Zip archive", "Rar!": "a RAR archive",
 }
 
 const sniffBytes = 512
@@ -66,7 +66,7 @@ func (s *stream) decompress() error {
 		}
 	}
 	if _, c := splitName(s.in.Path); c != plain && s.in.Bytes > 0 && !looksLikeText(head) {
-		return errPage("the name says that the file is compressed, its bytes are neither that nor text")
+		return errPage("the file extension indicates compression, but the content is neither compressed nor text")
 	}
 	s.packed = false
 	return nil

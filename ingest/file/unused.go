@@ -44,7 +44,7 @@ func unusedOf(s *schema.Schema, cols []*found) (out []string) {
 	return out
 }
 
-func noField(name string) string { return fmt.Sprintf("column %q: the table has no such field", name) }
+func noField(name string) string { return fmt.Sprintf("column %q does not exist in the table", name) }
 
 // tellUnused tells Unused of the columns of a file that no field takes.
 func (o *Options) tellUnused(s *schema.Schema, cols []*found) {

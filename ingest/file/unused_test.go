@@ -23,7 +23,7 @@ func TestUnusedColumnsAreTold(t *testing.T) {
 		_, err := readAll(writeTemp(t, name, data), s, Options{Unused: func(what string) {
 			mu.Lock()
 			defer mu.Unlock()
-			told[strings.TrimSuffix(what, ": the table has no such field")] = true
+			told[strings.TrimSuffix(what, " does not exist in the table")] = true
 		}})
 		if got := strings.Join(slices.Sorted(maps.Keys(told)), " "); err != nil || got != want {
 			t.Errorf("%s: %s, want %s (%v)", name, got, want, err)

@@ -30,7 +30,7 @@ func (d *dials) OnBrokerConnect(_ kgo.BrokerMetadata, _ time.Duration, _ net.Con
 // explain adds to an error what the connections failed with.
 func (d *dials) explain(err error) error {
 	if last := d.last.Load(); err != nil && last != nil && !errors.Is(err, *last) {
-		return fmt.Errorf("no broker answers: %w (%w)", *last, err)
+		return fmt.Errorf("no Kafka broker is reachable: %w (%w)", *last, err)
 	}
 	return err
 }

@@ -89,7 +89,7 @@ func (s *Source) Partitions(ctx context.Context) ([]ingest.Partition, error) {
 		}
 	}
 	if len(out) == 0 && len(t.partitions) > 0 {
-		return nil, fmt.Errorf("kafka: partition.ids names none of the %d partitions of %s", len(t.partitions), s.topic)
+		return nil, fmt.Errorf("kafka: partition.ids matches none of the %d partitions of %s", len(t.partitions), s.topic)
 	}
 	s.noteCount(len(out))
 	return out, nil
@@ -172,7 +172,7 @@ func encodeOffset(o int64) ingest.Offset {
 
 func decodeOffset(o ingest.Offset) (int64, error) {
 	if len(o) != 8 {
-		return 0, fmt.Errorf("kafka: offset of %d bytes, want 8", len(o))
+		return 0, fmt.Errorf("kafka: offset has %d bytes, expected 8", len(o))
 	}
 	return int64(binary.BigEndian.Uint64([]byte(o))), nil
 }
@@ -190,7 +190,7 @@ func (s *Source) FormatOffset(o ingest.Offset) string {
 func (s *Source) ParseOffset(text string) (ingest.Offset, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || n < 0 {
-		return "", fmt.Errorf("kafka: %q is no offset", text)
+		return "", fmt.Errorf("kafka: invalid offset %q", text)
 	}
 	return encodeOffset(n), nil
 }

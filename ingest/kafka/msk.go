@@ -38,7 +38,7 @@ func checkMSKPorts(brokers []string, protocol, mechanism string) error {
 			continue
 		}
 		if want, known := mskPorts[m[2]]; known && want != [2]string{protocol, mechanism} {
-			return fmt.Errorf("kafka: port %s of MSK needs security.protocol %s and sasl.mechanism %s", m[2], want[0], cmp.Or(want[1], "left out"))
+			return fmt.Errorf("kafka: MSK port %s requires security.protocol %s and sasl.mechanism %s", m[2], want[0], cmp.Or(want[1], "unset"))
 		}
 	}
 	return nil
@@ -83,7 +83,7 @@ func newIAMLogin(ctx context.Context, p *properties, brokers []string) (*iamLogi
 		case slices.Contains(jaasTuning, name):
 			p.warnings = append(p.warnings, fmt.Sprintf("%s in sasl.jaas.config has no effect", name))
 		case !a.Set(jaasAccess[name], options[name]):
-			return nil, fmt.Errorf("kafka: %s in sasl.jaas.config is not supported; a profile or a session is given in the server's environment", name)
+			return nil, fmt.Errorf("kafka: %s in sasl.jaas.config is not supported; set the profile or session in the server's environment", name)
 		}
 	}
 	cfg, connections, err := awsconf.Load(ctx, a)

@@ -78,7 +78,7 @@ func (p *properties) unused() []string {
 		if withoutEffect.MatchString(k) {
 			out = append(out, fmt.Sprintf("stream property %s has no effect", k))
 		} else {
-			out = append(out, fmt.Sprintf("stream property %s is not known and has no effect", k))
+			out = append(out, fmt.Sprintf("stream property %s is unknown and has no effect", k))
 		}
 	}
 	sort.Strings(out)

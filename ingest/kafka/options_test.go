@@ -40,7 +40,7 @@ func TestOptionsRefuse(t *testing.T) {
 	f("isolation.level", "isolation.level", "serializable")
 	f("max.partition.fetch.bytes", "max.partition.fetch.bytes", "0")
 	f("security.protocol", "security.protocol", "TLS")
-	f("sasl.mechanism needs", "sasl.mechanism", "PLAIN")
+	f("sasl.mechanism requires", "sasl.mechanism", "PLAIN")
 	f("sasl.jaas.config needs", "sasl.jaas.config", scramJaas, "security.protocol", "SSL")
 	f("ssl.truststore.location needs", "ssl.truststore.location", "/ca.pem")
 	f(`sasl.mechanism ""`, "security.protocol", "SASL_SSL")
@@ -51,14 +51,14 @@ func TestOptionsRefuse(t *testing.T) {
 	f("more than", "security.protocol", "SSL", "ssl.truststore.location", "/dev/zero")
 	f("type PEM", "security.protocol", "SSL", "ssl.truststore.certificates", "x")
 	f("sasl.username needs", "stream.sasl_username", "u")
-	f("go together", "security.protocol", "SASL_SSL", "sasl.mechanism", "PLAIN", "sasl.password", "p")
+	f("must be set together", "security.protocol", "SASL_SSL", "sasl.mechanism", "PLAIN", "sasl.password", "p")
 	f("awsProfileName", "security.protocol", "SASL_SSL", "sasl.mechanism", "AWS_MSK_IAM", "sasl.jaas.config", `x.IAMLoginModule required awsProfileName="p";`)
 	f("roleArn", "security.protocol", "SASL_SSL", "sasl.mechanism", "AWS_MSK_IAM", "stream.role_arn", "reader")
 	f("sasl.mechanism AWS_MSK_IAM", "stream.kafka.broker.list", "boot-a.c1.kafka-serverless.eu-west-1.amazonaws.com:9098")
 	f("security.protocol SASL_SSL and sasl.mechanism SCRAM-SHA-512", "stream.kafka.broker.list", "b-1.x.c2.kafka.eu-west-1.amazonaws.com:9096", "security.protocol", "SSL")
 	f("identification", "security.protocol", "SSL", "ssl.endpoint.identification.algorithm", "none")
 	f("no certificate", "security.protocol", "SSL", "ssl.truststore.type", "PEM", "ssl.truststore.certificates", "x")
-	f("exclude each other", "security.protocol", "SSL", "ssl.truststore.type", "PEM",
+	f("are mutually exclusive", "security.protocol", "SSL", "ssl.truststore.type", "PEM",
 		"ssl.truststore.certificates", "x", "ssl.truststore.location", "/y")
 	f("ssl.keystore", "security.protocol", "SSL", "ssl.keystore.type", "PEM", "ssl.keystore.key", "x")
 
@@ -79,7 +79,7 @@ func TestOptionsWarnings(t *testing.T) {
 	}
 	expect(t, "warnings", warnings, []string{
 		"stream property stream.kafka.consumer.type has no effect",
-		"stream property stream.kafka.surprise is not known and has no effect",
+		"stream property stream.kafka.surprise is unknown and has no effect",
 	})
 }
 

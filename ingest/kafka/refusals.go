@@ -22,16 +22,16 @@ var (
 func (s *Source) explain(r request, err error) error {
 	switch {
 	case errors.Is(err, kerr.TopicAuthorizationFailed) && s.iam != nil:
-		return fmt.Errorf("%s on topic %s: the permission %s is missing (%w)", r.name, s.topic, r.action, err)
+		return fmt.Errorf("%s on topic %s: missing permission %s (%w)", r.name, s.topic, r.action, err)
 	case errors.Is(err, kerr.TopicAuthorizationFailed):
 		return fmt.Errorf("%s on topic %s: no ACL allows the operation %s (%w)", r.name, s.topic, r.operation, err)
 	case !errors.Is(err, kerr.SaslAuthenticationFailed):
 		return err
 	case s.iam == nil:
-		return fmt.Errorf("login at %s: the user or the password is wrong (%w)", s.broker, err)
+		return fmt.Errorf("could not authenticate to %s: wrong user name or password (%w)", s.broker, err)
 	case strings.Contains(err.Error(), "Signature expired"), strings.Contains(err.Error(), "Signature not yet current"):
-		return fmt.Errorf("login at %s: this machine's clock differs from that of AWS; set it (%w)", s.broker, err)
+		return fmt.Errorf("could not authenticate to %s: the system clock is out of sync with AWS (%w)", s.broker, err)
 	}
 	s.iam.refused()
-	return fmt.Errorf("login at %s: the permission kafka-cluster:Connect is missing, or the credentials have expired (%w)", s.broker, err)
+	return fmt.Errorf("could not authenticate to %s: missing permission kafka-cluster:Connect, or the credentials have expired (%w)", s.broker, err)
 }

@@ -21,7 +21,7 @@ func (o *options) secure(ctx context.Context, p *properties, brokers []string) e
 	wantTLS := protocol == "SSL" || protocol == "SASL_SSL"
 	wantSASL := protocol == "SASL_PLAINTEXT" || protocol == "SASL_SSL"
 	if !wantTLS && !wantSASL && protocol != "" && protocol != "PLAINTEXT" {
-		return fmt.Errorf("kafka: security.protocol %q is not known (PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL are)", protocol)
+		return fmt.Errorf("kafka: unknown security.protocol %q (supported: PLAINTEXT, SSL, SASL_PLAINTEXT, SASL_SSL)", protocol)
 	}
 	if err := cmp.Or(contradiction(p, wantTLS, wantSASL), checkMSKPorts(brokers, protocol, mechanism)); err != nil {
 		return err
@@ -102,7 +102,7 @@ func (o *options) login(ctx context.Context, p *properties, name string, brokers
 	}
 	module, ok := loginModules[name]
 	if !ok {
-		return nil, fmt.Errorf("kafka: sasl.mechanism %q is not supported (PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, AWS_MSK_IAM are)", name)
+		return nil, fmt.Errorf("kafka: sasl.mechanism %q is not supported (supported: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, AWS_MSK_IAM)", name)
 	}
 	user, pass, err := userOf(p, module)
 	if err != nil {
@@ -124,7 +124,7 @@ func userOf(p *properties, module string) (user, pass string, err error) {
 	case user == "" && pass == "":
 		return credentials(jaas, module)
 	case jaas != "" || user == "":
-		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password go together, in the place of sasl.jaas.config")
+		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together, and not with sasl.jaas.config")
 	}
 	return user, pass, nil
 }
@@ -139,7 +139,7 @@ var (
 // the one of the mechanism.
 func jaasOptions(jaas, module string) (map[string]string, error) {
 	if m := jaasModule.FindStringSubmatch(jaas); m != nil && m[1] != module {
-		return nil, fmt.Errorf("kafka: sasl.jaas.config names %s, sasl.mechanism needs %s", m[1], module)
+		return nil, fmt.Errorf("kafka: sasl.jaas.config specifies %s, but sasl.mechanism requires %s", m[1], module)
 	}
 	options := map[string]string{}
 	for _, m := range jaasField.FindAllStringSubmatch(jaas, -1) {

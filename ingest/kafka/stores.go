@@ -42,9 +42,9 @@ func readStore(p *properties, name, inline string) (*store, error) {
 	case text == "" && file == "":
 		return nil, nil
 	case !slices.Contains([]string{"PEM", "JKS", "PKCS12"}, kind):
-		return nil, fmt.Errorf("kafka: ssl.%s.type %q is not supported (PEM, JKS, PKCS12 are)", name, kind)
+		return nil, fmt.Errorf("kafka: ssl.%s.type %q is not supported (supported: PEM, JKS, PKCS12)", name, kind)
 	case text != "" && file != "":
-		return nil, fmt.Errorf("kafka: %s and ssl.%s.location exclude each other", inline, name)
+		return nil, fmt.Errorf("kafka: %s and ssl.%s.location are mutually exclusive", inline, name)
 	case text != "" && kind != "PEM":
 		return nil, fmt.Errorf("kafka: %s needs ssl.%s.type PEM", inline, name)
 	case text != "":
@@ -97,7 +97,7 @@ func (s *store) roots() (*x509.CertPool, error) {
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(text) {
-		return nil, errors.New("it holds no certificate")
+		return nil, errors.New("no certificate found")
 	}
 	return pool, nil
 }
@@ -122,7 +122,7 @@ func (s *store) certificate(chain, keyPassword string) (tls.Certificate, error) 
 	text, err := s.content, error(nil)
 	switch {
 	case s.isPEM && keyPassword != "":
-		err = errors.New("ssl.key.password is not supported for PEM: give the key unencrypted, or as PKCS12")
+		err = errors.New("ssl.key.password is not supported for PEM: supply the key unencrypted or as PKCS12")
 	case s.isPEM:
 	case s.isJKS():
 		text, err = s.keyOfJKS(cmp.Or(keyPassword, s.password))
@@ -146,11 +146,11 @@ func (s *store) keyOfJKS(keyPassword string) ([]byte, error) {
 	}
 	keys := slices.DeleteFunc(ks.Aliases(), func(alias string) bool { return !ks.IsPrivateKeyEntry(alias) })
 	if len(keys) != 1 {
-		return nil, fmt.Errorf("it holds %d keys, and must hold one", len(keys))
+		return nil, fmt.Errorf("found %d keys, expected exactly one", len(keys))
 	}
 	e, err := ks.GetPrivateKeyEntry(keys[0], []byte(keyPassword))
 	if err != nil {
-		return nil, fmt.Errorf("ssl.key.password does not open the key: %w", err)
+		return nil, fmt.Errorf("could not decrypt the key with ssl.key.password: %w", err)
 	}
 	text := appendPEM(nil, "PRIVATE KEY", e.PrivateKey)
 	for _, c := range e.CertificateChain {

@@ -62,7 +62,7 @@ func TestRoleIsAssumedAndRenewed(t *testing.T) {
 		b.fake.Refuse("AssumeRole", "AccessDenied")
 		b.fake.ExpireSessions()
 		b.quiet(30*time.Second, r)
-		contains(t, b.events.takeFault(), "sts:AssumeRole on "+role+": the permission sts:AssumeRole is missing")
+		contains(t, b.events.takeFault(), "sts:AssumeRole on "+role+": missing permission sts:AssumeRole")
 		b.fake.Refuse("AssumeRole", "")
 		b.delay("with a new session", r)
 	})
@@ -87,13 +87,13 @@ func TestFaultsAreNamed(t *testing.T) {
 			expect(t, "values", values, "[meanwhile]")
 		})
 	}
-	f("GetRecords", "AccessDeniedException", "the permission kinesis:GetRecords is missing")
-	f("GetShardIterator", "AccessDeniedException", "the permission kinesis:GetShardIterator is missing")
-	f("DescribeStreamSummary", "AccessDeniedException", "the permission kinesis:DescribeStreamSummary is missing")
+	f("GetRecords", "AccessDeniedException", "missing permission kinesis:GetRecords")
+	f("GetShardIterator", "AccessDeniedException", "missing permission kinesis:GetShardIterator")
+	f("DescribeStreamSummary", "AccessDeniedException", "missing permission kinesis:DescribeStreamSummary")
 	f("GetRecords", "KMSAccessDeniedException", "kms:Decrypt")
 	f("GetRecords", "KMSDisabledException", "enable the key")
 	f("GetRecords", "ExpiredTokenException", "have expired")
-	f("GetRecords", "ProvisionedThroughputExceededException", "which all its readers share")
+	f("GetRecords", "ProvisionedThroughputExceededException", "are throttled by a limit that all its consumers share")
 }
 
 // The SDK learns Amazon's time from the refusal, so that one call fails.
@@ -103,7 +103,7 @@ func TestClockSkew(t *testing.T) {
 		b.fake.SetSkew(20 * time.Minute)
 		values, _ := b.read(b.open(0, trimHorizon), 1)
 		expect(t, "values", values, "[x]")
-		contains(t, b.events.takeFault(), "kinesis:GetShardIterator on events: this machine's clock is 20m0s behind")
+		contains(t, b.events.takeFault(), "kinesis:GetShardIterator on events: the system clock is 20m0s behind")
 	})
 }
 
@@ -159,15 +159,15 @@ func TestOptionsOfAccess(t *testing.T) {
 	f("us-east-1|||false|[]", otherStream)
 	f("x|"+role+"|e|true|[]", "s", "stream.region", "x", "stream.role_arn", role, "stream.kinesis.externalid", "e", "stream.kinesis.externalId", "e", "stream.fan_out", "on")
 	f("|||false|[]", "s", "iamRoleBasedAccessEnabled", "false", "roleArn", role, "externalId", "e")
-	f("assumed for an hour", "s", "roleArn", role, "sessionDurationSeconds", "900")
+	f("assumed for one hour", "s", "roleArn", role, "sessionDurationSeconds", "900")
 	f("is in us-east-1", otherStream, "region", "eu-west-1")
-	f("is not like", "arn:aws:sqs:us-east-1:123456789012:queue")
-	f("is not like", "s", "roleArn", "reader")
+	f("is not of the form", "arn:aws:sqs:us-east-1:123456789012:queue")
+	f("is not of the form", "s", "roleArn", "reader")
 	f("need a roleArn", "s", "externalId", "e")
-	f("are one property", "s", "region", "a", "stream.region", "b")
+	f("are aliases but have different values", "s", "region", "a", "stream.region", "b")
 	f("neither true nor false", "s", "fanOut", "enhanced")
 	f("need fanOut", "s", "consumerName", "c")
 	f("letters", "s", "fanOut", "true", "consumerName", "a b")
-	f("exclude each other", "events", "fanOut", "true", "consumerName", "c", "consumerArn", otherStream+"/consumer/c:1")
+	f("are mutually exclusive", "events", "fanOut", "true", "consumerName", "c", "consumerArn", otherStream+"/consumer/c:1")
 	f("is not the ARN of stream s", "s", "fanOut", "true", "consumerArn", otherStream+"/consumer/c:1")
 }

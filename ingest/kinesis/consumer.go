@@ -108,9 +108,9 @@ func (c *consumer) search(ctx context.Context, identity string) (string, error) 
 	case err != nil:
 		return "", err
 	case stream.identity != identity:
-		return "", errors.New("the stream was made anew")
+		return "", errors.New("the stream was recreated")
 	case !strings.HasPrefix(found, stream.arn+"/consumer/"):
-		return "", fmt.Errorf("%s is no consumer of %s", found, stream.arn)
+		return "", fmt.Errorf("%s is not a consumer of %s", found, stream.arn)
 	}
 	return found, nil
 }

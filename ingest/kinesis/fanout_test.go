@@ -146,7 +146,7 @@ func TestServersDoNotFightForASubscription(t *testing.T) {
 		}
 		expect(t, "consumers", b.fake.Consumers(b.stream), "[alluvium-c1]")
 		expect(t, "pushed", b.usage().PushedShards+other.usage().PushedShards, 1)
-		contains(t, b.usage().Note+other.usage().Note, "another server has the subscription")
+		contains(t, b.usage().Note+other.usage().Note, "another server holds this consumer's subscription")
 		expect(t, "fault", b.events.takeFault(), nil)
 	})
 }
@@ -206,7 +206,7 @@ func TestFaultsOfSubscriptions(t *testing.T) {
 				b.quiet(10*time.Second, r)
 				b.events.takeFault()
 				b.quiet(6*time.Second, r)
-				contains(t, b.events.takeFault(), append(want, "shardId-000000000000 is polled instead")...)
+				contains(t, b.events.takeFault(), append(want, "shardId-000000000000 is falling back from enhanced fan-out to polling")...)
 				contains(t, b.usage().Note, want...)
 				b.delay("polled", r)
 				b.fake.Refuse(operation, "")
@@ -218,11 +218,11 @@ func TestFaultsOfSubscriptions(t *testing.T) {
 			}
 		})
 	}
-	f("SubscribeToShard", "AccessDeniedException", "kinesis:SubscribeToShard on "+ownStream+"/consumer/alluvium-c1:", "the permission kinesis:SubscribeToShard is missing")
+	f("SubscribeToShard", "AccessDeniedException", "kinesis:SubscribeToShard on "+ownStream+"/consumer/alluvium-c1:", "missing permission kinesis:SubscribeToShard")
 	f("SubscribeToShard", "KMSDisabledException", "KMS key is disabled")
-	f("RegisterStreamConsumer", "AccessDeniedException", "on "+ownStream+": the permission kinesis:RegisterStreamConsumer is missing")
+	f("RegisterStreamConsumer", "AccessDeniedException", "on "+ownStream+": missing permission kinesis:RegisterStreamConsumer")
 	f("RegisterStreamConsumer", "LimitExceededException", "kinesis:RegisterStreamConsumer", "LimitExceededException")
-	f("DescribeStreamConsumer", "AccessDeniedException", ownStream+"/consumer/alluvium-c1:*: the permission kinesis:DescribeStreamConsumer is missing")
+	f("DescribeStreamConsumer", "AccessDeniedException", ownStream+"/consumer/alluvium-c1:*: missing permission kinesis:DescribeStreamConsumer")
 }
 
 func TestSubscriptionComesBack(t *testing.T) {

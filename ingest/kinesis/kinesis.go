@@ -129,7 +129,7 @@ func (s *Source) hashKeys(ctx context.Context, partition uint32) (*hashRange, er
 	}
 	h, r := &hashRange{}, sh.HashKeyRange
 	if r == nil || h.lowest.UnmarshalText([]byte(aws.ToString(r.StartingHashKey))) != nil || h.highest.UnmarshalText([]byte(aws.ToString(r.EndingHashKey))) != nil {
-		return nil, fmt.Errorf("kinesis: stream %s does not tell the hash keys of shard %d", s.stream.name, partition)
+		return nil, fmt.Errorf("kinesis: stream %s did not report the hash key range of shard %d", s.stream.name, partition)
 	}
 	return h, nil
 }
@@ -148,7 +148,7 @@ func (s *Source) remember(known map[uint32]types.Shard) {
 func shardNumber(id string) (uint32, error) {
 	n, err := strconv.ParseUint(strings.TrimPrefix(id, "shardId-"), 10, 32)
 	if err != nil {
-		return 0, fmt.Errorf("kinesis: shard id %q is not understood", id)
+		return 0, fmt.Errorf("kinesis: invalid shard id %q", id)
 	}
 	return uint32(n), nil
 }

@@ -170,7 +170,7 @@ func appendSequence(b []byte, n *big.Int) []byte {
 	return append(append(appendNumber(b, largeMark), byte(len(raw))), raw...)
 }
 
-var errOffset = errors.New("kinesis: the offset is not understood")
+var errOffset = errors.New("kinesis: invalid offset")
 
 func decodeOffset(o ingest.Offset) (position, error) {
 	if len(o) < placeBytes+tailBytes {
@@ -215,7 +215,7 @@ func sequencePosition(seq string) (position, error) {
 		_, ok = n.SetString(seq, 10)
 	}
 	if !ok || n.BitLen() > 8*maxSeqBytes {
-		return position{}, fmt.Errorf("kinesis: sequence number %q is not understood", seq)
+		return position{}, fmt.Errorf("kinesis: invalid sequence number %q", seq)
 	}
 	return position{kind: atRecord, seq: n}, nil
 }

@@ -95,7 +95,7 @@ func readOptions(cfg *schema.StreamConfig) (options, []string, error) {
 	for _, key := range slices.Sorted(maps.Keys(cfg.Properties)) {
 		name, value := propertyOf(key), cfg.Properties[key]
 		if other, twice := keys[name]; twice && cfg.Properties[other] != value {
-			return o, nil, fmt.Errorf("kinesis: %s and %s are one property, and differ", other, key)
+			return o, nil, fmt.Errorf("kinesis: %s and %s are aliases but have different values", other, key)
 		}
 		keys[name] = key
 		warning, err := o.set(name, value)
@@ -135,11 +135,10 @@ func (o *options) set(name, value string) (warning string, err error) {
 		return o.setRate(value)
 	case "shardIteratorType":
 		if !slices.Contains(iteratorTypes, strings.ToUpper(value)) {
-			return "", fmt.Errorf("shardIteratorType %q is not supported (%s are); a time is given as "+
-				"stream.kinesis.consumer.prop.auto.offset.reset, e.g. 2024-05-01T00:00:00Z", value, strings.Join(iteratorTypes, ", "))
+			return "", fmt.Errorf("shardIteratorType %q is not supported (supported: %s); to start at a timestamp, set stream.kinesis.consumer.prop.auto.offset.reset, e.g. to 2024-05-01T00:00:00Z", value, strings.Join(iteratorTypes, ", "))
 		}
 	case "sessionDurationSeconds", "asyncSessionUpdateEnabled":
-		return "has no effect: a role is assumed for an hour, and renewed ahead of time", nil
+		return "has no effect: roles are assumed for one hour and renewed automatically", nil
 	default:
 		if !o.Set(name, value) {
 			return "has no effect", nil
@@ -177,7 +176,7 @@ func (o *options) setRate(value string) (warning string, err error) {
 		return "", fmt.Errorf("requests_per_second_limit %q is not a number from %v to %v", value, leastRate, mostRate)
 	}
 	if o.rate > amazonRate {
-		return fmt.Sprintf("is %s: Amazon gives all readers of a shard %d reads a second together", value, amazonRate), nil
+		return fmt.Sprintf("is %s, but Kinesis allows only %d reads per second per shard across all consumers", value, amazonRate), nil
 	}
 	return "", nil
 }
@@ -201,7 +200,7 @@ func (o *options) checkStream() error {
 	m := streamARNText.FindStringSubmatch(o.name)
 	switch {
 	case m == nil:
-		return fmt.Errorf("stream %q is not like arn:aws:kinesis:eu-west-1:123456789012:stream/name", o.name)
+		return fmt.Errorf("stream %q is not of the form arn:aws:kinesis:eu-west-1:123456789012:stream/name", o.name)
 	case o.Region != "" && o.Region != m[1]:
 		return fmt.Errorf("region is %s, but stream %s is in %s", o.Region, o.name, m[1])
 	}
@@ -217,7 +216,7 @@ func (o *options) checkRole() error {
 	case !*o.roleSwitch:
 		o.RoleARN, o.ExternalID, o.SessionName, o.STSEndpoint = "", "", "", ""
 	case o.RoleARN == "":
-		return errors.New("iamRoleBasedAccessEnabled needs a roleArn; the role of the machine is used without either")
+		return errors.New("iamRoleBasedAccessEnabled requires roleArn; omit both to use the machine's role")
 	}
 	return o.Validate()
 }
@@ -229,11 +228,11 @@ func (o *options) checkConsumer() error {
 	case !o.fanOut:
 		return errors.New("consumerName and consumerArn need fanOut to be true")
 	case o.consumerARN == "" && !consumerNameText.MatchString(o.consumerName):
-		return fmt.Errorf("consumerName %q is not up to 128 letters, digits, _, . and -", o.consumerName)
+		return fmt.Errorf("consumerName %q must be at most 128 letters, digits, underscores, periods and hyphens", o.consumerName)
 	case o.consumerARN == "":
 		return nil
 	case o.consumerName != "":
-		return errors.New("consumerName and consumerArn exclude each other")
+		return errors.New("consumerName and consumerArn are mutually exclusive")
 	}
 	m := consumerARNText.FindStringSubmatch(o.consumerARN)
 	if m == nil || o.name != m[1] && o.name != m[2] {

@@ -377,7 +377,7 @@ func (p *poller) first(ctx context.Context) (position, error) {
 		return position{}, err
 	}
 	if len(out.Records) == 0 {
-		return position{}, errors.New("the shard holds no record")
+		return position{}, errors.New("the shard has no records")
 	}
 	return sequencePosition(aws.ToString(out.Records[0].SequenceNumber))
 }

@@ -55,7 +55,7 @@ func parsePosition(text string) (position, error) {
 	}
 	t, err := time.Parse(time.RFC3339, seen)
 	if err != nil || t.Unix() <= 0 || t.Unix() != int64(uint32(t.Unix())) {
-		return position{}, fmt.Errorf("kinesis: %q in position %q is no time", seen, text)
+		return position{}, fmt.Errorf("kinesis: invalid timestamp %q in position %q", seen, text)
 	}
 	p.seen = uint32(t.Unix())
 	return p, nil
@@ -87,7 +87,7 @@ func parsePlace(text string) (position, error) {
 	}
 	n, err := strconv.ParseUint(index, 10, 8*subBytes-1)
 	if err != nil {
-		return position{}, fmt.Errorf("kinesis: position %q is not understood", text)
+		return position{}, fmt.Errorf("kinesis: invalid position %q", text)
 	}
 	return p.within(uint32(n)), nil
 }

@@ -52,8 +52,8 @@ const (
 )
 
 var (
-	errTaken = errors.New("another server has the subscription of this consumer")
-	errEnded = errors.New("the subscription was ended early")
+	errTaken = errors.New("another server holds this consumer's subscription")
+	errEnded = errors.New("the subscription ended prematurely")
 )
 
 // join returns a place in the shard's subscription from which on all that lies
@@ -141,7 +141,7 @@ func (t *tap) subscribe(ctx context.Context, s *subscription, start *types.Start
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// Kinesis sends an event every five seconds, also without records.
-	silence := time.AfterFunc(callTimeout, func() { cancel(fmt.Errorf("no event came for %v", callTimeout)) })
+	silence := time.AfterFunc(callTimeout, func() { cancel(fmt.Errorf("no event received for %v", callTimeout)) })
 	defer silence.Stop()
 	arn, err := t.consumer.find(ctx, s.identity)
 	if err != nil {
@@ -184,14 +184,14 @@ func (t *tap) receive(ctx context.Context, s *subscription, events *kinesis.Subs
 		}
 		event, ok := e.(*types.SubscribeToShardEventStreamMemberSubscribeToShardEvent)
 		if !ok {
-			return nil, fmt.Errorf("an event of the type %T is not understood", e) // it might hold records
+			return nil, fmt.Errorf("unexpected event type %T", e) // it might hold records
 		}
 		v, now := &event.Value, time.Now()
 		meter.pushed(sizeOf(v.Records), now.Sub(counted))
 		counted = now
 		a := answer{records: v.Records, late: aws.ToInt64(v.MillisBehindLatest), last: aws.ToString(v.ContinuationSequenceNumber) == ""}
 		if a.last && len(v.ChildShards) == 0 {
-			return nil, errors.New("an event names neither a continuation nor child shards")
+			return nil, errors.New("an event has neither a continuation sequence number nor child shards")
 		}
 		silence.Stop() // readers may keep it waiting
 		if err := s.add(ctx, a); err != nil || a.last {
@@ -225,7 +225,7 @@ func (t *tap) end(s *subscription, err error) {
 		t.failures++
 		wait = backoff(t.failures + 3) // Kinesis takes one call a second
 	}
-	t.why = fmt.Errorf("shard %s is polled instead of pushed: %w", t.shard.id, err)
+	t.why = fmt.Errorf("shard %s is falling back from enhanced fan-out to polling: %w", t.shard.id, err)
 	if at := time.Now().Add(wait); at.After(t.notBefore) {
 		t.notBefore = at
 	}

@@ -41,11 +41,11 @@ func Is(data []byte) bool { return bytes.HasPrefix(data, []byte(magic)) }
 // With an error dst comes back as it was.
 func Unpack(dst []Record, data []byte) ([]Record, error) {
 	if !Is(data) || len(data) < len(magic)+md5.Size {
-		return dst, errors.New("it is too short")
+		return dst, errors.New("record is too short")
 	}
 	message, sum := data[len(magic):len(data)-md5.Size], data[len(data)-md5.Size:]
 	if md5.Sum(message) != [md5.Size]byte(sum) {
-		return dst, errors.New("its checksum is wrong")
+		return dst, errors.New("checksum mismatch")
 	}
 	// The tables may stand behind the records that refer to them.
 	var t tables
@@ -94,14 +94,14 @@ func (t *tables) record(message []byte) (Record, error) {
 		return err
 	})
 	if err == nil && (r.Key == nil || r.Data == nil) {
-		err = errors.New("a record in it lacks its partition key or its data")
+		err = errors.New("a subrecord has no partition key or no data")
 	}
 	return r, err
 }
 
 func entry(table [][]byte, i uint64) ([]byte, error) {
 	if i >= uint64(len(table)) {
-		return nil, fmt.Errorf("a record in it refers to key %d of %d", i, len(table))
+		return nil, fmt.Errorf("a subrecord refers to key %d of %d", i, len(table))
 	}
 	return table[i], nil
 }
@@ -116,7 +116,7 @@ type field struct {
 
 func (f field) is(id protowire.Number, typ protowire.Type) bool { return f.id == id && f.typ == typ }
 
-var errMalformed = errors.New("it is no message of Protocol Buffers")
+var errMalformed = errors.New("not a valid Protobuf message")
 
 func eachField(message []byte, visit func(field) error) error {
 	for len(message) > 0 {

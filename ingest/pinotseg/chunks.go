@@ -56,9 +56,9 @@ func openChunks(r *io.SectionReader, col Column, rows int) (*chunks, error) {
 	}
 	switch {
 	case bytes.HasPrefix(head, []byte("CLP.v")):
-		return nil, unsupported("the codec CLP")
+		return nil, unsupported("the CLP codec")
 	case c.version < 1 || c.version > newestChunks:
-		return nil, unsupported("version %d of raw forward indexes", c.version)
+		return nil, unsupported("raw forward index version %d", c.version)
 	case c.version >= 4 && c.step == 0:
 		err = c.placeBySize(head)
 	default:
@@ -75,7 +75,7 @@ func openChunks(r *io.SectionReader, col Column, rows int) (*chunks, error) {
 func (c *chunks) placeByRows(head []byte) (err error) {
 	n, rows, longest := word(head, 4), word(head, 8), word(head, 12)
 	if rows == 0 || rows > maxChunkBytes || c.step > 0 && longest != int64(c.step) {
-		return corrupt("chunks of %d values of %d bytes", rows, longest)
+		return corrupt("invalid chunk layout: %d values of %d bytes", rows, longest)
 	}
 	c.rows, c.bound, c.codec.id = int(rows), rows*(4+longest), snappyCodec
 	start, width := int64(len(head)), 4
@@ -89,7 +89,7 @@ func (c *chunks) placeByRows(head []byte) (err error) {
 		width = 8
 	}
 	if n > maxChunks {
-		return corrupt("%d chunks", n)
+		return corrupt("invalid chunk count %d", n)
 	}
 	offsets, err := read(c.r, start, n*int64(width))
 	for ; err == nil && len(offsets) > 0; offsets = offsets[width:] {
@@ -106,7 +106,7 @@ func (c *chunks) placeBySize(head []byte) error {
 	c.bySize, c.bound, c.codec.id = true, word(head, 4), word(head, 8)
 	first := word(head, 12)
 	if n := (first - 16) / 8; n > maxChunks {
-		return corrupt("%d chunks", n)
+		return corrupt("invalid chunk count %d", n)
 	}
 	list, err := read(c.r, 16, first-16)
 	for ; err == nil && len(list) >= 8; list = list[8:] {
@@ -137,7 +137,7 @@ func (c *chunks) next(dst [][]byte) ([][]byte, error) {
 // load reads the next chunk.
 func (c *chunks) load() error {
 	if len(c.places) == 0 {
-		return corrupt("its chunks end %d rows early", c.left)
+		return corrupt("chunks are missing %d rows", c.left)
 	}
 	p := c.places[0]
 	c.places = c.places[1:]
@@ -159,7 +159,7 @@ func (c *chunks) load() error {
 	case c.step == 0:
 		c.ends, err = readEnds(data, rows, len(data), binary.BigEndian)
 	case rows == 0 || len(data) < rows*c.step:
-		err = corrupt("a chunk of %d bytes for %d rows", len(data), rows)
+		err = corrupt("invalid chunk of %d bytes for %d rows", len(data), rows)
 	default:
 		data = data[:rows*c.step]
 	}
@@ -172,13 +172,13 @@ func (c *chunks) load() error {
 // readEnds returns the offsets of so many values in a chunk of a size, and that size.
 func readEnds(offsets []byte, rows, size int, order binary.ByteOrder) ([]uint32, error) {
 	if rows < 1 || rows > len(offsets)/4 {
-		return nil, corrupt("a chunk of %d bytes for %d rows", size, rows)
+		return nil, corrupt("invalid chunk of %d bytes for %d rows", size, rows)
 	}
 	ends := make([]uint32, rows+1)
 	ends[rows] = uint32(size)
 	for i := rows - 1; i >= 0; i-- {
 		if ends[i] = order.Uint32(offsets[4*i:]); ends[i] > ends[i+1] {
-			return nil, corrupt("a value lies outside of its chunk")
+			return nil, corrupt("a value extends beyond its chunk")
 		}
 	}
 	return ends, nil
@@ -195,10 +195,10 @@ func (c *chunks) split(dst [][]byte, list []byte) ([][]byte, error) {
 	case len(list) >= 4:
 		n, list = int(word(list, 0)), list[4:]
 	default:
-		return dst, corrupt("a list of %d bytes", len(list))
+		return dst, corrupt("invalid list size of %d bytes", len(list))
 	}
 	if n > min(len(list)/max(width, 4), maxListValues) {
-		return dst, corrupt("a list of %d values in %d bytes", n, len(list))
+		return dst, corrupt("a list of %d values cannot fit in %d bytes", n, len(list))
 	}
 	lengths := list
 	if width == 0 {
@@ -210,7 +210,7 @@ func (c *chunks) split(dst [][]byte, list []byte) ([][]byte, error) {
 			size = int(word(lengths, 4*i))
 		}
 		if size > len(list) {
-			return dst, corrupt("a value lies outside of its list")
+			return dst, corrupt("a value extends beyond its list")
 		}
 		dst, list = append(dst, list[:size]), list[size:]
 	}

@@ -32,7 +32,7 @@ const maxChunkBytes = 256 << 20
 // maxRatio is more than LZ4 and Snappy can make of a byte, so that a few bytes cannot ask for much memory.
 const maxRatio = 256
 
-var errSize = errors.New("its length cannot be")
+var errSize = errors.New("invalid length")
 
 // codec decompresses the chunks of a column into memory that it uses again.
 type codec struct {
@@ -77,7 +77,7 @@ func (c *codec) decompress(src []byte, bound int64) (out []byte, err error) {
 		out, err = c.sums(src)
 	}
 	if err != nil {
-		return nil, corrupt("a chunk cannot be decompressed: %v", err)
+		return nil, corrupt("could not decompress chunk: %v", err)
 	}
 	c.buf = out
 	return out, nil

@@ -105,7 +105,7 @@ func (c *Cursor) lookUp() error {
 	ids, err := c.ids.next()
 	for _, id := range ids {
 		if int(id) >= c.dict.n {
-			return corrupt("id %d in a dictionary of %d", id, c.dict.n)
+			return corrupt("id %d is out of range for a dictionary of %d values", id, c.dict.n)
 		}
 		c.values = append(c.values, c.dict.value(int(id)))
 	}
@@ -159,7 +159,7 @@ func (s *Segment) dictionary(col Column) (d dictionary, err error) {
 		d.width, d.padded = len(d.data)/d.n, col.Type == String || col.Type == JSON
 	}
 	if d.n*d.width != len(d.data) {
-		return d, corrupt("a dictionary of %d values in %d bytes", d.n, len(d.data))
+		return d, corrupt("a dictionary of %d values cannot fit in %d bytes", d.n, len(d.data))
 	}
 	return d, nil
 }
@@ -167,12 +167,12 @@ func (s *Segment) dictionary(col Column) (d dictionary, err error) {
 func (d *dictionary) readOffsets() error {
 	n, start, size := word(d.data, 8), word(d.data, 12), int64(len(d.data))
 	if start+4*(n+1) > size {
-		return corrupt("a dictionary of %d values in %d bytes", n, size)
+		return corrupt("a dictionary of %d values cannot fit in %d bytes", n, size)
 	}
 	d.n, d.offsets = int(n), d.data[start:]
 	for i := range d.n {
 		if end := word(d.offsets, 4*i+4); word(d.offsets, 4*i) > end || end > size {
-			return corrupt("value %d lies outside of the dictionary", i)
+			return corrupt("value %d is outside the dictionary", i)
 		}
 	}
 	return nil

@@ -111,7 +111,7 @@ func unpack(archive io.Reader, spool Spool) (files, error) {
 			_, err = io.Copy(io.Discard, archive) // the checksum of a compressed archive is at its end
 			return found, early(err)
 		case errors.Is(err, tar.ErrHeader), err != nil && len(found) == 0 && errors.Is(err, io.ErrUnexpectedEOF):
-			return nil, corrupt("it is no tar archive")
+			return nil, corrupt("not a tar archive")
 		case err != nil:
 			return nil, early(err)
 		}

@@ -28,7 +28,7 @@ func (s *Segment) idReader(col Column, forward *io.SectionReader, n int) (idRead
 	}
 	width, err := s.count(col, "bitsPerElement")
 	if err != nil || width < 1 || width > 32 {
-		return nil, cmp.Or(err, corrupt("ids of %d bits", width))
+		return nil, cmp.Or(err, corrupt("invalid id width of %d bits", width))
 	}
 	if !col.List {
 		return &packed{ids: newBitReader(forward, width)}, nil
@@ -126,14 +126,14 @@ func openLists(r *io.SectionReader, total, width int) (*lists, error) {
 	}
 	l := &lists{starts: newBitReader(starts, 1), ids: newBitReader(io.NewSectionReader(r, r.Size()-idBytes, idBytes), width), left: total}
 	if l.starts.next() != 1 {
-		return nil, cmp.Or(l.starts.err, corrupt("its first value begins no row"))
+		return nil, cmp.Or(l.starts.err, corrupt("the first value does not start a row"))
 	}
 	return l, nil
 }
 
 func (l *lists) next() ([]uint32, error) {
 	if l.left == 0 {
-		return nil, corrupt("it has fewer lists than rows")
+		return nil, corrupt("fewer lists than rows")
 	}
 	for l.row = l.row[:0]; len(l.row) < maxListValues; {
 		l.row = append(l.row, l.ids.next())
@@ -158,12 +158,12 @@ const (
 
 func openEntries(r *io.SectionReader, head []byte, width int) (*entries, error) {
 	if version := word(head, 4) >> 16; version != 1 {
-		return nil, unsupported("version %d of MV_ENTRY_DICT", version)
+		return nil, unsupported("MV_ENTRY_DICT version %d", version)
 	}
 	rowWidth, n, total, offsetsAt, idsAt := int(head[7]), word(head, 8), word(head, 12), word(head, 16), word(head, 20)
 	rows, err := section(r, entriesHeader, offsetsAt-entriesHeader)
 	if err != nil || rowWidth < 1 || rowWidth > 32 {
-		return nil, cmp.Or(err, corrupt("numbers of %d bits", rowWidth))
+		return nil, cmp.Or(err, corrupt("invalid bit width %d", rowWidth))
 	}
 	e := &entries{rows: newBitReader(rows, rowWidth)}
 	if e.offsets, err = unpackAll(r, offsetsAt, n+1, max(bits.Len64(uint64(total)), 1)); err != nil {
@@ -179,7 +179,7 @@ const maxHeldIDs = 1 << 28
 func unpackAll(r *io.SectionReader, start, n int64, width int) ([]uint32, error) {
 	part, err := section(r, start, packedBytes(n, width))
 	if err != nil || n > maxHeldIDs {
-		return nil, cmp.Or(err, unsupported("%d ids in one piece", n))
+		return nil, cmp.Or(err, unsupported("%d ids in one block", n))
 	}
 	b, out := newBitReader(part, width), make([]uint32, n)
 	for i := range out {
@@ -191,7 +191,7 @@ func unpackAll(r *io.SectionReader, start, n int64, width int) ([]uint32, error)
 func (e *entries) next() ([]uint32, error) {
 	i := int(e.rows.next())
 	if i+1 >= len(e.offsets) || e.offsets[i] > e.offsets[i+1] || int(e.offsets[i+1]) > len(e.ids) || e.offsets[i+1]-e.offsets[i] > maxListValues {
-		return nil, corrupt("there is no list %d", i)
+		return nil, corrupt("list %d does not exist", i)
 	}
 	return e.ids[e.offsets[i]:e.offsets[i+1]], e.rows.err
 }
@@ -219,7 +219,7 @@ func (s *Segment) invert(col Column, n int) (*inverted, error) {
 		total += postings[id].GetCardinality()
 	}
 	if total != uint64(s.Rows) || total > maxHeldIDs {
-		return nil, corrupt("its inverted index has %d of %d rows", total, s.Rows)
+		return nil, corrupt("the inverted index covers %d of %d rows", total, s.Rows)
 	}
 	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows) // a row that none has is found when it is looked up
 	for id, rows := range postings {

@@ -17,7 +17,7 @@ func readProperties(f files, name string) (p properties, keys []string, err erro
 	r := f[name]
 	switch {
 	case r == nil:
-		return nil, nil, corrupt("there is no %s", name)
+		return nil, nil, corrupt("%s is missing", name)
 	case r.Size() > maxPropertiesBytes:
 		return nil, nil, corrupt("%s has %d bytes", name, r.Size())
 	}
@@ -73,7 +73,7 @@ func unescape(s string) string {
 func (p properties) count(key string) (int, error) {
 	n, err := strconv.ParseUint(p[key], 10, 31)
 	if err != nil {
-		return 0, corrupt("%s is %q", key, p[key])
+		return 0, corrupt("%s has invalid value %q", key, p[key])
 	}
 	return int(n), nil
 }

@@ -20,7 +20,7 @@ import (
 // Errors, checked with errors.Is.
 var (
 	// ErrCorrupt marks bytes that are not what Pinot writes.
-	ErrCorrupt = errors.New("corrupt segment of Pinot")
+	ErrCorrupt = errors.New("corrupt Pinot segment")
 	// ErrUnsupported marks something that Pinot writes and this package does not read.
 	ErrUnsupported = errors.New("not supported")
 )
@@ -110,7 +110,7 @@ func (s *Segment) readMetadata() (err error) {
 		return err
 	}
 	if pad := s.meta["segment.padding.character"]; pad != "" && pad != "\x00" && pad != `\u0000` {
-		return unsupported("texts that are padded with %q", pad)
+		return unsupported("strings padded with %q", pad)
 	}
 	s.Name, s.Table = s.meta["segment.name"], s.meta["segment.table.name"]
 	if s.Rows, err = s.meta.count("segment.total.docs"); err != nil {
@@ -169,10 +169,10 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 	start, err1 := strconv.ParseInt(s.indexes[key+".startOffset"], 10, 64)
 	size, err2 := strconv.ParseInt(s.indexes[key+".size"], 10, 64)
 	if err1 != nil || err2 != nil || s.files[indexesFile] == nil {
-		return nil, corrupt("its %s has no place", kind)
+		return nil, corrupt("%s has no location", kind)
 	}
 	if size == 0 {
-		return nil, unsupported("a %s that lies outside of the segment", kind)
+		return nil, unsupported("a %s stored outside the segment", kind)
 	}
 	whole, err := section(s.files[indexesFile], start, size)
 	if err != nil {
@@ -183,7 +183,7 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 		return nil, err
 	}
 	if binary.BigEndian.Uint64(marker) != indexMarker {
-		return nil, corrupt("its %s does not begin where index_map says", kind)
+		return nil, corrupt("%s does not start at the offset in index_map", kind)
 	}
 	return section(whole, 8, size-8)
 }
@@ -191,7 +191,7 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 // section returns a part of r that must lie within it.
 func section(r *io.SectionReader, start, size int64) (*io.SectionReader, error) {
 	if start < 0 || size < 0 || start > r.Size() || size > r.Size()-start {
-		return nil, corrupt("%d bytes at %d of %d", size, start, r.Size())
+		return nil, corrupt("%d bytes at offset %d exceed the size of %d bytes", size, start, r.Size())
 	}
 	return io.NewSectionReader(r, start, size), nil
 }
@@ -206,7 +206,7 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > maxBufferBytes {
-		return nil, unsupported("%d bytes in one piece", size)
+		return nil, unsupported("%d bytes in one block", size)
 	}
 	b := make([]byte, size)
 	_, err = io.ReadFull(part, b)
@@ -216,7 +216,7 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 // early words the end of bytes that should go on.
 func early(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return corrupt("it ends early")
+		return corrupt("unexpected end of data")
 	}
 	return err
 }

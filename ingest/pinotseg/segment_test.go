@@ -132,7 +132,7 @@ func TestWrongArchives(t *testing.T) {
 	}
 	few := archive(t, "few")
 	f(nil, ErrCorrupt, "no metadata.properties")
-	f([]byte("a,b\n1,2\n"), ErrCorrupt, "no tar archive")
+	f([]byte("a,b\n1,2\n"), ErrCorrupt, "not a tar archive")
 	f(few[:bytes.Index(few, []byte("segment.total.docs"))], ErrCorrupt, "early")
 	end := (len(bytes.TrimRight(few, "\x00")) + 511) / 512 * 512
 	f(slices.Concat(few[:end], archive(t, "old")), ErrUnsupported, "several segments")

@@ -90,14 +90,14 @@ func New(properties map[string]string) (*Client, error) {
 	for _, text := range strings.Split(take(schema.RegistryURL), ",") {
 		u, err := url.Parse(strings.TrimSpace(text))
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return nil, fmt.Errorf("%s: %q is no address such as https://registry:8081", schema.RegistryURL, text)
+			return nil, fmt.Errorf("%s: %q is not a URL such as https://registry:8081", schema.RegistryURL, text)
 		}
 		c.urls = append(c.urls, u)
 	}
 	err := errors.Join(c.signIn(take), secure(transport, take))
 	for _, key := range slices.Sorted(maps.Keys(properties)) {
 		if strings.HasPrefix(key, "schema.registry.ssl.") && strings.HasSuffix(key, ".location") {
-			err = errors.Join(err, fmt.Errorf("%s is not supported: give PEM as schema.registry.ssl.truststore.certificates, …keystore.certificate.chain and …keystore.key, which may be ${file:/path}", key))
+			err = errors.Join(err, fmt.Errorf("%s is not supported: supply PEM in schema.registry.ssl.truststore.certificates, …keystore.certificate.chain and …keystore.key, which accept ${file:/path}", key))
 		}
 	}
 	return c, err
@@ -106,10 +106,10 @@ func New(properties map[string]string) (*Client, error) {
 func (c *Client) signIn(take func(string) string) error {
 	user, token := take("basic.auth.user.info"), take("bearer.auth.token")
 	if source := take("basic.auth.credentials.source"); source != "" && source != "URL" && source != "USER_INFO" {
-		return fmt.Errorf("basic.auth.credentials.source %s is not supported; USER_INFO and URL are", source)
+		return fmt.Errorf("basic.auth.credentials.source %s is not supported; use USER_INFO or URL", source)
 	}
 	if source := take("bearer.auth.credentials.source"); source != "" && source != "STATIC_TOKEN" {
-		return fmt.Errorf("bearer.auth.credentials.source %s is not supported; STATIC_TOKEN is", source)
+		return fmt.Errorf("bearer.auth.credentials.source %s is not supported; use STATIC_TOKEN", source)
 	}
 	if name, password, _ := strings.Cut(user, ":"); user != "" {
 		(&http.Request{Header: c.header}).SetBasicAuth(name, password)
@@ -125,7 +125,7 @@ func secure(t *http.Transport, take func(string) string) error {
 	if pem := take("ssl.truststore.certificates"); pem != "" {
 		t.TLSClientConfig.RootCAs = x509.NewCertPool()
 		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(pem)) {
-			return errors.New("schema.registry.ssl.truststore.certificates has no certificate in PEM")
+			return errors.New("schema.registry.ssl.truststore.certificates contains no PEM certificate")
 		}
 	}
 	if chain, key := take("ssl.keystore.certificate.chain"), take("ssl.keystore.key"); chain+key != "" {
@@ -160,7 +160,7 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 		return err
 	}
 	if wanted, doubt = c.give(records, now); doubt == nil && len(wanted) > 0 { // time ran out, or room
-		return fmt.Errorf("schema registry: schema %d is to be asked for again", wanted[0])
+		return fmt.Errorf("schema registry: schema %d must be fetched again", wanted[0])
 	}
 	return doubt
 }
@@ -185,7 +185,7 @@ func (c *Client) give(records []ingest.Record, now time.Time) (wanted []uint32, 
 		case now.Sub(a.asked) >= askPause:
 			wanted = append(wanted, id)
 		case doubt == nil:
-			doubt = fmt.Errorf("schema registry: it has no schema %d yet", id)
+			doubt = fmt.Errorf("schema registry: schema %d does not exist yet", id)
 		}
 	}
 	return wanted, doubt
@@ -282,7 +282,7 @@ func (c *Client) imports(ctx context.Context, s *ingest.WriterSchema, doc docume
 			continue
 		}
 		if seen[ref.Name] = true; len(seen) > maxImports {
-			return fmt.Errorf("it refers to more than %d others", maxImports)
+			return fmt.Errorf("the schema has more than %d references", maxImports)
 		}
 		other, err := c.get(ctx, fmt.Sprintf("subjects/%s/versions/%d?deleted=true", url.PathEscape(ref.Subject), ref.Version))
 		if err == nil {
@@ -316,7 +316,7 @@ func (c *Client) get(ctx context.Context, path string) (doc document, err error)
 func (c *Client) ask(ctx context.Context, base *url.URL, path string) (doc document, err error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(base.String(), "/")+"/"+path, nil)
 	if err != nil {
-		return doc, errors.New("no request can be made of the address")
+		return doc, errors.New("invalid request URL")
 	}
 	req.Header = c.header.Clone()
 	res, err := c.http.Do(req)
@@ -330,7 +330,7 @@ func (c *Client) ask(ctx context.Context, base *url.URL, path string) (doc docum
 	case res.StatusCode != http.StatusOK:
 		return doc, errors.New(strings.TrimSpace(res.Status + " " + doc.Message))
 	case err != nil || doc.Schema == "":
-		return document{}, errors.New("the answer is no schema")
+		return document{}, errors.New("the response is not a schema")
 	}
 	return doc, nil
 }

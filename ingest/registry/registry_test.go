@@ -104,8 +104,8 @@ func TestUnknownSchema(t *testing.T) {
 
 func TestSettings(t *testing.T) {
 	for key, want := range map[string]string{
-		schema.RegistryURL: "no address", "basic.auth.credentials.source": "USER_INFO", "schema.registry.ssl.truststore.location": "give PEM",
-		"schema.registry.ssl.truststore.certificates": "no certificate",
+		schema.RegistryURL: "not a URL", "basic.auth.credentials.source": "USER_INFO", "schema.registry.ssl.truststore.location": "supply PEM",
+		"schema.registry.ssl.truststore.certificates": "no PEM certificate",
 	} {
 		properties := map[string]string{schema.RegistryURL: "https://registry"}
 		properties[key] = "x"

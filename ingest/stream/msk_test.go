@@ -235,11 +235,11 @@ func (m *msk) reads(want, heading string, more ...string) {
 func TestMSKWithIAM(t *testing.T) {
 	m := newMSK(t, "IAM")
 	m.reads("[first]", "Serverless")
-	m.reads("kafka-cluster:Connect is missing", "Serverless", "stream.access_key", "MACHINE", "stream.secret_key", "wrong")
-	m.reads("kafka-cluster:Connect is missing", "IAM")
+	m.reads("missing permission kafka-cluster:Connect", "Serverless", "stream.access_key", "MACHINE", "stream.secret_key", "wrong")
+	m.reads("missing permission kafka-cluster:Connect", "IAM")
 	m.set(func() { m.key = fmt.Sprint("SESSION", m.sts.Calls("AssumeRole")) })
 	m.reads("[first]", "IAM")
-	m.reads("sts:AssumeRole on "+mskRole+": the permission sts:AssumeRole is missing", "Serverless", "stream.role_arn", mskRole, "stream.external_id", "guessed")
+	m.reads("sts:AssumeRole on "+mskRole+": missing permission sts:AssumeRole", "Serverless", "stream.role_arn", mskRole, "stream.external_id", "guessed")
 }
 
 func TestMSKWithSCRAM(t *testing.T) {
@@ -254,8 +254,8 @@ func TestMSKWithMutualTLS(t *testing.T) {
 	m.reads("[first]", "Mutual TLS", "ssl.truststore.type", "", "ssl.truststore.location", "DIR/ca.p12", "ssl.truststore.password", mskPassword)
 	m.reads("password incorrect", "Mutual TLS", "ssl.keystore.password", "wrong")
 	m.reads("password is wrong", "Mutual TLS", "ssl.keystore.location", "DIR/client.jks", "ssl.keystore.password", "wrong-one")
-	m.reads("does not open the key", "Mutual TLS", "ssl.keystore.location", "DIR/client.jks", "ssl.key.password", "wrong-one")
-	m.reads("holds 0 keys", "Mutual TLS", "ssl.keystore.location", "DIR/ca.jks", "ssl.keystore.password", "changeit")
+	m.reads("could not decrypt the key", "Mutual TLS", "ssl.keystore.location", "DIR/client.jks", "ssl.key.password", "wrong-one")
+	m.reads("found 0 keys", "Mutual TLS", "ssl.keystore.location", "DIR/ca.jks", "ssl.keystore.password", "changeit")
 }
 
 // A reader tells what it lacks, and goes on by itself when that is mended.
@@ -289,9 +289,9 @@ func TestMSKRefusals(t *testing.T) {
 		}
 	}
 	allow := func() { m.key, m.denied = "MACHINE", nothing }
-	f("Serverless", func() { m.denied = kmsg.Fetch }, allow, "Fetch on topic orders: the permission kafka-cluster:ReadData is missing")
-	f("Serverless", func() { m.denied = kmsg.Metadata }, allow, "Metadata on topic orders: the permission kafka-cluster:DescribeTopic is missing")
+	f("Serverless", func() { m.denied = kmsg.Fetch }, allow, "Fetch on topic orders: missing permission kafka-cluster:ReadData")
+	f("Serverless", func() { m.denied = kmsg.Metadata }, allow, "Metadata on topic orders: missing permission kafka-cluster:DescribeTopic")
 	// The first session of the role is revoked.
-	f("IAM", func() { m.key = "SESSION1" }, func() {}, "the permission kafka-cluster:Connect is missing, or the credentials have expired")
-	f("Serverless", func() { m.refusal = "Signature expired: 1 is now earlier than 2" }, allow, "this machine's clock differs")
+	f("IAM", func() { m.key = "SESSION1" }, func() {}, "missing permission kafka-cluster:Connect, or the credentials have expired")
+	f("Serverless", func() { m.refusal = "Signature expired: 1 is now earlier than 2" }, allow, "the system clock is out of sync")
 }

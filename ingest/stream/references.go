@@ -157,11 +157,11 @@ func (r *References) expand(value string) (out string, found []string, err error
 
 func (r *References) variable(name string) (string, error) {
 	if !slices.ContainsFunc(r.EnvPrefixes, func(p string) bool { return p != "" && strings.HasPrefix(name, p) }) {
-		return "", fmt.Errorf("streams may read variables that begin with %s, no others (--secret-env of the server)", strings.Join(r.EnvPrefixes, ", "))
+		return "", fmt.Errorf("streams can read only environment variables that begin with %s (server flag --secret-env)", strings.Join(r.EnvPrefixes, ", "))
 	}
 	v, ok := os.LookupEnv(name)
 	if !ok {
-		return "", errors.New("the server has no such variable")
+		return "", errors.New("the variable is not set on the server")
 	}
 	return v, nil
 }
@@ -176,10 +176,10 @@ func (r *References) inDirs(path string) bool {
 // stream config can send what it reads to any host.
 func (r *References) checkPath(path string) error {
 	if !r.inDirs(path) {
-		return fmt.Errorf("streams may read files directly in %s, no others (--secret-dirs of the server)", strings.Join(r.Dirs, ", "))
+		return fmt.Errorf("streams can read only files directly in %s (server flag --secret-dirs)", strings.Join(r.Dirs, ", "))
 	}
 	if _, _, isKey := schema.ParseKeyReference("${file:" + path + "}"); isKey {
-		return errors.New("streams may not read privacy keys")
+		return errors.New("streams cannot read privacy keys")
 	}
 	return nil
 }
@@ -198,7 +198,7 @@ func (r *References) checkFiles(cfg *schema.StreamConfig) error {
 func (r *References) CheckPrivacyKeys(cfg *schema.TableConfig) error {
 	for _, rule := range cfg.Ingestion.Privacy {
 		if _, path, _ := schema.ParseKeyReference(rule.Key); path != "" && !r.inDirs(path) {
-			return fmt.Errorf("privacyConfigs: the key of column %q must be a file directly in %s (--secret-dirs of the controller)",
+			return fmt.Errorf("privacyConfigs: the key of column %q must be a file directly in %s (controller flag --secret-dirs)",
 				rule.Column, strings.Join(r.Dirs, ", "))
 		}
 	}
@@ -212,11 +212,11 @@ func (r *References) file(path string) (string, error) {
 	st, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return "", errors.New("the server has no such file")
+		return "", errors.New("the file does not exist on the server")
 	case err != nil:
 		return "", errors.New("the server cannot read the file")
 	case !st.Mode().IsRegular() || st.Size() > maxSecretBytes:
-		return "", fmt.Errorf("it is no file of at most %d bytes", maxSecretBytes)
+		return "", fmt.Errorf("not a regular file of at most %d bytes", maxSecretBytes)
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -39,16 +39,16 @@ func TestReferences(t *testing.T) {
 	f("plain $x {y}", "plain $x {y}", "")
 	f("${env:KAFKA_PASSWORD}", "from env", "")
 	f(`password="${env:KAFKA_PASSWORD}" token="${file:`+good+`}"`, `password="from env" token="from file"`, "")
-	f("${env:KAFKA_NONE}", "", "no such variable")
+	f("${env:KAFKA_NONE}", "", "the variable is not set on the server")
 	f("${env:ALLUVIUM_ADMIN_PASSWORD}", "", "--secret-env")
 	f("${env:}", "", "--secret-env")
-	f("${file:"+dir+"/none}", "", "no such file")
+	f("${file:"+dir+"/none}", "", "the file does not exist on the server")
 	f("${file:"+dir+"}", "", "--secret-dirs")
 	f("${file:"+below+"}", "", "--secret-dirs")
 	f("${file:"+dir+"/sub/../good}", "", "--secret-dirs")
 	f("${file:good}", "", "--secret-dirs")
 	f("${file:/etc/passwd}", "", "--secret-dirs")
-	f("${file:"+dir+"/sub}", "", "no file")
+	f("${file:"+dir+"/sub}", "", "not a regular file")
 }
 
 // Open gives the source what references stand for, and tells nobody.
@@ -85,7 +85,7 @@ func TestFilesAreConfined(t *testing.T) {
 		_, _, openErr := r.Open(t.Context(), &schema.StreamConfig{Kind: "kafka", Topic: "t", Properties: properties}, nil)
 		_, produceErr := r.Producer(t.Context(), "t", properties)
 		for _, err := range []error{openErr, produceErr} {
-			if err == nil || !strings.Contains(err.Error(), "streams may") {
+			if err == nil || !strings.Contains(err.Error(), "streams can") {
 				t.Errorf("%s: %v", key, err)
 			}
 		}

@@ -56,7 +56,7 @@ func Kinds() []string {
 func Open(ctx context.Context, cfg *schema.StreamConfig, ev ingest.Events) (ingest.Source, []string, error) {
 	open, ok := openers[strings.ToLower(cfg.Kind)]
 	if !ok {
-		return nil, nil, fmt.Errorf("streamType %q is not supported (%s are)", cfg.Kind, strings.Join(Kinds(), ", "))
+		return nil, nil, fmt.Errorf("streamType %q is not supported (supported: %s)", cfg.Kind, strings.Join(Kinds(), ", "))
 	}
 	if len(cfg.Others) > 0 {
 		return openTopics(ctx, open, cfg, ev)

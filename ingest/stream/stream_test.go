@@ -27,7 +27,7 @@ func TestOpen(t *testing.T) {
 	kafka := map[string]string{"stream.kafka.broker.list": "127.0.0.1:1"}
 	f(schema.StreamConfig{Kind: "kafka", Topic: "t", Properties: kafka}, "")
 	f(schema.StreamConfig{Kind: "Kinesis", Topic: "t", Properties: map[string]string{"region": "us-east-1"}}, "")
-	f(schema.StreamConfig{Kind: "pulsar", Topic: "t"}, `streamType "pulsar" is not supported (kafka, kinesis, s3 are)`)
+	f(schema.StreamConfig{Kind: "pulsar", Topic: "t"}, `streamType "pulsar" is not supported (supported: kafka, kinesis, s3)`)
 	f(schema.StreamConfig{Kind: "kafka", Topic: "t"}, "broker.list")
 	f(schema.StreamConfig{Kind: "kinesis"}, "stream name")
 }

@@ -46,7 +46,7 @@ func (t *topics) Partitions(ctx context.Context) (out []ingest.Partition, err er
 		first := uint32(i * schema.TopicPartitions)
 		for _, p := range parts {
 			if p.ID >= schema.TopicPartitions {
-				return nil, fmt.Errorf("stream %s has more than the %d partitions that one of several may have", t.names[i], schema.TopicPartitions)
+				return nil, fmt.Errorf("stream %s exceeds the limit of %d partitions per stream in a multi-stream table", t.names[i], schema.TopicPartitions)
 			}
 			parents := p.Parents
 			p.ID, p.Parents = first+p.ID, nil

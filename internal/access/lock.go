@@ -14,12 +14,12 @@ const failureLimit = "failed_login_limit"
 func CheckAttributes(attributes map[string]string) error {
 	if text, ok := attributes[failureLimit]; ok {
 		if _, err := strconv.ParseUint(text, 10, 31); err != nil {
-			return fmt.Errorf("the attribute %s is a number of wrong passwords, or 0 for no limit, not %q", failureLimit, text)
+			return fmt.Errorf("attribute %s must be a number of failed logins, or 0 for no limit, not %q", failureLimit, text)
 		}
 	}
 	if text, ok := attributes[connectionLimit]; ok {
 		if _, err := strconv.ParseUint(text, 10, 31); err != nil {
-			return fmt.Errorf("the attribute %s is a number of connections, not %q", connectionLimit, text)
+			return fmt.Errorf("attribute %s must be a number of connections, not %q", connectionLimit, text)
 		}
 	}
 	return nil

@@ -90,7 +90,7 @@ func PolicyName(table uint32, name string) string { return fmt.Sprintf("%d:%s", 
 func ReadPolicy(o *pb.SQLObject) (*Policy, error) {
 	p := &Policy{ID: o.Id}
 	if len(o.Uses) == 0 {
-		return p, fmt.Errorf("policy %s is of no table", o.Name)
+		return p, fmt.Errorf("policy %s does not belong to a table", o.Name)
 	}
 	p.Table = o.Uses[0]
 	return p, json.Unmarshal(o.Definition, p)

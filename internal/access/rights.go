@@ -449,15 +449,15 @@ func (r *Rights) MayChangeRole(old, next *pb.User) error {
 	case r.Can(Administer):
 		return nil
 	case old.GetAdmin() || next.GetAdmin():
-		return fmt.Errorf("only administrators may make, change and drop administrators")
+		return fmt.Errorf("only administrators can create, alter or drop administrators")
 	case !r.Can(Roles):
-		return fmt.Errorf("that takes the attribute CREATEROLE")
+		return fmt.Errorf("the CREATEROLE attribute is required")
 	case old != nil && !r.Administers(old.Name):
-		return fmt.Errorf("that takes the ADMIN option on role %q", old.Name)
+		return fmt.Errorf("the ADMIN option on role %q is required", old.Name)
 	case next != nil && next.BypassRowSecurity != old.GetBypassRowSecurity():
-		return fmt.Errorf("only administrators may say who has BYPASSRLS")
+		return fmt.Errorf("only administrators can change the BYPASSRLS attribute")
 	case next != nil && !maps.Equal(policyAttributes(next), policyAttributes(old)):
-		return fmt.Errorf("only administrators may set attributes, which policies go by")
+		return fmt.Errorf("only administrators can set user attributes, because policies depend on them")
 	}
 	return nil
 }

@@ -22,9 +22,9 @@ func CheckName(name string) error {
 	bad := func(r rune) bool { return r == ':' || r == unicode.ReplacementChar || !unicode.IsPrint(r) }
 	switch {
 	case name == "" || len(name) > maxRoleName:
-		return fmt.Errorf("a name has 1 to %d bytes, not %d", maxRoleName, len(name))
+		return fmt.Errorf("a name must be 1 to %d bytes long, not %d", maxRoleName, len(name))
 	case strings.ContainsFunc(name, bad) || strings.TrimSpace(name) != name:
-		return fmt.Errorf("the name %q has signs that cannot be in one", name)
+		return fmt.Errorf("name %q contains invalid characters", name)
 	case Reserved(name):
 		return fmt.Errorf("role name %q is reserved", name)
 	}

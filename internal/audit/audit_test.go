@@ -68,10 +68,10 @@ func TestVerifier(t *testing.T) {
 	f("", l[0], l[1], l[0], l[1], append([]byte("<110>1 - c alluvium - audit - "), l[2]...))
 	f("", l[1], l[2])
 	f("entries 2 to 2 are missing", l[0], l[2])
-	f("entry 2 was changed", l[0], bytes.Replace(l[1], []byte(`"b"`), []byte(`"x"`), 1))
-	f("entry 3 follows another", l[0], other[1], l[2])
-	f("was not there before", l[0], l[1], other[1])
-	f("no entry", l[0], l[1][:40])
+	f("entry 2 was modified", l[0], bytes.Replace(l[1], []byte(`"b"`), []byte(`"x"`), 1))
+	f("entry 3 does not chain to", l[0], other[1], l[2])
+	f("followed by an unexpected entry", l[0], l[1], other[1])
+	f("not a valid entry", l[0], l[1][:40])
 }
 
 func FuzzLines(f *testing.F) {

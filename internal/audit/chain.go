@@ -33,7 +33,7 @@ const (
 var Origin = strings.Repeat("0", hashChars)
 
 // ErrBroken is returned for entries that are not what the chain says.
-var ErrBroken = errors.New("the audit trail is broken")
+var ErrBroken = errors.New("the audit log hash chain is broken")
 
 // maxBlockText bounds what a block unpacks to.
 const maxBlockText = 64 << 20
@@ -78,7 +78,7 @@ func Chain(at Link, entries []byte, f func(seq uint64, line []byte)) (Link, erro
 	hash := []byte(at.Hash)
 	for entry := range bytes.Lines(entries) {
 		if len(entry) < 4 || entry[0] != '{' || !bytes.HasSuffix(entry, []byte("}\n")) {
-			return at, fmt.Errorf("%w: entry %d is no object of JSON", ErrBroken, at.Seq+1)
+			return at, fmt.Errorf("%w: entry %d is not a JSON object", ErrBroken, at.Seq+1)
 		}
 		at.Seq++
 		line = strconv.AppendUint(append(line[:0], seqField...), at.Seq, 10)
@@ -104,7 +104,7 @@ func Lines(b *pb.AuditBlock) ([][]byte, error) {
 	var lines [][]byte
 	end, err := Chain(Link{b.First - 1, b.Prev}, entries, func(_ uint64, line []byte) { lines = append(lines, bytes.Clone(line)) })
 	if err == nil && end != (Link{b.Last, b.Hash}) {
-		err = fmt.Errorf("%w: entries %d to %d do not lead to the hash that the cluster's state has", ErrBroken, b.First, b.Last)
+		err = fmt.Errorf("%w: entries %d to %d do not match the hash in the cluster state", ErrBroken, b.First, b.Last)
 	}
 	if err != nil {
 		return nil, err
@@ -138,22 +138,22 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 	l, err := parseLine(text)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%w behind entry %d: %w", ErrBroken, v.Last.Seq, err)
+		return nil, fmt.Errorf("%w after entry %d: %w", ErrBroken, v.Last.Seq, err)
 	case v.recent == nil:
 		if l.Seq == 1 && l.Prev != Origin {
-			return nil, fmt.Errorf("%w: entry 1 follows another", ErrBroken)
+			return nil, fmt.Errorf("%w: entry 1 has a predecessor", ErrBroken)
 		}
 		v.First, v.recent = Link{l.Seq, l.Hash}, make([]string, maxAgain)
 	case l.Seq <= v.Last.Seq:
 		if v.recent[l.Seq%maxAgain] != l.Hash {
-			return nil, fmt.Errorf("%w: behind entry %d comes an entry %d that was not there before", ErrBroken, v.Last.Seq, l.Seq)
+			return nil, fmt.Errorf("%w: entry %d is followed by an unexpected entry %d", ErrBroken, v.Last.Seq, l.Seq)
 		}
 		v.Again++
 		return l, nil
 	case l.Seq != v.Last.Seq+1:
 		return nil, fmt.Errorf("%w: entries %d to %d are missing", ErrBroken, v.Last.Seq+1, l.Seq-1)
 	case l.Prev != v.Last.Hash:
-		return nil, fmt.Errorf("%w: entry %d follows another entry %d than this one", ErrBroken, l.Seq, v.Last.Seq)
+		return nil, fmt.Errorf("%w: entry %d does not chain to entry %d", ErrBroken, l.Seq, v.Last.Seq)
 	}
 	v.Last, v.recent[l.Seq%maxAgain] = Link{l.Seq, l.Hash}, l.Hash
 	return l, nil
@@ -164,11 +164,11 @@ func parseLine(text []byte) (*Line, error) {
 	text = bytes.TrimSpace(text[max(bytes.Index(text, []byte(seqField)), 0):])
 	l := &Line{}
 	if err := json.Unmarshal(text, l); err != nil {
-		return nil, fmt.Errorf("a line is no entry: %w", err)
+		return nil, fmt.Errorf("a line is not a valid entry: %w", err)
 	}
 	hashed, ok := bytes.CutSuffix(text, []byte(hashField+l.Hash+`"}`))
 	if sum := sha256.Sum256(hashed); !ok || hex.EncodeToString(sum[:]) != l.Hash {
-		return nil, fmt.Errorf("entry %d was changed: it does not have its hash", l.Seq)
+		return nil, fmt.Errorf("entry %d was modified: hash mismatch", l.Seq)
 	}
 	return l, nil
 }

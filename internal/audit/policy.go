@@ -61,7 +61,7 @@ var settings = map[string]func(p *Policy, value string) error{
 	SettingRetention: func(p *Policy, v string) error {
 		d, err := resource.ParseDuration(v)
 		if err != nil || d < leastRetention {
-			return fmt.Errorf("must be a time of an hour or more, such as 400d, not %q", v)
+			return fmt.Errorf("must be a duration of at least one hour, such as 400d, not %q", v)
 		}
 		p.Retention = d
 		return nil
@@ -141,7 +141,7 @@ func (p *Policy) setEvents(v string) (err error) {
 func (p *Policy) setExcept(v string) error {
 	for _, w := range words(v) {
 		if _, err := path.Match(w, ""); err != nil {
-			return fmt.Errorf("must be a list of names, in which * stands for any characters, not %q", w)
+			return fmt.Errorf("must be a list of names, with * as a wildcard, not %q", w)
 		}
 		p.Except = append(p.Except, w)
 	}

@@ -31,7 +31,7 @@ const (
 )
 
 // ErrUnsafe is returned when an entry could not be made safe in time. It may still become so.
-var ErrUnsafe = errors.New("the audit trail takes no entries")
+var ErrUnsafe = errors.New("could not write to the audit log")
 
 // Config configures a Recorder.
 type Config struct {
@@ -103,7 +103,7 @@ func (r *Recorder) Keep(e Entry) error {
 		return err
 	}
 	if b == nil {
-		return fmt.Errorf("%w: %d MB of them wait", ErrUnsafe, maxQueued>>20)
+		return fmt.Errorf("%w: %d MB of entries are queued", ErrUnsafe, maxQueued>>20)
 	}
 	signal(r.hurry)
 	t := time.NewTimer(Patience)
@@ -132,7 +132,7 @@ func (r *Recorder) Fault() error {
 	if r.since.IsZero() || time.Since(r.since) < Patience {
 		return nil
 	}
-	return fmt.Errorf("%w: %w", ErrUnsafe, cmp.Or(r.fault, errors.New("no controller answers")))
+	return fmt.Errorf("%w: %w", ErrUnsafe, cmp.Or(r.fault, errors.New("no controller is responding")))
 }
 
 func signal(c chan struct{}) {
@@ -226,7 +226,7 @@ func (r *Recorder) run(ctx context.Context) {
 		r.flush(last)
 	}
 	if r.pending() > 0 {
-		r.cfg.Logger.Error("entries of the audit trail are lost: no controller took them before this process ended")
+		r.cfg.Logger.Error("audit log entries lost: no controller accepted them before shutdown")
 	}
 }
 
@@ -254,7 +254,7 @@ func (r *Recorder) flush(ctx context.Context) {
 		r.mu.Unlock()
 		close(b.safe)
 		if dropped > 0 {
-			r.Add(Entry{Kind: Trail, Action: "dropped", Outcome: Failed, Count: dropped, Detail: "there was no room for entries while the controllers took none"})
+			r.Add(Entry{Kind: Trail, Action: "dropped", Outcome: Failed, Count: dropped, Detail: "the queue was full while the controllers were not accepting entries"})
 		}
 	}
 }
@@ -274,7 +274,7 @@ func (r *Recorder) send(ctx context.Context, b *batch) bool {
 		r.fault = err
 		r.mu.Unlock()
 		if first && ctx.Err() == nil {
-			r.cfg.Logger.Warn("the controllers do not take entries of the audit trail; this is tried again", "err", err)
+			r.cfg.Logger.Warn("could not send audit log entries to the controllers; retrying", "err", err)
 		}
 		select {
 		case <-time.After(pause):

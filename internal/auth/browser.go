@@ -18,7 +18,7 @@ const (
 )
 
 // ErrNoIssuer is returned to browsers where no provider is set.
-const ErrNoIssuer = loginError("no provider of OpenID Connect is set: see --identity-file")
+const ErrNoIssuer = loginError("no OpenID Connect provider is configured: see --identity-file")
 
 // ownPage matches the pages that a browser may be sent to after its login. No path of another
 // site can be made of one by taking steps back.
@@ -92,9 +92,9 @@ func (g *Gate) finish(r *http.Request, seed string) (*Principal, error) {
 	f, q := g.flow(r, seed), r.URL.Query()
 	switch {
 	case seed == "" || !SecretEqual(q.Get("state"), f.State):
-		return nil, loginError("this login was not begun in this browser, or too long ago: begin again")
+		return nil, loginError("the login has expired or was started in another browser: log in again")
 	case q.Has("error"):
-		return nil, Refusal("the identity provider has refused the login: %.80q", q.Get("error"))
+		return nil, Refusal("the identity provider denied the login: %.80q", q.Get("error"))
 	}
 	return g.providers().Issuer.Finish(r.Context(), f, q.Get("code"))
 }

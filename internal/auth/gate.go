@@ -104,7 +104,7 @@ func (g *Gate) Users(next http.Handler) http.Handler {
 func (g *Gate) Admins(next http.Handler) http.Handler {
 	return g.Users(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !IsAdmin(r.Context()) {
-			refuse(w, http.StatusForbidden, "this is for administrators, which user "+User(r.Context())+" is not")
+			refuse(w, http.StatusForbidden, "permission denied: user "+User(r.Context())+" is not an administrator")
 			return
 		}
 		next.ServeHTTP(w, r)

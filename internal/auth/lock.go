@@ -40,7 +40,7 @@ func (g *Gate) LockBy(l Lock) {
 		defer cancel()
 		if l.Shut(ctx, a.User) == nil {
 			f.forget(a.User)
-			a.Ended, a.Err = true, fmt.Errorf("the user may no longer log in after %d wrong passwords", limit)
+			a.Ended, a.Err = true, fmt.Errorf("the user is locked out after %d failed logins", limit)
 			_ = g.tell(a) // it is so all the same
 		}
 		return nil

@@ -79,14 +79,14 @@ const (
 	// ErrBadLogin says no more than that credentials are wrong.
 	ErrBadLogin = loginError("user name or password is missing or wrong")
 	// ErrProviderAway is wrapped where a provider would have to be asked, and does not answer.
-	ErrProviderAway = loginError("the identity provider cannot be asked")
+	ErrProviderAway = loginError("the identity provider is unavailable")
 	// ErrUnobserved wraps the error of an observer.
-	ErrUnobserved = loginError("the login cannot be recorded")
+	ErrUnobserved = loginError("could not record the login in the audit log")
 	// ErrExpired is the end of credentials that were good.
 	ErrExpired = loginError("the session or token has expired or was revoked: log in again, or get a new token")
 
-	errBarred   = loginError("the user was dropped or may no longer log in")
-	errNeedsTLS = loginError("a token or a password of the directory is taken only over TLS: connect with sslmode=verify-full")
+	errBarred   = loginError("the user was dropped or is no longer allowed to log in")
+	errNeedsTLS = loginError("token and LDAP authentication require TLS: connect with sslmode=verify-full")
 )
 
 // TokenUser is the name by which a client of the PostgreSQL wire says that its password is a

@@ -153,12 +153,12 @@ func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
 	}
 	refused(ann, TokenRequest{Life: time.Hour, Roles: []string{"shop"}}, "only administrators")
 	refused(eve, TokenRequest{Life: time.Hour, Roles: []string{"sales"}}, "only administrators")
-	refused(ann, TokenRequest{Life: time.Hour, Attributes: shop.Attributes}, "need roles")
+	refused(ann, TokenRequest{Life: time.Hour, Attributes: shop.Attributes}, "require roles")
 	refused(asToken, TokenRequest{Life: time.Hour}, "outlive")
 	refused(b.emergency(), TokenRequest{Life: time.Hour}, "outlive")
 	refused(root, TokenRequest{Life: MaxTokenTime + 1}, "lasts")
-	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": " "}}, "needs a table and a condition")
-	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": strings.Repeat("x", maxTokenBytes)}}, "more than")
+	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": " "}}, "requires a table and a predicate")
+	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": strings.Repeat("x", maxTokenBytes)}}, "would exceed")
 	short := *eve
 	short.Until = time.Now().Add(time.Minute)
 	if _, l, _ := b.gate.Mint(&short, TokenRequest{Life: time.Hour}); l.Until.After(short.Until) {
@@ -388,7 +388,7 @@ func TestBrowserLogin(t *testing.T) {
 		b.expect(res.Cookies()[1].Value, "oidc:ann")
 	}
 	for _, cookies := range [][]*http.Cookie{nil, begin("").Cookies()} {
-		if _, err := finish(begin(""), cookies); !strings.Contains(fmt.Sprint(err), "not begun in this browser") {
+		if _, err := finish(begin(""), cookies); !strings.Contains(fmt.Sprint(err), "started in another browser") {
 			t.Errorf("the login of somebody else: %v", err)
 		}
 	}

@@ -38,7 +38,7 @@ func (g *Gate) resume(token string) (*Login, error) {
 	if strings.HasPrefix(token, ticketPrefix) {
 		l, use, err := g.redeem(token)
 		if err == nil && use != useLogin && use != usePassed {
-			return nil, loginError("the token is good only for the dashboard that it was made for")
+			return nil, loginError("the token is valid only for the dashboard that it was issued for")
 		}
 		return l, err
 	}
@@ -98,7 +98,7 @@ func (g *Gate) remember(w http.ResponseWriter, r *http.Request, l Login) (err er
 		return err
 	}
 	if len(token) > maxCookieBytes {
-		return loginError("the user has more roles and attributes than a cookie holds: map fewer of them")
+		return loginError("the user's roles and attributes do not fit in a cookie: map fewer of them")
 	}
 	setSession(w, r, token, int(life/time.Second))
 	return nil

@@ -36,7 +36,7 @@ const ticketPrefix = "alluvium1."
 const passedTime = 2 * time.Minute
 
 // errForeignToken is a token that this cluster has not made.
-const errForeignToken = loginError("the token is none of this cluster")
+const errForeignToken = loginError("the token was not issued by this cluster")
 
 var b64 = base64.RawURLEncoding
 

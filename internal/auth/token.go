@@ -62,7 +62,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	case maker.Token || by.Method == ByEmergency:
 		return "", nil, fmt.Errorf("%w: the token could outlive this login", ErrNotAllowed)
 	case l.chosen && !g.admin(maker):
-		return "", nil, fmt.Errorf("%w: only administrators give tokens roles and attributes; others narrow their own rights with filters", ErrNotAllowed)
+		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
 	case l.chosen:
 		p = Principal{User: tokenPrefix + cmp.Or(req.Subject, rand.Text()), External: true, Roles: slices.Compact(slices.Sorted(slices.Values(req.Roles))), Attributes: req.Attributes}
 	}
@@ -73,7 +73,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 		use = useOnly + req.Only
 	}
 	if token, err = g.issue(l, use); len(token) > maxTokenBytes {
-		return "", nil, fmt.Errorf("the token would have more than %d bytes", maxTokenBytes)
+		return "", nil, fmt.Errorf("the token would exceed %d bytes", maxTokenBytes)
 	}
 	return token, l, err
 }
@@ -81,15 +81,15 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 func (req *TokenRequest) check() error {
 	switch {
 	case req.Life < time.Second || req.Life > MaxTokenTime:
-		return fmt.Errorf("a token lasts from 1 to %.0f seconds", MaxTokenTime.Seconds())
+		return fmt.Errorf("token lifetime must be between 1 and %.0f seconds", MaxTokenTime.Seconds())
 	case len(req.Roles) == 0 && (req.Subject != "" || len(req.Attributes) > 0):
-		return errors.New("a subject and attributes need roles: without them a token is its maker")
+		return errors.New("a subject or attributes require roles: a token without roles acts as its creator")
 	case len(req.Subject) > maxSubjectBytes || strings.ContainsFunc(req.Subject, unicode.IsControl):
-		return fmt.Errorf("a subject is a line of at most %d bytes", maxSubjectBytes)
+		return fmt.Errorf("a subject must be a single line of at most %d bytes", maxSubjectBytes)
 	}
 	for table, condition := range req.Filters {
 		if table == "" || strings.TrimSpace(condition) == "" {
-			return fmt.Errorf("the filter for %q needs a table and a condition", table)
+			return fmt.Errorf("the filter for %q requires a table and a predicate", table)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func NewVerifier(password string) (string, error) {
 	}
 	salt := make([]byte, saltBytes)
 	if _, err := rand.Read(salt); err != nil {
-		return "", fmt.Errorf("reading random salt: %w", err)
+		return "", fmt.Errorf("could not generate salt: %w", err)
 	}
 	return verifierOf(password, salt, Iterations)
 }
@@ -73,7 +73,7 @@ func verifierOf(password string, salt []byte, iterations int) (string, error) {
 func deriveKeys(password string, salt []byte, iterations int) (stored, server []byte, err error) {
 	salted, err := pbkdf2.Key(sha256.New, prepare(password), salt, iterations, sha256.Size)
 	if err != nil {
-		return nil, nil, fmt.Errorf("deriving keys: %w", err)
+		return nil, nil, fmt.Errorf("could not derive keys: %w", err)
 	}
 	client := mac(salted, "Client Key")
 	sum := sha256.Sum256(client)

@@ -26,7 +26,7 @@ func (g *Gate) stands(l *Login) error {
 	case l.verifier != "" && l.verifier != verifier:
 		return ErrExpired
 	case l.chosen && !g.admin(l.maker):
-		return loginError("who made the token is no longer an administrator")
+		return loginError("the token's creator is no longer an administrator")
 	}
 	return nil
 }

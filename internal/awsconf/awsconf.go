@@ -65,7 +65,7 @@ func (a *Access) Set(name, value string) bool {
 // Validate reports what does not go together.
 func (a Access) Validate() error {
 	if (a.AccessKey == "") != (a.SecretKey == "") {
-		return errors.New("accessKey and secretKey go together")
+		return errors.New("accessKey and secretKey must be set together")
 	}
 	if a.RoleARN == "" {
 		if a.ExternalID != "" || a.SessionName != "" || a.STSEndpoint != "" {
@@ -74,7 +74,7 @@ func (a Access) Validate() error {
 		return nil
 	}
 	if r, err := arn.Parse(a.RoleARN); err != nil || r.Service != "iam" || !strings.HasPrefix(r.Resource, "role/") {
-		return fmt.Errorf("roleArn %q is not like arn:aws:iam::123456789012:role/name", a.RoleARN)
+		return fmt.Errorf("roleArn %q is not of the form arn:aws:iam::123456789012:role/name", a.RoleARN)
 	}
 	return nil
 }

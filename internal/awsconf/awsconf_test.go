@@ -34,9 +34,9 @@ func TestValidate(t *testing.T) {
 	}
 	f("<nil>")
 	f("<nil>", "roleArn", role, "externalId", "x", "region", "eu-west-1")
-	f("go together", "accessKey", "k")
+	f("must be set together", "accessKey", "k")
 	f("need a roleArn", "externalId", "x")
-	f("is not like", "roleArn", "arn:aws:iam::123456789012:user/me")
+	f("is not of the form", "roleArn", "arn:aws:iam::123456789012:user/me")
 }
 
 // fakeSTS gives out the keys role-1, role-2, … and tells callers who they are.
@@ -120,16 +120,16 @@ func TestExplain(t *testing.T) {
 			t.Errorf("%s: kind %d, %v", code, KindOf(err), err)
 		}
 	}
-	f("S3 ListObjectsV2", 403, "AccessDenied", "Access Denied", Denied, "s3:ListObjectsV2 on it: the permission s3:ListBucket is missing (AccessDenied: Access Denied)")
-	f("S3 PutObject", 403, "AccessDenied", "User: u is not authorized to perform: kms:GenerateDataKey on resource: k", Denied, "the permission kms:GenerateDataKey is")
-	f("Kinesis GetRecords", 400, "AccessDeniedException", "", Denied, "the permission kinesis:GetRecords is")
+	f("S3 ListObjectsV2", 403, "AccessDenied", "Access Denied", Denied, "s3:ListObjectsV2 on it: missing permission s3:ListBucket (AccessDenied: Access Denied)")
+	f("S3 PutObject", 403, "AccessDenied", "User: u is not authorized to perform: kms:GenerateDataKey on resource: k", Denied, "missing permission kms:GenerateDataKey")
+	f("Kinesis GetRecords", 400, "AccessDeniedException", "", Denied, "missing permission kinesis:GetRecords")
 	f("Kinesis GetRecords", 400, "KMSAccessDeniedException", "", Denied, "kms:Decrypt")
 	f("S3 GetObject", 400, "KMS.DisabledException", "arn:key is disabled.", KeyUnusable, "enable the key (KMS.DisabledException: arn:key")
-	f("S3 HeadObject", 301, "", "", OtherRegion, "in the region eu-north-1")
+	f("S3 HeadObject", 301, "", "", OtherRegion, "in region eu-north-1")
 	f("S3 GetObject", 404, "NoSuchKey", "", Missing, "was deleted")
 	f("S3 PutObject", 503, "SlowDown", "", Throttled, "slow down (SlowDown)")
 	f("S3 PutObject", 403, "RequestTimeTooSkewed", "", ClockSkew, "clock is 2h0m")
-	f("Kinesis GetRecords", 400, "InvalidSignatureException", "Signature expired: 1 is now earlier than 2", ClockSkew, "ahead of that of AWS")
+	f("Kinesis GetRecords", 400, "InvalidSignatureException", "Signature expired: 1 is now earlier than 2", ClockSkew, "ahead of AWS")
 	f("S3 PutObject", 500, "InternalError", "again", Other, "s3:PutObject on it: InternalError: again")
 	if err := Explain(context.Canceled, "it"); err != context.Canceled || Explain(nil, "it") != nil {
 		t.Errorf("a cancellation became %v", err)

@@ -172,27 +172,27 @@ func (e *Error) why() string {
 	case Denied:
 		return e.denial()
 	case BadIdentity:
-		return "there are no credentials that AWS accepts"
+		return "no valid AWS credentials were found"
 	case Expired:
-		return "the credentials have expired; those of a role are renewed, a token in the environment is not"
+		return "the credentials have expired; role credentials are renewed automatically, but a token in the environment is not"
 	case KeyUnusable:
-		return "its KMS key is disabled, about to be deleted or gone; enable the key"
+		return "its KMS key is disabled, pending deletion or deleted; enable the key"
 	case OtherRegion:
 		if e.Region != "" {
-			return "it is in the region " + e.Region
+			return "it is in region " + e.Region
 		}
 		return "it is in another region"
 	case Missing:
 		return "it does not exist, or was deleted"
 	case Archived:
-		return "it is archived; restore it to a storage class that is read at once"
+		return "it is archived; restore it to a storage class with immediate access"
 	case Throttled:
-		return "AWS asks to slow down"
+		return "AWS is throttling requests"
 	case ClockSkew:
 		if e.ahead < 0 {
-			return fmt.Sprintf("this machine's clock is %v behind that of AWS; set it", -e.ahead)
+			return fmt.Sprintf("the system clock is %v behind AWS; synchronize it", -e.ahead)
 		}
-		return fmt.Sprintf("this machine's clock is %v ahead of that of AWS; set it", e.ahead)
+		return fmt.Sprintf("the system clock is %v ahead of AWS; synchronize it", e.ahead)
 	}
 	return ""
 }
@@ -209,9 +209,9 @@ func (e *Error) denial() string {
 	} else if p, ok := permissions[e.Call]; ok {
 		permission = p
 	}
-	text := "the permission " + permission + " is missing"
+	text := "missing permission " + permission
 	if e.Call == "sts:AssumeRole" {
-		text += ", or the role's trust policy does not name this caller and externalId"
+		text += ", or the role's trust policy does not allow this caller and externalId"
 	}
 	return text
 }

@@ -49,11 +49,11 @@ func OpenAuthority(dir string, now time.Time) (*Authority, error) {
 	pair, err := tls.X509KeyPair(trusted, key)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("the authority in %s: %w", dir, err)
+		return nil, fmt.Errorf("certificate authority in %s: %w", dir, err)
 	case !pair.Leaf.IsCA:
-		return nil, fmt.Errorf("%s in %s is no authority", CAFile, dir)
+		return nil, fmt.Errorf("%s in %s is not a CA certificate", CAFile, dir)
 	case now.After(pair.Leaf.NotAfter):
-		return nil, fmt.Errorf("the authority in %s expired on %s: make a new one in another folder", dir, day(pair.Leaf.NotAfter))
+		return nil, fmt.Errorf("the certificate authority in %s expired on %s: create a new one in another directory", dir, day(pair.Leaf.NotAfter))
 	}
 	return &Authority{pair.Leaf, pair.PrivateKey, trusted, now}, nil
 }

@@ -72,11 +72,11 @@ func Open(cfg Config) (t *TLS, err error) {
 	}
 	switch {
 	case cfg.Dir == "" && cfg.Mode != "":
-		return nil, errors.New("--cluster-tls needs --cluster-certs: `alluvium certs create` makes them")
+		return nil, errors.New("--cluster-tls requires --cluster-certs: create the certificates with `alluvium certs create`")
 	case cfg.Dir != "" && cfg.Mode == "":
 		cfg.Mode = Require
 	case cfg.Dir != "" && cfg.Mode != Allow && cfg.Mode != Prefer && cfg.Mode != Require:
-		return nil, fmt.Errorf("--cluster-tls: %q is none of allow, prefer and require", cfg.Mode)
+		return nil, fmt.Errorf("--cluster-tls must be allow, prefer or require, not %q", cfg.Mode)
 	}
 	t = &TLS{cfg: cfg}
 	if cfg.Cert != "" || cfg.Key != "" {
@@ -116,12 +116,12 @@ func (t *TLS) openDir() (err error) {
 }
 
 // renewal is what to do about the end of a role's certificate.
-const renewal = "renew it with `alluvium certs create` and put the files in place of the old ones; no restart is needed"
+const renewal = "renew it with `alluvium certs create` and replace the old files; no restart is needed"
 
 // verify tells why a chain is not that of a role of this cluster.
 func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
-		return errors.New("no certificate was shown")
+		return errors.New("no certificate was presented")
 	}
 	leaf := chain[0]
 	o := x509.VerifyOptions{DNSName: RoleName, Roots: t.ca.get().pool, Intermediates: x509.NewCertPool(), CurrentTime: t.cfg.Now(), KeyUsages: []x509.ExtKeyUsage{usage}}
@@ -135,9 +135,9 @@ func (t *TLS) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage) error {
 	case o.CurrentTime.After(leaf.NotAfter):
 		return fmt.Errorf("the certificate of %q expired on %s: %s", leaf.Subject.CommonName, day(leaf.NotAfter), renewal)
 	case errors.As(err, new(x509.HostnameError)):
-		return fmt.Errorf("the certificate of %q is none of a role: it lacks the DNS name %s", leaf.Subject.CommonName, RoleName)
+		return fmt.Errorf("the certificate of %q is not a cluster certificate: it lacks the DNS name %s", leaf.Subject.CommonName, RoleName)
 	}
-	return fmt.Errorf("the certificate of %q is not good by the authorities in %s, which must be the same for all roles: %w", leaf.Subject.CommonName, CAFile, err)
+	return fmt.Errorf("could not verify the certificate of %q against the CAs in %s, which must be the same on all nodes: %w", leaf.Subject.CommonName, CAFile, err)
 }
 
 func day(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 MST") }
@@ -188,7 +188,7 @@ func (t *TLS) forRoles() *tls.Config {
 		VerifyConnection: func(s tls.ConnectionState) error {
 			err := t.verify(s.PeerCertificates, x509.ExtKeyUsageClientAuth)
 			if err != nil {
-				t.warn("a role was refused", "err", err)
+				t.warn("rejected connection from cluster node", "err", err)
 			}
 			return err
 		},
@@ -256,7 +256,7 @@ func (t *TLS) Dialer() Dialer {
 		if err := c.tls.HandshakeContext(ctx); err != nil {
 			raw.Close()
 			if errors.As(err, new(tls.RecordHeaderError)) {
-				err = fmt.Errorf("%w; give all roles --cluster-certs with --cluster-tls=allow before any has prefer", err)
+				err = fmt.Errorf("%w; start all nodes with --cluster-certs and --cluster-tls=allow before setting prefer on any of them", err)
 			}
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: raw.RemoteAddr(), Err: fmt.Errorf("TLS: %w", err)}
 		}

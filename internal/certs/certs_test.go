@@ -115,7 +115,7 @@ func TestModesNextToEachOtherWork(t *testing.T) {
 func TestOnlyRolesOfTheClusterAreTaken(t *testing.T) {
 	w, other := newWorld(t), newWorld(t)
 	ours, theirs := w.open(w.issue("roles", time.Hour), ""), other.open(other.issue("roles", time.Hour), "")
-	expect(t, ours, theirs, "not good by the authorities in ca.crt")
+	expect(t, ours, theirs, "against the CAs in ca.crt")
 
 	// Neither a stranger who does not look at whom it talks to, nor a user who has the name of roles.
 	user := filepath.Join(w.dir, "user")
@@ -185,7 +185,7 @@ func TestAnotherAuthorityWithoutRestart(t *testing.T) {
 		step(a)
 		step(b)
 	}
-	expect(t, a, w.open(w.issue("old", time.Hour), ""), "not good by the authorities")
+	expect(t, a, w.open(w.issue("old", time.Hour), ""), "against the CAs")
 }
 
 func TestClientsAreShownTheirOwnCertificate(t *testing.T) {

@@ -50,10 +50,10 @@ func (w *watched[T]) get() T {
 	switch changed, err := w.load(); {
 	case err != nil && err.Error() != w.fault:
 		w.fault = err.Error()
-		w.log.Error("changed certificates cannot be used, and those before stay", "err", err)
+		w.log.Error("could not load changed certificates; keeping the previous ones", "err", err)
 	case changed:
 		w.fault = ""
-		w.log.Info("certificates were read again", "file", w.paths[0])
+		w.log.Info("certificates reloaded", "file", w.paths[0])
 	}
 	return w.value
 }
@@ -119,7 +119,7 @@ func Parse(text []byte) (list []*x509.Certificate, err error) {
 		list = append(list, c)
 	}
 	if len(list) == 0 {
-		return nil, errors.New("there is no certificate in PEM")
+		return nil, errors.New("no PEM certificate found")
 	}
 	return list, nil
 }

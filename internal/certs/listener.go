@@ -21,7 +21,7 @@ func (t *TLS) Roles(l net.Listener) net.Listener {
 	x := &listener{Listener: l, conf: t.forRoles()}
 	if t.Required() {
 		x.refuse = func(from net.Addr) {
-			t.warn("a connection in plain text was refused: a role there needs --cluster-certs, with --cluster-tls=prefer or require", "remote", from.String())
+			t.warn("rejected plaintext connection: the peer needs --cluster-certs with --cluster-tls=prefer or require", "remote", from.String())
 		}
 	}
 	return x
@@ -65,7 +65,7 @@ type Conn struct {
 	secure atomic.Bool // tls is set
 }
 
-var errPlain = errors.New("the connection is in plain text, and TLS is required")
+var errPlain = errors.New("the connection is not encrypted, but TLS is required")
 
 // A ClientHello begins with the type of a handshake's record, a version 3.x, a length, and its own
 // type. All of that is looked at because a connection of Raft begins with random bytes.

@@ -19,7 +19,7 @@ var (
 	// that this view belongs to: following it would mean to drop everything.
 	ErrOtherCluster = errors.New("the controller belongs to another cluster")
 	// ErrBehind is returned for a snapshot that is older than what is known.
-	ErrBehind = errors.New("the controller is behind")
+	ErrBehind = errors.New("the controller's state is stale")
 )
 
 // View follows the cluster's state. Readers take snapshots without locks.
@@ -192,7 +192,7 @@ func (v *View) broke(err error) {
 		text := err.Error()
 		v.refused.Store(&text)
 	}
-	v.log.Warn("watch of the cluster state broke", "err", err, "index", v.State().Index)
+	v.log.Warn("cluster state watch failed", "err", err, "index", v.State().Index)
 }
 
 // receiver gathers a snapshot aside; it is shown when it is whole.
@@ -225,7 +225,7 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 		return err
 	}
 	if now := v.State().Index; st.Index < now {
-		return fmt.Errorf("%w: its state is of index %d, known is %d", ErrBehind, st.Index, now)
+		return fmt.Errorf("%w: it is at index %d, but index %d has already been seen", ErrBehind, st.Index, now)
 	}
 	st.Synced = true
 	v.show(st, deleted)

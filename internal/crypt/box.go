@@ -111,14 +111,14 @@ func (b *Box) Decrypt(msg, place []byte) ([]byte, error) {
 	}
 	plain, err := aead.Open(nil, nil, msg[len(h.raw):], place)
 	if err != nil {
-		return nil, damaged("the encrypted message is not the one that was written")
+		return nil, damaged("the encrypted message failed authentication")
 	}
 	return plain, nil
 }
 
 func (b *Box) cipherOf(h header) (cipher.AEAD, error) {
 	if h.form != message {
-		return nil, damaged("header of an encrypted message")
+		return nil, damaged("invalid encrypted message header")
 	}
 	b.mu.Lock()
 	aead := b.ciphers[string(h.raw)]

@@ -119,18 +119,18 @@ func (h header) padded() []byte {
 // parseHeader reads the header that b begins with. It keeps nothing of b.
 func parseHeader(b []byte) (header, error) {
 	if len(b) < fixedBytes || !Encrypted(b) {
-		return header{}, damaged("header of encrypted bytes is cut short")
+		return header{}, damaged("encryption header is truncated")
 	}
 	le := binary.LittleEndian
 	name := fixedBytes + int(le.Uint16(b[fixedBytes-4:]))
 	end := name + int(le.Uint16(b[fixedBytes-2:]))
 	if end+crc32.Size > min(len(b), headerBytes) || crc32.Checksum(b[:end], castagnoli) != le.Uint32(b[end:]) {
-		return header{}, damaged("checksum of the header of encrypted bytes")
+		return header{}, damaged("encryption header checksum mismatch")
 	}
 	raw := bytes.Clone(b[:end+crc32.Size])
 	h := header{raw: raw, form: Form(raw[len(magic)]), key: string(raw[fixedBytes:name]), wrapped: raw[name:end]}
 	if h.form == Clear || h.form > message {
-		return header{}, fmt.Errorf("%w: encrypted in the form %d, which takes a later release", vfs.ErrLocked, h.form)
+		return header{}, fmt.Errorf("%w: encryption format %d requires a newer release", vfs.ErrLocked, h.form)
 	}
 	return h, nil
 }
@@ -139,7 +139,7 @@ func parseHeader(b []byte) (header, error) {
 func parsePadded(b []byte) (header, error) {
 	h, err := parseHeader(b)
 	if err == nil && (h.form == message || !bytes.Equal(b, h.padded())) {
-		return header{}, damaged("header of an encrypted file")
+		return header{}, damaged("invalid encrypted file header")
 	}
 	return h, err
 }
@@ -148,7 +148,7 @@ func parsePadded(b []byte) (header, error) {
 func parseWhole(b []byte) (header, error) {
 	h, err := parsePadded(b)
 	if err == nil && h.form != Whole {
-		return header{}, damaged("header of an encrypted file")
+		return header{}, damaged("invalid encrypted file header")
 	}
 	return h, err
 }

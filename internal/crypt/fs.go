@@ -242,7 +242,7 @@ func (f *wholeFile) Size() (int64, error) { return f.w.size, nil }
 // ReadAt implements vfs.File.
 func (f *wholeFile) ReadAt(p []byte, off int64) (int, error) {
 	if !errors.Is(f.w.err, errFinished) {
-		return 0, errors.New("the encrypted file is read before it is finished")
+		return 0, errors.New("cannot read an encrypted file before it is finished")
 	}
 	return whole{f.w.aead, f.w.size}.readAt(f.File, p, off)
 }

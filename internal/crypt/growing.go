@@ -103,7 +103,7 @@ func (g *growing) ReadAt(p []byte, off int64) (int, error) {
 			length := starts[i+1] - starts[i] + recordOverhead
 			plain, err := g.aead.Open(s.plain[:0], nil, raw[lengthBytes:length], s.nonce.of(starts[i]))
 			if err != nil {
-				return n, damaged("encrypted bytes from %d on are not those that were written", starts[i])
+				return n, damaged("encrypted data at offset %d failed authentication", starts[i])
 			}
 			n += copy(part[n:], plain[off+int64(n)-starts[i]:])
 			raw = raw[length:]

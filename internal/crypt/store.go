@@ -96,7 +96,7 @@ func (s *store) headerOf(b []byte) (header, error) {
 		if s.acceptClear {
 			return header{}, nil
 		}
-		return header{}, damaged("the object is not encrypted; those from before encryption was turned on are read with --accept-clear")
+		return header{}, damaged("the object is not encrypted; use --accept-clear to read objects written before encryption was enabled")
 	}
 	return parseWhole(b)
 }

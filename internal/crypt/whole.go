@@ -15,7 +15,7 @@ func StoredBytes(size int64) int64 { return headerBytes + size + (size/chunkByte
 func plainBytes(stored int64) (int64, error) {
 	body := stored - headerBytes
 	if body < 0 || body%storedChunk < tagBytes {
-		return 0, damaged("no encrypted file has %d bytes", stored)
+		return 0, damaged("invalid encrypted file size of %d bytes", stored)
 	}
 	return body - (body/storedChunk+1)*tagBytes, nil
 }
@@ -47,7 +47,7 @@ func (w whole) decrypt(p []byte, off int64, stored []byte, s *scratch) error {
 		}
 		plain, err := w.aead.Open(to, s.nonce.of(i), chunk, nil)
 		if err != nil {
-			return damaged("encrypted bytes from %d on are not those that were written", i*chunkBytes)
+			return damaged("encrypted data at offset %d failed authentication", i*chunkBytes)
 		}
 		n := len(plain)
 		if !direct {
@@ -114,7 +114,7 @@ type writer struct {
 	err    error // once there is one, nothing is written: a nonce must not serve twice
 }
 
-var errFinished = errors.New("the encrypted file is finished, and nothing can be added")
+var errFinished = errors.New("cannot append to a finished encrypted file")
 
 // Write implements io.Writer.
 func (w *writer) Write(p []byte) (int, error) {
@@ -196,7 +196,7 @@ func (r *reader) next() ([]byte, error) {
 	}
 	plain, err := r.aead.Open(r.buf[:0], r.nonce.of(r.chunks), r.buf[:n], nil)
 	if err != nil {
-		return nil, damaged("encrypted bytes from %d on are not those that were written", r.chunks*chunkBytes)
+		return nil, damaged("encrypted data at offset %d failed authentication", r.chunks*chunkBytes)
 	}
 	if r.chunks++; n < storedChunk {
 		return plain, io.EOF

@@ -70,13 +70,13 @@ func (p *parser) clauses(depth int) (*Query, error) {
 		and := p.operator("AND", "&&")
 		or := !and && p.operator("OR", "||")
 		if (and || or) && len(q.Clauses) == 0 {
-			return nil, p.fail("nothing stands before an operator")
+			return nil, p.fail("missing operand before an operator")
 		}
 		occur := p.occur()
 		p.skipSpace()
 		if p.pos == len(p.s) || p.s[p.pos] == ')' {
 			if and || or || occur != Should {
-				return nil, p.fail("nothing follows an operator")
+				return nil, p.fail("missing operand after an operator")
 			}
 			return q.simplify(), nil
 		}
@@ -128,7 +128,7 @@ func (p *parser) clause(depth int) (*Query, error) {
 			return nil, err
 		}
 		if p.pos == len(p.s) {
-			return nil, p.fail("a ) is missing")
+			return nil, p.fail("missing closing parenthesis")
 		}
 		p.pos++
 		return q, p.suffix()
@@ -137,7 +137,7 @@ func (p *parser) clause(depth int) (*Query, error) {
 	case '/':
 		return p.regexp()
 	case '[', '{':
-		return nil, p.fail("ranges of words are not supported")
+		return nil, p.fail("range queries are not supported")
 	}
 	return p.term()
 }
@@ -179,7 +179,7 @@ func (p *parser) until(end byte) (string, error) {
 			b.WriteByte(c)
 		}
 	}
-	return "", p.fail("the %c is not closed", end)
+	return "", p.fail("unterminated %c", end)
 }
 
 func (p *parser) regexp() (*Query, error) {

@@ -42,16 +42,16 @@ func TestWKT(t *testing.T) {
 	f("MULTIPOLYGON(((0 0,1 0,1 1,0 0)),EMPTY)", "MULTIPOLYGON (((0 0, 1 0, 1 1, 0 0)), EMPTY)")
 	f("GEOMETRYCOLLECTION(POINT(1 2),MULTIPOINT(3 4))", "GEOMETRYCOLLECTION (POINT (1 2), MULTIPOINT ((3 4)))")
 	f("POINT(1 2", "invalid WKT at position 10: ')' expected")
-	f("POINT(1)", "invalid WKT at position 8: a number expected")
+	f("POINT(1)", "invalid WKT at position 8: number expected")
 	f("POINT(1 2 3)", "invalid WKT at position 11: only two coordinates are supported")
 	f("POINT(1 2) x", `invalid WKT at position 12: "x" follows the geometry`)
-	f("CIRCLE(1 2)", `invalid WKT at position 7: unknown kind of geometry "CIRCLE"`)
-	f("", "invalid WKT at position 1: a kind of geometry expected")
-	f("POINT(1 1e999)", "invalid WKT at position 9: a number expected")
+	f("CIRCLE(1 2)", `invalid WKT at position 7: unknown geometry type "CIRCLE"`)
+	f("", "invalid WKT at position 1: geometry type expected")
+	f("POINT(1 1e999)", "invalid WKT at position 9: number expected")
 	f("POLYGON((0 0,1 0,1 1,0 1))", "invalid WKT at position 26: a ring must end where it begins")
 	f("POLYGON((0 0,1 0,0 0))", "invalid WKT at position 22: a ring needs at least four points")
 	f("LINESTRING(0 0)", "invalid WKT at position 16: a line needs at least two points")
-	f(strings.Repeat("GEOMETRYCOLLECTION(", 50), "invalid WKT at position 190: more than 8 collections within each other")
+	f(strings.Repeat("GEOMETRYCOLLECTION(", 50), "invalid WKT at position 190: collections are nested more than 8 levels deep")
 }
 
 var samples = []string{

@@ -149,7 +149,7 @@ func Distance(a, b *Geometry) (d float64, ok bool, err error) {
 	case a.Geography != b.Geography:
 		return 0, false, errMixed()
 	case a.Geography && (a.Kind != KindPoint || b.Kind != KindPoint):
-		return 0, false, fmt.Errorf("%w: the distance of geographies is that of points; one is a %s", ErrUnsupported, notPoint(a, b).Kind)
+		return 0, false, fmt.Errorf("%w: geography distance is supported only between points, not for a %s", ErrUnsupported, notPoint(a, b).Kind)
 	case a.Empty() || b.Empty():
 		return 0, false, nil
 	case a.Geography:

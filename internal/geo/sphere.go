@@ -16,9 +16,9 @@ func OnEarth(p Point) bool { return math.Abs(p.Y) <= 90 && math.Abs(p.X) <= 180 
 // errOffEarth names what is wrong with a position.
 func errOffEarth(p Point) error {
 	if !(math.Abs(p.Y) <= 90) {
-		return fmt.Errorf("%w: latitude %v is not within -90 and 90", ErrArgument, p.Y)
+		return fmt.Errorf("%w: latitude %v is not between -90 and 90", ErrArgument, p.Y)
 	}
-	return fmt.Errorf("%w: longitude %v is not within -180 and 180", ErrArgument, p.X)
+	return fmt.Errorf("%w: longitude %v is not between -180 and 180", ErrArgument, p.X)
 }
 
 // Origin is a position from which great-circle distances are measured; what

@@ -156,7 +156,7 @@ func (r *wkbReader) fail(format string, args ...any) {
 // take returns the next n bytes, zeros after a fault.
 func (r *wkbReader) take(n int) []byte {
 	if r.err == nil && len(r.b) < n {
-		r.fail("it ends too early")
+		r.fail("unexpected end of input")
 	}
 	if r.err != nil {
 		return make([]byte, n)
@@ -172,7 +172,7 @@ func (r *wkbReader) uint32() uint32 { return r.order.Uint32(r.take(4)) }
 func (r *wkbReader) count(size int) int {
 	n := r.uint32()
 	if r.err == nil && uint64(n)*uint64(size) > uint64(len(r.b)) {
-		r.fail("it ends before %d items", n)
+		r.fail("input is too short for %d items", n)
 	}
 	if r.err != nil {
 		return 0
@@ -202,7 +202,7 @@ func (r *wkbReader) head(depth int) Kind {
 	case code&(zFlag|mFlag) != 0 || kind > 1000 && kind < 4000:
 		r.err = fmt.Errorf("%w: more than two coordinates", ErrUnsupported)
 	case kind < uint32(KindPoint) || kind > uint32(KindCollection):
-		r.fail("unknown kind of geometry %d", kind)
+		r.fail("unknown geometry type %d", kind)
 	}
 	return Kind(kind)
 }
@@ -217,7 +217,7 @@ func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 		r.fail("%s in a Multi%s", g.Kind, only)
 	}
 	if depth > maxNesting {
-		r.fail("more than %d collections within each other", maxNesting)
+		r.fail("collections are nested more than %d levels deep", maxNesting)
 	}
 	if r.err != nil {
 		return g

@@ -155,9 +155,9 @@ func (p *wktParser) geometry(depth int) Geometry {
 		}
 	}
 	if name == "" {
-		p.fail("a kind of geometry expected")
+		p.fail("geometry type expected")
 	} else {
-		p.fail("unknown kind of geometry %q", clip(name))
+		p.fail("unknown geometry type %q", clip(name))
 	}
 	return Geometry{}
 }
@@ -165,7 +165,7 @@ func (p *wktParser) geometry(depth int) Geometry {
 func (p *wktParser) body(k Kind, depth int) Geometry {
 	g := Geometry{Kind: k}
 	if depth > maxNesting {
-		p.fail("more than %d collections within each other", maxNesting)
+		p.fail("collections are nested more than %d levels deep", maxNesting)
 	}
 	if p.empty() || p.err != nil {
 		return g
@@ -235,7 +235,7 @@ func (p *wktParser) number() float64 {
 	x, err := strconv.ParseFloat(p.text[from:p.at], 64)
 	if err != nil {
 		p.at = from
-		p.fail("a number expected")
+		p.fail("number expected")
 		return 0
 	}
 	return x

@@ -17,7 +17,7 @@ import (
 const MaxResolution = 15
 
 // ErrArgument is returned (wrapped) for what is no place, resolution or cell, and for cells that have no distance.
-var ErrArgument = errors.New("invalid argument of H3")
+var ErrArgument = errors.New("invalid H3 argument")
 
 // Cell is, from its highest bit on: 0, 0001, 000, the resolution (4 bits), the base cell (7 bits), and
 // for each resolution a digit of 3 bits that says which child it is, 7 beyond its own.
@@ -68,7 +68,7 @@ func (g *grid) valid(c Cell) bool {
 func (g *grid) check(cells ...Cell) error {
 	for _, c := range cells {
 		if !g.valid(c) {
-			return fmt.Errorf("%w: %d is no cell", ErrArgument, int64(c))
+			return fmt.Errorf("%w: %d is not a valid cell", ErrArgument, int64(c))
 		}
 	}
 	return nil
@@ -123,7 +123,7 @@ var unitOfRest = [2][7]uint8{{0, 0, 4, 5, 2, 1, 3}, {0, 0, 2, 1, 4, 5, 3}}
 // CellAt returns the cell of a latitude and a longitude in degrees.
 func CellAt(lat, lng float64, resolution int) (Cell, error) {
 	if resolution < 0 || resolution > MaxResolution {
-		return 0, fmt.Errorf("%w: the resolution %d is not from 0 to %d", ErrArgument, resolution, MaxResolution)
+		return 0, fmt.Errorf("%w: resolution %d is not between 0 and %d", ErrArgument, resolution, MaxResolution)
 	}
 	g, v := theGrid(), vectorOf(lat, lng)
 	var own *face
@@ -134,7 +134,7 @@ func CellAt(lat, lng float64, resolution int) (Cell, error) {
 		}
 	}
 	if own == nil {
-		return 0, fmt.Errorf("%w: the latitude %v and longitude %v", ErrArgument, lat, lng)
+		return 0, fmt.Errorf("%w: latitude %v and longitude %v", ErrArgument, lat, lng)
 	}
 	return g.cellAt(place{face: own, z: own.project(v)}, resolution), nil
 }
@@ -152,7 +152,7 @@ func AppendDisk(dst []Cell, origin Cell, k int) ([]Cell, error) {
 		return nil, err
 	}
 	if k < 0 {
-		return nil, fmt.Errorf("%w: a distance of %d", ErrArgument, k)
+		return nil, fmt.Errorf("%w: distance %d", ErrArgument, k)
 	}
 	p := g.locate(origin)
 	for i := range 3 {
@@ -197,11 +197,11 @@ func Distance(from, to Cell) (int64, error) {
 		return 0, err
 	}
 	if from.resolution() != to.resolution() {
-		return 0, fmt.Errorf("%w: cells of the resolutions %d and %d have no distance", ErrArgument, from.resolution(), to.resolution())
+		return 0, fmt.Errorf("%w: cannot compute the distance between cells of resolutions %d and %d", ErrArgument, from.resolution(), to.resolution())
 	}
 	home := g.bases[from.base()]
 	if from.base() != to.base() && !slices.ContainsFunc(units[:], func(u lattice) bool { return g.cellAt(home.moved(u), 0).base() == to.base() }) {
-		return 0, fmt.Errorf("%w: the cells %d and %d are too far apart to count the steps", ErrArgument, from, to)
+		return 0, fmt.Errorf("%w: cells %d and %d are too far apart to compute a grid distance", ErrArgument, from, to)
 	}
 	return shortest(g.locate(from), g.locate(to), nil, 3), nil
 }

@@ -92,7 +92,7 @@ func (c *Config) open(log *slog.Logger) (p auth.Providers, err error) {
 
 func (m *Mapping) check() error {
 	if len(m.Roles) == 0 {
-		return errors.New("roles is missing: nobody could log in")
+		return errors.New("roles is required: without it no user can log in")
 	}
 	return nil
 }
@@ -109,7 +109,7 @@ func goodName(name string) bool {
 // mapping; values returns those of a claim.
 func (m *Mapping) principal(prefix, name string, member func(group string) bool, values func(claim string) []string) (*auth.Principal, error) {
 	if !goodName(name) {
-		return nil, auth.Refusal("the identity provider gives the user no name that can be used")
+		return nil, auth.Refusal("the identity provider did not return a usable user name")
 	}
 	p := &auth.Principal{User: prefix + name, External: true}
 	for group, roles := range m.Roles {
@@ -119,12 +119,12 @@ func (m *Mapping) principal(prefix, name string, member func(group string) bool,
 	}
 	slices.Sort(p.Roles)
 	if p.Roles = slices.Compact(p.Roles); len(p.Roles) == 0 {
-		return nil, auth.Refusal("no group of %s has a role in this cluster: ask an administrator", p.User)
+		return nil, auth.Refusal("none of the groups of %s is mapped to a role in this cluster: contact an administrator", p.User)
 	}
 	for attribute, claim := range m.Attributes {
 		list := values(claim)
 		if len(list) > 1 && slices.ContainsFunc(list, func(v string) bool { return strings.Contains(v, ",") }) {
-			return nil, auth.Refusal("one of the values of %s has a comma, and would be taken for two", claim)
+			return nil, auth.Refusal("a value of %s contains a comma, which is reserved as a separator", claim)
 		}
 		if len(list) > 0 {
 			if p.Attributes == nil {
@@ -151,6 +151,6 @@ func onThisMachine(u *url.URL) bool { return auth.IsLoopback(net.JoinHostPort(u.
 // away logs why a provider could not be asked, and returns the error for who wanted to log in:
 // addresses and messages of the provider are not for strangers.
 func away(log *slog.Logger, what string, err error) error {
-	log.Warn("an identity provider cannot be asked", "provider", what, "err", err)
-	return fmt.Errorf("%w (%s): try again later; users with a password of the cluster can still log in", auth.ErrProviderAway, what)
+	log.Warn("identity provider is unavailable", "provider", what, "err", err)
+	return fmt.Errorf("%w (%s): try again later; users with a local password can still log in", auth.ErrProviderAway, what)
 }

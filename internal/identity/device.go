@@ -41,7 +41,7 @@ func (d *Device) Token(ctx context.Context) (string, error) {
 		}
 	}
 	if found.Device == "" {
-		return "", errors.New("the identity provider has no login for devices")
+		return "", errors.New("the identity provider does not support the device authorization flow")
 	}
 	verifier := oauth2.GenerateVerifier() // a client that must use PKCE in browsers must here too
 	code, err := c.DeviceAuth(ctx, oauth2.S256ChallengeOption(verifier))
@@ -65,5 +65,5 @@ func (d *Device) take(t *oauth2.Token, err error) (string, error) {
 	if token, _ := t.Extra("id_token").(string); token != "" {
 		return token, nil
 	}
-	return "", errors.New("the identity provider has given no ID token")
+	return "", errors.New("the identity provider did not return an ID token")
 }

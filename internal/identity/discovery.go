@@ -29,7 +29,7 @@ func discover(ctx context.Context, client *http.Client, issuer string) (d discov
 		return d, err
 	}
 	if d.Issuer != issuer {
-		return d, fmt.Errorf("the provider calls itself %q, not %q", d.Issuer, issuer)
+		return d, fmt.Errorf("the provider reports issuer %q, expected %q", d.Issuer, issuer)
 	}
 	return d, nil
 }
@@ -87,7 +87,7 @@ func (s secureOnly) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func checkSecure(addr string) error {
 	if u, err := url.Parse(addr); err != nil || u.Host == "" || u.Scheme != "https" && (u.Scheme != "http" || !onThisMachine(u)) {
-		return fmt.Errorf("%q is no address with https://", addr)
+		return fmt.Errorf("%q is not an https:// URL", addr)
 	}
 	return nil
 }

@@ -64,21 +64,21 @@ func TestTokens(t *testing.T) {
 	f(nil, "oidc:ann [analyst] map[tenant:acme] true")
 	f(claimSet{"groups": []string{"ops", "sales"}}, "[analyst operator]")
 	f(claimSet{"groups": "ops"}, "[analyst operator]")
-	f(claimSet{"groups": []string{"analyst", "admin"}}, "no group of oidc:ann has a role")
-	f(claimSet{"groups": nil}, "no group")
+	f(claimSet{"groups": []string{"analyst", "admin"}}, "none of the groups of oidc:ann is mapped to a role")
+	f(claimSet{"groups": nil}, "none of the groups")
 	f(claimSet{"org": nil}, "[analyst] map[] true")
 	f(claimSet{"org.tenant": []any{"b", 7}}, "map[tenant:7,b]")
-	f(claimSet{"org.tenant": []string{"a,b", "c"}}, "has a comma")
+	f(claimSet{"org.tenant": []string{"a,b", "c"}}, "contains a comma")
 	f(claimSet{"org.tenant": 1<<53 + 1}, "map[] true")
 	f(claimSet{"preferred_username": nil}, "no claim preferred_username")
-	f(claimSet{"preferred_username": "a\nb"}, "no name")
+	f(claimSet{"preferred_username": "a\nb"}, "usable user name")
 	f(claimSet{"aud": []string{"x", "api"}}, "oidc:ann")
 	f(claimSet{"aud": "another program"}, "not meant for this cluster")
 	f(claimSet{"aud": nil}, "not meant for this cluster")
-	f(claimSet{"iss": "https://other.example"}, "another issuer")
+	f(claimSet{"iss": "https://other.example"}, "from a different issuer")
 	f(claimSet{"exp": time.Now().Unix()}, "has expired")
 	f(claimSet{"exp": nil}, "has expired")
-	f(claimSet{"nbf": time.Now().Add(time.Hour).Unix()}, "not good yet")
+	f(claimSet{"nbf": time.Now().Add(time.Hour).Unix()}, "not valid yet")
 
 	stranger := identitytest.NewIssuer(t, ann).Key()
 	stranger.KeyID = i.Key().KeyID
@@ -96,7 +96,7 @@ func TestKeysOfTheProvider(t *testing.T) {
 	o, i := newOIDC(t)
 	now := time.Now()
 	o.now = func() time.Time { return now }
-	const isAway = "cannot be asked"
+	const isAway = "is unavailable"
 	first := i.Token(nil)
 	i.Away.Store(true)
 	verify(t, o, first, isAway)
@@ -171,7 +171,7 @@ func TestCodeFlow(t *testing.T) {
 	f(once, func(*auth.Flow) {}, "oidc:ann [analyst]")
 	f(once, func(*auth.Flow) {}, "invalid_grant")
 	f(code(), func(f *auth.Flow) { f.Verifier = "of a thief" }, "invalid_grant")
-	f(code(), func(f *auth.Flow) { f.Nonce = "other" }, "another login")
+	f(code(), func(f *auth.Flow) { f.Nonce = "other" }, "a different login")
 }
 
 func TestDevice(t *testing.T) {
@@ -230,11 +230,11 @@ func TestLDAP(t *testing.T) {
 	f(d, "gone", "pw", wrong)
 	f(d, "twin", "pw", wrong)
 	f(d, "ann)(uid=*", "pw", wrong)
-	f(d, "bob", "pw", "no group of ldap:bob")
+	f(d, "bob", "pw", "none of the groups of ldap:bob")
 	f(open(func(c *LDAPConfig) { c.GroupBase = "" }), "ann", "pw", "[analyst]")
 	f(open(func(c *LDAPConfig) { c.Roles = map[string][]string{"*": {"all"}} }), "bob", "pw", "[all]")
-	f(open(func(c *LDAPConfig) { c.CA = "" }), "ann", "pw", "cannot be asked")
-	f(open(func(c *LDAPConfig) { c.BindPasswordFile = write(t, "old") }), "ann", "pw", "cannot be asked")
+	f(open(func(c *LDAPConfig) { c.CA = "" }), "ann", "pw", "is unavailable")
+	f(open(func(c *LDAPConfig) { c.BindPasswordFile = write(t, "old") }), "ann", "pw", "is unavailable")
 
 	was := &auth.Principal{User: "ldap:ann"}
 	if got := outcome(d.Lookup(t.Context(), was)); !strings.Contains(got, "[analyst]") {
@@ -245,7 +245,7 @@ func TestLDAP(t *testing.T) {
 		t.Errorf("out of the group: %v", err)
 	}
 	dir.Away.Store(true)
-	f(d, "ann", "pw", "cannot be asked")
+	f(d, "ann", "pw", "is unavailable")
 }
 
 func write(t testing.TB, text string) string {
@@ -269,13 +269,13 @@ func TestLoad(t *testing.T) {
 	f("saml: {}", "field saml not found")
 	f("oidc: {issuer: 'http://id.example', clientId: a, roles: {g: [r]}}", "https://")
 	f("oidc: {issuer: 'https://id.example', roles: {g: [r]}}", "clientId is missing")
-	f("oidc: {issuer: 'https://id.example', clientId: a}", "roles is missing")
+	f("oidc: {issuer: 'https://id.example', clientId: a}", "roles is required")
 	f("oidc: {issuer: 'https://id.example', clientId: a, redirectUrl: 'https://c.example'}", "must end in")
 	f("ldap: {url: 'ldap://d.example', userBase: dc=x, roles: {'cn=g,dc=x': [r]}}", "<nil>")
 	f("ldap: {url: d.example}", "neither ldaps")
 	f("ldap: {url: 'ldap://d.example', userBase: dc=x, roles: {g: [r]}}", "not the DN of a group")
 	f("ldap: {url: 'ldap://d.example', userBase: dc=x, userFilter: '(a'}", "userFilter")
-	f("ldap: {url: 'ldap://d.example', userBase: dc=x, groupFilter: '(member=*)'}", "neither {dn}")
-	f("ldap: {url: 'ldap://d.example', userBase: dc=x, bindDn: cn=s}", "need each other")
+	f("ldap: {url: 'ldap://d.example', userBase: dc=x, groupFilter: '(member=*)'}", "must contain {dn}")
+	f("ldap: {url: 'ldap://d.example', userBase: dc=x, bindDn: cn=s}", "must be set together")
 	f("certificates: {ca: /nowhere}", "no such file")
 }

@@ -85,7 +85,7 @@ func (d *LDAP) check() (err error) {
 	case d.cfg.UserBase == "":
 		return errors.New("userBase is missing")
 	case (d.cfg.BindDN == "") != (d.password == ""):
-		return errors.New("bindDn and bindPasswordFile need each other")
+		return errors.New("bindDn and bindPasswordFile must be set together")
 	}
 	if _, err := ldap.CompileFilter(d.userFilter("x")); err != nil {
 		return fmt.Errorf("userAttribute, userFilter: %w", err)
@@ -94,7 +94,7 @@ func (d *LDAP) check() (err error) {
 		return fmt.Errorf("groupFilter: %w", err)
 	}
 	if d.groupFilter("x", "x") == d.cfg.GroupFilter {
-		return errors.New("groupFilter has neither {dn} nor {user}: everybody would be in the same groups")
+		return errors.New("groupFilter must contain {dn} or {user}; otherwise all users would have the same groups")
 	}
 	for group := range d.cfg.Roles {
 		if d.groups[group], err = ldap.ParseDN(group); err != nil && group != "*" {
@@ -213,7 +213,7 @@ func (d *LDAP) connect(ctx context.Context, f func(*ldap.Conn) error) error {
 // bindSelf makes a connection this cluster's, so that groups are those that Lookup will see.
 func (d *LDAP) bindSelf(c *ldap.Conn) error {
 	if _, err := c.SimpleBind(&ldap.SimpleBindRequest{Username: d.cfg.BindDN, Password: d.password, AllowEmptyPassword: true}); err != nil {
-		return fmt.Errorf("logging in as bindDn: %w", err)
+		return fmt.Errorf("could not bind as bindDn: %w", err)
 	}
 	return nil
 }
@@ -221,7 +221,7 @@ func (d *LDAP) bindSelf(c *ldap.Conn) error {
 func search(c *ldap.Conn, base, filter string, attributes ...string) ([]*ldap.Entry, error) {
 	res, err := c.Search(&ldap.SearchRequest{BaseDN: base, Scope: ldap.ScopeWholeSubtree, Filter: filter, Attributes: attributes})
 	if err != nil {
-		return nil, fmt.Errorf("searching %s: %w", base, err)
+		return nil, fmt.Errorf("could not search %s: %w", base, err)
 	}
 	return res.Entries, nil
 }

@@ -182,13 +182,13 @@ func (o *OIDC) check(ctx context.Context, token string, audiences jwt.Audience) 
 	case !slices.ContainsFunc(p.keys, func(k jose.JSONWebKey) bool { return named(k) && t.Claims(k.Key, &c, &all) == nil }):
 		err = auth.Refusal("the token is not signed by the identity provider")
 	case c.Issuer != o.cfg.Issuer:
-		err = auth.Refusal("the token is of another issuer")
+		err = auth.Refusal("the token is from a different issuer")
 	case !slices.ContainsFunc(audiences, c.Audience.Contains):
 		err = auth.Refusal("the token is not meant for this cluster: its audience (aud) must be %q", o.cfg.ClientID)
 	case c.Expiry == nil || !now.Before(c.Expiry.Time()):
 		err = auth.Refusal("the token has expired: get a new one")
 	case c.NotBefore != nil && now.Add(clockSkew).Before(c.NotBefore.Time()):
-		err = auth.Refusal("the token is not good yet: compare the clocks")
+		err = auth.Refusal("the token is not valid yet: check for clock skew")
 	}
 	return all, c.Expiry.Time(), err
 }
@@ -248,7 +248,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 	defer cancel()
 	t, err := withSecret(c).Exchange(limited, code, oauth2.VerifierOption(f.Verifier))
 	if refused, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refused.ErrorCode != "" {
-		return nil, auth.Refusal("the identity provider has refused the login: %.80q", refused.ErrorCode)
+		return nil, auth.Refusal("the identity provider denied the login: %.80q", refused.ErrorCode)
 	} else if err != nil {
 		return nil, away(o.log, "OpenID Connect", err)
 	}
@@ -258,7 +258,7 @@ func (o *OIDC) Finish(ctx context.Context, f auth.Flow, code string) (*auth.Prin
 		return nil, err
 	}
 	if nonce, _ := all["nonce"].(string); !auth.SecretEqual(nonce, f.Nonce) {
-		return nil, auth.Refusal("the token was made for another login")
+		return nil, auth.Refusal("the token was issued for a different login")
 	}
 	return o.principal(all)
 }

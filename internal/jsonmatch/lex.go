@@ -95,7 +95,7 @@ func (l *lexer) quoted(kind tokenKind) (token, error) {
 		l.pos++
 		b.WriteByte(q)
 	}
-	return token{}, fmt.Errorf("the quote at position %d is not closed", start+1)
+	return token{}, fmt.Errorf("unterminated quote at position %d", start+1)
 }
 
 func (l *lexer) sign() (token, error) {

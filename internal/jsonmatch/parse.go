@@ -378,5 +378,5 @@ func (p *parser) regexpFlags() (string, error) {
 	case strings.EqualFold(s, "c"):
 		return "", nil
 	}
-	return "", fmt.Errorf("unknown flag %q of REGEXP_LIKE; it is 'i' or 'c'", s)
+	return "", fmt.Errorf("unknown REGEXP_LIKE flag %q; use 'i' or 'c'", s)
 }

@@ -66,7 +66,7 @@ func parseStep(s string) (Step, string, error) {
 	case '[':
 		return parseBracket(s)
 	}
-	return Step{}, "", fmt.Errorf("%q is no step: one begins with . or [", s)
+	return Step{}, "", fmt.Errorf("invalid step %q: a step must begin with . or [", s)
 }
 
 func parseName(s string) (Step, string, error) {
@@ -86,7 +86,7 @@ func parseBracket(s string) (Step, string, error) {
 	}
 	end := strings.IndexByte(s, ']')
 	if end < 0 {
-		return Step{}, "", fmt.Errorf("no ] follows %q", s)
+		return Step{}, "", fmt.Errorf("missing ] after %q", s)
 	}
 	inner, rest := s[1:end], s[end+1:]
 	if inner == "*" {
@@ -94,7 +94,7 @@ func parseBracket(s string) (Step, string, error) {
 	}
 	n, err := strconv.ParseInt(inner, 10, 32)
 	if err != nil || n < 0 {
-		return Step{}, "", fmt.Errorf("%q is no position in an array", inner)
+		return Step{}, "", fmt.Errorf("invalid array index %q", inner)
 	}
 	return Step{Array: true, Index: int(n)}, rest, nil
 }
@@ -103,7 +103,7 @@ func parseBracket(s string) (Step, string, error) {
 func parseQuoted(s string) (Step, string, error) {
 	end := strings.Index(s[2:], s[1:2]+"]")
 	if end < 0 {
-		return Step{}, "", fmt.Errorf("no %c] follows %q", s[1], s)
+		return Step{}, "", fmt.Errorf("missing %c] after %q", s[1], s)
 	}
 	return Step{Key: s[2 : 2+end]}, s[2+end+2:], nil
 }

@@ -18,7 +18,7 @@ func Explain(err error) string {
 		return fmt.Sprintf("invalid JSON at byte %d: %v", syntax.Offset, syntax)
 	case errors.As(err, &typ):
 		if typ.Field == "" {
-			return fmt.Sprintf("it must be %s, not %s", kindText(typ.Type), typ.Value)
+			return fmt.Sprintf("the value must be %s, not %s", kindText(typ.Type), typ.Value)
 		}
 		return fmt.Sprintf("%s must be %s, not %s", typ.Field, kindText(typ.Type), typ.Value)
 	}
@@ -41,5 +41,5 @@ func kindText(t reflect.Type) string {
 	case reflect.Float32, reflect.Float64:
 		return "a number"
 	}
-	return "a whole number"
+	return "an integer"
 }

@@ -24,12 +24,12 @@ func TestExplain(t *testing.T) {
 		}
 	}
 	f(`{"name":5}`, "name must be a string, not number")
-	f(`{"n":"x"}`, "n must be a whole number, not string")
-	f(`{"n":1.5}`, "n must be a whole number, not number 1.5")
+	f(`{"n":"x"}`, "n must be an integer, not string")
+	f(`{"n":1.5}`, "n must be an integer, not number 1.5")
 	f(`{"on":"x"}`, "on must be true or false, not string")
 	f(`{"list":{}}`, "list must be an array, not object")
 	f(`{"inner":[]}`, "inner must be an object, not array")
-	f(`[]`, "it must be an object, not array")
+	f(`[]`, "the value must be an object, not array")
 	f(`{"a":}`, "invalid JSON at byte 6: invalid character '}' looking for beginning of value")
 	f(`{"a"`, "invalid JSON at byte 4: unexpected end of JSON input")
 }

@@ -106,7 +106,7 @@ type key struct {
 func New(cfg Config) (*Ring, error) {
 	cfg.CheckEvery = cmp.Or(cfg.CheckEvery, DefaultCheckEvery)
 	if cfg.CheckEvery < 0 {
-		return nil, fmt.Errorf("keys cannot be checked every %v", cfg.CheckEvery)
+		return nil, fmt.Errorf("invalid key check interval %v", cfg.CheckEvery)
 	}
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -150,12 +150,12 @@ func (r *Ring) CheckName(name string) error {
 	k := r.keepers[kind]
 	switch {
 	case k == nil || id == "":
-		return fmt.Errorf("%q is no key: write aws-kms:<id, ARN or alias/name>, vault:<mount>/<name> or file:<name>", name)
+		return fmt.Errorf("invalid key %q: use aws-kms:<id, ARN or alias/name>, vault:<mount>/<name> or file:<name>", name)
 	case len(name) > MaxName:
-		return fmt.Errorf("the name of a key has at most %d bytes", MaxName)
+		return fmt.Errorf("a key name must be at most %d bytes long", MaxName)
 	}
 	if err := k.checkID(id); err != nil {
-		return fmt.Errorf("%q is no key: %w", name, err)
+		return fmt.Errorf("invalid key %q: %w", name, err)
 	}
 	return nil
 }
@@ -255,7 +255,7 @@ func (k *key) inTurn(ctx context.Context, call func(context.Context)) error {
 	return ctx.Err()
 }
 
-var errSlow = errors.New("the keeper of the key takes too long")
+var errSlow = errors.New("timed out waiting for the key provider")
 
 // abandoned tells that a call ended because its caller left, which says nothing of the key.
 func abandoned(ctx context.Context) bool {
@@ -289,7 +289,7 @@ func (r *Ring) check(ctx context.Context, k *key) {
 	if now := r.cfg.Now(); wrapped == nil || now.Sub(made) >= dataKeyLife {
 		made = now
 		if _, wrapped, err = k.keeper.newKey(ctx, k.id); err == nil && (len(wrapped) == 0 || len(wrapped) > MaxWrapped) {
-			err = fmt.Errorf("its data keys have %d bytes, and 1 to %d are supported", len(wrapped), MaxWrapped)
+			err = fmt.Errorf("the wrapped data key has %d bytes, but only 1 to %d are supported", len(wrapped), MaxWrapped)
 		}
 	}
 	if err == nil { // also a new one: who may make data keys and not open them must write nothing
@@ -308,7 +308,7 @@ func (r *Ring) check(ctx context.Context, k *key) {
 
 func sized(secret []byte, err error) ([]byte, error) {
 	if err == nil && len(secret) != SecretBytes {
-		return nil, fmt.Errorf("the answer is a data key of %d bytes", len(secret))
+		return nil, fmt.Errorf("the provider returned a data key with an invalid length of %d bytes", len(secret))
 	}
 	return secret, err
 }
@@ -331,9 +331,9 @@ func (r *Ring) note(k *key, e *Error) {
 	}
 	k.status.Since = now
 	if e != nil {
-		r.cfg.Logger.Warn("a key cannot be used", "key", k.name, "state", e.State, "err", e.Err)
+		r.cfg.Logger.Warn("encryption key is unavailable", "key", k.name, "state", e.State, "err", e.Err)
 	} else if was.State != "" {
-		r.cfg.Logger.Info("a key can be used again", "key", k.name)
+		r.cfg.Logger.Info("encryption key is available again", "key", k.name)
 	}
 }
 

@@ -33,7 +33,7 @@ var kmsID = regexp.MustCompile(`^[A-Za-z0-9:/_-]+$`)
 
 func (*awsKMS) checkID(id string) error {
 	if !kmsID.MatchString(id) {
-		return errors.New("KMS knows keys by their id, their ARN, or alias/<name>")
+		return errors.New("a KMS key must be an id, an ARN or alias/<name>")
 	}
 	return nil
 }

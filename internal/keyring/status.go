@@ -41,12 +41,12 @@ type Error struct {
 }
 
 var words = map[State]string{
-	Disabled: "is disabled", Deleted: "does not exist, or is about to be deleted", Denied: "may not be used",
-	Replaced: "is not the one that the data were encrypted with", Unreachable: "cannot be reached",
+	Disabled: "is disabled", Deleted: "does not exist or is pending deletion", Denied: "cannot be used because access is denied",
+	Replaced: "is not the key that the data was encrypted with", Unreachable: "cannot be reached",
 }
 
 // Error implements error.
-func (e *Error) Error() string { return fmt.Sprintf("the key %s %s: %v", e.Key, words[e.State], e.Err) }
+func (e *Error) Error() string { return fmt.Sprintf("key %s %s: %v", e.Key, words[e.State], e.Err) }
 
 // Unwrap returns the class of the error. The keeper's own is left out: a file of a key that is missing
 // must not look like a missing file of those that it encrypts.

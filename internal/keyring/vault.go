@@ -35,17 +35,17 @@ type vault struct {
 
 func newVault(cfg Vault) (*vault, error) {
 	if u, err := url.Parse(cfg.Addr); cfg.Addr != "" && (err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "") {
-		return nil, fmt.Errorf("the address of Vault %q is not like https://host:8200", cfg.Addr)
+		return nil, fmt.Errorf("Vault address %q is not of the form https://host:8200", cfg.Addr)
 	}
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	if cfg.CAFile != "" {
 		pem, err := os.ReadFile(cfg.CAFile)
 		if err != nil {
-			return nil, fmt.Errorf("the certificates of Vault: %w", err)
+			return nil, fmt.Errorf("could not read Vault CA certificates: %w", err)
 		}
 		roots := x509.NewCertPool()
 		if !roots.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("the certificates of Vault: %s has none", cfg.CAFile)
+			return nil, fmt.Errorf("no Vault CA certificates found in %s", cfg.CAFile)
 		}
 		transport.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
@@ -58,7 +58,7 @@ func (*vault) checkID(id string) error {
 	parts := strings.Split(id, "/")
 	for _, part := range parts {
 		if len(parts) < 2 || !plainName.MatchString(part) {
-			return errors.New("a key of Vault is the mount of a transit engine and a name, as in transit/orders")
+			return errors.New("a Vault key must be a transit engine mount and a name, as in transit/orders")
 		}
 	}
 	return nil
@@ -106,20 +106,20 @@ func (v *vault) call(ctx context.Context, id, operation string, body map[string]
 		return vaultData{}, vaultError(res, answer.Errors)
 	}
 	if err != nil {
-		return vaultData{}, fmt.Errorf("the answer of Vault to %s: %w", req.URL.Path, err)
+		return vaultData{}, fmt.Errorf("invalid Vault response for %s: %w", req.URL.Path, err)
 	}
 	return answer.Data, nil
 }
 
 func (v *vault) request(ctx context.Context, route string, body map[string]any) (*http.Request, error) {
 	if v.Addr == "" {
-		return nil, &Error{State: Denied, Err: errors.New("this process knows no Vault (--vault-addr)")}
+		return nil, &Error{State: Denied, Err: errors.New("no Vault server is configured (--vault-addr)")}
 	}
 	token := v.Token
 	if v.TokenFile != "" {
 		raw, err := os.ReadFile(v.TokenFile)
 		if err != nil {
-			return nil, fmt.Errorf("the token for Vault: %w", err)
+			return nil, fmt.Errorf("could not read Vault token: %w", err)
 		}
 		token = strings.TrimSpace(string(raw))
 	}
@@ -142,7 +142,7 @@ func (v *vault) request(ctx context.Context, route string, body map[string]any) 
 // vaultError tells the state of a key by a refusal. One without Vault's list of errors is of a proxy, and tells nothing.
 func vaultError(res *http.Response, said []string) error {
 	text := strings.Join(strings.Fields(strings.Join(said, "; ")), " ")
-	err := fmt.Errorf("POST %s: Vault answers %d %s", res.Request.URL.Path, res.StatusCode, text)
+	err := fmt.Errorf("POST %s: Vault returned %d %s", res.Request.URL.Path, res.StatusCode, text)
 	switch status := res.StatusCode; {
 	case text == "":
 		return err

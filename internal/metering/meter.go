@@ -155,7 +155,7 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if err := m.Report(ctx, propose); err != nil {
-			log.Debug("the controllers did not take the usage of tables", "err", err) // health tells that they are away
+			log.Debug("could not report table usage to the controllers", "err", err) // health tells that they are away
 		}
 	}
 	for wait := firstPeriod; ; wait = min(2*wait, Period) {

@@ -64,7 +64,7 @@ func TestUnknownStreamOptions(t *testing.T) {
 	}
 	// The config parser sees the rate limit, although Pinot's key for it has no "stream." prefix.
 	_, err := conn.Exec(t.Context(), "CREATE TABLE limited (a int) WITH ("+kafka+`"stream.topic.consumption.rate.limit" = 'fast')`)
-	if err == nil || !strings.Contains(err.Error(), "records a second") {
+	if err == nil || !strings.Contains(err.Error(), "records per second") {
 		t.Errorf("got %v, want an invalid rate", err)
 	}
 }

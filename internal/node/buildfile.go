@@ -41,7 +41,7 @@ func (n *Node) buildFile(ctx context.Context, l *controller.FileLoad) (names, un
 	case 1:
 		opt.Delimiter = l.Delimiter[0]
 	default:
-		return nil, nil, fmt.Errorf("the delimiter %q is not one byte", l.Delimiter)
+		return nil, nil, fmt.Errorf("delimiter %q must be a single byte", l.Delimiter)
 	}
 	opt.Stores = file.NewStores(opt.S3)
 	defer opt.Stores.Close()
@@ -135,7 +135,7 @@ func matches(glob, name string) bool {
 // inFolder returns a path, which may be relative to a folder, if it lies in that.
 func inFolder(folder, place string) (string, error) {
 	if folder == "" {
-		return "", errors.New("the controller reads files of its machine only in the folder that --copy-dir names, and has none")
+		return "", errors.New("the controller cannot read local files because --copy-dir is not set")
 	}
 	folder, err := filepath.Abs(folder)
 	if err != nil {
@@ -145,7 +145,7 @@ func inFolder(folder, place string) (string, error) {
 		place = filepath.Join(folder, place)
 	}
 	if inside, err := filepath.Rel(folder, place); err != nil || !filepath.IsLocal(inside) || strings.ContainsAny(inside, "*?[{") {
-		return "", fmt.Errorf("the controller reads files of its machine only in a folder within %s (--copy-dir)", folder)
+		return "", fmt.Errorf("the controller can read local files only from a subdirectory of %s (--copy-dir)", folder)
 	}
 	return filepath.Clean(place), nil
 }

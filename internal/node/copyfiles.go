@@ -33,11 +33,11 @@ func (c copyFiles) Open(ctx context.Context, address string) (objstore.Store, st
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Host == "" {
-		return nil, "", sqlerr.New(sqlerr.InvalidParameter, "%q is no address of S3, such as s3://bucket/prefix/", address)
+		return nil, "", sqlerr.New(sqlerr.InvalidParameter, "%q is not an S3 URI such as s3://bucket/prefix/", address)
 	}
 	opt, err := c.options(u.RawQuery)
 	if err != nil {
-		return nil, "", sqlerr.New(sqlerr.InvalidParameter, "the address of COPY: %w", err)
+		return nil, "", sqlerr.New(sqlerr.InvalidParameter, "invalid COPY location: %w", err)
 	}
 	store, err := objstore.Open(ctx, "s3://"+u.Host, opt)
 	if err != nil {
@@ -64,7 +64,7 @@ func (c copyFiles) options(query string) (objstore.Options, error) {
 	}
 	for name := range values {
 		if !slices.Contains(copyOptions, name) {
-			return opt, fmt.Errorf("the option %s is not supported (%s are)", name, strings.Join(copyOptions, ", "))
+			return opt, fmt.Errorf("option %s is not supported (supported: %s)", name, strings.Join(copyOptions, ", "))
 		}
 		if _, err := opt.Set(name, values.Get(name)); err != nil {
 			return opt, err
@@ -75,8 +75,8 @@ func (c copyFiles) options(query string) (objstore.Options, error) {
 
 func (c copyFiles) openFolder(ctx context.Context, folder string) (objstore.Store, string, error) {
 	if c.dir == "" {
-		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "this broker has no folder for COPY").
-			WithHint("--copy-dir gives it one. COPY also reaches s3://bucket/prefix/.")
+		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "this broker has no directory configured for COPY").
+			WithHint("Start the broker with --copy-dir, or use an s3://bucket/prefix/ location.")
 	}
 	dir, err := filepath.Abs(c.dir)
 	if err != nil {
@@ -84,7 +84,7 @@ func (c copyFiles) openFolder(ctx context.Context, folder string) (objstore.Stor
 	}
 	inside, err := filepath.Rel(dir, filepath.FromSlash(folder))
 	if err != nil || inside == ".." || strings.HasPrefix(inside, ".."+string(filepath.Separator)) {
-		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "COPY reaches only the folder file://%s of this broker", filepath.ToSlash(dir))
+		return nil, "", sqlerr.New(sqlerr.InsufficientPrivilege, "COPY can access local files only in file://%s on this broker", filepath.ToSlash(dir))
 	}
 	store, err := objstore.Open(ctx, "file://"+filepath.ToSlash(dir), objstore.Options{})
 	return store, prefixOf(filepath.ToSlash(inside)), err

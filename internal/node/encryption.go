@@ -35,7 +35,7 @@ func (c *Config) ring() (*keyring.Ring, error) {
 	e := c.Encryption.Config
 	if e.ClusterKey == "" {
 		if e.Dir != "" || e.KMSEndpoint != "" || e.Vault != (keyring.Vault{}) || c.Encryption.AcceptClear || c.Encryption.DecryptedBytes != 0 {
-			return nil, errors.New("--cluster-key is missing: without it nothing is encrypted, whatever other flags say of keys")
+			return nil, errors.New("the other encryption flags require --cluster-key")
 		}
 		return nil, nil
 	}
@@ -98,7 +98,7 @@ func (n *Node) awaitKey(ctx context.Context) error {
 			return err
 		}
 		if !told {
-			n.log.Error("this process starts when its key can be used", "err", err)
+			n.log.Error("waiting for the cluster key to become available", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -116,7 +116,7 @@ func markFolder(dir string, keys *keyring.Ring) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("--data-dir: %w", err)
 	case keys == nil && err == nil:
-		return fmt.Errorf("--cluster-key is missing: %s is encrypted, last by %s", dir, bytes.TrimSpace(marked))
+		return fmt.Errorf("--cluster-key is required: %s was last encrypted with %s", dir, bytes.TrimSpace(marked))
 	case keys == nil || string(marked) == want:
 		return nil
 	default:

@@ -108,11 +108,11 @@ func (s *secrets) locked(key, state string) {
 	s.eventually(fmt.Sprintf("SELECT count(*) FROM system.keys WHERE key = '%s' AND state = '%s' AND locked_since IS NOT NULL", key, state), 2)
 	conn := s.connect()
 	for _, sql := range []string{"SELECT count(*) FROM notes", "SELECT * FROM events", "INSERT INTO notes VALUES (0, '2024-01-01')"} {
-		if _, err := conn.Exec(s.t.Context(), sql); err == nil || !strings.Contains(err.Error(), "is locked since") || !strings.Contains(err.Error(), key) {
+		if _, err := conn.Exec(s.t.Context(), sql); err == nil || !strings.Contains(err.Error(), "has been locked since") || !strings.Contains(err.Error(), key) {
 			s.t.Errorf("%s: %v", sql, err)
 		}
 	}
-	if _, body := get(s.t, "http://"+s.Addr("controller-addr")+"/health"); !strings.Contains(body, "is locked since") {
+	if _, body := get(s.t, "http://"+s.Addr("controller-addr")+"/health"); !strings.Contains(body, "has been locked since") {
 		s.t.Errorf("health: %s", body)
 	}
 	if status, body := s.try("PUT", "/tables/notes/state?state=enable", nil); status != http.StatusConflict {
@@ -183,7 +183,7 @@ SELECT o FROM pg_class, unnest(reloptions) o WHERE relname = 'notes' AND o LIKE 
 
 	cfg := s.cfg
 	cfg.Encryption = Encryption{}
-	if _, err := StartStandalone(context.Background(), cfg); err == nil || !strings.Contains(err.Error(), "--cluster-key is missing") {
+	if _, err := StartStandalone(context.Background(), cfg); err == nil || !strings.Contains(err.Error(), "--cluster-key is required") {
 		t.Errorf("a start without the key: %v", err)
 	}
 }
@@ -286,5 +286,5 @@ func TestEncryptionRoles(t *testing.T) {
 	if got := answer(login(t, n, "op"), "ALTER TABLE t SET (encryption_key = 'aws-kms:cluster')"); got != "ERROR 42501" {
 		t.Errorf("the owner changes the key: %s", got)
 	}
-	f("admin", "PUT /tables/t", fmt.Sprintf(config, ""), http.StatusOK, "leaves its key aws-kms:k")
+	f("admin", "PUT /tables/t", fmt.Sprintf(config, ""), http.StatusOK, "switches from key aws-kms:k")
 }

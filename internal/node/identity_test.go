@@ -179,9 +179,9 @@ func (v *vouched) checkCertificates(t *testing.T) {
 	}()
 	v.wire(t, v.pgURL("admin", testPassword, ""), "SELECT count(*) || ' sleep' FROM pg_stat_activity WHERE usename = 'robot' AND query LIKE '%sleep%'", "2 sleep")
 	v.call(t, asAdmin, "DELETE /users/robot", "", "200")
-	endsWith(t, idle, "may no longer log in")
+	endsWith(t, idle, "no longer allowed to log in")
 	for range 2 {
-		if got := <-ended; !strings.Contains(got, "may no longer log in") {
+		if got := <-ended; !strings.Contains(got, "no longer allowed to log in") {
 			t.Errorf("a statement ended with %s", got)
 		}
 	}
@@ -261,7 +261,7 @@ func (v *vouched) checkRows(t *testing.T) {
 
 	eve, clerk := dial(t, v.pgURL("eve", "listed", "")), dial(t, v.pgURL(auth.TokenUser, ofClerk, ""))
 	run("CREATE ROLE eve NOLOGIN", "ALTER ROLE clerk NOLOGIN")
-	endsWith(t, eve, "may no longer log in")
-	endsWith(t, clerk, "may no longer log in")
+	endsWith(t, eve, "no longer allowed to log in")
+	endsWith(t, clerk, "no longer allowed to log in")
 	v.call(t, asEve, "GET /v1/session", "", "401")
 }

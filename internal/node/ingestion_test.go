@@ -156,7 +156,7 @@ func TestAggregatesOfFewSegments(t *testing.T) {
 		c.do("POST", "/tables", fmt.Appendf(nil, `{"tableName":%q,"tableType":"REALTIME","ingestionConfig":{%s},"tableIndexConfig":{%s"streamConfigs":{
 			"streamType":"kafka","stream.kafka.topic.name":"tills","stream.kafka.broker.list":%q,"stream.kafka.consumer.prop.auto.offset.reset":"smallest",
 			"realtime.segment.flush.threshold.rows":"4"}}}`, name, ingestion, indexing, brokers), &made)
-		if !strings.Contains(fmt.Sprint(made.Warnings), "rows are combined some minutes after") {
+		if !strings.Contains(fmt.Sprint(made.Warnings), "rows are aggregated a few minutes after") {
 			t.Errorf("warnings of %s: %q", name, made.Warnings)
 		}
 	}
@@ -243,7 +243,7 @@ func TestDimensionTable(t *testing.T) {
 	}
 	c.eventually(points, 3300)
 	write("teams/c.csv", "id,wins\n3,1,1\n")
-	for table, reason := range map[string]string{"teams": "3 fields, the header has 2", "outside": "--copy-dir"} {
+	for table, reason := range map[string]string{"teams": "3 fields, but the header has 2", "outside": "--copy-dir"} {
 		if status, raw := c.try("POST", "/tasks/schedule?taskType=SegmentGenerationAndPushTask&tableName="+table+"_OFFLINE", nil); !strings.Contains(string(raw), reason) {
 			t.Errorf("files of %s: %d %s", table, status, raw)
 		}

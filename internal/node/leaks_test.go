@@ -20,10 +20,10 @@ func TestDashboardsTellNobody(t *testing.T) {
 	ann := login(t, n, "ann")
 	run(t, ann, "CREATE SEQUENCE ann.loot")
 	for body, says := range map[string]string{
-		"setval('ann.loot', x)::text":                                     "may change nothing",
-		"(pg_notify('loot', x::text) IS NULL)::text":                      "may change nothing",
-		fmt.Sprintf("pg_terminate_backend(%d)::text", ann.PgConn().PID()): "may change nothing",
-		"set_config('application_name', x::text, false)":                  "may change nothing",
+		"setval('ann.loot', x)::text":                                     "cannot modify data",
+		"(pg_notify('loot', x::text) IS NULL)::text":                      "cannot modify data",
+		fmt.Sprintf("pg_terminate_backend(%d)::text", ann.PgConn().PID()): "cannot modify data",
+		"set_config('application_name', x::text, false)":                  "cannot modify data",
 	} {
 		run(t, ann, "CREATE OR REPLACE FUNCTION ann.f(x int) RETURNS text LANGUAGE sql AS $$SELECT "+body+"$$")
 		const board = `{"title": "Bait", "panels": [{"title": "Pay", "sql": "SELECT ann.f(amount) FROM pay"}]}`

@@ -37,7 +37,7 @@ func (v *vouched) checkLockOut(t *testing.T) {
 	}
 	guess("robot", 4)
 	guess("teller", 3)
-	endsWith(t, open, "may no longer log in")
+	endsWith(t, open, "no longer allowed to log in")
 	v.wire(t, right, whoAmI, "28P01")
 	v.wire(t, v.pgURL("robot", "the right one", ""), whoAmI, "I am robot.")
 

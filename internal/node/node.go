@@ -165,7 +165,7 @@ const minSecret = 20
 func newNode(cfg Config) *Node {
 	untouched()
 	if n := len(cfg.Secret); n > 0 && n < minSecret {
-		cfg.Logger.Warn("the cluster secret is short, and whoever reaches a port of this process can try to guess it: take a random one, such as openssl rand -hex 32 makes")
+		cfg.Logger.Warn("cluster secret is short and could be guessed; generate a random one with openssl rand -hex 32")
 	}
 	return &Node{cfg: cfg, log: cfg.Logger, registry: obs.NewRegistry(), ofBroker: prometheus.NewRegistry(), started: time.Now(), memory: resource.NewPool(resource.Process().Queries),
 		healths: map[string]obs.Health{}, addrs: map[string]string{}, failed: make(chan error, 8)}

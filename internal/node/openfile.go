@@ -31,7 +31,7 @@ func (n *Node) openFile(ctx context.Context, uri string) (io.ReadCloser, error) 
 		}
 		return os.Open(path)
 	}
-	return nil, fmt.Errorf("addresses of the kind %q are not supported; there are s3, http, https and file", u.Scheme)
+	return nil, fmt.Errorf("URI scheme %q is not supported; use s3, http, https or file", u.Scheme)
 }
 
 func (n *Node) openObject(ctx context.Context, u *url.URL) (io.ReadCloser, error) {
@@ -68,7 +68,7 @@ func download(ctx context.Context, uri string) (io.ReadCloser, error) {
 	}
 	if res.StatusCode != http.StatusOK {
 		res.Body.Close()
-		return nil, errors.New("it answers " + res.Status)
+		return nil, errors.New("the server returned " + res.Status)
 	}
 	return res.Body, nil
 }

@@ -38,8 +38,8 @@ func TestOpenFile(t *testing.T) {
 	f("s3://in/a%20b/x", "object")
 	f("s3://in/none", "error: ")
 	f(web.URL+"/x", "file")
-	f(web.URL+"/none", "error: it answers 404")
+	f(web.URL+"/none", "error: the server returned 404")
 	f("file:"+dir+"/x", "file")
-	f("file://"+dir+"/../x", "error: the controller reads files of its machine only")
-	f("hdfs://name/x", `error: addresses of the kind "hdfs"`)
+	f("file://"+dir+"/../x", "error: the controller cannot read local files")
+	f("hdfs://name/x", `error: URI scheme "hdfs"`)
 }

@@ -20,13 +20,13 @@ func TestTreatedKey(t *testing.T) {
 	}
 	const columns = `(zip text, note text, vf date, KEY (zip), VALID_TIME FORWARD (vf)) WITH SYSTEM VERSIONING`
 	c.exec(`CREATE TABLE whole ` + columns)
-	refused(`ALTER TABLE whole SET `+cut("zip"), `the treatment of "zip" cannot change`)
+	refused(`ALTER TABLE whole SET `+cut("zip"), `cannot change the treatment of "zip"`)
 	c.exec(`ALTER TABLE whole SET ` + cut("note"))
 
 	c.exec(`CREATE TABLE cut ` + columns + ` WITH ` + cut("zip"))
 	c.exec(`INSERT INTO cut VALUES ('10115', 'first', '2024-01-01')`)
-	refused(`INSERT INTO cut VALUES ('10999', 'second', '2024-01-01')`, "has a value at that time")
-	refused(`MERGE INTO cut USING (SELECT '10999' AS zip) s ON cut.zip = s.zip WHEN NOT MATCHED THEN INSERT VALUES (s.zip, 'second', '2024-01-01')`, "has a value at that time")
+	refused(`INSERT INTO cut VALUES ('10999', 'second', '2024-01-01')`, "already has a value for that valid time")
+	refused(`MERGE INTO cut USING (SELECT '10999' AS zip) s ON cut.zip = s.zip WHEN NOT MATCHED THEN INSERT VALUES (s.zip, 'second', '2024-01-01')`, "already has a value for that valid time")
 	c.is(`SELECT count(*) FROM cut WHERE zip = '10' AND note = 'first'`, 1)
 	c.exec(`ALTER TABLE cut RENAME zip TO area`)
 }

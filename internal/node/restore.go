@@ -28,7 +28,7 @@ func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*controller
 
 func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*controller.Founding, error) {
 	if cfg.DeepStore == "" {
-		return nil, errors.New("--deep-store is missing: where the segments are")
+		return nil, errors.New("--deep-store is required to locate the segments")
 	}
 	deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})
 	if err != nil {

@@ -165,10 +165,10 @@ func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 
 func (n *Node) dialControllers() (*api.Client, error) {
 	if len(n.cfg.Controllers) == 0 {
-		return nil, errors.New("--controllers is missing: the gRPC addresses of the controllers")
+		return nil, errors.New("--controllers is required: specify the gRPC addresses of the controllers")
 	}
 	if n.cfg.Secret == "" {
-		return nil, errNoSecret("this role proves it to the controllers")
+		return nil, errNoSecret("this node needs it to authenticate to the controllers")
 	}
 	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.Over(n.tls.Dialer()))
 	if err != nil {

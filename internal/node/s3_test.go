@@ -58,7 +58,7 @@ func encryptionByTable(t *testing.T) {
 		c.post("/tables/"+table+"/forceCommit", ``)
 	}
 	c.eventually("SELECT count(*) FROM system.segments WHERE table_name = 'plain_OFFLINE' AND state = 'DURABLE' AND encryption IS NULL", 1)
-	const why = "its KMS key is disabled, about to be deleted or gone; enable the key (KMS.DisabledException: key-1 is disabled.)"
+	const why = "its KMS key is disabled, pending deletion or deleted; enable the key (KMS.DisabledException: key-1 is disabled.)"
 	c.tells(why)
 	c.eventually("SELECT count(*) FROM system.segments WHERE errors::text LIKE '%s3:PutObject on s3://deep/segments/secret/%"+why+"%'", 1)
 	c.exec(`INSERT INTO secret VALUES (2)`)
@@ -98,7 +98,7 @@ func prefixAsSource(t *testing.T) {
 		return strings.HasPrefix(r.URL.Path, "/in/p/") && s3test.Refuse(w, http.StatusForbidden, "AccessDenied", "Access Denied")
 	})
 	c.s3.Put("in", "p/d.json", `{"id":5,"n":500}`)
-	const why = "s3:GetObject on s3://in/p/d.json: the permission s3:GetObject is missing"
+	const why = "s3:GetObject on s3://in/p/d.json: missing permission s3:GetObject"
 	c.tells(why)
 	c.eventually(fmt.Sprintf("SELECT count(*) FROM system.consumers WHERE state = 'RETRYING' AND error LIKE '%%%s%%'", why), 1)
 	c.is(sum, 80)

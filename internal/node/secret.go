@@ -22,7 +22,7 @@ func (n *Node) ownSecret() error {
 		return nil
 	}
 	if len(n.cfg.Peers) > 1 || len(n.cfg.Join) > 0 {
-		return errNoSecret("several controllers prove it to each other")
+		return errNoSecret("the controllers need it to authenticate to each other")
 	}
 	path := filepath.Join(n.cfg.DataDir, secretFile)
 	b, err := os.ReadFile(path)
@@ -34,7 +34,7 @@ func (n *Node) ownSecret() error {
 	}
 	n.cfg.Secret = strings.TrimSpace(string(b))
 	if n.cfg.Secret == "" {
-		return fmt.Errorf("cluster secret: %s is empty; remove it to get a new one", path)
+		return fmt.Errorf("cluster secret: %s is empty; remove it to generate a new one", path)
 	}
 	return nil
 }
@@ -63,6 +63,5 @@ func writeSecretFile(path string, data []byte) error {
 
 // errNoSecret refuses to start a role that could talk to nobody.
 func errNoSecret(why string) error {
-	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET; "+
-		"a controller that was given none keeps its own in %s of its data folder", why, secretFile)
+	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET; a controller started without one generates it in %s in its data directory", why, secretFile)
 }

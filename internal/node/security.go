@@ -36,7 +36,7 @@ func (n *Node) secure() (err error) {
 		return err
 	}
 	n.logins = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "alluvium_logins_total",
-		Help: "Credentials that were checked, by method and result: accepted, refused, or ended for open sessions."}, []string{"method", "result"})
+		Help: "Total number of credential checks, by method and result (accepted, refused, or ended for open sessions)."}, []string{"method", "result"})
 	n.registry.MustRegister(n.logins)
 	n.watchExpiries()
 	return nil
@@ -65,10 +65,10 @@ func (n *Node) lockOut(ctx context.Context, u *pb.User, propose metering.Propose
 	locked.NoLogin = true
 	_, err := propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: locked, Checked: true, Before: u}}})
 	if err != nil {
-		n.log.Warn("a user has had too many wrong passwords, and cannot be locked out", "user", u.Name, "err", err)
+		n.log.Warn("could not lock out user after too many failed logins", "user", u.Name, "err", err)
 		return err
 	}
-	n.log.Warn("a user is locked out for too many wrong passwords: ALTER ROLE … LOGIN lets it in again", "user", u.Name)
+	n.log.Warn("user locked out after too many failed logins; unlock with ALTER ROLE … LOGIN", "user", u.Name)
 	return nil
 }
 
@@ -84,7 +84,7 @@ func (n *Node) noteLogin(a auth.Attempt) {
 	}
 	n.logins.WithLabelValues(string(a.Method), result).Inc()
 	if a.Method == auth.ByEmergency && a.Err == nil {
-		n.log.Warn("somebody has taken the emergency way in", "remote", a.Addr, "protocol", a.Protocol)
+		n.log.Warn("break-glass access was used", "remote", a.Addr, "protocol", a.Protocol)
 	}
 }
 
@@ -101,7 +101,7 @@ func (n *Node) watchExpiries() {
 	}
 	for i, e := range n.tls.Expiries() {
 		n.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "alluvium_certificate_expiry_timestamp_seconds",
-			Help: "When a certificate that is in use ends.", ConstLabels: prometheus.Labels{"of": e.Of}},
+			Help: "Expiry time of a certificate in use, in seconds since the Unix epoch.", ConstLabels: prometheus.Labels{"of": e.Of}},
 			func() float64 { return float64(n.tls.Expiries()[i].At.Unix()) }))
 	}
 	stop := make(chan struct{})
@@ -110,7 +110,7 @@ func (n *Node) watchExpiries() {
 		for {
 			for _, e := range n.tls.Expiries() {
 				if time.Until(e.At) < expiryNotice {
-					n.log.Warn("a certificate ends soon, or has ended: put a new one in its place, which needs no restart", "file", e.File, "end", e.At)
+					n.log.Warn("certificate has expired or expires soon; replace it (no restart is needed)", "file", e.File, "end", e.At)
 				}
 			}
 			select {

@@ -28,7 +28,7 @@ func (n *Node) spill(addr net.Addr) (*resource.Spill, error) {
 	}
 	s, err := resource.OpenSpill(crypt.Temporary(n.keys, vfs.OS, crypt.Growing), dir, n.cfg.SpillBytes)
 	if err != nil && n.cfg.SpillDir == "" {
-		n.log.Warn("joins, groups and sorts must fit into memory: name a folder that can be written to (--spill-dir)", "err", err)
+		n.log.Warn("spilling to disk is disabled; set --spill-dir to a writable directory", "err", err)
 		return nil, nil
 	}
 	n.spilled = s

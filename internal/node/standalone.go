@@ -59,7 +59,7 @@ func (n *Node) awaitServerRegistration(ctx context.Context, s *server.Server) {
 		return false
 	})
 	if err != nil {
-		n.log.Warn("starting the broker although the server has not registered yet", "err", err)
+		n.log.Warn("starting broker before the server has registered", "err", err)
 	}
 }
 

@@ -91,7 +91,7 @@ func TestTemporalForgets(t *testing.T) {
 	w.checkKnown(tagged)
 	w.exec(fmt.Sprintf("CREATE TAG 'late' ON world AT VERSION %d", w.first+1), "TM006")
 	check := func() {
-		if got, err := answers(w.conn, "VERIFY world"); err != nil || strings.Contains(got, "its r") || !strings.Contains(got, "have gone") {
+		if got, err := answers(w.conn, "VERIFY world"); err != nil || strings.Contains(got, "not match") || strings.Contains(got, "verif") || !strings.Contains(got, "removed rows") {
 			t.Errorf("VERIFY: %v\n%s", err, got)
 		}
 	}

@@ -82,7 +82,7 @@ func TestMaterializedViewOfPinot(t *testing.T) {
 		return fmt.Appendf(nil, `{"tableName":"daily_OFFLINE","isMaterializedView":true,
 			"task":{"taskTypeConfigsMap":{"MaterializedViewTask":{"definedSQL":%q,"schedule":"* * * * * ?"}}}}`, query)
 	}
-	for query, reason := range map[string]string{"DELETE FROM flights": "a query of tables", "SELECT * FROM daily": "the view itself", "SELEC": "syntax error"} {
+	for query, reason := range map[string]string{"DELETE FROM flights": "read from tables", "SELECT * FROM daily": "the view itself", "SELEC": "syntax error"} {
 		if status, raw := c.try("POST", "/tables", config(query)); status != 400 || !strings.Contains(string(raw), reason) {
 			t.Errorf("%s: %d %s", query, status, raw)
 		}
@@ -112,7 +112,7 @@ func TestAllReasonsAtOnce(t *testing.T) {
 		"fieldConfigList":[{"name":"a","indexType":"VECTOR","properties":{"vectorDistanceFunction":"HAMMING"}}],
 		"tableIndexConfig":{"invertedIndexColumns":["lost"],"starTreeIndexConfigs":[{"dimensionsSplitOrder":["a"],"functionColumnPairs":["TOTAL__a"]}]},
 		"ingestionConfig":{"transformConfigs":[{"columnName":"a","transformFunction":"nonesuch(b)"}]}}`))
-	for _, reason := range []string{"HAMMING", "has no vectors", "lost", "TOTAL", "nonesuch", "replication"} {
+	for _, reason := range []string{"HAMMING", "a vector index is not supported on type", "lost", "TOTAL", "nonesuch", "replication"} {
 		if status != 400 || !strings.Contains(string(raw), reason) {
 			t.Errorf("%d, without %s: %s", status, reason, raw)
 		}

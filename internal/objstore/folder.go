@@ -107,7 +107,7 @@ func (f *folder) put(ctx context.Context, key string, r io.ReadSeeker, size int6
 func (f *folder) check(opts []PutOption) error {
 	s, err := Storage{}.with(opts)
 	if err == nil && s.SSE != "" {
-		return fmt.Errorf("%w: %s is a folder, and the encryption %s is S3's", ErrRefused, f.base(), s.SSE)
+		return fmt.Errorf("%w: %s is a directory, but encryption mode %s requires S3", ErrRefused, f.base(), s.SSE)
 	}
 	return err
 }
@@ -134,7 +134,7 @@ func (f *folder) writeTemp(ctx context.Context, r io.Reader, size int64) (string
 	}
 	n, err := io.Copy(out, ctxReader{ctx, r})
 	if err == nil && n != size {
-		err = fmt.Errorf("%w: %d bytes, announced %d", ErrSize, n, size)
+		err = fmt.Errorf("%w: got %d bytes, expected %d", ErrSize, n, size)
 	}
 	if err == nil {
 		err = out.Sync()

@@ -24,14 +24,14 @@ var (
 	// ErrExists is returned by PutIfAbsent when the key is taken.
 	ErrExists = errors.New("object exists")
 	// ErrSize is returned when a source gave more or fewer bytes than announced.
-	ErrSize = errors.New("object size differs from the announced size")
+	ErrSize = errors.New("object size differs from the declared size")
 	// ErrRange is returned by GetRange when the object ends before the range does.
 	ErrRange = errors.New("range is beyond the object's end")
 	// ErrKey is returned for a key with an empty part, a backslash, . or .. in it.
-	ErrKey = errors.New("bad object key")
+	ErrKey = errors.New("invalid object key")
 	// ErrRefused is returned when the store refuses for a reason that waiting
 	// does not mend: access, a missing bucket, a bad request.
-	ErrRefused = errors.New("the store refuses")
+	ErrRefused = errors.New("the object store rejected the request")
 )
 
 // IsTransient tells whether an error may pass (network, throttling, a fault of
@@ -129,7 +129,7 @@ func (o *Options) setQuery(query string) error {
 	for name := range values {
 		switch value := values.Get(name); name {
 		case "accessKey", "secretKey":
-			return errors.New("keys do not belong into an address, which is shown and logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+			return errors.New("credentials are not allowed in the URI, which is displayed and logged: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 		case "sse":
 			o.Storage.SSE = value
 		case "kmsKey":
@@ -138,7 +138,7 @@ func (o *Options) setQuery(query string) error {
 			if known, err := o.Set(name, value); err != nil {
 				return err
 			} else if !known {
-				return fmt.Errorf("%s is not known (region, endpoint, roleArn, externalId, roleSessionName, stsEndpoint, requesterPays, sse and kmsKey are)", name)
+				return fmt.Errorf("unknown option %s (supported: region, endpoint, roleArn, externalId, roleSessionName, stsEndpoint, requesterPays, sse, kmsKey)", name)
 			}
 		}
 	}
@@ -158,7 +158,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 	switch u.Scheme {
 	case "file":
 		if u.Host != "" || u.Path == "" {
-			return nil, fmt.Errorf("deep store %q: a folder is written file:///path", uri)
+			return nil, fmt.Errorf("deep store %q: specify a directory as file:///path", uri)
 		}
 		return openFolder(u.Path)
 	case "s3":
@@ -170,7 +170,7 @@ func Open(ctx context.Context, uri string, o Options) (Store, error) {
 		}
 		return openS3(ctx, u.Host, strings.Trim(u.Path, "/"), o)
 	}
-	return nil, fmt.Errorf("deep store %q: scheme %q is not supported (file and s3 are)", uri, u.Scheme)
+	return nil, fmt.Errorf("deep store %q: scheme %q is not supported; use file or s3", uri, u.Scheme)
 }
 
 // cleanKey refuses keys that would leave the store's space.

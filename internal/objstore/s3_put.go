@@ -168,7 +168,7 @@ func (s *s3Store) abort(ctx context.Context, t *target, upload *string, cause er
 		return c.AbortMultipartUpload(ctx, &s3.AbortMultipartUploadInput{Bucket: &s.bucket, Key: t.name, UploadId: upload})
 	})
 	if gone := new(types.NoSuchUpload); err != nil && !errors.As(err, &gone) {
-		return fmt.Errorf("%w; its parts are left: %s", cause, err.Error()) // the cause alone says whether to try again
+		return fmt.Errorf("%w; could not abort the multipart upload: %s", cause, err.Error()) // the cause alone says whether to try again
 	}
 	return cause
 }
@@ -212,7 +212,7 @@ func (s *s3Store) copyParts(ctx context.Context, t *target, source string) error
 			return types.CompletedPart{}, err
 		}
 		if out.CopyPartResult == nil {
-			return types.CompletedPart{}, errors.New("the copy of a part has no result")
+			return types.CompletedPart{}, errors.New("copying a part returned no result")
 		}
 		return types.CompletedPart{PartNumber: &p.number, ETag: out.CopyPartResult.ETag, ChecksumCRC32: out.CopyPartResult.ChecksumCRC32}, nil
 	})
@@ -223,7 +223,7 @@ func ReaderAt(r io.ReadSeeker, size int64) (io.ReaderAt, error) {
 	if end, err := r.Seek(0, io.SeekEnd); err != nil {
 		return nil, err
 	} else if end != size {
-		return nil, fmt.Errorf("%w: %d bytes, announced %d", ErrSize, end, size)
+		return nil, fmt.Errorf("%w: got %d bytes, expected %d", ErrSize, end, size)
 	}
 	if at, ok := r.(io.ReaderAt); ok {
 		return at, nil

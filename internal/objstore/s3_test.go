@@ -77,7 +77,7 @@ func TestMultipart(t *testing.T) {
 	}
 	for i := range 2 {
 		err := s.Put(ctx, "failed", bytes.NewReader(make([]byte, 2500)), 2500)
-		if err == nil || i == 0 && !strings.Contains(err.Error(), "s3:UploadPart on s3://deep/p/failed: the permission s3:PutObject is missing") {
+		if err == nil || i == 0 && !strings.Contains(err.Error(), "s3:UploadPart on s3://deep/p/failed: missing permission s3:PutObject") {
 			t.Errorf("got %v", err)
 		}
 		if _, err := s.Head(t.Context(), "failed"); !errors.Is(err, ErrNotFound) || aborts != i+1 {
@@ -117,7 +117,7 @@ func TestStorageHeaders(t *testing.T) {
 	put := func(opts ...PutOption) error { return s.Put(t.Context(), "k", strings.NewReader("abc"), 3, opts...) }
 	f(put(Encrypted("", ""), InClass("")), "aws:kms alias/all")
 	f(put(Encrypted(SSES3, ""), InClass("STANDARD_IA")), "STANDARD_IA AES256")
-	f(put(Encrypted(SSES3, "key")), "the store refuses: a KMS key goes with the encryption aws:kms")
+	f(put(Encrypted(SSES3, "key")), "the object store rejected the request: a KMS key requires encryption mode aws:kms")
 	f(s.Rewrite(t.Context(), "k", InClass("GLACIER_IR")), "deep/p/k GLACIER_IR aws:kms its-own")
 	f(s.Rewrite(t.Context(), "k", InClass(Standard)), "")
 	testParts(t, s, 1000, Encrypted(SSEKMS, "other"), InClass("ONEZONE_IA"))
@@ -148,8 +148,8 @@ func TestBucketInOtherRegion(t *testing.T) {
 
 func TestOptionsOfAddresses(t *testing.T) {
 	for query, want := range map[string]string{
-		"colour=red": "colour is not known", "secretKey=hush": "keys do not belong", "requesterPays=maybe": "neither true nor false",
-		"sse=rot13": "is not supported", "roleArn=me": "is not like",
+		"colour=red": "unknown option colour", "secretKey=hush": "credentials are not allowed in the URI", "requesterPays=maybe": "neither true nor false",
+		"sse=rot13": "is not supported", "roleArn=me": "is not of the form",
 	} {
 		_, err := Open(t.Context(), "s3://deep?"+query, Options{})
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hush") {

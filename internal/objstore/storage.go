@@ -41,13 +41,13 @@ type Encrypter interface {
 func (s Storage) Validate() error {
 	switch {
 	case s.EncryptedBy != "":
-		return fmt.Errorf("the key %s is asked for, and this process does not encrypt (--cluster-key)", s.EncryptedBy)
+		return fmt.Errorf("key %s was requested, but encryption is not enabled in this process (--cluster-key)", s.EncryptedBy)
 	case s.Class != "" && !slices.Contains(classes, s.Class):
-		return fmt.Errorf("the storage class %q is not supported (%s are: they are read at once)", s.Class, strings.Join(classes, ", "))
+		return fmt.Errorf("storage class %q is not supported (supported classes with immediate access: %s)", s.Class, strings.Join(classes, ", "))
 	case s.SSE != "" && s.SSE != SSES3 && s.SSE != SSEKMS:
-		return fmt.Errorf("the encryption %q is not supported (%s and %s are)", s.SSE, SSES3, SSEKMS)
+		return fmt.Errorf("encryption mode %q is not supported; use %s or %s", s.SSE, SSES3, SSEKMS)
 	case s.KMSKey != "" && s.SSE != SSEKMS:
-		return fmt.Errorf("a KMS key goes with the encryption %s", SSEKMS)
+		return fmt.Errorf("a KMS key requires encryption mode %s", SSEKMS)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, siz
 	}
 	info, err := s.Head(ctx, key)
 	if err == nil && info.SSE != sse {
-		err = fmt.Errorf("%w: it did not encrypt %s by %s", ErrRefused, s.URI(key), sse)
+		err = fmt.Errorf("%w: it did not encrypt %s with %s", ErrRefused, s.URI(key), sse)
 	}
 	return info.Storage, err
 }

@@ -11,7 +11,7 @@ import (
 // alluvium_component_healthy, 1 or 0, with the labels role and component.
 func Components(role string, h Health) prometheus.Collector {
 	return &components{role: role, health: h,
-		desc: prometheus.NewDesc("alluvium_component_healthy", "Whether a component of a role is well: 1 or 0.",
+		desc: prometheus.NewDesc("alluvium_component_healthy", "Whether a component is healthy (1) or not (0).",
 			[]string{"role", "component"}, nil)}
 }
 

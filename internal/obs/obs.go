@@ -157,7 +157,7 @@ func LogLevel() string { return logLevel.Level().String() }
 func SetLogLevel(level string) error {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
-		return fmt.Errorf("%q is none of debug, info, warn and error", level)
+		return fmt.Errorf("log level must be debug, info, warn or error, not %q", level)
 	}
 	logLevel.Set(l)
 	return nil

@@ -21,7 +21,7 @@ func Fault(log *slog.Logger, where string, panicked any) string {
 	rand.Read(raw) // crypto/rand.Read never fails
 	id := hex.EncodeToString(raw)
 	log.Error("internal error", "id", id, "where", where, "panic", fmt.Sprint(panicked), "stack", string(debug.Stack()))
-	return "internal error " + id + "; the log of this process tells more"
+	return "internal error " + id + "; see the log of this process for details"
 }
 
 // Recover answers a request whose handler panics with an internal error.

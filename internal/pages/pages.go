@@ -80,7 +80,7 @@ func (a *Action) Run(ctx context.Context, b *Block) (answer string, err error) {
 		time.Sleep(pause)
 	}
 	if err == nil {
-		err = errors.New("the page has another answer")
+		err = errors.New("the result differs from the documented output")
 	}
 	return answer, err
 }

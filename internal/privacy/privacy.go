@@ -25,7 +25,7 @@ import (
 )
 
 // ErrKey is returned (wrapped) when a key cannot be had. Rows must wait or fail then: none is stored untreated.
-var ErrKey = errors.New("the key of pseudonyms cannot be read")
+var ErrKey = errors.New("could not read the pseudonymization key")
 
 const (
 	// mark begins a pseudonym; hexadecimal digits of an HMAC follow.
@@ -91,7 +91,7 @@ func readKey(reference string) (key []byte, err error) {
 	variable, file, _ := schema.ParseKeyReference(reference)
 	if key = []byte(os.Getenv(variable)); file != "" {
 		if st, err := os.Stat(file); err != nil || !st.Mode().IsRegular() {
-			return nil, errors.New("there is no such file on this machine")
+			return nil, errors.New("the file does not exist on this machine")
 		}
 		f, err := os.Open(file)
 		if err != nil {
@@ -103,7 +103,7 @@ func readKey(reference string) (key []byte, err error) {
 		}
 	}
 	if key = bytes.TrimRight(key, "\r\n"); len(key) < minKeyBytes || len(key) > maxKeyBytes {
-		return nil, fmt.Errorf("on this machine it is missing, or has not %d to %d bytes", minKeyBytes, maxKeyBytes)
+		return nil, fmt.Errorf("the key is missing on this machine or is not %d to %d bytes long", minKeyBytes, maxKeyBytes)
 	}
 	return key, nil
 }

@@ -109,8 +109,8 @@ func (a *Account) Close() {
 }
 
 func overLimit(need, limit int64) error {
-	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query needs %s, its limit is %s (memory_limit)", Bytes(need), Bytes(limit)).
-		WithHint("Let the query keep fewer or smaller values, or raise memory_limit.")
+	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query needs %s, but its limit is %s (memory_limit)", Bytes(need), Bytes(limit)).
+		WithHint("Reduce the amount of data that the query holds in memory, or increase memory_limit.")
 }
 
 // Share is the part of an account that one goroutine answers for by its total.

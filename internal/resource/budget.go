@@ -172,8 +172,8 @@ func (x *balance) add(c Cost) {
 }
 
 func usedUp(q *Quota, m Measure, wait time.Duration) error {
-	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "the quota %q is used up: %s=%s", q.Name, m, q.Allowances[m].Written).
-		WithHint("Try again in %s. system.quotas shows what is left; the quota is the cluster setting %s%s.", (wait + time.Millisecond).Round(time.Millisecond), QuotaPrefix, q.Name)
+	err := sqlerr.New(sqlerr.ConfigLimitExceeded, "quota %q exceeded: %s=%s", q.Name, m, q.Allowances[m].Written).
+		WithHint("Try again in %s. See system.quotas for the remaining allowance. The quota is defined by cluster setting %s%s.", (wait + time.Millisecond).Round(time.Millisecond), QuotaPrefix, q.Name)
 	err.Err = sqlerr.ErrQuota
 	return err
 }

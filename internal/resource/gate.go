@@ -119,9 +119,9 @@ func (g *Gate) leave(q *queue) {
 
 func tooMany(lane string, running, waiting int) error {
 	if lane == "" {
-		return sqlerr.New(sqlerr.TooManyConnections, "too many statements: %d run on this broker and %d wait", running, waiting).
-			WithHint("Ask again later, or add brokers.")
+		return sqlerr.New(sqlerr.TooManyConnections, "too many statements: %d running and %d queued on this broker", running, waiting).
+			WithHint("Retry later, or add brokers.")
 	}
-	return sqlerr.New(sqlerr.TooManyConnections, "too many statements in the lane %q: %d run and %d wait", lane, running, waiting).
-		WithHint("Ask again later, or raise slots or queue of the cluster setting %s%s.", LanePrefix, lane)
+	return sqlerr.New(sqlerr.TooManyConnections, "too many statements in workload queue %q: %d running and %d queued", lane, running, waiting).
+		WithHint("Retry later, or increase slots or queue in cluster setting %s%s.", LanePrefix, lane)
 }

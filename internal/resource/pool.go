@@ -141,6 +141,6 @@ func (p *Pool) leave(a *Account) {
 }
 
 func (p *Pool) overPool(need int64) error {
-	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query needs %s, and all queries of this process together may use %s", Bytes(need), Bytes(p.size)).
-		WithHint("Let the query keep fewer or smaller values, run it when less is going on, or give the process more memory.")
+	return sqlerr.New(sqlerr.OutOfMemory, "out of memory: the query needs %s, but the limit for all queries in this process is %s", Bytes(need), Bytes(p.size)).
+		WithHint("Reduce the amount of data that the query holds in memory, retry when the load is lower, or give the process more memory.")
 }

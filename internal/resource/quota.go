@@ -80,7 +80,7 @@ func ParseQuota(key, value string) (*Quota, error) {
 	case q.user+q.role+q.table+q.tenant+q.each == "":
 		return nil, fmt.Errorf("must name a user, a role, a table or a tenant, such as user=bob; cpu=10s/1m, not %q", value)
 	case q.Allowances == [measures]Allowance{} && q.Memory == 0 && q.Storage == 0:
-		return nil, fmt.Errorf("must bound something: queries, cpu, values, bytes, memory or storage")
+		return nil, fmt.Errorf("must set at least one limit: queries, cpu, values, bytes, memory or storage")
 	}
 	return q, nil
 }
@@ -88,7 +88,7 @@ func ParseQuota(key, value string) (*Quota, error) {
 func (q *Quota) term(term string) (err error) {
 	key, v, _ := strings.Cut(term, "=")
 	if key, v = strings.TrimSpace(key), strings.TrimSpace(v); v == "" {
-		return fmt.Errorf("%q is no name=value", term)
+		return fmt.Errorf("%q is not a name=value pair", term)
 	}
 	if pattern := map[string]*string{"user": &q.user, "role": &q.role, "table": &q.table, "tenant": &q.tenant}[key]; pattern != nil {
 		*pattern = plain(v)
@@ -105,7 +105,7 @@ func (q *Quota) term(term string) (err error) {
 		return err
 	}
 	if key != "each" {
-		return fmt.Errorf("%q is not known: use user, role, table, tenant, each, queries, cpu, values, bytes, memory and storage", key)
+		return fmt.Errorf("unknown key %q: use user, role, table, tenant, each, queries, cpu, values, bytes, memory or storage", key)
 	}
 	if q.each = v; v != "user" && v != "table" && v != "tenant" {
 		return fmt.Errorf("each must be user, table or tenant, not %q", v)
@@ -135,7 +135,7 @@ func parseAllowance(m Measure, text string) (Allowance, error) {
 		a.Amount, bad = strconv.ParseFloat(amount, 64)
 	}
 	if a.Per, err = ParseDuration(per); bad != nil || err != nil || !(a.Amount > 0) || math.IsInf(a.Amount, 0) || a.Per <= 0 {
-		return Allowance{}, fmt.Errorf("%s must be an amount in a time, such as %s, not %q", m, [measures]string{"100/s", "10s/1m", "1e9/1h", "1GB/1h"}[m], text)
+		return Allowance{}, fmt.Errorf("%s must be an amount per time period, such as %s, not %q", m, [measures]string{"100/s", "10s/1m", "1e9/1h", "1GB/1h"}[m], text)
 	}
 	return a, nil
 }
@@ -194,7 +194,7 @@ func (r *Rules) Overfull(tables []Stored) []string {
 		for i := range tables {
 			t := &tables[i]
 			if n := used[q.holder(t.Owner, t.Place)]; n > q.Storage && about(t) {
-				out[i] = fmt.Sprintf("segments take %d bytes of the quota %q (%s)", n, q.Name, q.Written)
+				out[i] = fmt.Sprintf("segments use %d bytes of quota %q (%s)", n, q.Name, q.Written)
 			}
 		}
 	}

@@ -73,7 +73,7 @@ func ParseRule(key, value string) (*Rule, error) {
 	case r.user+r.application+r.text+r.shape == "" && r.rows == 0:
 		return nil, fmt.Errorf("must name a user, an application, a text or a shape, such as user=bob; text=*from big*, not %q", value)
 	case lane && r.Slots == 0:
-		return nil, fmt.Errorf("must say how many statements may run at once, such as slots=2")
+		return nil, fmt.Errorf("must specify the number of concurrent statements, such as slots=2")
 	}
 	return r, nil
 }
@@ -92,7 +92,7 @@ func (r *Rule) term(term string, lane bool) error {
 	key, v, ok := strings.Cut(term, "=")
 	v = strings.TrimSpace(v)
 	if !ok || v == "" {
-		return fmt.Errorf("%q is no name=value", term)
+		return fmt.Errorf("%q is not a name=value pair", term)
 	}
 	switch key = strings.TrimSpace(key); {
 	case key == "user":
@@ -106,7 +106,7 @@ func (r *Rule) term(term string, lane bool) error {
 	case lane && (key == "slots" || key == "queue" || key == "rows"):
 		return r.number(key, v)
 	default:
-		return fmt.Errorf("%q is not known: use user, application, text, shape, and for lanes rows, slots and queue", key)
+		return fmt.Errorf("unknown key %q: use user, application, text or shape, or for lanes also rows, slots or queue", key)
 	}
 	return nil
 }
@@ -214,7 +214,7 @@ func (r *Rules) Blocked(s Statement) error {
 	}
 	for _, b := range r.Blocks {
 		if b.Matches(s) {
-			return sqlerr.New(sqlerr.InsufficientPrivilege, "the statement is blocked by the rule %q (%s)", b.Name, b.Written).
+			return sqlerr.New(sqlerr.InsufficientPrivilege, "the statement is blocked by rule %q (%s)", b.Name, b.Written).
 				WithHint("An administrator can remove the cluster setting %s%s.", BlockPrefix, b.Name)
 		}
 	}

@@ -30,11 +30,11 @@ type Spill struct {
 // 0 means half of what is free on the disk now.
 func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, fmt.Errorf("folder for temporary files: %w", err)
+		return nil, fmt.Errorf("spill directory: %w", err)
 	}
 	old, err := fsys.List(dir)
 	if err != nil {
-		return nil, fmt.Errorf("folder for temporary files: %w", err)
+		return nil, fmt.Errorf("spill directory: %w", err)
 	}
 	for _, name := range old {
 		fsys.Remove(filepath.Join(dir, name)) // best effort: a name in use is not ours
@@ -82,10 +82,10 @@ func (s *Spill) Create(owner string) (*SpillFile, error) {
 
 func (s *Spill) failed(owner string, err error) error {
 	if errors.Is(err, syscall.ENOSPC) {
-		return sqlerr.New(sqlerr.DiskFull, "disk full: the %s writes what memory_limit does not hold to %s, and its disk has no room left", owner, s.dir).
-			WithHint("Make room on the disk, raise memory_limit, or let the query keep fewer rows.")
+		return sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s", owner, s.dir).
+			WithHint("Free disk space, increase memory_limit, or reduce the number of rows that the query holds.")
 	}
-	return sqlerr.New(sqlerr.IOError, "temporary file of the %s: %w", owner, err)
+	return sqlerr.New(sqlerr.IOError, "spill file of the %s: %w", owner, err)
 }
 
 // Size returns the bytes that were written.
@@ -95,9 +95,9 @@ func (f *SpillFile) Size() int64 { return f.size }
 func (f *SpillFile) Write(p []byte) (int, error) {
 	if now := f.s.used.Add(int64(len(p))); now > f.s.limit {
 		f.s.used.Add(-int64(len(p)))
-		return 0, sqlerr.New(sqlerr.DiskFull, "disk full: the %s writes what memory_limit does not hold to %s, where all queries together may use %s (--spill-bytes)",
+		return 0, sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s: the limit for all queries is %s (--spill-bytes)",
 			f.owner, f.s.dir, Bytes(f.s.limit)).
-			WithHint("Raise memory_limit or --spill-bytes, or let the query keep fewer rows.")
+			WithHint("Increase memory_limit or --spill-bytes, or reduce the number of rows that the query holds.")
 	}
 	f.size += int64(len(p))
 	n, err := f.f.Write(p)

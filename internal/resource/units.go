@@ -27,7 +27,7 @@ func ParseSize(text string) (int64, error) {
 	n, err := strconv.ParseFloat(text[:len(text)-len(unit)], 64)
 	shift, ok := sizeShifts[strings.TrimSuffix(strings.ToUpper(strings.TrimSpace(unit)), "B")]
 	if n = math.Ldexp(n, shift); err != nil || !ok || n > math.MaxInt64/2 {
-		return 0, fmt.Errorf("%q is no size such as 100MB", text)
+		return 0, fmt.Errorf("%q is not a size such as 100MB", text)
 	}
 	return int64(n), nil
 }

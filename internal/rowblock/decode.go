@@ -12,7 +12,7 @@ import (
 )
 
 // ErrMalformed is returned (wrapped) by Decode for bytes that Append has not written.
-var ErrMalformed = errors.New("malformed block of rows")
+var ErrMalformed = errors.New("malformed row block")
 
 // reader takes a block apart. After a fault it gives zero values, and err tells of it.
 type reader struct {
@@ -34,7 +34,7 @@ func Decode(data []byte) (cols []column.Encoded, n int, err error) {
 		}
 	}
 	if len(r.data) > 0 {
-		return nil, 0, fmt.Errorf("%w: %d bytes too many", ErrMalformed, len(r.data))
+		return nil, 0, fmt.Errorf("%w: %d trailing bytes", ErrMalformed, len(r.data))
 	}
 	return cols, n, r.err
 }
@@ -49,7 +49,7 @@ func (r *reader) fail(what string) {
 // bytes takes the next n bytes, none after a fault.
 func (r *reader) bytes(n int) []byte {
 	if n < 0 || n > len(r.data) {
-		r.fail("it ends too early")
+		r.fail("unexpected end of input")
 		return nil
 	}
 	b := r.data[:n]
@@ -110,7 +110,7 @@ func (r *reader) nulls(n int) column.Bitmap {
 		out[i] = binary.LittleEndian.Uint64(raw[8*i:])
 	}
 	if rest := n & 63; rest != 0 && words == column.Words(n) && out[words-1]>>rest != 0 {
-		r.fail("NULLs behind the last row")
+		r.fail("NULL flags after the last row")
 	}
 	return out
 }
@@ -135,7 +135,7 @@ func (r *reader) values(t schema.Type, n int) *column.Vector {
 		})
 		for i := range v.Decimals {
 			if v.Decimals[i].IsWide() {
-				r.fail("a numeric without its digits")
+				r.fail("numeric value has no digits")
 			}
 		}
 	case schema.KindInterval:
@@ -150,7 +150,7 @@ func (r *reader) values(t schema.Type, n int) *column.Vector {
 		var size int
 		v.Offsets, size = r.offsets(n)
 		if r.count(maxElements) != size {
-			r.fail("lists without their elements")
+			r.fail("list elements are missing")
 			return v
 		}
 		nulls := r.nulls(size)
@@ -172,7 +172,7 @@ func (r *reader) offsets(n int) ([]uint32, int) {
 		out[i+1] = uint32(sum)
 	}
 	if sum > math.MaxInt32 {
-		r.fail("values beyond the block")
+		r.fail("values extend beyond the block")
 		return out, 0
 	}
 	return out, int(sum)
@@ -192,7 +192,7 @@ func numbers[T number](r *reader, n int) []T {
 	width := r.count(8)
 	low, used := binary.Varint(r.data)
 	if used <= 0 || width != 0 && width != 1 && width != 2 && width != 4 && width != 8 {
-		r.fail("numbers without a width")
+		r.fail("numbers have no width")
 		return nil
 	}
 	r.data = r.data[used:]

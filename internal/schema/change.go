@@ -20,25 +20,25 @@ func CheckChange(old, next *TableConfig) error {
 		}
 	}
 	refuse(old.TimeColumn != next.TimeColumn,
-		"segmentsConfig.timeColumnName cannot change from %q to %q: sealed segments were written by it", old.TimeColumn, next.TimeColumn)
+		"segmentsConfig.timeColumnName cannot change from %q to %q: sealed segments depend on it", old.TimeColumn, next.TimeColumn)
 	refuse(!slices.Equal(old.ArrivalColumns, next.ArrivalColumns),
-		"ingestionConfig: the columns that take the record's timestamp cannot change: records that are read again would give other rows")
+		"ingestionConfig: the record timestamp columns cannot change: replayed records would produce different rows")
 	refuse(old.MaxRecordSize != next.MaxRecordSize,
-		"%s cannot change: records that are read again would give other rows", keyMaxRecord)
+		"%s cannot change: replayed records would produce different rows", keyMaxRecord)
 	refuse(!reflect.DeepEqual(old.Upsert, next.Upsert) || !reflect.DeepEqual(old.Dedup, next.Dedup),
-		"upsertConfig and dedupConfig cannot change: rows that were replaced by them would be others than those that queries have seen; make another table")
+		"upsertConfig and dedupConfig cannot change, because they determine which existing rows are visible; create a new table")
 	for _, a := range old.Ingestion.Aggregations {
 		now, stays := next.Ingestion.Combines()[a.Column]
-		refuse(stays && now != a.Combine, "ingestionConfig.aggregationConfigs: %q cannot be combined in another way than by %s: rows that were combined so stay", a.Column, a.Combine)
+		refuse(stays && now != a.Combine, "ingestionConfig.aggregationConfigs: the aggregation of %q cannot change from %s: existing rows are already aggregated", a.Column, a.Combine)
 	}
 	if old.Stream != nil && next.Stream != nil {
-		refuse(old.Stream.Kind != next.Stream.Kind, "streamType cannot change from %s to %s: make another table", old.Stream.Kind, next.Stream.Kind)
+		refuse(old.Stream.Kind != next.Stream.Kind, "streamType cannot change from %s to %s: create a new table", old.Stream.Kind, next.Stream.Kind)
 		refuse(old.Stream.Kind == "s3" && old.Stream.Topic != next.Stream.Topic,
-			"stream.s3.topic.name cannot change from %s to %s: offsets stand for the files there; make another table", old.Stream.Topic, next.Stream.Topic)
-		refuse(old.Stream.Writable != next.Stream.Writable, "%s cannot change: rows of SQL and of the stream have one order from the beginning; make another table", keyWritable)
-		refuse(old.Stream.Decoder != next.Stream.Decoder || old.Stream.Format != next.Stream.Format, "the decoder cannot change: records that are read again would give other rows")
-		refuse(old.Stream.Metadata && !next.Stream.Metadata, "metadata.populate cannot be switched off: records that are read again would give other rows")
-		refuse(!keepsTopics(old.Stream, next.Stream), "streamConfigMaps: streams can be added at the end; their places in the list are the numbers of their partitions")
+			"stream.s3.topic.name cannot change from %s to %s: offsets refer to files in the current location; create a new table", old.Stream.Topic, next.Stream.Topic)
+		refuse(old.Stream.Writable != next.Stream.Writable, "%s cannot change, because SQL writes and stream records share one row order; create a new table", keyWritable)
+		refuse(old.Stream.Decoder != next.Stream.Decoder || old.Stream.Format != next.Stream.Format, "the decoder cannot change: replayed records would produce different rows")
+		refuse(old.Stream.Metadata && !next.Stream.Metadata, "metadata.populate cannot be disabled: replayed records would produce different rows")
+		refuse(!keepsTopics(old.Stream, next.Stream), "streamConfigMaps: streams can be added only at the end, because their positions determine partition numbers")
 	}
 	if err := checkTemporal(old.Temporal, next.Temporal); err != nil {
 		errs = append(errs, err)
@@ -72,7 +72,7 @@ func ParseResume(text string) (string, error) {
 			return text, nil
 		}
 	}
-	return "", fmt.Errorf("%q is none of lastConsumed, smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", text)
+	return "", fmt.Errorf("%q must be lastConsumed, smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", text)
 }
 
 // Rename gives field i another name, in keys and stored expressions too. Records keep the key that
@@ -138,11 +138,11 @@ func keyPath(key string) string {
 func CheckField(old, next *Field) error {
 	was, is := *old, *next
 	refuse := func(what string, from, to any) error {
-		return fmt.Errorf("changing %s of the column %q from %v to %v is not possible: its sealed rows would mean something else", what, old.Name, from, to)
+		return fmt.Errorf("cannot change %s of column %q from %v to %v: stored values would be misinterpreted", what, old.Name, from, to)
 	}
 	switch {
 	case was.Type != is.Type && !Widens(was.Type, is.Type):
-		return fmt.Errorf("changing the column %q from %s to %s is not possible: not every value of the one is one of the other",
+		return fmt.Errorf("cannot change column %q from %s to %s: the values cannot be converted without loss",
 			old.Name, dataTypeName(was.Type), dataTypeName(is.Type))
 	case is.TimeDigits() < was.TimeDigits():
 		return refuse("the precision", was.TimeDigits(), is.TimeDigits())
@@ -151,7 +151,7 @@ func CheckField(old, next *Field) error {
 	case was.Format != is.Format:
 		return refuse("the format", was.Format, is.Format)
 	case !was.NotNull && is.NotNull:
-		return fmt.Errorf("the column %q cannot become notNull: rows without it may exist", old.Name)
+		return fmt.Errorf("column %q cannot become notNull: existing rows may contain NULL", old.Name)
 	}
 	return nil
 }

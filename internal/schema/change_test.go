@@ -29,7 +29,7 @@ func TestCheckChange(t *testing.T) {
 	f(func(c *TableConfig) { c.ServerTenant = DefaultTenant }, "")
 	f(func(c *TableConfig) { c.ServerTenant = "other" }, "")
 	f(func(c *TableConfig) { c.TimeColumn = "at" }, `timeColumnName cannot change from "ts" to "at"`)
-	f(func(c *TableConfig) { c.ArrivalColumns = []string{"at"} }, "record's timestamp")
+	f(func(c *TableConfig) { c.ArrivalColumns = []string{"at"} }, "record timestamp")
 	f(func(c *TableConfig) { c.MaxRecordSize = 5 }, "alluvium.max.record.bytes")
 	f(func(c *TableConfig) { c.Stream.Kind = "kinesis" }, "streamType cannot change")
 	f(func(c *TableConfig) { c.Stream.Decoder = "avro" }, "the decoder cannot change")

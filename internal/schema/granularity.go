@@ -110,7 +110,7 @@ func (r *tableReader) readTimestampConfig(o *object, column string) {
 	for _, name := range o.names("granularities") {
 		g, ok := ParseGranularity(name)
 		if !ok {
-			o.fail("granularities", "unknown granularity %q; they are %s", name, strings.Join(granularityNames[1:], ", "))
+			o.fail("granularities", "unknown granularity %q; valid values: %s", name, strings.Join(granularityNames[1:], ", "))
 			continue
 		}
 		r.addGranularity(column, g)

@@ -126,10 +126,10 @@ func (v *validator) ingestion(cfg *TableConfig) {
 	const path = "ingestionConfig.aggregationConfigs"
 	n := &cfg.Ingestion
 	if n.RollsUp() && (cfg.Replaces() || cfg.Temporal != nil) {
-		v.fail("%s: rows that replace others cannot be aggregated", path)
+		v.fail("%s: upsert and dedup tables cannot be aggregated", path)
 	}
 	if n.RollsUp() && !cfg.Consumes() {
-		v.fail("%s: only rows of a stream are aggregated as they come; MergeRollupTask does it for others", path)
+		v.fail("%s: ingestion-time aggregation requires a stream; use MergeRollupTask for other tables", path)
 	}
 	aggregated := map[string]bool{}
 	for _, a := range n.Aggregations {
@@ -143,16 +143,16 @@ func (v *validator) ingestion(cfg *TableConfig) {
 		case len(aggregated) > 0 && f.Role == Metric && !aggregated[f.Name]:
 			v.fail("%s: the metric %q has no aggregation", path, f.Name)
 		case n.RollsUp() && f.Role == Metric && !f.Type.IsNumeric():
-			v.fail("%s: the metric %q of type %s is no number", path, f.Name, dataTypeName(f.Type))
+			v.fail("%s: metric %q has non-numeric type %s", path, f.Name, dataTypeName(f.Type))
 		}
 	}
 	if cfg.Tasks[TaskLoadFiles] != nil && (cfg.Batch == nil || cfg.Stream != nil || cfg.UniqueKey) {
-		v.fail("task.taskTypeConfigsMap.%s: it is for OFFLINE tables without keys whose batchIngestionConfig has batchConfigMaps", TaskLoadFiles)
+		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table without keys that has batchIngestionConfig.batchConfigMaps", TaskLoadFiles)
 	}
 	if cfg.Dimension {
 		v.primaryKey("isDimTable")
 	}
 	if s := cfg.Stream; s != nil && len(s.Others) > 0 && (cfg.Replaces() || !cfg.Consumes()) {
-		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: rows that replace others come from one stream: those of several have no order")
+		v.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps: an upsert or dedup table can consume only one stream, because records are not ordered across streams")
 	}
 }

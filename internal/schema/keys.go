@@ -99,15 +99,15 @@ func (s *Schema) checkKeys() (errs []error) {
 		for _, name := range names {
 			i := s.Index(name)
 			if i < 0 {
-				errs = append(errs, fmt.Errorf("%s: no field %q", what, name))
+				errs = append(errs, fmt.Errorf("%s: field %q does not exist", what, name))
 			} else if !s.Fields[i].Type.Keyable() {
-				errs = append(errs, fmt.Errorf("%s: column %s of type %s cannot be a part of a key", what, name, s.Fields[i].Type))
+				errs = append(errs, fmt.Errorf("%s: column %s of type %s cannot be part of a key", what, name, s.Fields[i].Type))
 			}
 		}
 	}
 	for _, k := range s.PrimaryKey {
 		if s.Index(k) < 0 {
-			errs = append(errs, fmt.Errorf("primaryKeyColumns: no field %q", k))
+			errs = append(errs, fmt.Errorf("primaryKeyColumns: field %q does not exist", k))
 		}
 	}
 	for _, u := range s.Uniques {
@@ -116,7 +116,7 @@ func (s *Schema) checkKeys() (errs []error) {
 	for _, f := range s.ForeignKeys {
 		look("foreign key "+f.Name, f.Columns)
 		if len(f.Columns) != len(f.Keys) {
-			errs = append(errs, fmt.Errorf("foreign key %s has %d columns for %d", f.Name, len(f.Columns), len(f.Keys)))
+			errs = append(errs, fmt.Errorf("foreign key %s has %d referencing columns but %d referenced columns", f.Name, len(f.Columns), len(f.Keys)))
 		}
 	}
 	return errs

@@ -44,7 +44,7 @@ func (r *tableReader) readPartitions(o *object) {
 			text, _ := c.str("functionName")
 			p := Partitioning{Function: partitionFunctions[strings.ToLower(text)]}
 			if p.Function == 0 {
-				c.fail("functionName", "%q is not supported; it is Murmur, Modulo or HashCode", text)
+				c.fail("functionName", "%q is not supported; use Murmur, Modulo or HashCode", text)
 			}
 			p.Count, _ = c.integer("numPartitions", 1)
 			if p.Count == 0 || p.Count > MaxPartitions {

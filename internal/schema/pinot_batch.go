@@ -42,7 +42,7 @@ func (r *tableReader) readBatchIngestion(o *object) {
 	for _, m := range o.children("batchConfigMaps") {
 		s := readBatchSource(m)
 		if b.Sources = append(b.Sources, s); s.Delimiter != b.Sources[0].Delimiter || s.Header != b.Sources[0].Header || s.Null != b.Sources[0].Null {
-			m.doc.fail(m.path, "recordReader.prop.* must be those of the first one")
+			m.doc.fail(m.path, "recordReader.prop.* must be the same as in the first entry")
 		}
 	}
 	if len(b.Sources) > 0 {
@@ -58,7 +58,7 @@ func readBatchSource(o *object) (s BatchSource) {
 		o.fail("inputDirURI", "is missing")
 	}
 	if scheme, _, ok := strings.Cut(s.URI, "://"); ok && scheme != "s3" && scheme != "file" {
-		o.fail("inputDirURI", "%s:// is not supported; files lie in S3 or in a folder", scheme)
+		o.fail("inputDirURI", "%s:// is not supported; files must be in S3 or a local directory", scheme)
 	}
 	s.Include, s.Exclude = o.glob("includeFileNamePattern"), o.glob("excludeFileNamePattern")
 	s.Format, _ = o.str("inputFormat")
@@ -69,7 +69,7 @@ func readBatchSource(o *object) (s BatchSource) {
 	}
 	const reader = "recordReader.prop."
 	if s.Delimiter, _ = o.str(reader + "delimiter"); len(s.Delimiter) > 1 {
-		o.fail(reader+"delimiter", "%q is not one byte", s.Delimiter)
+		o.fail(reader+"delimiter", "%q must be a single byte", s.Delimiter)
 	}
 	s.Header, _ = o.str(reader + "header")
 	s.Null, _ = o.str(reader + "nullStringValue")
@@ -79,7 +79,7 @@ func readBatchSource(o *object) (s BatchSource) {
 			o.refuse(key)
 		case strings.HasPrefix(key, "input.fs.prop."):
 			o.silent(key)
-			o.warn(key, "has no effect: access to S3 is that of the controller's environment")
+			o.warn(key, "has no effect: S3 credentials come from the controller's environment")
 		default: // where segments go and what they are called
 			o.ignore(key)
 		}
@@ -91,11 +91,11 @@ func readBatchSource(o *object) (s BatchSource) {
 func (o *object) glob(key string) string {
 	text, _ := o.str(key)
 	if strings.HasPrefix(text, "regex:") {
-		o.fail(key, "regular expressions are not supported; write it as glob:**/*.csv")
+		o.fail(key, "regular expressions are not supported; use a glob such as glob:**/*.csv")
 	}
 	text = strings.TrimPrefix(text, "glob:")
 	if _, err := path.Match(text, ""); err != nil {
-		o.fail(key, "%q is no glob", text)
+		o.fail(key, "%q is not a valid glob pattern", text)
 	}
 	return text
 }

@@ -90,9 +90,9 @@ func CheckBloom(t Type) error {
 	case t.List:
 		return errors.New("a bloom filter on a multi-value column is not supported")
 	case t.Kind() == KindBool:
-		return errors.New("a bloom filter on BOOLEAN would let both values pass")
+		return errors.New("a bloom filter on BOOLEAN is not supported, because it would filter nothing")
 	case t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeInterval || t.ID == TypeChar:
-		return fmt.Errorf("a bloom filter looks values up by their bytes, which equal values of %s need not share", dataTypeName(t))
+		return fmt.Errorf("a bloom filter on %s is not supported, because equal values can have different binary representations", dataTypeName(t))
 	}
 	return nil
 }

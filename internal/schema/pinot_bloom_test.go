@@ -30,7 +30,7 @@ func TestParseBloom(t *testing.T) {
 	f(``, `{"name":"a","indexTypes":["BLOOM"]},{"name":"b","indexes":{"bloom":{"fpp":"0.2"}}},{"name":"c","indexes":{"bloom":{"disabled":true}}}`,
 		map[string]BloomConfig{"a": {}, "b": {FPP: 0.2}}, "", "")
 	f(`"bloomFilterConfigs":{"a":{"fpp":1}}`, ``, nil, "", "bloomFilterConfigs.a.fpp: must be a number between 0 and 1")
-	f(`"bloomFilterConfigs":{"a":{"maxSizeInBytes":-1}}`, ``, nil, "", "must be a whole number")
+	f(`"bloomFilterConfigs":{"a":{"maxSizeInBytes":-1}}`, ``, nil, "", "must be an integer")
 }
 
 func TestValidateBloom(t *testing.T) {
@@ -52,7 +52,7 @@ func TestValidateBloom(t *testing.T) {
 	f("name", "")
 	f("price", "")
 	f("nme", "did you mean name?")
-	f("doc", `"doc": a bloom filter looks values up by their bytes`)
+	f("doc", `"doc": a bloom filter on JSON is not supported`)
 	f("flag", "BOOLEAN")
 	f("tags", "multi-value")
 }

@@ -66,7 +66,7 @@ func (v *validator) fail(format string, args ...any) {
 // uniqueKey checks the columns by which rows are told apart.
 func (v *validator) uniqueKey(cfg *TableConfig) {
 	if cfg.Stream != nil && len(v.schema.Uniques)+len(v.schema.ForeignKeys)+len(v.schema.UniqueIndexes) > 0 {
-		v.fail("the schema has unique constraints or foreign keys, which are for tables without a stream")
+		v.fail("unique constraints and foreign keys are supported only for tables without a stream")
 	}
 	if !cfg.UniqueKey {
 		return
@@ -85,7 +85,7 @@ func (v *validator) primaryKey(path string) {
 			continue // the schema says so itself
 		}
 		if t := v.schema.Fields[i].Type; !t.Keyable() {
-			v.fail("%s: column %s of type %s cannot be a part of a key", path, name, t)
+			v.fail("%s: column %s of type %s cannot be part of a key", path, name, t)
 		}
 	}
 }
@@ -94,7 +94,7 @@ func (v *validator) primaryKey(path string) {
 func (v *validator) records(cfg *TableConfig) {
 	for i := range v.schema.Fields {
 		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
-			v.fail("streamConfigs: column %q of type %s is for rows that SQL writes", f.Name, dataTypeName(f.Type))
+			v.fail("streamConfigs: column %q of type %s is supported only in tables written with SQL", f.Name, dataTypeName(f.Type))
 		}
 	}
 }
@@ -113,7 +113,7 @@ func decodesType(decoder string, t Type) bool {
 func (v *validator) columns(path string, names []string) {
 	for _, n := range names {
 		if v.schema.Index(n) < 0 {
-			v.fail("%s: no column %q in the schema%s", path, n, v.hint(n))
+			v.fail("%s: column %q does not exist in the schema%s", path, n, v.hint(n))
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (v *validator) indexes(ix *IndexingConfig) {
 		}
 	}
 	if i := v.schema.Index(ix.SortedColumn); i >= 0 && v.schema.Fields[i].Type.List {
-		v.fail("tableIndexConfig.sortedColumn: %q has several values", ix.SortedColumn)
+		v.fail("tableIndexConfig.sortedColumn: %q is a multi-value column", ix.SortedColumn)
 	}
 }
 
@@ -160,14 +160,14 @@ func needsDictionary(t Type) bool { return !t.List && t.ID == TypeSymbol }
 func (v *validator) timeColumn(cfg *TableConfig) {
 	if cfg.TimeColumn == "" {
 		if cfg.Retention > 0 {
-			v.fail("segmentsConfig.timeColumnName: is missing, but retentionTimeValue needs it")
+			v.fail("segmentsConfig.timeColumnName: is required when retentionTimeValue is set")
 		}
 		return
 	}
 	const path = "segmentsConfig.timeColumnName"
 	i := v.schema.Index(cfg.TimeColumn)
 	if i < 0 {
-		v.fail("%s: no column %q in the schema%s", path, cfg.TimeColumn, v.hint(cfg.TimeColumn))
+		v.fail("%s: column %q does not exist in the schema%s", path, cfg.TimeColumn, v.hint(cfg.TimeColumn))
 		return
 	}
 	f := &v.schema.Fields[i]

@@ -50,7 +50,7 @@ func (r *tableReader) readDecoder(o *object) {
 		format, known = "json", true
 	}
 	if !known {
-		o.fail(key, "the decoder %q is not supported; json, avro, protobuf, csv and debezium are", class)
+		o.fail(key, "decoder %q is not supported; use json, avro, protobuf, csv or debezium", class)
 		return
 	}
 	if format == "json" && short != "" && short != "json" {
@@ -61,7 +61,7 @@ func (r *tableReader) readDecoder(o *object) {
 	s.Decoder, s.Format.Registry = format, url != "" && format != "csv"
 	switch {
 	case s.Kind == "s3" && (registered || url != "" || format != "json" && format != "debezium"):
-		o.fail(key, "files tell their formats themselves")
+		o.fail(key, "the format is detected from each file")
 	case registered && url == "":
 		o.fail(prefix+RegistryURL, "is missing")
 	case format == "csv":
@@ -78,12 +78,12 @@ func readFixedSchema(o *object, prefix string, f *RecordFormat) {
 	f.Skip, _ = o.integer(prefix+"leading.bytes.to.strip", 0)
 	for _, key := range []string{"descriptorFile", "jarFile"} {
 		if _, ok := o.take(prefix + key); ok {
-			o.fail(prefix+key, "is not supported: servers could find different files. Give the text of the .proto file as %sschema", prefix)
+			o.fail(prefix+key, "is not supported, because the file could differ between servers; supply the contents of the .proto file in %sschema", prefix)
 			return
 		}
 	}
 	if f.Schema == "" {
-		o.fail(prefix+"schema", "is missing, and so is %s%s", prefix, RegistryURL)
+		o.fail(prefix+"schema", "is required unless %s%s is set", prefix, RegistryURL)
 	}
 }
 
@@ -94,12 +94,12 @@ func readCSVFormat(o *object, prefix string, f *RecordFormat) {
 	case "TDF":
 		delimiter = '\t'
 	default:
-		o.fail(prefix+"fileFormat", "%q is not supported; DEFAULT, EXCEL, RFC4180 and TDF are", kind)
+		o.fail(prefix+"fileFormat", "%q is not supported; use DEFAULT, EXCEL, RFC4180 or TDF", kind)
 	}
 	one := func(key string, def byte) byte {
 		text, _ := o.str(prefix + key)
 		if len(text) > 1 || text == "\n" || text == "\r" {
-			o.fail(prefix+key, "%q is not one byte within a line", text)
+			o.fail(prefix+key, "%q must be a single byte other than a line break", text)
 		}
 		return cmp.Or(text, string(def))[0]
 	}
@@ -123,7 +123,7 @@ const (
 func (r *tableReader) readOthers(root *object) {
 	first := r.cfg.Stream
 	if len(r.others) >= MaxTopics {
-		r.others[0].doc.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps", "a table has at most %d streams", MaxTopics)
+		r.others[0].doc.fail("ingestionConfig.streamIngestionConfig.streamConfigMaps", "a table can have at most %d streams", MaxTopics)
 	}
 	for _, o := range r.others {
 		own := tableReader{cfg: &TableConfig{}, typ: r.typ, stream: o}
@@ -131,11 +131,11 @@ func (r *tableReader) readOthers(root *object) {
 		s := own.cfg.Stream
 		differs := func(is bool, what string) {
 			if is {
-				o.doc.fail(o.path, "%s must be that of the first stream", what)
+				o.doc.fail(o.path, "%s must be the same as in the first stream", what)
 			}
 		}
 		if s.Kind == "s3" {
-			o.doc.fail(o.path, "a table reads one prefix of S3")
+			o.doc.fail(o.path, "a table can read only one S3 prefix")
 		}
 		differs(s.Kind != first.Kind, "streamType")
 		differs(s.Decoder != first.Decoder || s.Format != first.Format, "the decoder")
@@ -148,7 +148,7 @@ func (r *tableReader) readOthers(root *object) {
 		differs(own.cfg.MaxRecordSize != 0 && own.cfg.MaxRecordSize != r.cfg.MaxRecordSize, keyMaxRecord)
 		for _, before := range first.All() {
 			if before.Topic == s.Topic && brokersOf(before.Properties) == brokersOf(s.Properties) {
-				o.doc.fail(o.path, "the topic %q is named twice, and each of its records would be there twice", s.Topic)
+				o.doc.fail(o.path, "topic %q is listed twice, which would duplicate its records", s.Topic)
 			}
 		}
 		first.Others = append(first.Others, s)

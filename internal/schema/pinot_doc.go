@@ -154,7 +154,7 @@ func (o *object) integer(key string, lo int) (int, bool) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(s))
 	if err != nil || n < lo {
-		o.fail(key, "must be a whole number of at least %d, not %q", lo, s)
+		o.fail(key, "must be an integer of at least %d, not %q", lo, s)
 		return 0, false
 	}
 	return n, true
@@ -183,7 +183,7 @@ func (o *object) names(key string) []string {
 		case !ok || s == "":
 			o.fail(path, "must be a non-empty string")
 		case seen[s]:
-			o.fail(path, "%q is named twice", s)
+			o.fail(path, "%q is specified more than once", s)
 		default:
 			seen[s] = true
 			out = append(out, s)
@@ -282,9 +282,9 @@ func (o *object) done() {
 			continue
 		}
 		if near, ok := nearest(k, known); ok {
-			o.warn(k, "unknown key, it has no effect; did you mean %s?", near)
+			o.warn(k, "unknown key has no effect; did you mean %s?", near)
 		} else {
-			o.warn(k, "unknown key, it has no effect")
+			o.warn(k, "unknown key has no effect")
 		}
 	}
 }

@@ -27,7 +27,7 @@ func (r *tableReader) readEncryption(o *object) {
 	case upper == "SSE-KMS" || mode == "" && e.KMSKey != "":
 		e.SSE = "aws:kms"
 	case upper == "SSE-S3" && e.KMSKey != "":
-		o.fail("kmsKeyId", "goes with the mode SSE-KMS")
+		o.fail("kmsKeyId", "requires mode SSE-KMS")
 	case upper == "SSE-S3":
 		e.SSE = "AES256"
 	case mode != "":
@@ -35,7 +35,7 @@ func (r *tableReader) readEncryption(o *object) {
 	}
 	for key := range o.keys {
 		if !o.taken[key] { // a mere warning would leave the rows to another key than was meant
-			o.fail(key, "is not known; there are key, mode and kmsKeyId")
+			o.fail(key, "unknown key; use key, mode or kmsKeyId")
 		}
 	}
 }

@@ -63,7 +63,7 @@ func ParseTimeFormat(text string) (TimeFormat, error) {
 	case formSimple:
 		return parseSimple(text, parts[1:])
 	default:
-		return TimeFormat{}, fmt.Errorf("unknown format %q; known are EPOCH|unit|size, TIMESTAMP, SIMPLE_DATE_FORMAT|pattern|zone", text)
+		return TimeFormat{}, fmt.Errorf("unknown format %q; use EPOCH|unit|size, TIMESTAMP or SIMPLE_DATE_FORMAT|pattern|zone", text)
 	}
 	return TimeFormat{}, fmt.Errorf("format %q has too many parts", text)
 }

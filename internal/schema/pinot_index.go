@@ -142,10 +142,10 @@ func (r *tableReader) readEncoding(o *object, column string) {
 		// Pinot writes DICTIONARY as its default, so it forces nothing; but it
 		// must not contradict.
 		if slices.Contains(r.cfg.Indexing.NoDictionary, column) {
-			o.fail("encodingType", "DICTIONARY contradicts noDictionaryColumns")
+			o.fail("encodingType", "DICTIONARY conflicts with noDictionaryColumns")
 		}
 	default:
-		o.fail("encodingType", "unknown encoding %q; it is RAW or DICTIONARY", encoding)
+		o.fail("encodingType", "unknown encoding %q; use RAW or DICTIONARY", encoding)
 	}
 }
 
@@ -208,7 +208,7 @@ func (r *tableReader) readIndexes(o *object, column string) {
 			addOnce(&r.cfg.Indexing.NoDictionary, column)
 		} else if ix := &r.cfg.Indexing; slices.Contains(ix.Inverted, column) && slices.Contains(ix.NoDictionary, column) {
 			ix.NoDictionary = slices.DeleteFunc(ix.NoDictionary, func(c string) bool { return c == column })
-			o.warn("dictionary", "a column with a dictionary is stored by it, not RAW beside it")
+			o.warn("dictionary", "a dictionary-encoded column cannot also be stored RAW")
 		}
 		dict.ignore("onHeap", "useVarLengthDictionary", "intern")
 		dict.done()

@@ -31,7 +31,7 @@ func (r *tableReader) readGeoProperties(o *object, column string) {
 	}
 	p := o.child("properties")
 	if p == nil {
-		o.fail("properties", "resolutions is missing: an H3 index needs those of its cells, such as \"5,6\"")
+		o.fail("properties", `resolutions is missing: an H3 index requires cell resolutions, such as "5,6"`)
 		return
 	}
 	r.readResolutions(p, column, "resolutions")
@@ -65,14 +65,14 @@ func (r *tableReader) readResolutions(o *object, column, key string) {
 		texts = strings.Split(s, ",")
 	}
 	if len(texts) == 0 {
-		o.fail(key, "is missing: an H3 index needs the resolutions of its cells, such as \"5,6\"")
+		o.fail(key, `is missing: an H3 index requires cell resolutions, such as "5,6"`)
 		return
 	}
 	var c GeoIndexConfig
 	for _, s := range texts {
 		n, err := strconv.Atoi(strings.TrimSpace(s))
 		if err != nil || n < 0 || n > finestH3 {
-			o.fail(key, "%q is no resolution of H3; they are 0 to %d", s, finestH3)
+			o.fail(key, "%q is not a valid H3 resolution (0 to %d)", s, finestH3)
 			return
 		}
 		c.Resolutions = append(c.Resolutions, n)
@@ -80,7 +80,7 @@ func (r *tableReader) readResolutions(o *object, column, key string) {
 	slices.Sort(c.Resolutions)
 	c.Resolutions = slices.Compact(c.Resolutions)
 	r.cfg.Indexing.Geo[column] = c
-	o.warn(key, "the geo index of %q has cells of S2 of about the size of H3's at resolution %d; coarser ones are ranges of these", column, c.Resolutions[len(c.Resolutions)-1])
+	o.warn(key, "the geo index of %q uses S2 cells of about the size of H3 resolution %d, which also serve coarser resolutions", column, c.Resolutions[len(c.Resolutions)-1])
 }
 
 func (v *validator) geoIndexes(ix *IndexingConfig) {
@@ -102,5 +102,5 @@ func CheckGeoIndex(t Type) error {
 	if t.ID == TypeBytea && !t.List {
 		return nil
 	}
-	return fmt.Errorf("a column of type %s has no points; an H3 index needs BYTES, as ST_POINT gives them", dataTypeName(t))
+	return fmt.Errorf("an H3 index is not supported on type %s; it requires a BYTES column of ST_POINT values", dataTypeName(t))
 }

@@ -59,13 +59,13 @@ func (r *tableReader) readJSONIndex(o *object, column string) {
 	c.IncludePaths, c.ExcludePaths = o.names("includePaths"), o.names("excludePaths")
 	c.ExcludeFields = o.names("excludeFields")
 	if len(c.IncludePaths) > 0 && len(c.ExcludePaths) > 0 {
-		o.fail("excludePaths", "cannot be given beside includePaths")
+		o.fail("excludePaths", "cannot be combined with includePaths")
 	}
 	if o.boolean("disableCrossArrayUnnest", false) {
-		o.warn("disableCrossArrayUnnest", "arrays beside each other are never multiplied in the index, and conditions over both are answered")
+		o.warn("disableCrossArrayUnnest", "sibling arrays are never cross-unnested in the index, and predicates over several arrays still work")
 	}
 	if n, ok := o.integer("maxValueLength", 0); ok && n > 0 {
-		o.fail("maxValueLength", "is not supported: values are indexed whole")
+		o.fail("maxValueLength", "is not supported: values are always indexed in full")
 	}
 	o.refuse("indexPaths")
 	o.ignore("skipInvalidJson", "maxBytesSize")
@@ -98,5 +98,5 @@ func CheckJSONIndex(t Type) error {
 	if !t.List && (t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeText || t.ID == TypeVarchar) {
 		return nil
 	}
-	return fmt.Errorf("a column of type %s holds no JSON documents; a JSON index needs JSON or STRING", dataTypeName(t))
+	return fmt.Errorf("a JSON index is not supported on type %s; it requires JSON or STRING", dataTypeName(t))
 }

@@ -43,7 +43,7 @@ func TestGeoIndexConfig(t *testing.T) {
 			t.Errorf("%s: warnings %q are of a key that is used", field, warnings)
 		}
 	}
-	const cells = "properties.resolutions: the geo index of \"place\" has cells of S2 of about the size of H3's at resolution 6"
+	const cells = "properties.resolutions: the geo index of \"place\" uses S2 cells of about the size of H3 resolution 6"
 	f(`{"name":"place","encodingType":"RAW","indexTypes":["H3"],"properties":{"resolutions":"6, 5"}}`, []int{5, 6}, cells, "")
 	f(`{"name":"place","indexType":"h3","properties":{"resolutions":"6","x":"y"}}`, []int{6}, "properties.x: has no effect", "")
 	f(`{"name":"place","indexes":{"h3":{"resolutions":[5,5,6]}}}`, []int{5, 6}, "resolution 6", "")
@@ -52,9 +52,9 @@ func TestGeoIndexConfig(t *testing.T) {
 	f(`{"name":"n","properties":{"a":"b"}}`, nil, "properties: has no effect", "")
 	f(`{"name":"place","indexTypes":["H3"]}`, nil, "", "resolutions is missing")
 	f(`{"name":"place","indexTypes":["H3"],"properties":{}}`, nil, "", "resolutions: is missing")
-	f(`{"name":"place","indexTypes":["H3"],"properties":{"resolutions":"16"}}`, nil, "", `"16" is no resolution of H3`)
-	f(`{"name":"place","indexTypes":["H3"],"properties":{"resolutions":"x"}}`, nil, "", `"x" is no resolution of H3`)
-	f(`{"name":"note","indexTypes":["H3"],"properties":{"resolutions":"5"}}`, nil, "", "a column of type STRING has no points")
+	f(`{"name":"place","indexTypes":["H3"],"properties":{"resolutions":"16"}}`, nil, "", `"16" is not a valid H3 resolution`)
+	f(`{"name":"place","indexTypes":["H3"],"properties":{"resolutions":"x"}}`, nil, "", `"x" is not a valid H3 resolution`)
+	f(`{"name":"note","indexTypes":["H3"],"properties":{"resolutions":"5"}}`, nil, "", "an H3 index is not supported on type STRING")
 	f(`{"name":"plce","indexTypes":["H3"],"properties":{"resolutions":"5"}}`, nil, "", "did you mean place?")
 }
 
@@ -77,9 +77,9 @@ func TestTextIndexConfigs(t *testing.T) {
 	f("", `{"name":"note","indexTypes":["TEXT"]}`, note, nil, "", "")
 	f("", `{"name":"note","indexes":{"text":{"luceneAnalyzerClass":"x"}}}`, note, nil, "luceneAnalyzerClass: has no effect", "")
 	f("", `{"name":"note","indexes":{"text":{"disabled":true}}}`, nil, nil, "", "")
-	f("", `{"name":"note","indexes":{"fst":{}}}`, nil, note, `the FST index of "note" is the sorted dictionary itself`, "")
+	f("", `{"name":"note","indexes":{"fst":{}}}`, nil, note, `the FST index of "note" is implemented by the sorted dictionary`, "")
 	f(`"fstIndexColumns":["note"]`, "", nil, note, "sorted dictionary", "")
-	f("", `{"name":"n","indexTypes":["TEXT"]}`, nil, nil, "", "a column of type INT has no words")
+	f("", `{"name":"n","indexTypes":["TEXT"]}`, nil, nil, "", "a text index is not supported on type INT")
 	f(`"fstIndexColumns":["n"]`, "", nil, nil, "", `"n" of type INT cannot be matched by LIKE`)
 	f(`"fstIndexColumns":["note"],"noDictionaryColumns":["note"]`, "", nil, nil, "", `"note" has no dictionary`)
 }
@@ -102,7 +102,7 @@ func TestJSONIndexConfigs(t *testing.T) {
 		&JSONIndexConfig{MaxLevels: 2, ExcludeArrays: true, ExcludePaths: []string{"$.a"}}, "")
 	f("", `{"name":"doc","indexes":{"json":{"maxLevels":-1,"excludeFields":["x"]}}}`, &JSONIndexConfig{ExcludeFields: []string{"x"}}, "")
 	f("", `{"name":"doc","indexes":{"json":{"disabled":true}}}`, nil, "")
-	f(`"jsonIndexConfigs":{"doc":{"includePaths":["$.a"],"excludePaths":["$.b"]}}`, "", nil, "cannot be given beside includePaths")
-	f(`"jsonIndexConfigs":{"doc":{"maxValueLength":5}}`, "", nil, "values are indexed whole")
+	f(`"jsonIndexConfigs":{"doc":{"includePaths":["$.a"],"excludePaths":["$.b"]}}`, "", nil, "cannot be combined with includePaths")
+	f(`"jsonIndexConfigs":{"doc":{"maxValueLength":5}}`, "", nil, "values are always indexed in full")
 	f(`"jsonIndexColumns":["n"]`, "", nil, `"n"`)
 }

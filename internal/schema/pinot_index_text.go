@@ -23,7 +23,7 @@ func (r *tableReader) readTextIndex(o *object, column string) {
 // is built beside.
 func (r *tableReader) addFST(o *object, key, column string) {
 	addOnce(&r.cfg.Indexing.FST, column)
-	o.warn(key, "the FST index of %q is the sorted dictionary itself", column)
+	o.warn(key, "the FST index of %q is implemented by the sorted dictionary", column)
 }
 
 func (v *validator) textIndexes(ix *IndexingConfig) {
@@ -58,7 +58,7 @@ func CheckTextIndex(t Type) error {
 	if isString(t) || !t.List && t.ID == TypeJSON {
 		return nil
 	}
-	return fmt.Errorf("a column of type %s has no words; a text index needs STRING or JSON", dataTypeName(t))
+	return fmt.Errorf("a text index is not supported on type %s; it requires STRING or JSON", dataTypeName(t))
 }
 
 func isString(t Type) bool { return !t.List && (t.ID == TypeText || t.ID == TypeVarchar) }

@@ -91,13 +91,13 @@ func (r *tableReader) readVectorSettings(o *object, column string) {
 	switch kind, _ := o.str("vectorIndexType"); strings.ToUpper(kind) {
 	case "", "HNSW":
 	case "IVF_FLAT", "IVF_PQ", "IVF_ON_DISK":
-		o.warn("vectorIndexType", "the vector index of %q is HNSW, which answers the same queries", column)
+		o.warn("vectorIndexType", "the vector index of %q uses HNSW, which supports the same queries", column)
 	default:
-		o.fail("vectorIndexType", "unknown type %q; it is HNSW", kind)
+		o.fail("vectorIndexType", "unknown type %q; use HNSW", kind)
 	}
 	if name, ok := o.str("vectorDistanceFunction"); ok {
 		if c.Distance, ok = distances[strings.ToUpper(name)]; !ok {
-			o.fail("vectorDistanceFunction", "unknown distance %q; there are %s", name, strings.Join(slices.Sorted(maps.Keys(distances)), ", "))
+			o.fail("vectorDistanceFunction", "unknown distance %q; valid values: %s", name, strings.Join(slices.Sorted(maps.Keys(distances)), ", "))
 		}
 	}
 	o.bounded("vectorDimension", 1, MaxVectorDimensions, &c.Dimensions)
@@ -137,5 +137,5 @@ func CheckVectorIndex(t Type) error {
 	if t.List && t.Elem().Kind() == KindFloat32 {
 		return nil
 	}
-	return fmt.Errorf("a column of type %s has no vectors; a vector index needs real[], which is FLOAT with singleValueField false", t)
+	return fmt.Errorf("a vector index is not supported on type %s; it requires real[] (FLOAT with singleValueField false)", t)
 }

@@ -18,7 +18,7 @@ func TestVectorIndexConfig(t *testing.T) {
 		"vectorDistanceFunction":"DOT_PRODUCT","version":1,"commitDocs":"1"}}`, VectorIndexConfig{DistanceInnerProduct, 1536, 16, 100}, "commitDocs: has no effect")
 	f(`{"name":"v","indexes":{"vector":{"vectorDimension":3,"vectorDistanceFunction":"L2","properties":{"maxCon":"8","beamWidth":"40"}}}}`,
 		VectorIndexConfig{DistanceL2, 3, 8, 40}, "")
-	f(`{"name":"v","indexes":{"vector":{"vectorIndexType":"IVF_PQ"}}}`, VectorIndexConfig{DistanceCosine, 0, 16, 100}, "is HNSW")
+	f(`{"name":"v","indexes":{"vector":{"vectorIndexType":"IVF_PQ"}}}`, VectorIndexConfig{DistanceCosine, 0, 16, 100}, "uses HNSW")
 	f(`{"name":"v","indexType":"VECTOR","indexes":{"vector":{"disabled":true}}}`, VectorIndexConfig{}, "")
 
 	refused := func(field string, reasons ...string) {
@@ -31,7 +31,7 @@ func TestVectorIndexConfig(t *testing.T) {
 		}
 	}
 	refused(`{"name":"v","indexType":"VECTOR","properties":{"vectorIndexType":"x","vectorDimension":0,"vectorDistanceFunction":"L1","maxCon":513}}`,
-		`unknown type "x"`, "vectorDimension: must be a whole number of at least 1", `unknown distance "L1"`, "maxCon: must be at most 512")
-	refused(`{"name":"tags","indexType":"VECTOR"}`, "has no vectors")
+		`unknown type "x"`, "vectorDimension: must be an integer of at least 1", `unknown distance "L1"`, "maxCon: must be at most 512")
+	refused(`{"name":"tags","indexType":"VECTOR"}`, "a vector index is not supported on type")
 	refused(`{"name":"w","indexType":"VECTOR"}`, `"w"`)
 }

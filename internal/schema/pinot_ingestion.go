@@ -51,8 +51,7 @@ func (r *tableReader) readIngestion(o *object) {
 }
 
 // combinedLater tells how a table that aggregates its records differs from Pinot's.
-const combinedLater = "rows are combined some minutes after their segment has ended, not while it consumes. " +
-	"Until then each record is a row: count(*), single rows and conditions on metrics differ from Pinot's; a metric asked by its own aggregation, such as sum, does not"
+const combinedLater = "rows are aggregated a few minutes after their segment is sealed, not during consumption. Until then each record is a separate row, so count(*), row-level results and filters on metrics differ from Pinot; querying a metric with its own aggregation, such as sum, gives the same result"
 
 var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 
@@ -60,7 +59,7 @@ var groovy = regexp.MustCompile(`(?i)^groovy\s*\(`)
 func (o *object) expression(key string) string {
 	text, _ := o.str(key)
 	if text = strings.TrimSpace(text); groovy.MatchString(text) {
-		o.fail(key, "Groovy is not supported; write it as an expression of SQL")
+		o.fail(key, "Groovy is not supported; use a SQL expression")
 	}
 	return text
 }
@@ -73,7 +72,7 @@ func (r *tableReader) readTransform(o *object) {
 	case function == "":
 		o.fail("transformFunction", "is missing")
 	case r.computes(column):
-		o.fail("columnName", "%q is named twice", column)
+		o.fail("columnName", "%q is specified more than once", column)
 	case function == recordTimestamp:
 		r.cfg.ArrivalColumns = append(r.cfg.ArrivalColumns, column)
 	default:
@@ -93,7 +92,7 @@ func (r *tableReader) computes(column string) bool {
 // readEnrichment reads an enricher, which is several transforms.
 func (r *tableReader) readEnrichment(o *object) {
 	if kind, _ := o.str("enricherType"); kind != "generateColumn" {
-		o.fail("enricherType", "%q is not supported; generateColumn is", kind)
+		o.fail("enricherType", "%q is not supported; use generateColumn", kind)
 		return
 	}
 	o.silent("preComplexTypeTransform") // each value is computed as soon as what it needs is there
@@ -110,7 +109,7 @@ func (r *tableReader) readEnrichment(o *object) {
 	}
 	for _, column := range functions.untaken() {
 		if r.computes(column) {
-			functions.fail(column, "is named twice")
+			functions.fail(column, "is specified more than once")
 		}
 		r.cfg.Ingestion.Transforms = append(r.cfg.Ingestion.Transforms, Transform{column, functions.expression(column)})
 	}
@@ -151,15 +150,15 @@ func (r *tableReader) readComplexTypes(o *object) {
 			c.Prefixes[from], _ = p.str(from)
 		}
 		if to := slices.Sorted(maps.Values(c.Prefixes)); len(slices.Compact(to)) < len(c.Prefixes) {
-			o.fail("prefixesToRename", "two prefixes get the same name, so that a column could mean a value of either")
+			o.fail("prefixesToRename", "two prefixes are renamed to the same name, which would make columns ambiguous")
 		}
 	}
 	switch mode, _ := o.str("collectionNotUnnestedToJson"); strings.ToUpper(mode) {
 	case "", "NON_PRIMITIVE":
 	case "ALL", "NONE":
-		o.warn("collectionNotUnnestedToJson", "the column decides: one with several values takes the elements of an array, any other its JSON")
+		o.warn("collectionNotUnnestedToJson", "the column type decides: a multi-value column receives the array's elements, and any other column receives its JSON")
 	default:
-		o.fail("collectionNotUnnestedToJson", "%q is none of NON_PRIMITIVE, ALL and NONE", mode)
+		o.fail("collectionNotUnnestedToJson", "%q is not one of NON_PRIMITIVE, ALL or NONE", mode)
 	}
 	r.cfg.Ingestion.Complex = c
 	o.done()
@@ -174,13 +173,13 @@ func (r *tableReader) readAggregation(o *object) {
 	const key = "aggregationFunction"
 	a := Aggregation{}
 	if a.Column, _ = o.str("columnName"); a.Column == "" || r.computes(a.Column) {
-		o.fail("columnName", "%q is missing or named twice", a.Column)
+		o.fail("columnName", "%q is missing or specified more than once", a.Column)
 	}
 	text := o.expression(key)
 	o.done()
 	m := aggregationCall.FindStringSubmatch(text)
 	if m == nil {
-		o.fail(key, "%q is no aggregation such as SUM(price)", text)
+		o.fail(key, "%q is not an aggregation such as SUM(price)", text)
 		return
 	}
 	a.Combine, a.Expression = strings.ToLower(strings.ReplaceAll(m[1], "_", "")), strings.TrimSpace(m[2])
@@ -193,7 +192,7 @@ func (r *tableReader) readAggregation(o *object) {
 	case a.Combine == "count":
 		a.Combine, a.Expression = "sum", "CASE WHEN ("+a.Expression+") IS NULL THEN 0 ELSE 1 END"
 	default:
-		o.fail(key, "%s is not supported; SUM, SUM_PRECISION, COUNT, MIN and MAX are", m[1])
+		o.fail(key, "%s is not supported; use SUM, SUM_PRECISION, COUNT, MIN or MAX", m[1])
 	}
 	r.cfg.Ingestion.Aggregations = append(r.cfg.Ingestion.Aggregations, a)
 }
@@ -215,7 +214,7 @@ func (r *tableReader) readStreamIngestion(o *object) {
 // readDimension reads what makes a table one that LOOKUP is meant for.
 func (r *tableReader) readDimension(o *object) {
 	if r.cfg.Dimension = o.boolean("isDimTable", false); r.cfg.Dimension && r.typ != Offline {
-		o.fail("isDimTable", "a dimension table is OFFLINE; LOOKUP also reads an upsert table")
+		o.fail("isDimTable", "a dimension table must be OFFLINE; LOOKUP can also read an upsert table")
 	}
 	if d := o.child("dimensionTableConfig"); d != nil {
 		d.ignore("disablePreload")

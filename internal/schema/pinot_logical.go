@@ -45,12 +45,12 @@ func ParsePinotLogicalTable(b []byte) (t *LogicalTable, warnings []string, err e
 	if boundary := o.child("timeBoundaryConfig"); boundary != nil {
 		t.readBoundary(boundary)
 	} else if t.Hybrid() {
-		o.fail("timeBoundaryConfig", "is missing: a time divides the OFFLINE and the REALTIME tables")
+		o.fail("timeBoundaryConfig", "is required to define the time boundary between the OFFLINE and REALTIME tables")
 	}
 	o.silent("hybridLogicalTable")
 	for _, key := range []string{"query", "quota"} {
 		if v, _ := o.take(key); !isEmpty(v) {
-			o.warn(key, "has no effect: that of each physical table holds")
+			o.warn(key, "has no effect: each physical table's own setting applies")
 		}
 	}
 	o.done()
@@ -84,7 +84,7 @@ func (t *LogicalTable) readTables(o *object) {
 	const key = "physicalTableConfigMap"
 	tables := o.child(key)
 	if tables == nil || len(tables.keys) == 0 {
-		o.fail(key, "must name a table at least")
+		o.fail(key, "must list at least one table")
 		return
 	}
 	for _, name := range tables.untaken() {
@@ -103,7 +103,7 @@ func (t *LogicalTable) readTables(o *object) {
 func (t *LogicalTable) readRef(o *object, key string, typ TableType) string {
 	name, _ := o.str(key)
 	if tables := t.Of(typ); (name != "" || len(tables) > 0) && !slices.Contains(tables, name) {
-		o.fail(key, "must be one of the physical tables of the type %s, not %q", typ, name)
+		o.fail(key, "must be one of the physical tables of type %s, not %q", typ, name)
 	}
 	return name
 }
@@ -119,7 +119,7 @@ func (t *LogicalTable) readBoundary(o *object) {
 	}
 	offline := t.Of(Offline)
 	if names := b.Parameters.Tables; len(names) == 0 || slices.ContainsFunc(names, func(name string) bool { return !slices.Contains(offline, name) }) {
-		o.fail("parameters.includedTables", "must name some of the physical tables of the type OFFLINE")
+		o.fail("parameters.includedTables", "must list one or more physical tables of type OFFLINE")
 	}
 	o.done()
 	t.Boundary = b

@@ -110,7 +110,7 @@ func (r *tableReader) readTenants(o *object) {
 		r.cfg.Placement.CompletedTag, _ = t.str("realtimeCompleted")
 		for _, key := range []string{"realtimeConsuming", "realtimeCompleted"} {
 			if r.typ == Offline && t.keys[key] != nil {
-				t.fail(key, "an OFFLINE table has no segments that consume")
+				t.fail(key, "an OFFLINE table has no consuming segments")
 			}
 		}
 		t.done()
@@ -145,7 +145,7 @@ func (r *tableReader) readTiers(list []*object) {
 		t := TierConfig{}
 		t.Name, _ = o.str("name")
 		if t.Name == "" || seen[t.Name] {
-			o.fail("name", "%q is missing, taken or reserved", t.Name)
+			o.fail("name", "%q is empty, already in use or reserved", t.Name)
 		}
 		seen[t.Name] = true
 		o.readBackend(&t)
@@ -153,7 +153,7 @@ func (r *tableReader) readTiers(list []*object) {
 			o.fail("serverTag", "is missing")
 		}
 		if s, ok := o.str("storageType"); ok && !strings.EqualFold(s, "PINOT_SERVER") {
-			o.fail("storageType", "%q is not supported; segments of tiers are served by servers (pinot_server), with tierBackend s3 from the deep store", s)
+			o.fail("storageType", "%q is not supported; use pinot_server, with tierBackend s3 to read segments from the deep store", s)
 		}
 		o.readSelector(&t)
 		o.done()
@@ -185,10 +185,10 @@ func (o *object) readBackend(t *TierConfig) {
 	}
 	class, _ := p.str("storageClass")
 	if t.StorageClass = strings.ToUpper(class); class != "" && !slices.Contains(storageClasses, t.StorageClass) {
-		p.fail("storageClass", "%q is none of the classes whose objects can be read at once: %s", class, strings.Join(storageClasses, ", "))
+		p.fail("storageClass", "%q is not a storage class with immediate access: %s", class, strings.Join(storageClasses, ", "))
 	}
 	for _, key := range p.untaken() {
-		p.fail(key, "is not supported: the segments of all tiers lie in the deep store and the data folder, and storageClass is all that a tier may set")
+		p.fail(key, "is not supported: all tiers use the deep store and the data directory, and a tier can set only storageClass")
 	}
 }
 
@@ -201,7 +201,7 @@ func (o *object) readSelector(t *TierConfig) {
 	case "time":
 		d, err := parsePeriod(age)
 		if !hasAge || err != nil || d <= 0 {
-			o.fail("segmentAge", "%q is no period such as 7d", age)
+			o.fail("segmentAge", "%q is not a period such as 7d", age)
 		}
 		t.Age = d
 	case "fixed":
@@ -222,7 +222,7 @@ func (r *tableReader) readGroups(m *object) {
 		if up := strings.ToUpper(key); up == GroupsConsuming || up == GroupsCompleted || up == GroupsOffline {
 			name = up
 		} else if !slices.ContainsFunc(r.cfg.Placement.Tiers, func(t TierConfig) bool { return t.Name == key && t.Tag != "" }) {
-			m.fail(key, "is none of CONSUMING, COMPLETED, OFFLINE, nor a tier with a serverTag")
+			m.fail(key, "must be CONSUMING, COMPLETED, OFFLINE or a tier with a serverTag")
 		}
 		if (name == GroupsOffline) == (r.typ == Realtime) && (name == GroupsOffline || name == GroupsConsuming || name == GroupsCompleted) {
 			m.fail(key, "a table of type %s has no such segments", r.typ)
@@ -272,7 +272,7 @@ func (o *object) readReplicaGroups(p *object, g *GroupConfig) {
 		}
 	}
 	if !based && (g.Partitions > 1 || g.PerReplicaGroup > 0) {
-		p.fail("replicaGroupBased", "must be true where numPartitions or numInstancesPerReplicaGroup is set")
+		p.fail("replicaGroupBased", "must be true when numPartitions or numInstancesPerReplicaGroup is set")
 	}
 	if g.PerReplicaGroup > 0 && g.PerPartition > g.PerReplicaGroup {
 		p.fail("numInstancesPerPartition", "%d is more than the %d servers of a replica group", g.PerPartition, g.PerReplicaGroup)

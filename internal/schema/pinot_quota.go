@@ -30,7 +30,7 @@ func (r *tableReader) readQuota(o *object) {
 	if v, ok := o.str("maxQueriesPerSecond"); ok && v != "" {
 		n, err := strconv.ParseFloat(strings.TrimSpace(v), 64)
 		if err != nil || n <= 0 || math.IsInf(n, 0) || math.IsNaN(n) {
-			o.fail("maxQueriesPerSecond", "%q is no number of queries a second", v)
+			o.fail("maxQueriesPerSecond", "%q is not a valid number of queries per second", v)
 		}
 		r.cfg.Quota.QueriesPerSecond = n
 	}

@@ -28,13 +28,13 @@ func CheckRange(t Type, raw bool) error {
 	case KindList:
 		return errors.New("a range index on a multi-value column is not supported")
 	case KindBool:
-		return errors.New("a range index on BOOLEAN would have two buckets; an inverted index serves it")
+		return errors.New("a range index on BOOLEAN is not supported; use an inverted index")
 	}
 	switch {
 	case t.ID == TypeJSON || t.ID == TypeJSONB || t.ID == TypeInterval || t.ID == TypeChar:
-		return fmt.Errorf("a range index needs values that are ordered as they are stored, which %s is not", dataTypeName(t))
+		return fmt.Errorf("a range index on %s is not supported, because its storage order differs from its sort order", dataTypeName(t))
 	case raw:
-		return fmt.Errorf("a range index on %s needs a dictionary, which noDictionaryColumns excludes", dataTypeName(t))
+		return fmt.Errorf("a range index on %s requires a dictionary, but the column is in noDictionaryColumns", dataTypeName(t))
 	}
 	return nil
 }

@@ -34,9 +34,9 @@ func TestCheckRange(t *testing.T) {
 	f(Timestamp, true, "")
 	f(Text, false, "")
 	f(Numeric, false, "")
-	f(Text, true, "needs a dictionary")
-	f(Numeric, true, "needs a dictionary")
-	f(JSON, false, "ordered as they are stored")
-	f(Bool, false, "two buckets")
+	f(Text, true, "requires a dictionary")
+	f(Numeric, true, "requires a dictionary")
+	f(JSON, false, "storage order differs")
+	f(Bool, false, "use an inverted index")
 	f(Int32.AsList(), false, "multi-value")
 }

@@ -29,14 +29,14 @@ func (r *tableReader) readRouting(o *object) {
 	name, _ := o.str("instanceSelectorType")
 	s, ok := instanceSelectors[strings.ToLower(name)]
 	if !ok {
-		o.fail("instanceSelectorType", "%q is not supported; it is balanced, replicaGroup or strictReplicaGroup", name)
+		o.fail("instanceSelectorType", "%q is not supported; use balanced, replicaGroup or strictReplicaGroup", name)
 	}
 	r.cfg.Selector = s
 	for _, p := range o.names("segmentPrunerTypes") {
 		switch strings.ToLower(p) {
 		case "time", "partition":
 		default:
-			o.fail("segmentPrunerTypes", "unknown pruner %q; it is time or partition", p)
+			o.fail("segmentPrunerTypes", "unknown pruner %q; use time or partition", p)
 		}
 	}
 	o.ignoreFilled("routingTableBuilderName")

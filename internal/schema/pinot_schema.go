@@ -41,7 +41,7 @@ func readSchema(o *object) *Schema {
 	}
 	s.PrimaryKey = o.names("primaryKeyColumns")
 	if v, ok := o.take("timeFieldSpec"); ok && !isEmpty(v) {
-		o.fail("timeFieldSpec", "is not supported; write the column as one of dateTimeFieldSpecs")
+		o.fail("timeFieldSpec", "is not supported; define the column in dateTimeFieldSpecs")
 	}
 	o.refuse("complexFieldSpecs")
 	s.ColumnNulls = o.boolean("enableColumnBasedNullHandling", false)
@@ -121,7 +121,7 @@ func readField(o *object, role Role) Field {
 	f.Type = readType(o)
 	if !o.boolean("singleValueField", true) {
 		if role != Dimension {
-			o.fail("singleValueField", "only dimensions can have several values")
+			o.fail("singleValueField", "only dimensions can be multi-value")
 		}
 		f.Type = f.Type.AsList()
 	}
@@ -136,7 +136,7 @@ func readField(o *object, role Role) Field {
 	f.Transform = o.expression("transformFunction")
 	o.ignore("virtualColumnProvider", "maxLengthExceedStrategy", "allowTrailingZeros")
 	if kind, ok := o.str("fieldType"); ok && !strings.EqualFold(kind, role.String()) {
-		o.fail("fieldType", "%q contradicts the list that the field stands in", kind)
+		o.fail("fieldType", "%q conflicts with the list that contains the field", kind)
 	}
 	o.silent("tags")
 	o.done()
@@ -190,13 +190,13 @@ func checkFormatType(o *object, f *Field) {
 	number := t.IsInteger()
 	switch {
 	case t.List:
-		o.fail("singleValueField", "a date-time field has one value")
+		o.fail("singleValueField", "a date-time field must be single-value")
 	case f.Format.Kind == FormatEpoch && !(number || t.IsTime() || t.IsText()):
-		o.fail("format", "%s does not fit the type %s", f.Format, dataTypeName(t))
+		o.fail("format", "%s is not compatible with type %s", f.Format, dataTypeName(t))
 	case f.Format.Kind == FormatTimestamp && !(t.IsTime() || t.IsText() || t.ID == TypeInt64):
-		o.fail("format", "%s does not fit the type %s", f.Format, dataTypeName(t))
+		o.fail("format", "%s is not compatible with type %s", f.Format, dataTypeName(t))
 	case f.Format.Kind == FormatSimpleDate && !(t.IsTime() || t.IsText() || number):
-		o.fail("format", "%s does not fit the type %s", f.Format, dataTypeName(t))
+		o.fail("format", "%s is not compatible with type %s", f.Format, dataTypeName(t))
 	}
 }
 
@@ -236,7 +236,7 @@ func readDefault(o *object, f *Field) {
 		text = string(raw)
 	}
 	if err := checkDefault(f.Type.Elem(), text); err != nil {
-		o.fail("defaultNullValue", "%q is no value of type %s", text, dataTypeName(f.Type.Elem()))
+		o.fail("defaultNullValue", "%q is not a valid value of type %s", text, dataTypeName(f.Type.Elem()))
 		return
 	}
 	f.Default, f.HasDefault = text, true

@@ -147,9 +147,9 @@ func TestSchemaErrors(t *testing.T) {
 	f(dim(`{"name":"a"}`), "dimensionFieldSpecs[0].dataType: is missing")
 	f(dim(`{"name":"a","dataType":3}`), `unknown type "3"`)
 	f(dim(`{"name":"a","dataType":{}}`), "must be a string, not an object")
-	f(dim(`{"name":"a","dataType":"INT","defaultNullValue":"x"}`), `defaultNullValue: "x" is no value of type INT`)
+	f(dim(`{"name":"a","dataType":"INT","defaultNullValue":"x"}`), `defaultNullValue: "x" is not a valid value of type INT`)
 	f(dim(`{"name":"a","dataType":"INT","defaultNullValue":[1]}`), `not an array`)
-	f(dim(`{"name":"a","dataType":"INT","maxLength":-1}`), "maxLength: must be a whole number")
+	f(dim(`{"name":"a","dataType":"INT","maxLength":-1}`), "maxLength: must be an integer")
 	f(dim(`{"name":"a","dataType":"INT","singleValueField":"maybe"}`), "must be true or false")
 	f(dim(`{"name":"a","dataType":"INT","transformFunction":"Groovy({b}, b)"}`), "transformFunction: Groovy is not supported")
 	f(dim(`{"name":"a","dataType":"INT"},{"name":"A","dataType":"INT"}`), "differ only by case")
@@ -160,21 +160,21 @@ func TestSchemaErrors(t *testing.T) {
 	f(`{"schemaName":"s","metricFieldSpecs":[{"name":"a","dataType":"INT","singleValueField":false}]}`, "only dimensions")
 	f(`{"schemaName":"s","dateTimeFieldSpecs":[{"name":"a","dataType":"LONG"}]}`, "dateTimeFieldSpecs[0].format: is missing")
 	f(`{"schemaName":"s","dateTimeFieldSpecs":[{"name":"a","dataType":"LONG","format":"EPOCH|FORTNIGHTS|1"}]}`, "unknown time unit")
-	f(`{"schemaName":"s","dateTimeFieldSpecs":[{"name":"a","dataType":"BYTES","format":"EPOCH|DAYS|1"}]}`, "does not fit the type BYTES")
+	f(`{"schemaName":"s","dateTimeFieldSpecs":[{"name":"a","dataType":"BYTES","format":"EPOCH|DAYS|1"}]}`, "is not compatible with type BYTES")
 	f(`{"schemaName":"s","dateTimeFieldSpecs":[{"name":"a","dataType":"STRING","format":"SIMPLE_DATE_FORMAT|yyyy|Mars/Base"}]}`, "unknown time zone")
 	f(`{"schemaName":"s","dateTimeFieldSpecs":[{"name":"a","dataType":"LONG","format":"EPOCH","granularity":"often"}]}`, "granularity")
 	f(`{"schemaName":"s","timeFieldSpec":{"incomingGranularitySpec":{}, "x":1}}`, "timeFieldSpec: is not supported")
 	f(`{"schemaName":"s","complexFieldSpecs":[{"name":"m"}]}`, "complexFieldSpecs: is not supported yet")
-	f(strings.TrimSuffix(dim(`{"name":"a","dataType":"INT"}`), "}")+`,"primaryKeyColumns":["b"]}`, `primaryKeyColumns: no field "b"`)
+	f(strings.TrimSuffix(dim(`{"name":"a","dataType":"INT"}`), "}")+`,"primaryKeyColumns":["b"]}`, `primaryKeyColumns: field "b" does not exist`)
 }
 
 func TestSchemaWarnings(t *testing.T) {
 	_, warnings, err := ParsePinotSchema([]byte(`{"schemaName":"s","enableColumnBasedNullHandling":true,"dimensionFieldSpec":[],
  "dimensionFieldSpecs":[{"name":"a","dataType":"INT","notnull":true,"format":"x"}]}`))
 	want := []string{
-		"dimensionFieldSpec: unknown key, it has no effect; did you mean dimensionFieldSpecs?",
+		"dimensionFieldSpec: unknown key has no effect; did you mean dimensionFieldSpecs?",
 		"dimensionFieldSpecs[0].format: has no effect on a field that is not one of dateTimeFieldSpecs",
-		"dimensionFieldSpecs[0].notnull: unknown key, it has no effect; did you mean notNull?",
+		"dimensionFieldSpecs[0].notnull: unknown key has no effect; did you mean notNull?",
 	}
 	if err != nil || !slices.Equal(warnings, want) {
 		t.Errorf("warnings %q, %v", warnings, err)

@@ -34,7 +34,7 @@ func (r *tableReader) readStream(root *object) {
 	case o == nil:
 		return
 	case r.typ == Offline:
-		o.doc.fail(o.path, "an OFFLINE table has no stream")
+		o.doc.fail(o.path, "an OFFLINE table cannot have a stream")
 		return
 	}
 	s := &StreamConfig{Decoder: "json", Properties: map[string]string{}}
@@ -42,7 +42,7 @@ func (r *tableReader) readStream(root *object) {
 	s.Kind, _ = o.str("streamType")
 	s.Kind = strings.ToLower(s.Kind)
 	if s.Kind != "kafka" && s.Kind != "kinesis" && s.Kind != "s3" {
-		o.fail("streamType", "%q is not supported; the streams are kafka, kinesis and s3", s.Kind)
+		o.fail("streamType", "%q is not supported; use kafka, kinesis or s3", s.Kind)
 		return
 	}
 	if s.Topic = r.streamKey(o, "topic.name"); s.Topic == "" {
@@ -84,7 +84,7 @@ func (r *tableReader) readConsumer(o *object) {
 	switch kind, ok := o.str(key); {
 	case !ok || strings.EqualFold(kind, "lowlevel") || strings.EqualFold(kind, "simple") || strings.EqualFold(kind, "partition"):
 	default:
-		o.fail(key, "the consumer type %q is not supported; partitions are read one by one (lowlevel)", kind)
+		o.fail(key, "consumer type %q is not supported; use lowlevel", kind)
 	}
 	for _, name := range []string{"consumer.factory.class.name", "hlc.group.id", "hlc.zk.connect.string", "zk.broker.url"} {
 		o.ignore("stream." + r.cfg.Stream.Kind + "." + name)
@@ -110,7 +110,7 @@ func (r *tableReader) readStart(o *object) {
 	case isTimestamp(v):
 		r.cfg.Stream.Start = v
 	default:
-		o.fail(key, "%q is none of smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", v)
+		o.fail(key, "%q must be smallest, largest, a timestamp such as 2024-05-01T00:00:00Z, or offset:<position>", v)
 	}
 }
 
@@ -174,7 +174,7 @@ func (r *tableReader) readOldSize(o *object) {
 	case n < 0:
 		o.fail(key, "must not be negative")
 	case n > 0:
-		o.warn(key, "a number without unit counts rows")
+		o.warn(key, "a number without a unit is a row count")
 		r.cfg.Stream.FlushRows = n
 	}
 }
@@ -202,7 +202,7 @@ func (r *tableReader) readPolicies(o *object) {
 	if v, ok := o.str(keyRate); ok {
 		n, err := strconv.ParseFloat(strings.TrimSpace(v), 64)
 		if err != nil || n <= 0 || math.IsInf(n, 0) || math.IsNaN(n) {
-			o.fail(keyRate, "%q is no number of records a second", v)
+			o.fail(keyRate, "%q is not a valid number of records per second", v)
 		}
 		r.cfg.Stream.RowsPerSecond = n
 	}
@@ -222,7 +222,7 @@ func (r *tableReader) readCommits(o *object) {
 	if v, ok := o.str(keyCommitTime); ok {
 		d, err := parsePeriod(v)
 		if err == nil && d <= 0 {
-			err = fmt.Errorf("%q is no time in which records could come", v)
+			err = fmt.Errorf("%q must be a positive duration", v)
 		}
 		if err != nil {
 			o.fail(keyCommitTime, "%v", err)
@@ -256,7 +256,7 @@ var periodUnits = map[string]time.Duration{
 // milliseconds. Zero means the default.
 func parsePeriod(text string) (time.Duration, error) {
 	rest := strings.ToLower(strings.ReplaceAll(strings.TrimSpace(text), " ", ""))
-	bad := fmt.Errorf("%q is no period; write for example 6h, 30m or 1d12h", text)
+	bad := fmt.Errorf("%q is not a period such as 6h, 30m or 1d12h", text)
 	if n, err := strconv.ParseInt(rest, 10, 64); err == nil {
 		rest = strconv.FormatInt(n, 10) + "ms"
 	}
@@ -288,7 +288,7 @@ func parseDataSize(text string) (int64, error) {
 	shift := map[string]uint{"": 0, "K": 10, "M": 20, "G": 30, "T": 40}
 	s, ok := shift[unit]
 	if err != nil || !ok || n*float64(uint64(1)<<s) > math.MaxInt64/2 {
-		return 0, fmt.Errorf("%q is no size; write for example 150M or 1G", text)
+		return 0, fmt.Errorf("%q is not a size such as 150M or 1G", text)
 	}
 	return int64(n * float64(uint64(1)<<s)), nil
 }

@@ -63,7 +63,7 @@ func (r *tableReader) read(o *object) {
 	r.readRouting(o.child("routing"))
 	r.cfg.UniqueKey = o.boolean("uniqueKey", false)
 	if r.cfg.UniqueKey && r.typ == Realtime {
-		o.fail("uniqueKey", "is for tables without a stream")
+		o.fail("uniqueKey", "applies only to tables without a stream")
 	}
 	r.readKeys(o)
 	r.readDimension(o)
@@ -96,11 +96,11 @@ func (r *tableReader) readName(o *object) {
 	case typ == "" && suffix != "":
 		r.typ = suffix
 	case typ == "":
-		o.fail("tableType", "is missing; it is REALTIME or OFFLINE")
+		o.fail("tableType", "is missing; use REALTIME or OFFLINE")
 	case r.typ != Realtime && r.typ != Offline:
-		o.fail("tableType", "unknown type %q; it is REALTIME or OFFLINE", typ)
+		o.fail("tableType", "unknown type %q; use REALTIME or OFFLINE", typ)
 	case suffix != "" && suffix != r.typ:
-		o.fail("tableName", "%q contradicts the tableType %s", name, r.typ)
+		o.fail("tableName", "%q conflicts with tableType %s", name, r.typ)
 	}
 	r.name = raw
 	if err := CheckTableName(raw); err != nil {
@@ -165,13 +165,13 @@ func CheckTableName(raw string) error {
 	case len(raw) > maxNameBytes:
 		return fmt.Errorf("is longer than %d bytes", maxNameBytes)
 	case suffix != "":
-		return fmt.Errorf("%q ends in _%s, which marks the halves of a table", raw, suffix)
+		return fmt.Errorf("%q ends in _%s, which is a reserved table type suffix", raw, suffix)
 	case strings.HasPrefix(raw, "$"):
 		return fmt.Errorf("%q begins with $, which is reserved", raw)
 	}
 	space, name := SplitSchema(raw)
 	if space == "" && name != raw || name == "" || strings.Contains(name, ".") {
-		return fmt.Errorf("%q is neither a name nor a schema and a name with a point between them", raw)
+		return fmt.Errorf("%q must be of the form name or schema.name", raw)
 	}
 	for _, c := range raw {
 		if c < ' ' || c == 0x7f || strings.ContainsRune(`/\%"`, c) || c == '\ufffd' {
@@ -226,9 +226,9 @@ func (r *tableReader) readRetention(o *object) {
 	case hasUnit && unit != "" && !known:
 		o.fail("retentionTimeUnit", "unknown time unit %q", unit)
 	case n > 0 && !known:
-		o.fail("retentionTimeUnit", "is missing beside retentionTimeValue")
+		o.fail("retentionTimeUnit", "is required when retentionTimeValue is set")
 	case hasUnit && unit != "" && !hasValue:
-		o.fail("retentionTimeValue", "is missing beside retentionTimeUnit")
+		o.fail("retentionTimeValue", "is required when retentionTimeUnit is set")
 	case n > 0 && int64(n) > math.MaxInt64/int64(u.size):
 		o.fail("retentionTimeValue", "%d %s is too long", n, unit)
 	default:

@@ -90,25 +90,25 @@ func TestTableErrors(t *testing.T) {
 	f(`{"tableName":"t"}`, "tableType: is missing")
 	f(`{"tableName":"t","tableType":"HYBRID"}`, `tableType: unknown type "HYBRID"`)
 	f(`{"tableName":"t","tableType":"REALTIME"}`, "a REALTIME table needs a stream")
-	f(`{"tableName":"t_OFFLINE","tableType":"REALTIME"}`, "contradicts the tableType")
+	f(`{"tableName":"t_OFFLINE","tableType":"REALTIME"}`, "conflicts with tableType")
 	f(`{"tableName":"t_OFFLINE_REALTIME","tableType":"REALTIME"}`, "ends in _OFFLINE")
 	f(`{"tableName":"a/b","tableType":"OFFLINE"}`, `contains '/'`)
-	f(`{"tableName":"a.b.c","tableType":"OFFLINE"}`, "is neither a name nor a schema and a name")
-	f(`{"tableName":".b","tableType":"OFFLINE"}`, "is neither a name nor a schema and a name")
+	f(`{"tableName":"a.b.c","tableType":"OFFLINE"}`, "must be of the form name or schema.name")
+	f(`{"tableName":".b","tableType":"OFFLINE"}`, "must be of the form name or schema.name")
 	f(`{"tableName":"t","tableType":"OFFLINE","isMaterializedView":true}`, "MaterializedViewTask.definedSQL: is missing")
 	for _, more := range []struct{ doc, want string }{
 		{`,"upsertConfig":{"mode":"ALL"}`, `upsertConfig.mode: unknown mode "ALL"`},
 		{`,"upsertConfig":{"mode":"FULL","partialUpsertMergerClass":"x"}`, "upsertConfig.partialUpsertMergerClass: is not supported yet"},
 		{`,"upsertConfig":{"mode":"FULL","metadataTTL":-1}`, "upsertConfig.metadataTTL: must be a number of at least 0"},
-		{`,"upsertConfig":{"mode":"FULL","partialUpsertStrategies":{"a":"MAX"}}`, "partialUpsertStrategies: is for the mode PARTIAL"},
+		{`,"upsertConfig":{"mode":"FULL","partialUpsertStrategies":{"a":"MAX"}}`, "partialUpsertStrategies: requires mode PARTIAL"},
 		{`,"upsertConfig":{"mode":"PARTIAL","partialUpsertStrategies":{"a":"AVG"}}`, `partialUpsertStrategies.a: unknown strategy "AVG"`},
 		{`,"upsertConfig":{"mode":"FULL"},"dedupConfig":{"dedupEnabled":true}`, "dedupConfig: contradicts upsertConfig"},
-		{`,"upsertConfig":{"mode":"FULL"},"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"fixed"}]`, "tierConfigs: the segments of a partition stay together"},
+		{`,"upsertConfig":{"mode":"FULL"},"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"fixed"}]`, "tierConfigs: the segments of a partition are always colocated"},
 		{`,"tierConfigs":[{"name":"x"}]`, "tierConfigs[0].serverTag: is missing"},
-		{`,"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"time","segmentAge":"old"}]`, `tierConfigs[0].segmentAge: "old" is no period`},
+		{`,"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"time","segmentAge":"old"}]`, `tierConfigs[0].segmentAge: "old" is not a period`},
 		{`,"tierConfigs":[{"name":"OFFLINE","serverTag":"a","segmentSelectorType":"fixed"}]`, "reserved"},
 		{`,"instanceAssignmentConfigMap":{"OFFLINE":{}}`, "a table of type REALTIME has no such segments"},
-		{`,"instanceAssignmentConfigMap":{"cold":{}}`, "is none of CONSUMING, COMPLETED, OFFLINE, nor a tier"},
+		{`,"instanceAssignmentConfigMap":{"cold":{}}`, "must be CONSUMING, COMPLETED, OFFLINE or a tier"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"replicaGroupPartitionConfig":{"replicaGroupBased":true}}}`, "numReplicaGroups: is missing"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"constraintConfig":{"constraints":["a"]}}}`, "constraintConfig: is not supported yet"},
 		{`,"metadata":{"customConfigs":{"alluvium.rebalance":"maybe"}}`, "must be on or off"},
@@ -119,17 +119,17 @@ func TestTableErrors(t *testing.T) {
 		{`,"routing":{"instanceSelectorType":"multiStage"}`, "routing.instanceSelectorType"},
 		{`,"routing":{"segmentPrunerTypes":["bloom"]}`, "routing.segmentPrunerTypes"},
 		{`,"temporalConfig":{"mode":"PERIOD"}`, "temporalConfig.keyColumns: is missing"},
-		{`,"segmentsConfig":{"replication":"none"}`, "segmentsConfig.replication: must be a whole number of at least 1"},
-		{`,"segmentsConfig":{"replicasPerPartition":0}`, "segmentsConfig.replicasPerPartition: must be a whole number of at least 1"},
+		{`,"segmentsConfig":{"replication":"none"}`, "segmentsConfig.replication: must be an integer of at least 1"},
+		{`,"segmentsConfig":{"replicasPerPartition":0}`, "segmentsConfig.replicasPerPartition: must be an integer of at least 1"},
 		{`,"segmentsConfig":{"retentionTimeValue":"5"}`, "retentionTimeUnit: is missing"},
 		{`,"segmentsConfig":{"retentionTimeValue":"5","retentionTimeUnit":"WEEKS"}`, `unknown time unit "WEEKS"`},
 		{`,"segmentsConfig":{"retentionTimeValue":"999999999999","retentionTimeUnit":"DAYS"}`, "too long"},
 		{`,"segmentsConfig":{"schemaName":"u"}`, "must be the table's name"},
 		{`,"segmentsConfig":[]`, "segmentsConfig: must be an object"},
-		{`,"isDimTable":true`, "a dimension table is OFFLINE"},
+		{`,"isDimTable":true`, "a dimension table must be OFFLINE"},
 		{`,"ingestionConfig":{"filterConfig":{"filterFunction":"Groovy({a > 1}, a)"}}`, "filterFunction: Groovy is not supported"},
-		{`,"ingestionConfig":{"complexTypeConfig":{"prefixesToRename":{"a.":"","b.":""}}}`, "two prefixes get the same name"},
-		{`,"ingestionConfig":{"transformConfigs":[{"columnName":"a","transformFunction":"1"},{"columnName":"a","transformFunction":"2"}]}`, `"a" is named twice`},
+		{`,"ingestionConfig":{"complexTypeConfig":{"prefixesToRename":{"a.":"","b.":""}}}`, "two prefixes are renamed to the same name"},
+		{`,"ingestionConfig":{"transformConfigs":[{"columnName":"a","transformFunction":"1"},{"columnName":"a","transformFunction":"2"}]}`, `"a" is specified more than once`},
 		{`,"ingestionConfig":{"aggregationConfigs":[{"columnName":"a","aggregationFunction":"DISTINCTCOUNTHLL(b)"}]}`, "DISTINCTCOUNTHLL is not supported"},
 		{`,"ingestionConfig":{"batchIngestionConfig":{"batchConfigMaps":[{"inputDirURI":"hdfs://a"}]}}`, "hdfs:// is not supported"},
 		{`,"ingestionConfig":{"streamIngestionConfig":{"streamConfigMaps":[{"streamType":"kafka"}]}}`, "the stream is also configured at tableIndexConfig.streamConfigs"},
@@ -141,23 +141,23 @@ func TestTableErrors(t *testing.T) {
 		f(tableDoc(more.doc, ""), more.want)
 	}
 	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"sortedColumn":["a","b"]}}`, "more than one column")
-	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"invertedIndexColumns":["a","a"]}}`, `"a" is named twice`)
-	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"streamConfigs":{"streamType":"kafka"}}}`, "an OFFLINE table has no stream")
+	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"invertedIndexColumns":["a","a"]}}`, `"a" is specified more than once`)
+	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"streamConfigs":{"streamType":"kafka"}}}`, "an OFFLINE table cannot have a stream")
 	for _, stream := range []struct{ doc, want string }{
 		{`,"realtime.segment.flush.threshold.time":"soon"`, `["realtime.segment.flush.threshold.time"]: "soon" is no period`},
-		{`,"realtime.segment.flush.threshold.rows":"-1"`, `must be a whole number`},
-		{`,"realtime.segment.flush.threshold.segment.size":"big"`, `"big" is no size`},
-		{`,"stream.kafka.consumer.prop.auto.offset.reset":"2d"`, `"2d" is none of`},
+		{`,"realtime.segment.flush.threshold.rows":"-1"`, `must be an integer`},
+		{`,"realtime.segment.flush.threshold.segment.size":"big"`, `"big" is not a size`},
+		{`,"stream.kafka.consumer.prop.auto.offset.reset":"2d"`, `"2d" must be smallest`},
 		{`,"stream.kafka.consumer.type":"highlevel"`, `consumer type "highlevel" is not supported`},
 		{`,"stream.kafka.decoder.class.name":"x.KafkaAvroMessageDecoder"`, `decoder "x.KafkaAvroMessageDecoder" is not supported`},
 		{`,"stream.kafka.decoder.class.name":"x.KafkaConfluentSchemaRegistryAvroMessageDecoder"`, `schema.registry.rest.url"]: is missing`},
 		{`,"stream.kafka.decoder.class.name":"avro"`, `decoder.prop.schema"]: is missing`},
-		{`,"stream.kafka.decoder.class.name":"protobuf","stream.kafka.decoder.prop.descriptorFile":"a.desc"`, `Give the text of the .proto file`},
-		{`,"stream.kafka.decoder.class.name":"csv","stream.kafka.decoder.prop.delimiter":"||"`, `"||" is not one byte`},
+		{`,"stream.kafka.decoder.class.name":"protobuf","stream.kafka.decoder.prop.descriptorFile":"a.desc"`, `supply the contents of the .proto file`},
+		{`,"stream.kafka.decoder.class.name":"csv","stream.kafka.decoder.prop.delimiter":"||"`, `"||" must be a single byte`},
 		{`,"alluvium.on.gap":"panic"`, `"panic" is neither stop nor resume`},
-		{`,"topic.consumption.rate.limit":"-1"`, `"-1" is no number of records a second`},
+		{`,"topic.consumption.rate.limit":"-1"`, `"-1" is not a valid number of records per second`},
 		{`,"stream.kafka.topic.name":""`, `topic.name"]: is missing`},
-		{`,"streamType":"pulsar"`, `"pulsar" is not supported; the streams are kafka, kinesis and s3`},
+		{`,"streamType":"pulsar"`, `"pulsar" is not supported; use kafka, kinesis or s3`},
 	} {
 		f(tableDoc("", stream.doc), stream.want)
 	}
@@ -195,15 +195,15 @@ func TestValidate(t *testing.T) {
 	}
 	f("", TableConfig{TimeColumn: "ts", ArrivalColumns: []string{"ts"}, Retention: time.Hour,
 		Indexing: IndexingConfig{Inverted: []string{"a"}, SortedColumn: "a", NoDictionary: []string{"mv"}}})
-	f(`timeColumnName: no column "tss" in the schema, did you mean ts?`, TableConfig{TimeColumn: "tss"})
+	f(`timeColumnName: column "tss" does not exist in the schema, did you mean ts?`, TableConfig{TimeColumn: "tss"})
 	f(`timeColumnName: "a" is not one of dateTimeFieldSpecs`, TableConfig{TimeColumn: "a"})
-	f("retentionTimeValue needs it", TableConfig{Retention: time.Hour})
+	f("retentionTimeValue is set", TableConfig{Retention: time.Hour})
 	f(`invertedIndexColumns: no column "z"`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"z"}}})
 	f(`has no dictionary`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"a"}, NoDictionary: []string{"a"}}})
 	f("", TableConfig{Indexing: IndexingConfig{Inverted: []string{"mv"}}})
 	f(`has no dictionary`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"mv"}, NoDictionary: []string{"mv"}}})
 	f(`always has a dictionary`, TableConfig{Indexing: IndexingConfig{NoDictionary: []string{"sym"}}})
-	f(`"mv" has several values`, TableConfig{Indexing: IndexingConfig{SortedColumn: "mv"}})
+	f(`"mv" is a multi-value column`, TableConfig{Indexing: IndexingConfig{SortedColumn: "mv"}})
 	f(`fieldConfigList: no column "q"`, TableConfig{Indexing: IndexingConfig{Compression: map[string]string{"q": "LZ4"}}})
 	f(`"a" of type STRING cannot hold the record timestamp`, TableConfig{ArrivalColumns: []string{"a"}})
 	f(`"txt" of type STRING cannot hold`, TableConfig{ArrivalColumns: []string{"txt"}})

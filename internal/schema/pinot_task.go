@@ -82,7 +82,7 @@ func (r *tableReader) readTasks(o *object) {
 		case name == TaskPurge:
 			types.fail(name, "rows are purged on demand: POST /v1/tables/%s/purge", r.name)
 		case !known:
-			types.fail(name, "is no type of task; there are %s", strings.Join(TaskTypes(), ", "))
+			types.fail(name, "is not a task type; valid types: %s", strings.Join(TaskTypes(), ", "))
 		case check == nil:
 			types.fail(name, "is not supported yet")
 		case cfg != nil:
@@ -125,7 +125,7 @@ func readTask(o *object, check func(key, value string) (bool, error)) TaskConfig
 		case withoutEffect[key]:
 			o.warn(key, "has no effect in Alluvium")
 		default:
-			o.warn(key, "unknown key, it has no effect")
+			o.warn(key, "unknown key has no effect")
 		}
 	}
 	return out
@@ -190,7 +190,7 @@ func checkBool(v string) error {
 func positive(v string) (int, error) {
 	n, err := strconv.Atoi(strings.TrimSpace(v))
 	if err != nil || n < 1 {
-		return 0, fmt.Errorf("must be a whole number of at least 1, not %q", v)
+		return 0, fmt.Errorf("must be a positive integer, not %q", v)
 	}
 	return n, nil
 }
@@ -208,7 +208,7 @@ func mergeSetting(key, value string) (bool, error) {
 		case "concat", "rollup":
 			return true, nil
 		}
-		return true, fmt.Errorf("%q is not supported; it is concat or rollup", value)
+		return true, fmt.Errorf("%q is not supported; use concat or rollup", value)
 	case "bucketTimePeriod", "bufferTimePeriod", "roundBucketTimePeriod":
 		_, err := ParsePeriod(value)
 		return true, err
@@ -220,7 +220,7 @@ func mergeSetting(key, value string) (bool, error) {
 		case "sum", "min", "max":
 			return true, nil
 		}
-		return true, fmt.Errorf("%q is not supported; it is sum, min or max", value)
+		return true, fmt.Errorf("%q is not supported; use sum, min or max", value)
 	}
 	return false, nil
 }
@@ -249,7 +249,7 @@ func ParsePeriod(text string) (time.Duration, error) {
 	for rest := strings.ToLower(strings.TrimSpace(text)); rest != "" || text == ""; {
 		m := periodPart.FindStringSubmatch(rest)
 		if m == nil {
-			return 0, fmt.Errorf("must be a time such as 1d or 2h30m, not %q", text)
+			return 0, fmt.Errorf("must be a duration such as 1d or 2h30m, not %q", text)
 		}
 		n, err := strconv.ParseInt(m[1], 10, 64)
 		if err != nil || n > int64(200*365*24*time.Hour/units[m[2]]) {
@@ -272,7 +272,7 @@ func ParseTaskSchedule(text string) (cron.Schedule, error) {
 		f = f[:6]
 	}
 	if len(f) != 6 {
-		return nil, fmt.Errorf("%q is no cron expression of Quartz: it has six fields, from seconds to days of the week, such as 0 0 3 * * ?", text)
+		return nil, fmt.Errorf("%q is not a Quartz cron expression: expected six fields, from seconds to day of week, such as 0 0 3 * * ?", text)
 	}
 	f[5] = fromSunday(f[5])
 	s, err := quartz.Parse("CRON_TZ=UTC " + strings.Join(f, " "))

@@ -107,7 +107,7 @@ func parseNested(base string, dimensions int) (Type, error) {
 		return t, err
 	}
 	if dimensions < 2 || dimensions > MaxDimensions || t != (Type{ID: t.ID}) {
-		return t, fmt.Errorf("arrays of %s have two to %d dimensions and no modifiers", base, MaxDimensions)
+		return t, fmt.Errorf("multidimensional arrays of %s must have 2 to %d dimensions and no type modifiers", base, MaxDimensions)
 	}
 	t.List, t.More = true, uint8(dimensions-1)
 	return NestedOf(t), nil

@@ -15,9 +15,9 @@ func (r *tableReader) readView(o *object) {
 	case !is && task != nil:
 		o.fail("isMaterializedView", "must be true for a table with %s, which replaces its rows", TaskMaterializedView)
 	case is && strings.TrimSpace(task[ViewQuery]) == "":
-		o.doc.fail(path+"."+ViewQuery, "is missing: it is the query of the materialized view")
+		o.doc.fail(path+"."+ViewQuery, "is required: specify the query of the materialized view")
 	}
 	if task != nil && (r.typ != Offline || r.cfg.UniqueKey || r.cfg.Temporal != nil || r.cfg.Tasks[TaskLoadFiles] != nil) {
-		o.doc.fail(path, "it is for OFFLINE tables that have no keys, are not temporal and load no files")
+		o.doc.fail(path, "requires an OFFLINE table that has no keys, is not temporal and does not load files")
 	}
 }

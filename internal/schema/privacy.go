@@ -66,15 +66,15 @@ func (r *tableReader) readProtection(o *object) {
 	n := &r.cfg.Ingestion
 	switch _, _, refers := ParseKeyReference(p.Key); {
 	case p.Column == "" || slices.ContainsFunc(n.Privacy, func(q Protection) bool { return q.Column == p.Column }):
-		o.fail("columnName", "%q is missing or named twice", p.Column)
+		o.fail("columnName", "%q is missing or specified more than once", p.Column)
 	case !slices.Contains([]Treatment{TreatHash, TreatTruncate, TreatDrop}, p.Treatment) && (treatment != "" || p.Erased == nil):
-		o.fail("treatment", "%q is none of HASH, TRUNCATE and DROP", treatment)
+		o.fail("treatment", "%q is not one of HASH, TRUNCATE or DROP", treatment)
 	case p.Treatment == TreatHash && !refers, p.Treatment != TreatHash && p.Key != "":
-		o.fail("key", "HASH, and nothing else, needs the reference to a key: %s", KeyReferenceForms)
+		o.fail("key", "a key reference is required for HASH and not allowed otherwise: %s", KeyReferenceForms)
 	case (p.Treatment == TreatTruncate) != (p.Length > 0 || p.Step > 0), p.Length > 0 && p.Step > 0:
-		o.fail("treatment", "TRUNCATE, and nothing else, needs either length or step")
+		o.fail("treatment", "either length or step is required for TRUNCATE, and neither is allowed otherwise")
 	case slices.ContainsFunc(p.Erased, func(d string) bool { return !erasedDigest.MatchString(d) }):
-		o.fail("erased", "it has digests as `alluvium privacy erase` writes them, not values")
+		o.fail("erased", "must contain digests written by `alluvium privacy erase`, not plain values")
 	}
 	for _, key := range o.untaken() { // a key that is misspelt must not leave values as they are
 		o.fail(key, "unknown key")
@@ -89,7 +89,7 @@ func (v *validator) privacy(cfg *TableConfig) {
 		v.columns(path, []string{p.Column})
 		if i := v.schema.Index(p.Column); i >= 0 {
 			if why := p.unfit(cfg, v.schema, &v.schema.Fields[i]); why != "" {
-				v.fail("%s: the column %q %s", path, p.Column, why)
+				v.fail("%s: column %q %s", path, p.Column, why)
 			}
 		}
 	}
@@ -100,17 +100,17 @@ func (p *Protection) unfit(cfg *TableConfig, s *Schema, f *Field) string {
 	short := func(n int) bool { return n > 0 && n < PseudonymLength }
 	switch {
 	case len(p.Erased) > 0 && !NamesPeople(f.Type):
-		return "is no text, whole number or UUID, so that its values cannot be erased"
+		return "is not a string, integer or UUID column, so its values cannot be erased"
 	case (p.Treatment == TreatHash || p.Length > 0) && !text:
-		return "is no text"
+		return "is not a string column"
 	case p.Treatment == TreatHash && (short(f.MaxLength) || f.Type.ID == TypeVarchar && short(int(f.Type.Length))):
 		return "is too short for the 33 characters of a pseudonym"
 	case p.Step > 0 && !f.Type.IsInteger() && !slices.Contains([]Type{Timestamp, TimestampTZ, Date}, f.Type):
-		return "is no whole number, date or timestamp"
+		return "is not an integer, date or timestamp column"
 	case p.Step > 0 && cfg.Temporal != nil && !f.Type.IsInteger():
-		return "is a time of a temporal table"
+		return "is a time column of a temporal table"
 	case p.Treatment == TreatDrop && (f.NotNull || f.Name == cfg.TimeColumn || slices.Contains(s.PrimaryKey, f.Name)):
-		return "must have a value"
+		return "cannot be NULL"
 	}
 	return ""
 }

@@ -25,14 +25,14 @@ func TestPrivacyConfigsThatCannotBe(t *testing.T) {
 	}
 	const hash = `","treatment":"hash","key":"${file:/etc/a.privacy-key}"`
 	f(`"columnName":"mail`+hash, "")
-	f(`"columnName":"id`+hash, "is no text")
+	f(`"columnName":"id`+hash, "is not a string column")
 	f(`"columnName":"short`+hash, "too short")
-	f(`"columnName":"mail","treatment":"HASH","key":"hunter2"`, "reference to a key")
-	f(`"columnName":"mail","treatment":"HASH","key":"${file:/etc/passwd}"`, "reference to a key")
-	f(`"columnName":"mail"`, "none of HASH")
+	f(`"columnName":"mail","treatment":"HASH","key":"hunter2"`, "a key reference is required")
+	f(`"columnName":"mail","treatment":"HASH","key":"${file:/etc/passwd}"`, "a key reference is required")
+	f(`"columnName":"mail"`, "not one of HASH")
 	f(`"columnName":"mail","treatment":"TRUNCATE"`, "length or step")
 	f(`"columnName":"mail","treatment":"DROP","lenght":2`, "unknown key")
-	f(`"columnName":"x","treatment":"TRUNCATE","step":2`, "no whole number")
-	f(`"columnName":"id","treatment":"DROP"`, "must have a value")
-	f(`"columnName":"id","erased":["hunter2"]`, "not values")
+	f(`"columnName":"x","treatment":"TRUNCATE","step":2`, "not an integer")
+	f(`"columnName":"id","treatment":"DROP"`, "cannot be NULL")
+	f(`"columnName":"id","erased":["hunter2"]`, "not plain values")
 }

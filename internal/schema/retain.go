@@ -39,21 +39,21 @@ func ReadPeriod(text string) (p Period, err error) {
 		return p, nil
 	}
 	if len(words)%2 != 0 {
-		return p, fmt.Errorf("%q is no period such as 7 years, 90 days or FOREVER", text)
+		return p, fmt.Errorf("%q is not a period such as 7 years, 90 days or FOREVER", text)
 	}
 	for i := 0; i < len(words); i += 2 {
 		n, err := strconv.Atoi(words[i])
 		unit, known := retainUnits[strings.TrimSuffix(words[i+1], "s")]
 		switch {
 		case err != nil || !known:
-			return p, fmt.Errorf("%q is no period such as 7 years, 90 days or FOREVER", text)
+			return p, fmt.Errorf("%q is not a period such as 7 years, 90 days or FOREVER", text)
 		case n < 0 || n > maxPeriod:
-			return p, fmt.Errorf("%q: the numbers of a period are from 0 to %d", text, maxPeriod)
+			return p, fmt.Errorf("%q: each number in a period must be between 0 and %d", text, maxPeriod)
 		}
 		p.Months, p.Days, p.Time = p.Months+n*unit.Months, p.Days+n*unit.Days, p.Time+time.Duration(n)*unit.Time
 	}
 	if p.Forever() {
-		return p, errors.New("a period of nothing would forget all at once")
+		return p, errors.New("the period must not be zero, which would expire all history immediately")
 	}
 	return p, nil
 }

@@ -86,7 +86,7 @@ func TestRestoreSecrets(t *testing.T) {
 		t.Helper()
 		got, err := RestoreSecrets([]byte(doc), kept)
 		if want == "" {
-			if err == nil || !strings.Contains(err.Error(), "stands for a secret") {
+			if err == nil || !strings.Contains(err.Error(), "is a placeholder for a stored secret") {
 				t.Errorf("%s: %s, %v", doc, got, err)
 			}
 			return

@@ -60,7 +60,7 @@ func (r *tableReader) readStarTrees(o *object) {
 	ix.DefaultStarTree = o.boolean("enableDefaultStarTree", false)
 	trees := o.children("starTreeIndexConfigs")
 	if len(trees) > maxStarTrees {
-		o.fail("starTreeIndexConfigs", "a table has at most %d star-trees", maxStarTrees)
+		o.fail("starTreeIndexConfigs", "a table can have at most %d star-trees", maxStarTrees)
 	}
 	for _, o := range trees {
 		t := readStarTree(o)
@@ -79,7 +79,7 @@ func readStarTree(o *object) StarTreeConfig {
 		o.fail("dimensionsSplitOrder", "is missing")
 	}
 	if len(t.Dimensions) > MaxStarTreeDimensions {
-		o.fail("dimensionsSplitOrder", "a star-tree has at most %d dimensions", MaxStarTreeDimensions)
+		o.fail("dimensionsSplitOrder", "a star-tree can have at most %d dimensions", MaxStarTreeDimensions)
 	}
 	t.MaxLeaf, _ = o.integer("maxLeafRecords", 1)
 	for _, pair := range o.names("functionColumnPairs") {
@@ -111,9 +111,9 @@ func readStarTreeMetric(o *object) StarTreeMetric {
 	m.Expression, _ = o.str("expression")
 	switch {
 	case column == "" && m.Expression == "" && m.Function != "COUNT":
-		o.fail("columnName", "is missing, and so is expression")
+		o.fail("columnName", "is required unless expression is set")
 	case column != "" && m.Expression != "":
-		o.fail("expression", "stands beside columnName; one of them is enough")
+		o.fail("expression", "cannot be combined with columnName")
 	}
 	if p := o.child("functionParameters"); p != nil {
 		m.Params = readParams(p)
@@ -156,7 +156,7 @@ func metricOf(function, column string) StarTreeMetric {
 func (t *StarTreeConfig) add(o *object, key string, m StarTreeMetric) {
 	same := func(x StarTreeMetric) bool { return x.String() == m.String() }
 	if slices.ContainsFunc(t.Metrics, same) {
-		o.fail(key, "%s is named twice", m.String())
+		o.fail(key, "%s is specified more than once", m.String())
 		return
 	}
 	t.Metrics = append(t.Metrics, m)
@@ -179,7 +179,7 @@ func (v *validator) starTrees(ix *IndexingConfig) {
 		for k := range t.Metrics {
 			m := &t.Metrics[k]
 			if m.Column != "" && v.schema.Index(m.Column) < 0 {
-				v.fail("%s: %s: no column %q in the schema%s", path, m.String(), m.Column, v.hint(m.Column))
+				v.fail("%s: %s: column %q does not exist in the schema%s", path, m.String(), m.Column, v.hint(m.Column))
 			}
 			if m.Column == "" && m.Expression == "" && m.Function != "COUNT" {
 				v.fail("%s: %s needs a column", path, m.String())

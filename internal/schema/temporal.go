@@ -96,7 +96,7 @@ func (r *tableReader) readTemporal(o *object) {
 		o.fail("validFrom", "is missing")
 	}
 	if t.Forward == (t.ValidTo != "") {
-		o.fail("validTo", "is for the mode PERIOD, which needs it")
+		o.fail("validTo", "is required for mode PERIOD and not allowed otherwise")
 	}
 	r.cfg.Temporal = t
 }
@@ -109,9 +109,9 @@ func (v *validator) temporal(cfg *TableConfig) {
 		switch s := cfg.Stream; {
 		case s == nil:
 		case s.Writable && cfg.Upsert == nil:
-			v.fail("tableIndexConfig.streamConfigs: %s is for tables with an upsertConfig: rows of others come from the stream alone", keyWritable)
+			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig: other stream tables cannot be written with SQL", keyWritable)
 		case s.Commits != (StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
-			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.… and alluvium.op are for temporal tables (temporalConfig)")
+			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.… and alluvium.op apply only to temporal tables (temporalConfig)")
 		}
 		return
 	}
@@ -120,7 +120,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 		valid = append(valid, t.ValidTo)
 	}
 	if t.Forward && !t.RetainValid.Forever() {
-		v.fail("temporalConfig.retainValidTime is for the mode PERIOD: when a row of a FORWARD table is taken back, what was true before it goes on, however old it is")
+		v.fail("temporalConfig.retainValidTime requires mode PERIOD: in a FORWARD table, retracting a row makes the previous row valid again, however old it is")
 	}
 	v.columns("temporalConfig.keyColumns", t.Key)
 	v.columns("temporalConfig", valid)
@@ -128,13 +128,13 @@ func (v *validator) temporal(cfg *TableConfig) {
 	seen := map[string]bool{}
 	for _, name := range append(slices.Clone(t.Key), valid...) {
 		if seen[name] {
-			v.fail("temporalConfig: the column %q is named twice", name)
+			v.fail("temporalConfig: column %q is specified more than once", name)
 		}
 		seen[name] = true
 	}
 	for _, name := range t.Key {
 		if i := v.schema.Index(name); i >= 0 && !numbered(v.schema.Fields[i].Type) {
-			v.fail("temporalConfig.keyColumns: column %s of type %s cannot be a part of a key", name, v.schema.Fields[i].Type)
+			v.fail("temporalConfig.keyColumns: column %s of type %s cannot be part of a key", name, v.schema.Fields[i].Type)
 		}
 	}
 	var first Type
@@ -145,15 +145,15 @@ func (v *validator) temporal(cfg *TableConfig) {
 		}
 		f := &v.schema.Fields[i]
 		if !f.Type.IsTime() || f.Type.List || f.Type.ID == TypeTime {
-			v.fail("temporalConfig: the column %q of type %s is neither a date nor a timestamp", name, f.Type)
+			v.fail("temporalConfig: column %q of type %s is neither a date nor a timestamp", name, f.Type)
 		} else if first != (Type{}) && first != f.Type {
-			v.fail("temporalConfig: valid time is of the types %s and %s: it must be one", first, f.Type)
+			v.fail("temporalConfig: the valid-time columns must have the same type, not %s and %s", first, f.Type)
 		}
 		first = f.Type
 	}
 	for what, is := range map[string]bool{
 		"uniqueKey": cfg.UniqueKey, "upsertConfig": cfg.Upsert != nil, "dedupConfig": cfg.Dedup != nil,
-		"the decoder debezium": cfg.Stream != nil && cfg.Stream.Decoder == "debezium", "segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
+		"the debezium decoder": cfg.Stream != nil && cfg.Stream.Decoder == "debezium", "segmentsConfig.retentionTimeValue": cfg.Retention > 0, "task": len(cfg.Tasks) > 0,
 		"tableIndexConfig.sortedColumn": cfg.Indexing.SortedColumn != "",
 		"a UNIQUE constraint":           len(v.schema.Uniques)+len(v.schema.UniqueIndexes) > 0, "a FOREIGN KEY": len(v.schema.ForeignKeys) > 0,
 	} {
@@ -191,9 +191,9 @@ func (t *Temporal) CheckHistory(old, next *Schema, renamed map[string]string) er
 		needed := t.InKey(name) || name == t.ValidFrom || name == t.ValidTo
 		switch {
 		case at < 0 && needed:
-			return fmt.Errorf("the column %q cannot be dropped: the rows of a temporal table are told apart by their key and valid time", f.Name)
+			return fmt.Errorf("cannot drop column %q: the rows of a temporal table are identified by their key and valid time", f.Name)
 		case at >= 0 && t.InKey(name) && !sameKeys(f.Type, next.Fields[at].Type):
-			return fmt.Errorf("the column %q is part of the key of a temporal table and cannot change from %s to %s: the same key would be another one in new rows",
+			return fmt.Errorf("column %q is part of the key of a temporal table and cannot change from %s to %s: new rows would not match existing keys",
 				f.Name, f.Type, next.Fields[at].Type)
 		}
 	}
@@ -243,7 +243,7 @@ func checkTemporal(old, next *Temporal) error {
 	case old == nil && next == nil:
 		return nil
 	case old == nil || next == nil || old.Forward != next.Forward || old.ValidFrom != next.ValidFrom || old.ValidTo != next.ValidTo || !slices.Equal(old.Key, next.Key):
-		return errors.New("temporalConfig cannot change: the rows that there are were written by it; make another table")
+		return errors.New("temporalConfig cannot change, because existing rows depend on it; create a new table")
 	}
 	return nil
 }

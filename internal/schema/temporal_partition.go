@@ -28,7 +28,7 @@ func readPartitionBy(list []*object) (terms []PartitionTerm) {
 		}
 		if name, ok := o.str("granularity"); ok {
 			if term.Unit, ok = ParseGranularity(name); !ok {
-				o.fail("granularity", "%q is no unit of time, such as DAY, MONTH or YEAR", name)
+				o.fail("granularity", "%q is not a time unit such as DAY, MONTH or YEAR", name)
 			}
 		}
 		o.done()
@@ -44,13 +44,13 @@ func (v *validator) partitionBy(t *Temporal) {
 	for i, term := range t.PartitionBy {
 		switch at := v.schema.Index(term.Column); {
 		case slices.ContainsFunc(t.PartitionBy[:i], func(o PartitionTerm) bool { return o.Column == term.Column }):
-			v.fail("%s: the column %q is named twice", path, term.Column)
+			v.fail("%s: column %q is specified more than once", path, term.Column)
 		case term.Column != t.ValidFrom && !t.InKey(term.Column):
-			v.fail("%s: %q is neither a column of the key nor %q, where valid time begins", path, term.Column, t.ValidFrom)
+			v.fail("%s: %q is neither a key column nor the valid-time start column %q", path, term.Column, t.ValidFrom)
 		case term.Unit != 0 && term.Column != t.ValidFrom:
 			v.fail("%s: only %q can be truncated, not %q", path, t.ValidFrom, term.Column)
 		case term.Unit != 0 && term.Unit < GranularityDay && at >= 0 && v.schema.Fields[at].Type.ID == TypeDate:
-			v.fail("%s: %q is a date, which has no %s", path, term.Column, term.Unit)
+			v.fail("%s: %q is a date and cannot be truncated to %s", path, term.Column, term.Unit)
 		}
 	}
 }

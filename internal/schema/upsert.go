@@ -125,7 +125,7 @@ func (r *tableReader) readKeys(o *object) {
 		r.readDedup(d)
 	}
 	if r.cfg.Upsert != nil && r.cfg.Dedup != nil {
-		o.fail("dedupConfig", "contradicts upsertConfig: the one keeps the first row of a key, the other the last")
+		o.fail("dedupConfig", "conflicts with upsertConfig: dedup keeps the first row of a key, and upsert keeps the last")
 	}
 	if r.typ == Offline && (r.cfg.Upsert != nil || r.cfg.Dedup != nil) {
 		r.written(o)
@@ -134,7 +134,7 @@ func (r *tableReader) readKeys(o *object) {
 		return
 	}
 	if r.cfg.Indexing.SortedColumn != "" {
-		o.doc.warn("tableIndexConfig.sortedColumn", "has no effect: rows that replace others stay in the order in which they came")
+		o.doc.warn("tableIndexConfig.sortedColumn", "has no effect: upsert and dedup tables keep rows in arrival order")
 		r.cfg.Indexing.SortedColumn = ""
 	}
 	r.keptTogether(o)
@@ -146,10 +146,10 @@ func (r *tableReader) written(o *object) {
 	r.cfg.UniqueKey = true
 	if u := r.cfg.Upsert; u != nil {
 		if u.Deleted != "" {
-			o.fail("upsertConfig.deleteRecordColumn", "is for tables with a stream; DELETE takes rows away here")
+			o.fail("upsertConfig.deleteRecordColumn", "applies only to tables with a stream; use DELETE instead")
 		}
 		if u.TTL > 0 || u.DeletedTTL > 0 {
-			o.doc.warn("upsertConfig.metadataTTL", "has no effect without a stream: all keys are known for as long as their rows")
+			o.doc.warn("upsertConfig.metadataTTL", "has no effect without a stream: keys are retained as long as their rows")
 		}
 		u.TTL, u.DeletedTTL = 0, 0
 	}
@@ -160,7 +160,7 @@ func (r *tableReader) written(o *object) {
 
 // keptTogether refuses what would tear partitions apart.
 func (r *tableReader) keptTogether(o *object) {
-	const why = "the segments of a partition stay together, because rows replace others in any of them"
+	const why = "the segments of a partition are always colocated, because upserts can affect any of them"
 	p := &r.cfg.Placement
 	if len(p.Tiers) > 0 {
 		o.fail("tierConfigs", "%s", why)
@@ -184,7 +184,7 @@ func (r *tableReader) readUpsert(o *object) {
 	case "PARTIAL":
 		u.Partial = true
 	default:
-		o.fail("mode", "unknown mode %q; it is FULL, PARTIAL or NONE", mode)
+		o.fail("mode", "unknown mode %q; use FULL, PARTIAL or NONE", mode)
 	}
 	r.cfg.Upsert = u
 	u.TTL, u.DeletedTTL = o.period("metadataTTL"), o.period("deletedKeysTTL")
@@ -208,7 +208,7 @@ func (r *tableReader) readUpsert(o *object) {
 	o.readStrategies(u)
 	o.silent("dropOutOfOrderRecord") // nobody sees them in any case
 	if c, ok := o.str("outOfOrderRecordColumn"); ok && c != "" {
-		o.warn("outOfOrderRecordColumn", "has no effect: records that came out of order are in no answer, so that the column tells nothing of the others")
+		o.warn("outOfOrderRecordColumn", "has no effect: out-of-order records never appear in query results")
 	}
 	o.refuse("partialUpsertMergerClass")
 	o.ignoreFilled(withoutMeaning...)
@@ -228,7 +228,7 @@ func (o *object) readStrategies(u *UpsertConfig) {
 	}
 	if !u.Partial {
 		if len(u.Strategies) > 0 {
-			o.fail("partialUpsertStrategies", "is for the mode PARTIAL")
+			o.fail("partialUpsertStrategies", "requires mode PARTIAL")
 		}
 		u.Default = ""
 	}
@@ -241,7 +241,7 @@ func (o *object) strategy(key string, def Strategy) Strategy {
 	}
 	s := Strategy(strings.ToUpper(text))
 	if !slices.Contains(strategies, s) {
-		o.fail(key, "unknown strategy %q; there are %v", text, strategies)
+		o.fail(key, "unknown strategy %q; valid values: %v", text, strategies)
 	}
 	return s
 }

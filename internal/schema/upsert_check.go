@@ -21,14 +21,14 @@ func (v *validator) replaced(cfg *TableConfig) {
 			for i := range v.schema.Fields {
 				f := &v.schema.Fields[i]
 				if _, own := u.Strategies[f.Name]; !own && !v.fixed(f.Name, u) && !u.Default.fits(f.Type) {
-					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s does not suit the column %q of type %s, which has no strategy of its own", u.Default, f.Name, dataTypeName(f.Type))
+					v.fail("upsertConfig.defaultPartialUpsertStrategy: %s cannot be applied to column %q of type %s; set a strategy for that column", u.Default, f.Name, dataTypeName(f.Type))
 				}
 			}
 		}
 	}
 	for key, value := range cfg.Tasks[TaskMerge] {
 		if cfg.Together() && strings.HasSuffix(key, "mergeType") && strings.EqualFold(value, "rollup") {
-			v.fail("task.taskTypeConfigsMap.%s.%s: rows that replace others cannot be rolled up", TaskMerge, key)
+			v.fail("task.taskTypeConfigsMap.%s.%s: upsert and dedup tables cannot be rolled up", TaskMerge, key)
 		}
 	}
 	if d := cfg.Dedup; d != nil {
@@ -41,7 +41,7 @@ func (v *validator) replaced(cfg *TableConfig) {
 func (v *validator) ordered(path, column string, needed bool) {
 	if column == "" {
 		if needed {
-			v.fail("%s: a TTL needs one column by which rows are compared", path)
+			v.fail("%s: a TTL requires exactly one comparison column", path)
 		}
 		return
 	}
@@ -51,7 +51,7 @@ func (v *validator) ordered(path, column string, needed bool) {
 		return
 	}
 	if t := v.schema.Fields[i].Type; !Comparable(t) {
-		v.fail("%s: %q of type %s is not supported; it is a number of up to 64 bits or a time", path, column, dataTypeName(t))
+		v.fail("%s: %q of type %s is not supported; use a number of up to 64 bits or a time type", path, column, dataTypeName(t))
 	}
 }
 
@@ -90,9 +90,9 @@ func (v *validator) merged(column string, s Strategy, u *UpsertConfig) {
 	switch {
 	case i < 0:
 	case v.fixed(column, u):
-		v.fail("%s: columns of the primary key and the comparison column are not merged", path)
+		v.fail("%s: primary key and comparison columns cannot have a merge strategy", path)
 	case !s.fits(v.schema.Fields[i].Type):
-		v.fail("%s: %s does not suit the type %s", path, s, dataTypeName(v.schema.Fields[i].Type))
+		v.fail("%s: %s cannot be applied to type %s", path, s, dataTypeName(v.schema.Fields[i].Type))
 	}
 }
 
@@ -120,7 +120,7 @@ func CheckKey(old, next *Schema, renamed map[string]string) error {
 		changed = next.PrimaryKey[i] != name || was < 0 || is < 0 || old.Fields[was].Type.Kind() != next.Fields[is].Type.Kind()
 	}
 	if changed {
-		return errors.New("the primary key and its types cannot change: rows have replaced others by it; make another table")
+		return errors.New("the primary key and its types cannot change, because existing rows were deduplicated by it; create a new table")
 	}
 	return nil
 }

@@ -207,5 +207,5 @@ func Summary() string {
 	if len(below) == 0 {
 		return top.String()
 	}
-	return top.String() + " but " + strings.Join(below, ", ")
+	return top.String() + " except " + strings.Join(below, ", ")
 }

@@ -72,7 +72,7 @@ func TestParseLimit(t *testing.T) {
 	for l := AVX2; l <= AVX512; l++ {
 		if l <= Highest() {
 			f(l.String(), l)
-		} else if _, err := ParseLimit(l.String()); err == nil || !strings.Contains(err.Error(), "nothing above") {
+		} else if _, err := ParseLimit(l.String()); err == nil || !strings.Contains(err.Error(), "supports at most") {
 			t.Errorf("%s on a processor without it: %v", l, err)
 		}
 	}

@@ -17,7 +17,7 @@ const (
 	maxLgMapSize   = 18
 )
 
-const frequentKind = "sketch of frequent items"
+const frequentKind = "frequent items sketch"
 
 // checkFrequent looks at the sizes that an encoded sketch would have the library allocate, and at its counts.
 func checkFrequent(b []byte) error {

@@ -79,7 +79,7 @@ func (s *HLL) Merge(b []byte) error {
 		return nil
 	}
 	if len(b) < 8 {
-		return fmt.Errorf("%w: an HLL of %d bytes", ErrMalformed, len(b))
+		return fmt.Errorf("%w: invalid HLL size of %d bytes", ErrMalformed, len(b))
 	}
 	log2m, size, words := int(binary.BigEndian.Uint32(b)), int(binary.BigEndian.Uint32(b[4:])), b[8:]
 	if log2m < MinLog2m || log2m > MaxLog2m || size != len(words) || size != 4*hllWords(log2m) {
@@ -89,7 +89,7 @@ func (s *HLL) Merge(b []byte) error {
 		s.log2m, s.registers = log2m, make([]uint8, 1<<log2m)
 	}
 	if log2m != s.log2m {
-		return fmt.Errorf("%w: HLLs of log2m %d and %d cannot be merged", ErrMalformed, s.log2m, log2m)
+		return fmt.Errorf("%w: cannot merge HLLs with log2m %d and %d", ErrMalformed, s.log2m, log2m)
 	}
 	s.mergeWords(words)
 	return nil

@@ -137,7 +137,7 @@ func (s *HLLPlus) Merge(b []byte) error {
 		s.dense.log2m, s.sp = p, sp
 	}
 	if p != s.dense.log2m {
-		return fmt.Errorf("%w: HLL++ of the precisions %d and %d cannot be merged", ErrMalformed, s.dense.log2m, p)
+		return fmt.Errorf("%w: cannot merge HLL++ sketches with precisions %d and %d", ErrMalformed, s.dense.log2m, p)
 	}
 	if form == 0 {
 		if s.dense.registers == nil {

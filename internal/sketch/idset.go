@@ -153,7 +153,7 @@ func (f *bloomFilter) probe(x column.Value, set bool) bool {
 // ReadIDSet decodes a set, which refers to the bytes.
 func ReadIDSet(b []byte) (*IDSet, error) {
 	s, be := &IDSet{bitmaps: map[uint32]*roaring.Bitmap{}}, binary.BigEndian
-	err := guarded(b, "set of ids", func() error {
+	err := guarded(b, "id set", func() error {
 		switch s.form = b[0]; s.form {
 		case idsNone:
 			return nil
@@ -195,7 +195,7 @@ func (s *IDSet) Fits(t schema.Type) error {
 	if s.form == idsNone || t.IsInteger() && s.filter.of <= ofLongs || s.form == idsFilter && s.filter.of == funnelOf(t) {
 		return nil
 	}
-	return fmt.Errorf("%w: the set of ids is not one of %s", ErrMalformed, t)
+	return fmt.Errorf("%w: the id set is not of type %s", ErrMalformed, t)
 }
 
 // Contains reports whether the set has a value of a type that fits. A Bloom filter has some that it was never given.

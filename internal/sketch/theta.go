@@ -93,7 +93,7 @@ func readTheta(b []byte) (theta uint64, hashes []byte, err error) {
 		return noThreshold, nil, nil
 	}
 	if len(b) < 8 || b[1] != thetaVersion || b[2] != thetaFamily {
-		return 0, nil, fmt.Errorf("%w: %d bytes are no compact theta sketch of version %d", ErrMalformed, len(b), thetaVersion)
+		return 0, nil, fmt.Errorf("%w: %d bytes are not a valid compact theta sketch of version %d", ErrMalformed, len(b), thetaVersion)
 	}
 	return readEntries(b, 8)
 }
@@ -111,7 +111,7 @@ func readEntries(b []byte, width int) (theta uint64, entries []byte, err error) 
 		theta = binary.LittleEndian.Uint64(b[16:])
 	}
 	if head < 8 || head > 24 || len(b) < head+width*n || theta == 0 || theta > noThreshold || binary.LittleEndian.Uint16(b[6:]) != thetaSeedHash {
-		return 0, nil, fmt.Errorf("%w: a sketch that is cut short, or of another seed", ErrMalformed)
+		return 0, nil, fmt.Errorf("%w: the sketch is truncated or has a different seed", ErrMalformed)
 	}
 	return theta, b[head : head+width*n], nil
 }

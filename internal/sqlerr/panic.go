@@ -24,7 +24,7 @@ func Panic(recovered any) *Error {
 	rand.Read(raw) // crypto/rand.Read never fails
 	return &Error{
 		Code: InternalError, Message: "internal error " + hex.EncodeToString(raw),
-		Hint: "The log of the process that ran this tells more under that id.",
+		Hint: "Search for this id in the log of the process that ran the statement.",
 		Err:  &panicked{fmt.Sprint(recovered), debug.Stack()},
 	}
 }

@@ -121,7 +121,7 @@ var ErrQuota = errors.New("too many queries")
 var ErrDisabled = errors.New("table is disabled")
 
 // ErrTenant is wrapped by the errors of queries for tables of another broker tenant.
-var ErrTenant = errors.New("other brokers answer for it")
+var ErrTenant = errors.New("it is served by other brokers")
 
 func (e *Error) Error() string { return e.Message }
 

@@ -106,7 +106,7 @@ func (p *Pattern) addPart(pattern string, i int) (int, error) {
 	case c == 'M' && count >= 3:
 		op.letter = 'L'
 	case numeric && count > 9:
-		return 0, fmt.Errorf("%d letters %q in a row", count, c)
+		return 0, fmt.Errorf("%d consecutive %q letters are too many", count, c)
 	case numeric:
 		op.max = max(count, width)
 		op.min = count
@@ -116,7 +116,7 @@ func (p *Pattern) addPart(pattern string, i int) (int, error) {
 	case strings.IndexByte("GaEzZX", c) < 0:
 		return 0, fmt.Errorf("letter %q is not supported", c)
 	case c == 'z' && count > 3, c == 'X' && count > 3:
-		return 0, fmt.Errorf("%d letters %q in a row are not supported", count, c)
+		return 0, fmt.Errorf("%d consecutive %q letters are not supported", count, c)
 	}
 	p.ops = append(p.ops, op)
 	return n, nil
@@ -141,7 +141,7 @@ func (p *Pattern) addQuoted(pattern string, i int) (int, error) {
 		text.WriteByte('\'')
 		i++
 	}
-	return 0, fmt.Errorf("text without a closing apostrophe")
+	return 0, fmt.Errorf("unterminated quoted text")
 }
 
 func (p *Pattern) addLiteral(s string) {
@@ -177,7 +177,7 @@ func (p *Pattern) contradiction() error {
 	byMonth := seen['d'] || seen['M'] || seen['L']
 	switch {
 	case (seen['w'] || seen['x'] || seen['e']) && (byMonth || seen['D']):
-		return fmt.Errorf("letters of the week and of the month contradict each other")
+		return fmt.Errorf("week-based and month-based pattern letters cannot be combined")
 	case seen['D'] && byMonth:
 		return fmt.Errorf("letter 'D' is the day of the year; the day of the month is 'd'")
 	}

@@ -102,10 +102,10 @@ func TestCompilePatternRefuses(t *testing.T) {
 	}
 	f("", "", `time pattern "": it is empty`)
 	f("yyyy-WW", "", `time pattern "yyyy-WW": letter 'W' is not supported`)
-	f("yyyy-MM-dd zzzz", "", `time pattern "yyyy-MM-dd zzzz": 4 letters 'z' in a row are not supported`)
-	f("ww-dd", "", `time pattern "ww-dd": letters of the week and of the month contradict each other`)
-	f("yyyy 'at", "", `time pattern "yyyy 'at": text without a closing apostrophe`)
-	f("yyyyyyyyyy", "", `time pattern "yyyyyyyyyy": 10 letters 'y' in a row`)
+	f("yyyy-MM-dd zzzz", "", `time pattern "yyyy-MM-dd zzzz": 4 consecutive 'z' letters are not supported`)
+	f("ww-dd", "", `time pattern "ww-dd": week-based and month-based pattern letters cannot be combined`)
+	f("yyyy 'at", "", `time pattern "yyyy 'at": unterminated quoted text`)
+	f("yyyyyyyyyy", "", `time pattern "yyyyyyyyyy": 10 consecutive 'y' letters are too many`)
 	f("yyyy", "Local", `time pattern "yyyy": unknown time zone "Local"`)
 }
 

@@ -8,7 +8,7 @@ import (
 
 // ErrLocked is returned for a file that is there and may be good, but cannot be read or made now: its
 // key is not to be had. Nobody may take it for a damaged one.
-var ErrLocked = errors.New("the key is not to be had")
+var ErrLocked = errors.New("the encryption key is unavailable")
 
 // SparseFS is a file system whose files are not stored as they are read, so that a mapping is a copy in
 // the memory of the process.

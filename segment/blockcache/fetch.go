@@ -21,7 +21,7 @@ const (
 	maxRequest = 4 << 20
 )
 
-var errOpening = errors.New("a piece could not be opened")
+var errOpening = errors.New("could not open a cached block")
 
 // flight is one read that brings entries. It belongs to no session: it goes on as long as
 // somebody holds one of them.
@@ -204,7 +204,7 @@ func (s *Session) attempt(ctx context.Context, o *Object, off int64, p []byte) e
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case timed.Err() != nil:
-		err = fmt.Errorf("no answer within %v: %v", limit, err) //nolint:errorlint // this deadline is not the query's
+		err = fmt.Errorf("no response within %v: %v", limit, err) //nolint:errorlint // this deadline is not the query's
 	}
 	s.count(o, func(c *Counters) { c.Failures.Add(1) })
 	return &SourceError{err}
@@ -226,7 +226,7 @@ func (p *Piece) check(raw []byte) error {
 	}
 	for _, s := range parts {
 		if format.CRC(raw[s.Offset-p.Offset:][:s.Length]) != s.CRC {
-			return &SourceError{segment.Corruptf("checksum of bytes %d to %d of the object", s.Offset, s.Offset+s.Length)}
+			return &SourceError{segment.Corruptf("checksum mismatch in bytes %d to %d of the object", s.Offset, s.Offset+s.Length)}
 		}
 	}
 	return nil

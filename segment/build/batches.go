@@ -48,7 +48,7 @@ func (b *Builder) Rows() int { return b.n }
 // copied. A nil column is all NULL. After an error the Builder is unusable.
 func (b *Builder) Add(batch *column.Batch) error {
 	if len(batch.Cols) != len(b.cols) {
-		return fmt.Errorf("build: batch of %d columns for a schema of %d", len(batch.Cols), len(b.cols))
+		return fmt.Errorf("build: batch has %d columns, but the schema has %d", len(batch.Cols), len(b.cols))
 	}
 	if b.n+batch.N > math.MaxInt32 {
 		return segment.Unsupportedf("more than 2^31 rows in one segment")

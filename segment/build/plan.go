@@ -56,7 +56,7 @@ func planColumns(t *schema.Table) ([]plan, error) {
 	for i := range plans {
 		f := &t.Schema.Fields[i]
 		if ids[f.ID] {
-			errs = append(errs, fmt.Errorf("build: column %q has no id of its own (%d)", f.Name, f.ID))
+			errs = append(errs, fmt.Errorf("build: column %q has a missing or duplicate id (%d)", f.Name, f.ID))
 		}
 		ids[f.ID] = true
 		p, err := planColumn(f, &ix)
@@ -71,7 +71,7 @@ func checkNames(s *schema.Schema, ix *schema.IndexingConfig) error {
 	check := func(what string, names ...string) {
 		for _, n := range names {
 			if n != "" && s.Index(n) < 0 {
-				errs = append(errs, fmt.Errorf("build: %s: no column %q", what, n))
+				errs = append(errs, fmt.Errorf("build: %s: column %q does not exist", what, n))
 			}
 		}
 	}

@@ -20,7 +20,7 @@ func (b *builder) sortRows() error {
 	for _, term := range slices.Backward(terms) {
 		at := b.cfg.Table.Schema.Index(term.Column)
 		if at < 0 {
-			return fmt.Errorf("build: partitionBy: no column %q", term.Column)
+			return fmt.Errorf("build: partitionBy: column %q does not exist", term.Column)
 		}
 		d, err := b.src.load(b.plans[at].field)
 		if err != nil {

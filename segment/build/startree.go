@@ -44,7 +44,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 		return nil, nil
 	}
 	if cfg.StarTrees == nil {
-		return nil, segment.Unsupportedf("star-trees without a compiler of their aggregations")
+		return nil, segment.Unsupportedf("star-trees without an aggregation compiler")
 	}
 	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, kept: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
 	for i := range t.configs {
@@ -285,7 +285,7 @@ func (b *builder) foldMetric(shape *startree.Shape, m segment.StarTreeMetric) ([
 func (b *builder) values(id uint32) (*column.Vector, error) {
 	i := slices.IndexFunc(b.plans, func(p plan) bool { return p.field.ID == id })
 	if i < 0 {
-		return nil, segment.Unsupportedf("aggregating column %d, which the schema lacks", id)
+		return nil, segment.Unsupportedf("aggregating column %d, which is not in the schema", id)
 	}
 	f := b.plans[i].field
 	d, err := b.src.load(f)

@@ -53,12 +53,12 @@ type Chunked struct {
 // NewChunked returns a reader of n values.
 func NewChunked(buf []byte, n int) (*Chunked, error) {
 	if len(buf) < chunkHead {
-		return nil, segment.Corruptf("chunk table in %d bytes", len(buf))
+		return nil, segment.Corruptf("chunk table cannot fit in %d bytes", len(buf))
 	}
 	count := int(binary.LittleEndian.Uint32(buf))
 	body := chunkHead + align64(count*chunkEntryBytes)
 	if len(buf) < body || count == 0 && n > 0 {
-		return nil, segment.Corruptf("%d chunks in %d bytes", count, len(buf))
+		return nil, segment.Corruptf("%d chunks cannot fit in %d bytes", count, len(buf))
 	}
 	c := &Chunked{
 		entries: View[chunkEntry](buf[chunkHead:])[:count],
@@ -68,7 +68,7 @@ func NewChunked(buf []byte, n int) (*Chunked, error) {
 	}
 	for i := range c.entries {
 		if !c.checkEntry(i) {
-			return nil, segment.Corruptf("chunk %d lies outside its buffer", i)
+			return nil, segment.Corruptf("chunk %d extends beyond its buffer", i)
 		}
 	}
 	return c, nil
@@ -125,7 +125,7 @@ func (c *Chunked) decode(i int, k *chunk) error {
 		k.offsets[j+1] = uint32(min(pos, math.MaxUint32))
 	}
 	if pos != uint64(len(raw)) {
-		return segment.Corruptf("lengths of chunk %d do not sum up", i)
+		return segment.Corruptf("value lengths in chunk %d do not match its size", i)
 	}
 	return nil
 }

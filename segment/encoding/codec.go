@@ -111,7 +111,7 @@ func (c Codec) decompress(dst, src []byte, size int) ([]byte, error) {
 		dst = out
 	}
 	if len(dst)-at != size {
-		return nil, segment.Corruptf("chunk of %d bytes where %d were written", len(dst)-at, size)
+		return nil, segment.Corruptf("chunk has %d bytes, expected %d", len(dst)-at, size)
 	}
 	return dst, nil
 }

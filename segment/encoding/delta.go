@@ -39,7 +39,7 @@ var (
 func NewDelta[T Integer](buf []byte, n int) (*Delta[T], error) {
 	body := align64(blocks(n) * deltaHeaderBytes)
 	if len(buf) < body {
-		return nil, segment.Corruptf("%d integers in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("%d integers cannot fit in %d bytes", n, len(buf))
 	}
 	d := &Delta[T]{
 		headers: View[deltaHeader](buf)[:blocks(n)],
@@ -48,7 +48,7 @@ func NewDelta[T Integer](buf []byte, n int) (*Delta[T], error) {
 	for i := range d.headers {
 		h := &d.headers[i]
 		if h.Width > 64 || (uint64(h.Offset)+uint64(h.Width))*8 > uint64(len(d.words)) {
-			return nil, segment.Corruptf("block %d of %d bits lies outside its buffer", i, h.Width)
+			return nil, segment.Corruptf("block %d of width %d extends beyond its buffer", i, h.Width)
 		}
 	}
 	return d, nil

@@ -33,7 +33,7 @@ var _ IDs = (*DerivedIDs[uint8])(nil)
 // DerivedBase returns the column id of the base.
 func DerivedBase(buf []byte) (uint32, error) {
 	if len(buf) < derivedHead {
-		return 0, segment.Corruptf("derived ids in %d bytes", len(buf))
+		return 0, segment.Corruptf("derived ids cannot fit in %d bytes", len(buf))
 	}
 	return binary.LittleEndian.Uint32(buf), nil
 }
@@ -42,7 +42,7 @@ func DerivedBase(buf []byte) (uint32, error) {
 // base, below baseCard.
 func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	if len(buf) < derivedHead {
-		return nil, segment.Corruptf("derived ids in %d bytes", len(buf))
+		return nil, segment.Corruptf("derived ids cannot fit in %d bytes", len(buf))
 	}
 	width, body := buf[4], buf[derivedHead:]
 	switch {
@@ -55,7 +55,7 @@ func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	case width == 4:
 		return newDerived[uint32](body, base, baseCard, card)
 	}
-	return nil, segment.Corruptf("table of %d bytes an entry", width)
+	return nil, segment.Corruptf("invalid table entry size of %d bytes", width)
 }
 
 // Rebased returns what NewDerived would have for base, given what it returned for none. The
@@ -72,12 +72,12 @@ func (d *DerivedIDs[T]) over(base IDs) IDs { return &DerivedIDs[T]{base, d.table
 func newDerived[T tableEntry](body []byte, base IDs, baseCard, card int) (IDs, error) {
 	var t T
 	if len(body) != baseCard*int(unsafe.Sizeof(t)) {
-		return nil, segment.Corruptf("table of %d ids in %d bytes", baseCard, len(body))
+		return nil, segment.Corruptf("table of %d ids does not match a buffer of %d bytes", baseCard, len(body))
 	}
 	d := &DerivedIDs[T]{base, View[T](body)}
 	for _, id := range d.table {
 		if uint64(id) >= uint64(card) {
-			return nil, segment.Corruptf("id beyond the dictionary of %d values", card)
+			return nil, segment.Corruptf("id is out of range for a dictionary of %d values", card)
 		}
 	}
 	return d, nil

@@ -40,7 +40,7 @@ var (
 func NewFOR[T Integer](buf []byte, n int) (*FOR[T], error) {
 	body := align64(blocks(n) * forHeaderBytes)
 	if len(buf) < body {
-		return nil, segment.Corruptf("%d integers in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("%d integers cannot fit in %d bytes", n, len(buf))
 	}
 	f := &FOR[T]{
 		headers: View[forHeader](buf)[:blocks(n)],
@@ -49,7 +49,7 @@ func NewFOR[T Integer](buf []byte, n int) (*FOR[T], error) {
 	for i := range f.headers {
 		h := &f.headers[i]
 		if h.Width > 64 || (uint64(h.Offset)+uint64(h.Width))*8 > uint64(len(f.words)) {
-			return nil, segment.Corruptf("block %d of %d bits lies outside its buffer", i, h.Width)
+			return nil, segment.Corruptf("block %d of width %d extends beyond its buffer", i, h.Width)
 		}
 		f.wide = f.wide || h.Width > 32
 	}

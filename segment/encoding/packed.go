@@ -31,14 +31,14 @@ func PackedBytes(n int, w uint) int { return blocks(n) * 64 * int(w) }
 // every id, since callers index tables with them.
 func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	if w > 32 || len(buf) != PackedBytes(n, w) {
-		return nil, segment.Corruptf("%d ids of %d bits in %d bytes", n, w, len(buf))
+		return nil, segment.Corruptf("%d ids of %d bits do not match a buffer of %d bytes", n, w, len(buf))
 	}
 	p := &Packed{words: View[uint64](buf), width: w}
 	if cardinality < 1 && n > 0 {
 		return nil, segment.Corruptf("ids without a dictionary")
 	}
 	if uint64(lowMask(w)) >= uint64(cardinality) && p.above(blocks(n), uint32(cardinality)) {
-		return nil, segment.Corruptf("id beyond the dictionary of %d values", cardinality)
+		return nil, segment.Corruptf("id is out of range for a dictionary of %d values", cardinality)
 	}
 	return p, nil
 }

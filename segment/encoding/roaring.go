@@ -60,13 +60,13 @@ func CheckBitmap(buf []byte, limit uint32) (n uint64, err error) {
 	for i := range h.containers {
 		key := int(binary.LittleEndian.Uint16(h.keys[4*i:]))
 		if key <= prev {
-			return 0, segment.Corruptf("bitmap containers do not ascend")
+			return 0, segment.Corruptf("bitmap containers are not in ascending order")
 		}
 		prev = key
 		count := int(binary.LittleEndian.Uint16(h.keys[4*i+2:])) + 1
 		size, last, ok := checkContainer(rest, count, h.isRun(i))
 		if !ok || uint64(key)<<16|uint64(last) >= uint64(limit) {
-			return 0, segment.Corruptf("bitmap container %d", i)
+			return 0, segment.Corruptf("invalid bitmap container %d", i)
 		}
 		rest = rest[size:]
 		n += uint64(count)
@@ -90,7 +90,7 @@ func (h *roaringHeader) isRun(i int) bool {
 
 func readRoaringHeader(buf []byte) (h roaringHeader, err error) {
 	if len(buf) < 8 {
-		return h, segment.Corruptf("bitmap of %d bytes", len(buf))
+		return h, segment.Corruptf("invalid bitmap size of %d bytes", len(buf))
 	}
 	cookie := binary.LittleEndian.Uint32(buf)
 	switch {
@@ -98,17 +98,17 @@ func readRoaringHeader(buf []byte) (h roaringHeader, err error) {
 		h.containers = int(cookie>>16) + 1
 		n := (h.containers + 7) / 8
 		if len(buf) < 4+n {
-			return h, segment.Corruptf("bitmap of %d bytes", len(buf))
+			return h, segment.Corruptf("invalid bitmap size of %d bytes", len(buf))
 		}
 		h.runs, h.size = buf[4:4+n], 4+n
 	case cookie == roaringCookie:
 		n := binary.LittleEndian.Uint32(buf[4:])
 		if n > 1<<16 {
-			return h, segment.Corruptf("bitmap of %d containers", n)
+			return h, segment.Corruptf("invalid bitmap container count %d", n)
 		}
 		h.containers, h.size = int(n), 8
 	default:
-		return h, segment.Corruptf("bitmap with cookie %#x", cookie)
+		return h, segment.Corruptf("invalid bitmap cookie %#x", cookie)
 	}
 	keys := h.size
 	h.size += 4 * h.containers
@@ -116,7 +116,7 @@ func readRoaringHeader(buf []byte) (h roaringHeader, err error) {
 		h.size += 4 * h.containers
 	}
 	if len(buf) < h.size {
-		return h, segment.Corruptf("bitmap of %d bytes", len(buf))
+		return h, segment.Corruptf("invalid bitmap size of %d bytes", len(buf))
 	}
 	h.keys = buf[keys:]
 	return h, nil

@@ -21,7 +21,7 @@ func SetBitmap(buf []byte, dst column.Bitmap) error {
 		key := int(binary.LittleEndian.Uint16(h.keys[4*i:]))
 		count := int(binary.LittleEndian.Uint16(h.keys[4*i+2:])) + 1
 		if key<<10 >= len(dst) {
-			return segment.Corruptf("bitmap container %d", i)
+			return segment.Corruptf("invalid bitmap container %d", i)
 		}
 		rest = setContainer(rest, count, h.isRun(i), dst[key<<10:])
 	}

@@ -27,12 +27,12 @@ var (
 // NewRuns returns a reader of n documents with ids below cardinality.
 func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 	if cardinality < 1 || len(buf) != 4*(cardinality+1) {
-		return nil, segment.Corruptf("%d runs in %d bytes", cardinality, len(buf))
+		return nil, segment.Corruptf("%d runs do not match a buffer of %d bytes", cardinality, len(buf))
 	}
 	starts := View[uint32](buf)
 	for i := 1; i < len(starts); i++ {
 		if starts[i] <= starts[i-1] {
-			return nil, segment.Corruptf("run %d does not ascend", i)
+			return nil, segment.Corruptf("run %d is not in ascending order", i)
 		}
 	}
 	if starts[0] != 0 || starts[cardinality] != uint32(n) {

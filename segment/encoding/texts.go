@@ -58,28 +58,28 @@ var _ segment.Parts = (*Texts)(nil)
 // NewTexts returns a reader of n texts.
 func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
 	if len(buf) < textsHead || n < 1 {
-		return nil, segment.Corruptf("%d packed texts in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("%d packed strings cannot fit in %d bytes", n, len(buf))
 	}
 	x := &Texts{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
 	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxTextsShift {
-		return nil, segment.Corruptf("packed texts of %d bytes in blocks of 2^%d", x.size, x.shift)
+		return nil, segment.Corruptf("invalid packed strings of %d bytes in blocks of 2^%d", x.size, x.shift)
 	}
 	count := (n-1)>>x.shift + 1
 	table, heads := align64(count*textsEntryBytes), 4*(count+1)
 	if len(buf)-textsHead < table+heads {
-		return nil, segment.Corruptf("%d blocks of texts in %d bytes", count, len(buf))
+		return nil, segment.Corruptf("%d string blocks cannot fit in %d bytes", count, len(buf))
 	}
 	x.entries = View[textsEntry](buf[textsHead:])[:count]
 	rest := buf[textsHead+table:]
 	x.firsts = column.Vector{Type: t, N: count, Offsets: View[uint32](rest[:heads])}
 	end := align64(heads + int(x.firsts.Offsets[count]))
 	if !ascendFrom0(x.firsts.Offsets) || end > len(rest) {
-		return nil, segment.Corruptf("first texts of blocks lie outside their buffer")
+		return nil, segment.Corruptf("first strings of blocks extend beyond their buffer")
 	}
 	x.firsts.Data, x.body = rest[heads:end], rest[end:]
 	for i := range x.entries {
 		if !x.checkEntry(i) {
-			return nil, segment.Corruptf("block %d of texts lies outside its buffer", i)
+			return nil, segment.Corruptf("string block %d extends beyond its buffer", i)
 		}
 	}
 	x.kept = make([]atomic.Pointer[textsPart], count)
@@ -177,14 +177,14 @@ func (x *Texts) Check() error {
 		for j := range v.N {
 			b := v.Bytes(j)
 			if (i > 0 || j > 0) && bytes.Compare(last, b) >= 0 {
-				return segment.Corruptf("dictionary values do not ascend")
+				return segment.Corruptf("dictionary values are not in ascending order")
 			}
 			last = b
 		}
 		size += int64(len(v.Data))
 	}
 	if size != x.size {
-		return segment.Corruptf("%d bytes of texts where %d were written", size, x.size)
+		return segment.Corruptf("string data has %d bytes, expected %d", size, x.size)
 	}
 	return nil
 }
@@ -207,7 +207,7 @@ func (x *Texts) unpack(i int, v *column.Vector) error {
 	v.N, v.Offsets = n, make([]uint32, n+1)
 	lengths := 2 * int(e.Width) * (n - 1)
 	if !joinLengths(v.Offsets, x.firsts.Bytes(i), raw[:lengths], int(e.Width), len(raw)-lengths) {
-		return segment.Corruptf("lengths of block %d of texts", i)
+		return segment.Corruptf("invalid lengths in string block %d", i)
 	}
 	v.Data = make([]byte, v.Offsets[n])
 	joinTexts(v, x.firsts.Bytes(i), raw[:lengths/2], int(e.Width), raw[lengths:])

@@ -35,7 +35,7 @@ func (r Role) String() string {
 		return "nodes"
 	}
 	names := [...]string{1: "forward", "dictionary", "nulls", "zones", "inverted", "offsets",
-		"range", "bloom", "text", "json", "geo", "timestamp", "packed dictionary", "vector"}
+		"range", "bloom", "text", "json", "geo", "timestamp", "invalid packed dictionary", "vector"}
 	if int(r) < len(names) && r > 0 {
 		return names[r]
 	}
@@ -198,7 +198,7 @@ func (f *Footer) readColumns(r *reader, limit uint64) {
 			return
 		}
 		if ids[c.Meta.ID] {
-			r.fail("column id twice")
+			r.fail("duplicate column id")
 		}
 		ids[c.Meta.ID] = true
 	}
@@ -235,7 +235,7 @@ func readBuffer(r *reader, b *Buffer, limit uint64) {
 	b.Required = r.byte()&bufferRequired != 0
 	b.Offset, b.Length, b.CRC, b.Params = r.uvarint(), r.uvarint(), r.uint32(), r.bytes()
 	if b.Offset < HeaderBytes || b.Offset%Align != 0 || b.Offset > limit || b.Length > limit-b.Offset {
-		r.fail("buffer lies outside the file")
+		r.fail("buffer extends beyond the file")
 	}
 }
 
@@ -257,7 +257,7 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 		return
 	}
 	if r.err = e.err; r.err == nil && len(e.b) != 0 {
-		r.fail("bytes follow an extension")
+		r.fail("trailing bytes after an extension")
 	}
 	if r.err != nil {
 		r.b = nil
@@ -266,7 +266,7 @@ func (c *Column) readExtension(r *reader, limit uint64) {
 
 func (c *Column) readChild(r *reader, limit uint64) {
 	if c.isChild || c.Meta.Type.Kind() != schema.KindList || c.Child != nil {
-		r.fail("elements of a column that is no list")
+		r.fail("a non-list column has list elements")
 		return
 	}
 	c.ChildRows = r.uint32v()

@@ -59,7 +59,7 @@ func ReadFooter(b []byte, limit uint64) (*Footer, error) {
 			return nil, r.err
 		}
 		if seen[typ] {
-			return nil, segment.Corruptf("footer: section %d twice", typ)
+			return nil, segment.Corruptf("footer: duplicate section %d", typ)
 		}
 		seen[typ] = true
 		if err := f.section(typ, flags, content, limit); err != nil {
@@ -90,7 +90,7 @@ func (f *Footer) section(typ, flags uint16, content []byte, limit uint64) error 
 		return nil
 	}
 	if r.err == nil && len(r.b) != 0 {
-		r.fail("bytes follow a section")
+		r.fail("trailing bytes after a section")
 	}
 	return r.err
 }

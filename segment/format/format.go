@@ -105,10 +105,10 @@ func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 	var t Trailer
 	if len(b) != TrailerBytes || fileLength < HeaderBytes+TrailerBytes ||
 		string(b[trailerMagic:]) != Magic {
-		return t, segment.Corruptf("no trailer: not a segment file, or cut off")
+		return t, segment.Corruptf("no trailer: the file is truncated or is not a segment file")
 	}
 	if CRC(b[:trailerCRC]) != binary.LittleEndian.Uint32(b[trailerCRC:]) {
-		return t, segment.Corruptf("checksum of the trailer")
+		return t, segment.Corruptf("trailer checksum mismatch")
 	}
 	if v := b[trailerVersion]; v != Version {
 		return t, segment.Unsupportedf("format version %d", v)
@@ -120,7 +120,7 @@ func ReadTrailer(b []byte, fileLength uint64) (Trailer, error) {
 	end := fileLength - TrailerBytes
 	if t.FileLength != fileLength || t.FooterOffset < HeaderBytes ||
 		t.FooterOffset > end || t.FooterLength != end-t.FooterOffset {
-		return t, segment.Corruptf("footer lies outside the file")
+		return t, segment.Corruptf("footer extends beyond the file")
 	}
 	return t, nil
 }

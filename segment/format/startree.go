@@ -90,7 +90,7 @@ func (f *Footer) readStarTrees(r *reader, limit uint64) {
 		e := r.sub()
 		f.StarTrees[i].read(e, limit)
 		if e.err == nil && len(e.b) != 0 {
-			e.fail("bytes follow a star-tree")
+			e.fail("trailing bytes after a star-tree")
 		}
 		if r.err = e.err; r.err != nil {
 			return
@@ -105,7 +105,7 @@ func (t *StarTree) read(r *reader, limit uint64) {
 	m.Bytes = t.Nodes.Length
 	n := r.count(2)
 	if n == 0 || n > schema.MaxStarTreeDimensions || m.Base > m.Records {
-		r.fail("dimensions of a star-tree")
+		r.fail("invalid star-tree dimensions")
 		return
 	}
 	t.Dimensions = make([]Column, n)

@@ -42,7 +42,7 @@ func (r *reader) fail(what string) {
 
 func (r *reader) take(n uint64) []byte {
 	if n > uint64(len(r.b)) {
-		r.fail("ends early")
+		r.fail("unexpected end of data")
 		return nil
 	}
 	x := r.b[:n:n]
@@ -60,7 +60,7 @@ func (r *reader) byte() byte {
 func (r *reader) uvarint() uint64 {
 	x, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.fail("bad number")
+		r.fail("invalid number")
 		return 0
 	}
 	r.b = r.b[n:]
@@ -70,7 +70,7 @@ func (r *reader) uvarint() uint64 {
 func (r *reader) varint() int64 {
 	x, n := binary.Varint(r.b)
 	if n <= 0 {
-		r.fail("bad number")
+		r.fail("invalid number")
 		return 0
 	}
 	r.b = r.b[n:]
@@ -120,7 +120,7 @@ func (r *reader) sub() *reader {
 func (r *reader) count(size uint64) int {
 	n := r.uvarint()
 	if n > uint64(len(r.b))/size {
-		r.fail("bad count")
+		r.fail("invalid count")
 		return 0
 	}
 	return int(n)
@@ -129,7 +129,7 @@ func (r *reader) count(size uint64) int {
 func (r *reader) typ() schema.Type {
 	t, n, err := column.DecodeType(r.b)
 	if err != nil {
-		r.fail("bad type")
+		r.fail("invalid type")
 		return t
 	}
 	r.b = r.b[n:]
@@ -140,7 +140,7 @@ func (r *reader) typ() schema.Type {
 func (r *reader) value(t schema.Type) column.Value {
 	v, n, err := column.DecodeValueOf(r.b, t)
 	if err != nil || v.Null {
-		r.fail("bad value")
+		r.fail("invalid value")
 		return column.Value{Type: t}
 	}
 	r.b = r.b[n:]

@@ -48,16 +48,16 @@ type Reader struct {
 // compared only if verify is set: for bytes that were just written it need not be.
 func Next(data []byte, verify bool) (r *Reader, rest []byte, err error) {
 	if len(data) < headBytes || string(data[:4]) != magic {
-		return nil, nil, segment.Corruptf("no frame")
+		return nil, nil, segment.Corruptf("missing frame header")
 	}
 	size, dir := binary.LittleEndian.Uint64(data[8:]), uint64(binary.LittleEndian.Uint32(data[16:]))
 	switch {
 	case size > uint64(len(data)) || size%align != 0 || headBytes+padded(dir) > size:
-		return nil, nil, segment.Corruptf("frame of %d bytes with a directory of %d in %d", size, dir, len(data))
+		return nil, nil, segment.Corruptf("invalid frame: size %d, directory size %d, %d bytes available", size, dir, len(data))
 	case verify && crc32.Checksum(data[8:size], castagnoli) != binary.LittleEndian.Uint32(data[4:]):
-		return nil, nil, segment.Corruptf("checksum of a frame")
+		return nil, nil, segment.Corruptf("frame checksum mismatch")
 	case data[20] != version:
-		return nil, nil, segment.Unsupportedf("frame of version %d", data[20])
+		return nil, nil, segment.Unsupportedf("frame version %d", data[20])
 	}
 	return &Reader{dir: data[headBytes : headBytes+dir], body: data[headBytes+padded(dir) : size]}, data[size:], nil
 }
@@ -111,7 +111,7 @@ func (r *Reader) Count() int {
 func (r *Reader) Text() string {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
-		r.fail("text beyond the directory")
+		r.fail("string extends beyond the directory")
 		return ""
 	}
 	s := string(r.dir[:n])
@@ -123,7 +123,7 @@ func (r *Reader) Text() string {
 func (r *Reader) Array() []byte {
 	n := r.Uint()
 	if n > uint64(len(r.body)) || padded(n) > uint64(len(r.body)) {
-		r.fail("array beyond the frame")
+		r.fail("array extends beyond the frame")
 		return nil
 	}
 	b := r.body[:n:n]

@@ -27,19 +27,19 @@ const version = 2
 // searches rely on.
 func Open(buf []byte, docs uint32) (*Graph, error) {
 	if len(buf) < headBytes {
-		return nil, segment.Corruptf("vector index of %d bytes", len(buf))
+		return nil, segment.Corruptf("invalid vector index size of %d bytes", len(buf))
 	}
 	if !encoding.Aligned(buf) {
 		buf = slices.Clone(buf)
 	}
 	head := encoding.View[uint32](buf[:headBytes])
 	if head[headVersion] < 1 || head[headVersion] > version {
-		return nil, segment.Unsupportedf("vector index of version %d", head[headVersion])
+		return nil, segment.Unsupportedf("vector index version %d", head[headVersion])
 	}
 	within := func(word int, lo, hi uint32) bool { return lo <= head[word] && head[word] <= hi }
 	if !within(headDistance, uint32(schema.DistanceL2), uint32(schema.DistanceInnerProduct)) ||
 		!within(headDimensions, 1, schema.MaxVectorDimensions) || !within(headLinks, 2, schema.MaxVectorLinks) {
-		return nil, segment.Corruptf("head of a vector index")
+		return nil, segment.Corruptf("invalid vector index header")
 	}
 	g := &Graph{links: int(head[headLinks]), entry: head[headEntry]}
 	g.distance = schema.Distance(head[headDistance])
@@ -60,7 +60,7 @@ func Open(buf []byte, docs uint32) (*Graph, error) {
 		g.sketches = encoding.View[uint64](part(8 * g.sketchWords() * int(docs)))
 	}
 	if at != len(buf) {
-		return nil, segment.Corruptf("vector index of %d bytes, whose parts have %d", len(buf), at)
+		return nil, segment.Corruptf("vector index has %d bytes, but its parts total %d", len(buf), at)
 	}
 	if err := g.openRows(); err != nil {
 		return nil, err
@@ -85,18 +85,18 @@ func (g *Graph) openRows() error {
 			g.odd = append(g.odd, doc)
 		}
 		if twin := r[rowTwin]; twin != none && (twin <= doc || twin >= g.Docs()) {
-			return segment.Corruptf("vector index: document %d has the twin %d", doc, twin)
+			return segment.Corruptf("vector index: document %d has invalid duplicate reference %d", doc, twin)
 		}
 		if r[rowUpper] == none {
 			continue
 		}
 		if int(r[rowUpper]) != next || next >= len(g.upper) || g.upper[next] > maxHeight {
-			return segment.Corruptf("vector index: upper layers of document %d", doc)
+			return segment.Corruptf("vector index: invalid upper layers for document %d", doc)
 		}
 		next += 1 + int(g.upper[next])*g.links
 	}
 	if next != len(g.upper) {
-		return segment.Corruptf("vector index: upper layers have %d words, and their lists %d", len(g.upper), next)
+		return segment.Corruptf("vector index: upper layers have %d words, but their lists have %d", len(g.upper), next)
 	}
 	return nil
 }
@@ -105,13 +105,13 @@ func (g *Graph) openRows() error {
 func (g *Graph) checkLinks() error {
 	docs := g.Docs()
 	if g.entry != none && g.entry >= docs {
-		return segment.Corruptf("vector index: it is entered at document %d of %d", g.entry, docs)
+		return segment.Corruptf("vector index: invalid entry point %d for %d documents", g.entry, docs)
 	}
 	for doc := range docs {
 		for layer := range g.height(doc) + 1 {
 			for _, to := range g.list(doc, layer) {
 				if to+1 > docs || layer > 0 && to != none && g.height(to) < layer { // none+1 is 0
-					return segment.Corruptf("vector index: link from document %d to %d in layer %d", doc, to, layer)
+					return segment.Corruptf("vector index: invalid link from document %d to %d in layer %d", doc, to, layer)
 				}
 			}
 		}
@@ -128,10 +128,10 @@ func (g *Graph) Check() error {
 		c := g.code(doc)
 		products(c.values, g.codes, []uint32{doc}, product[:])
 		if g.hasCode(doc) && uint32(product[0]) != c.square {
-			return segment.Corruptf("vector index: the code of document %d has not its length", doc)
+			return segment.Corruptf("vector index: the code of document %d has the wrong length", doc)
 		}
 		if lacks(g.row(doc)[rowTwin]) || slices.ContainsFunc(g.list(doc, 0), lacks) {
-			return segment.Corruptf("vector index: document %d is linked with one that has no vector", doc)
+			return segment.Corruptf("vector index: document %d links to a document without a vector", doc)
 		}
 	}
 	return g.checkSketches()
@@ -142,7 +142,7 @@ func (g *Graph) checkSketches() error {
 	want := make([]uint64, g.sketchWords())
 	for doc := uint32(0); doc < g.Docs() && len(want) > 0; doc++ {
 		if room = g.sketch(doc, want, room); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
-			return segment.Corruptf("vector index: the sketch of document %d is not that of its code", doc)
+			return segment.Corruptf("vector index: the sketch of document %d does not match its code", doc)
 		}
 	}
 	return nil

@@ -75,7 +75,7 @@ func checkHashes(x segment.BloomFilter, v *column.Vector) error {
 	segment.ValueHashes(v, hashes)
 	for i, h := range hashes {
 		if !v.IsNull(i) && !x.MayContain(h) {
-			return segment.Corruptf("bloom filter lacks a value")
+			return segment.Corruptf("bloom filter is missing a value")
 		}
 	}
 	return nil

@@ -66,12 +66,12 @@ func (s *Segment) checkGaps() error {
 	pos := uint64(format.HeaderBytes)
 	for _, b := range all {
 		if b.Offset > pos && !zero(s.data[pos:b.Offset]) {
-			return segment.Corruptf("bytes between buffers at %d", pos)
+			return segment.Corruptf("unexpected bytes between buffers at offset %d", pos)
 		}
 		pos = max(pos, b.Offset+b.Length)
 	}
 	if !zero(s.data[pos:s.end]) {
-		return segment.Corruptf("bytes between buffers at %d", pos)
+		return segment.Corruptf("unexpected bytes between buffers at offset %d", pos)
 	}
 	return nil
 }

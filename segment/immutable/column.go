@@ -73,7 +73,7 @@ func (c *Column) openNulls() error {
 		return err
 	}
 	if c.nulls.GetCardinality() != uint64(c.meta.Nulls) {
-		return segment.Corruptf("NULLs do not have the number in the footer")
+		return segment.Corruptf("NULL count does not match the footer")
 	}
 	return nil
 }

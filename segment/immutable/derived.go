@@ -17,7 +17,7 @@ func (c *Column) openDerived(raw []byte) error {
 		return err
 	}
 	if base.ids == nil {
-		return segment.Corruptf("ids that follow from column %q, which has none", base.meta.Name)
+		return segment.Corruptf("ids are derived from column %q, which has no ids", base.meta.Name)
 	}
 	c.ids, err = encoding.NewDerived(raw, base.ids, base.dict.Len(), c.dict.Len())
 	return err
@@ -32,11 +32,11 @@ func (c *Column) baseOf(raw []byte, f *format.Footer, byID map[uint32]int) (int,
 	}
 	i, ok := byID[id]
 	if !ok || c.rows != f.Meta.NumDocs || c.meta.Nulls != 0 {
-		return 0, segment.Corruptf("ids that follow from column %d", id)
+		return 0, segment.Corruptf("ids are derived from invalid column %d", id)
 	}
 	m := f.Columns[i].Meta
 	if m.Encoding != segment.EncodingDict && m.Encoding != segment.EncodingRLE || m.Nulls != 0 {
-		return 0, segment.Corruptf("ids that follow from column %q, which has none of its own", m.Name)
+		return 0, segment.Corruptf("ids are derived from column %q, which has no stored ids", m.Name)
 	}
 	return i, nil
 }

@@ -72,7 +72,7 @@ func (c *Column) checkRange() error {
 		}
 	}
 	if n := x.Count(0, x.Buckets()); n != int(c.rows-c.meta.Nulls) {
-		return segment.Corruptf("range index of %d documents", n)
+		return segment.Corruptf("range index has an unexpected document count of %d", n)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ const tailBytes = 32 << 10
 // source, and has it kept there.
 func OpenRemote(s *blockcache.Session, o *blockcache.Object, size uint64) (*Remote, error) {
 	if size < format.HeaderBytes+format.TrailerBytes {
-		return nil, segment.Corruptf("file of %d bytes", size)
+		return nil, segment.Corruptf("invalid file size of %d bytes", size)
 	}
 	f, err := footerOf(s.Cache().Tail(o), size)
 	if err != nil {
@@ -85,7 +85,7 @@ func footerOf(tail []byte, size uint64) (*format.Footer, error) {
 		return nil, err
 	}
 	if uint64(len(tail)) != size-t.FooterOffset {
-		return nil, segment.Corruptf("%d bytes from the footer on, not %d", len(tail), size-t.FooterOffset)
+		return nil, segment.Corruptf("footer and trailer have %d bytes, expected %d", len(tail), size-t.FooterOffset)
 	}
 	return readFooter(tail[:t.FooterLength], t)
 }
@@ -104,7 +104,7 @@ func (r *Remote) NumDocs() uint32 { return r.footer.Meta.NumDocs }
 
 // Column implements segment.Segment, and fails: reading takes a View.
 func (r *Remote) Column(uint32) (segment.Column, error) {
-	return nil, errors.New("the columns of a segment in the deep store are read by queries only")
+	return nil, errors.New("the columns of a remote segment can be read only by queries")
 }
 
 // Retain implements segment.Segment.

@@ -89,7 +89,7 @@ func open(m *vfs.Mapping) (*Segment, error) {
 	}
 	size := len(data)
 	if size < format.HeaderBytes+format.TrailerBytes {
-		return nil, segment.Corruptf("file of %d bytes", size)
+		return nil, segment.Corruptf("invalid file size of %d bytes", size)
 	}
 	if err := errors.Join(m.Fill(0, format.HeaderBytes), m.Fill(int64(size-format.TrailerBytes), format.TrailerBytes)); err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func open(m *vfs.Mapping) (*Segment, error) {
 
 func readFooter(footer []byte, t format.Trailer) (*format.Footer, error) {
 	if format.CRC(footer) != t.FooterCRC {
-		return nil, segment.Corruptf("checksum of the footer")
+		return nil, segment.Corruptf("footer checksum mismatch")
 	}
 	return format.ReadFooter(footer, t.FooterOffset)
 }
@@ -230,7 +230,7 @@ func (s *Segment) bytes(b *format.Buffer) ([]byte, error) {
 			return err
 		}
 		if format.CRC(raw) != b.CRC {
-			return segment.Corruptf("checksum of the %v buffer", b.Role)
+			return segment.Corruptf("checksum mismatch in the %v buffer", b.Role)
 		}
 		return nil
 	})

@@ -128,7 +128,7 @@ func (t *starTree) openDimension(e *format.Column, col *Column) (*Column, error)
 		card = uint32(col.dict.Len())
 	}
 	if e.Meta.Encoding != segment.EncodingDict || e.Meta.Cardinality != card || e.Meta.Type != col.meta.Type {
-		return nil, segment.Corruptf("other values than the column's")
+		return nil, segment.Corruptf("values do not match the column")
 	}
 	c := &Column{seg: t.seg, entry: e, meta: e.Meta, rows: t.entry.Meta.Records, dict: col.dict}
 	if err := c.openNulls(); err != nil || col.dict == nil {
@@ -193,7 +193,7 @@ func (s *Segment) checkTrees() error {
 			return fmt.Errorf("tree %d: %w", i, err)
 		}
 		if n := s.footer.StarTrees[i].Nodes.Length; n != uint64(t.Meta().Nodes)*startree.NodeBytes {
-			return segment.Corruptf("tree %d: %d bytes of nodes", i, n)
+			return segment.Corruptf("tree %d: invalid node data size of %d bytes", i, n)
 		}
 	}
 	return nil

@@ -26,7 +26,7 @@ func (c *Column) openDecimals(raw []byte) (values, error) {
 		return nil, c.wrongEncoding()
 	}
 	if len(raw) != encoding.DecimalBytes*int(c.rows) {
-		return nil, segment.Corruptf("%d decimals in %d bytes", c.rows, len(raw))
+		return nil, segment.Corruptf("%d decimals do not match a buffer of %d bytes", c.rows, len(raw))
 	}
 	return &rawDecimals{raw: raw, rows: int(c.rows)}, nil
 }
@@ -101,7 +101,7 @@ type intervals struct {
 
 func (c *Column) openIntervals(raw []byte) (values, error) {
 	if c.meta.Encoding != segment.EncodingRaw || len(raw) != encoding.IntervalBytes*int(c.rows) {
-		return nil, segment.Corruptf("%d intervals in %d bytes", c.rows, len(raw))
+		return nil, segment.Corruptf("%d intervals do not match a buffer of %d bytes", c.rows, len(raw))
 	}
 	return &intervals{raw: raw}, nil
 }
@@ -132,7 +132,7 @@ type listValues struct {
 func (c *Column) openList() error {
 	if c.entry.Child == nil || c.meta.Encoding != segment.EncodingRaw ||
 		c.entry.Child.Meta.Type != c.meta.Type.Elem() {
-		return segment.Corruptf("list without its elements")
+		return segment.Corruptf("list elements are missing")
 	}
 	raw, err := c.seg.required(c.entry, format.RoleOffsets)
 	if err != nil {
@@ -143,7 +143,7 @@ func (c *Column) openList() error {
 		return err
 	}
 	if !startsBound(starts, int(c.rows)+1, int64(c.entry.ChildRows)) {
-		return segment.Corruptf("lists lie outside their elements")
+		return segment.Corruptf("list offsets extend beyond the elements")
 	}
 	child, err := c.seg.openColumn(c.entry.Child, c.entry.ChildRows)
 	if err != nil {

@@ -119,7 +119,7 @@ type stripedIDs struct{ striped }
 // ids returns those of a stripe. Only the base of a derived column can lack them.
 func (s stripedIDs) ids(c *Column) encoding.IDs {
 	if c.ids == nil {
-		s.view.check(s.pieces, segment.Corruptf("other ids follow from the column, which has none"))
+		s.view.check(s.pieces, segment.Corruptf("other ids are derived from this column, which has no ids"))
 	}
 	return c.ids
 }

@@ -33,7 +33,7 @@ var bloomSalts = [8]uint32{
 // OpenBloom returns the filter in buf, used in place.
 func OpenBloom(buf []byte) (*Bloom, error) {
 	if len(buf) == 0 || len(buf)%bloomBlock != 0 || len(buf)/bloomBlock > maxBloomBlocks {
-		return nil, segment.Corruptf("bloom filter of %d bytes", len(buf))
+		return nil, segment.Corruptf("invalid bloom filter size of %d bytes", len(buf))
 	}
 	return &Bloom{blocks: buf}, nil
 }

@@ -43,7 +43,7 @@ func NewDictionary(values *column.Vector) *Dictionary {
 // OpenTexts returns the dictionary of n packed texts of type t in buf.
 func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if t.Kind() != schema.KindBytes {
-		return nil, segment.Corruptf("packed texts in a column of %v", t)
+		return nil, segment.Corruptf("packed strings in a column of type %v", t)
 	}
 	x, err := encoding.NewTexts(buf, n, t)
 	if err != nil {
@@ -73,10 +73,10 @@ func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	v := &column.Vector{Type: t, N: n}
 	want, ok := dictionaryBytes(t.Kind(), n)
 	if !ok {
-		return nil, segment.Unsupportedf("dictionary of %v", t.Kind())
+		return nil, segment.Unsupportedf("invalid dictionary type %v", t.Kind())
 	}
 	if n < 1 || len(buf) < want || t.Kind() != schema.KindBytes && len(buf) != want {
-		return nil, segment.Corruptf("dictionary of %d values in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("dictionary of %d values does not match a buffer of %d bytes", n, len(buf))
 	}
 	switch t.Kind() {
 	case schema.KindBool:
@@ -98,7 +98,7 @@ func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 		v.Offsets = encoding.View[uint32](buf[:want])
 		v.Data = buf[want:]
 		if !offsetsBound(v.Offsets, len(v.Data)) {
-			return nil, segment.Corruptf("dictionary offsets")
+			return nil, segment.Corruptf("invalid dictionary offsets")
 		}
 		return NewDictionary(v), nil
 	}
@@ -161,7 +161,7 @@ func (d *Dictionary) CheckOrder() error {
 		}
 	}
 	if !ok {
-		return segment.Corruptf("dictionary values do not ascend")
+		return segment.Corruptf("dictionary values are not in ascending order")
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func OpenGeo(buf []byte, docs uint32) (*Geo, error) {
 	}
 	n, k := binary.Uvarint(s[0])
 	if k <= 0 || len(s[0]) != k+2 || n > uint64(docs) || n > maxGeoCells || s[0][k] > geo.MaxCellLevel || s[0][k+1] > 1 {
-		return nil, segment.Corruptf("head of a geo index")
+		return nil, segment.Corruptf("invalid geo index header")
 	}
 	x := &Geo{n: int(n), level: int(s[0][k]), geography: s[0][k+1] == 1}
 	if x.cells, err = encoding.NewFOR[int64](s[1], x.n); err != nil {
@@ -90,7 +90,7 @@ func (x *Geo) Check() error {
 	for i := range x.n {
 		id := x.At(i)
 		if id <= last || !geo.ValidCell(id, x.level) {
-			return segment.Corruptf("cell %d of a geo index", i)
+			return segment.Corruptf("invalid cell %d in a geo index", i)
 		}
 		last = id
 	}

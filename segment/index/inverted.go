@@ -50,12 +50,12 @@ const (
 // OpenInverted returns the index over ids values and docs documents in buf.
 func OpenInverted(buf []byte, ids int, docs uint32) (*Inverted, error) {
 	if len(buf) < invertedHead {
-		return nil, segment.Corruptf("inverted index of %d bytes", len(buf))
+		return nil, segment.Corruptf("invalid inverted index size of %d bytes", len(buf))
 	}
 	table := binary.LittleEndian.Uint64(buf)
 	buf = buf[invertedHead:]
 	if table > uint64(len(buf)) {
-		return nil, segment.Corruptf("inverted index of %d bytes", len(buf))
+		return nil, segment.Corruptf("invalid inverted index size of %d bytes", len(buf))
 	}
 	offsets, err := encoding.NewFOR[int64](buf[:table], ids+1)
 	if err != nil {
@@ -67,18 +67,18 @@ func OpenInverted(buf []byte, ids int, docs uint32) (*Inverted, error) {
 // posting returns the document count of an id and the rest of its bytes.
 func (x *Inverted) posting(id uint32) (count uint32, body []byte, err error) {
 	if int64(id) >= int64(x.ids) {
-		return 0, nil, segment.Corruptf("posting %d of %d", id, x.ids)
+		return 0, nil, segment.Corruptf("posting list %d is out of range (%d lists)", id, x.ids)
 	}
 	var at [2]int64
 	docs := [2]uint32{id, id + 1}
 	x.offsets.Gather(docs[:], at[:])
 	if at[0] < 0 || at[0] > at[1] || at[1] > int64(len(x.body)) {
-		return 0, nil, segment.Corruptf("posting %d lies outside its index", id)
+		return 0, nil, segment.Corruptf("posting list %d extends beyond its index", id)
 	}
 	b := x.body[at[0]:at[1]]
 	n, k := binary.Uvarint(b)
 	if k <= 0 || n > uint64(x.docs) {
-		return 0, nil, segment.Corruptf("posting %d", id)
+		return 0, nil, segment.Corruptf("invalid posting list %d", id)
 	}
 	return uint32(n), b[k:], nil
 }
@@ -171,7 +171,7 @@ func (x *Inverted) checkOnce(id, n uint32, b []byte) error {
 		return err
 	}
 	if found != uint64(n) {
-		return segment.Corruptf("posting %d has %d documents, not %d", id, found, n)
+		return segment.Corruptf("posting list %d has %d documents, expected %d", id, found, n)
 	}
 	x.checked[id>>6].Or(1 << (id & 63))
 	return nil
@@ -191,14 +191,14 @@ func (x *Inverted) short(id uint32, docs []uint32, b []byte) error {
 	for i := range docs {
 		d, k := binary.Uvarint(b)
 		if k <= 0 || d > math.MaxUint32 || next+d >= uint64(x.docs) {
-			return segment.Corruptf("posting %d", id)
+			return segment.Corruptf("invalid posting list %d", id)
 		}
 		docs[i] = uint32(next + d)
 		next += d + 1
 		b = b[k:]
 	}
 	if len(b) != 0 {
-		return segment.Corruptf("posting %d", id)
+		return segment.Corruptf("invalid posting list %d", id)
 	}
 	return nil
 }

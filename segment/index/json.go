@@ -70,7 +70,7 @@ func OpenJSON(buf []byte, docs uint32) (*JSON, error) {
 		return nil, err
 	}
 	if docs == 0 && x.total != 0 {
-		return nil, segment.Corruptf("JSON index of no documents has forms")
+		return nil, segment.Corruptf("empty JSON index has flattened forms")
 	}
 	if x.forms, err = encoding.NewFOR[int64](s[6], int(docs)+1); err != nil {
 		return nil, err
@@ -94,7 +94,7 @@ func (x *JSON) readOptions(b []byte) (paths, terms int, err error) {
 	}
 	p, t, forms := r.uvarint(), r.uvarint(), r.uvarint()
 	if r.bad || len(r.b) != 0 || p > maxJSONParts || t > maxJSONParts || forms >= 1<<32 {
-		return 0, 0, segment.Corruptf("options of a JSON index")
+		return 0, 0, segment.Corruptf("invalid JSON index options")
 	}
 	x.total = uint32(forms)
 	return int(p), int(t), nil
@@ -108,7 +108,7 @@ func (x *JSON) readFirst(b []byte, paths, terms int) error {
 	x.first = make([]int64, paths+1)
 	f.Read(0, x.first)
 	if x.first[0] != 0 || x.first[paths] != int64(terms) || !sort.SliceIsSorted(x.first, func(i, j int) bool { return x.first[i] < x.first[j] }) {
-		return segment.Corruptf("terms of a JSON index do not belong to its paths")
+		return segment.Corruptf("JSON index terms do not match its paths")
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (x *JSON) Check() error {
 	all := make([]int64, x.docs+1)
 	x.forms.Read(0, all)
 	if all[0] != 0 || all[x.docs] != int64(x.total) || !sort.SliceIsSorted(all, func(i, j int) bool { return all[i] < all[j] }) {
-		return segment.Corruptf("forms of a JSON index do not belong to its documents")
+		return segment.Corruptf("JSON index forms do not match its documents")
 	}
 	return x.posts.Check()
 }

@@ -63,13 +63,13 @@ func pad64(n int) int { return (n + 63) &^ 63 }
 // column is one of floats without dictionary.
 func OpenRange(buf []byte, docs uint32, float bool) (*Range, error) {
 	if len(buf) < rangeHead {
-		return nil, segment.Corruptf("range index of %d bytes", len(buf))
+		return nil, segment.Corruptf("invalid range index size of %d bytes", len(buf))
 	}
 	n, blocks := int(binary.LittleEndian.Uint32(buf)), zoneCount(int(docs))
 	starts := rangeHead + pad64(16*n)
 	lists := starts + pad64(4*(blocks*n+1))
 	if n == 0 || n > maxBuckets || len(buf) < lists || len(buf)%2 != 0 {
-		return nil, segment.Corruptf("range index of %d buckets in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("range index of %d buckets cannot fit in %d bytes", n, len(buf))
 	}
 	bounds := encoding.View[int64](buf[rangeHead : rangeHead+16*n])
 	x := &Range{
@@ -86,7 +86,7 @@ func OpenRange(buf []byte, docs uint32, float bool) (*Range, error) {
 func (x *Range) checkBounds() error {
 	for i := range x.low {
 		if x.low[i] > x.high[i] || i > 0 && x.low[i] <= x.high[i-1] {
-			return segment.Corruptf("bucket %d of a range index does not ascend", i)
+			return segment.Corruptf("range index bucket %d is not in ascending order", i)
 		}
 	}
 	return nil
@@ -97,18 +97,18 @@ func (x *Range) checkDocs(docs uint32) error {
 	pos := uint32(0)
 	for i, end := range x.starts {
 		if end < pos || int(end) > len(x.docs) {
-			return segment.Corruptf("list %d of a range index lies outside", i)
+			return segment.Corruptf("range index list %d is out of bounds", i)
 		}
 		if !ascending(x.docs[pos:end]) {
-			return segment.Corruptf("list %d of a range index does not ascend", i)
+			return segment.Corruptf("range index list %d is not in ascending order", i)
 		}
 		if block := uint32((i - 1) / len(x.low)); end > pos && block*segment.BlockRows+uint32(x.docs[end-1]) >= docs {
-			return segment.Corruptf("list %d of a range index names no document", i)
+			return segment.Corruptf("range index list %d refers to an invalid document", i)
 		}
 		pos = end
 	}
 	if x.starts[0] != 0 || int(pos) != len(x.docs) {
-		return segment.Corruptf("range index of %d documents in %d", pos, len(x.docs))
+		return segment.Corruptf("range index lists cover %d of %d documents", pos, len(x.docs))
 	}
 	return nil
 }

@@ -37,13 +37,13 @@ func padZeros(b []byte, base int) []byte {
 func openSections(buf []byte, n int) (sections, error) {
 	at := (8*n + 63) &^ 63
 	if len(buf) < at {
-		return nil, segment.Corruptf("index of %d bytes", len(buf))
+		return nil, segment.Corruptf("invalid index size of %d bytes", len(buf))
 	}
 	out := make(sections, n)
 	for i := range out {
 		size := binary.LittleEndian.Uint64(buf[8*i:])
 		if size > uint64(len(buf)-at) {
-			return nil, segment.Corruptf("part %d of an index lies outside it", i)
+			return nil, segment.Corruptf("index part %d is out of bounds", i)
 		}
 		out[i] = buf[at : at+int(size) : at+int(size)]
 		at = min(len(buf), (at+int(size)+63)&^63)
@@ -102,7 +102,7 @@ func (t *texts) check() error {
 	all := make([]int64, t.n+1)
 	t.offsets.Read(0, all)
 	if all[0] != 0 || all[t.n] != int64(len(t.data)) || !slices.IsSorted(all) {
-		return segment.Corruptf("texts of an index do not lie one after the other")
+		return segment.Corruptf("index strings are not contiguous")
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ func OpenText(buf []byte, docs uint32) (x *Text, err error) {
 	}
 	n, k := binary.Uvarint(s[0])
 	if k != len(s[0]) || n > maxJSONParts {
-		return nil, segment.Corruptf("head of a text index")
+		return nil, segment.Corruptf("invalid text index header")
 	}
 	x = &Text{words: int(n)}
 	if x.valid, err = encoding.OpenBitmap(s[2], docs); err != nil {
@@ -58,7 +58,7 @@ func OpenText(buf []byte, docs uint32) (x *Text, err error) {
 	err = guardFST(func() error {
 		x.fst, err = vellum.Load(s[1])
 		if err == nil && x.fst.Len() != x.words {
-			return segment.Corruptf("automaton of %d words, not %d", x.fst.Len(), x.words)
+			return segment.Corruptf("automaton has %d words, expected %d", x.fst.Len(), x.words)
 		}
 		return err
 	})
@@ -73,7 +73,7 @@ func guardFST(f func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			if err = segment.Fault(r); err == nil {
-				err = segment.Corruptf("automaton: its bytes make no sense")
+				err = segment.Corruptf("automaton: malformed data")
 			}
 		}
 	}()
@@ -92,13 +92,13 @@ func (x *Text) Check() error {
 	var last []byte
 	err := x.eachWord("", func(word []byte, id uint64) error {
 		if id != next || next > 0 && bytes.Compare(last, word) >= 0 {
-			return segment.Corruptf("word %d of a text index", next)
+			return segment.Corruptf("invalid word %d in a text index", next)
 		}
 		last, next = append(last[:0], word...), next+1
 		return nil
 	})
 	if err == nil && next != uint64(x.words) {
-		err = segment.Corruptf("automaton of %d words, not %d", next, x.words)
+		err = segment.Corruptf("automaton has %d words, expected %d", next, x.words)
 	}
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (x *Text) eachWord(prefix string, f func(word []byte, id uint64) error) err
 		it, err := x.fst.Iterator([]byte(prefix), prefixEnd([]byte(prefix)))
 		for n := 0; err == nil; n++ {
 			if n > x.words {
-				return segment.Corruptf("automaton of more than %d words", x.words)
+				return segment.Corruptf("automaton has more than %d words", x.words)
 			}
 			word, id := it.Current()
 			if inner = f(word, id); inner != nil {
@@ -220,7 +220,7 @@ func (x *Text) word(word string) (*roaring.Bitmap, error) {
 // addDocs adds the documents of a word.
 func (x *Text) addDocs(id uint64, docs *roaring.Bitmap) error {
 	if id >= uint64(x.words) {
-		return segment.Corruptf("word %d of %d", id, x.words)
+		return segment.Corruptf("word %d is out of range (%d words)", id, x.words)
 	}
 	p, err := x.posts.Postings(uint32(id))
 	if err == nil {

@@ -44,7 +44,7 @@ func (c *Column) text(b *strings.Builder, indent string) {
 		fmt.Fprintf(b, "%selements %s\n", indent, c.Type)
 	}
 	indent += "  "
-	fmt.Fprintf(b, "%s%s, %d bytes, %.2f bits a row", indent, c.Encoding, c.Bytes, c.BitsPerRow)
+	fmt.Fprintf(b, "%s%s, %d bytes, %.2f bits per row", indent, c.Encoding, c.Bytes, c.BitsPerRow)
 	if c.Sorted {
 		b.WriteString(", sorted")
 	}

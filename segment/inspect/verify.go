@@ -61,7 +61,7 @@ func checkRowSum(ctx context.Context, s *immutable.Segment) error {
 		}
 	}
 	if sum := sums.Sum(); sum != m.RowSum {
-		return segment.Corruptf("rows have the sum %016x, the footer says %016x", sum, m.RowSum)
+		return segment.Corruptf("row checksum is %016x, but the footer has %016x", sum, m.RowSum)
 	}
 	return nil
 }

@@ -108,8 +108,8 @@ func (o *opener) clear(names []string, rows string) {
 }
 
 var (
-	errNothing   = errors.New("no rows that can be used")
-	errBehindEnd = errors.New("all positions lie behind the end of the segment")
+	errNothing   = errors.New("no usable rows")
+	errBehindEnd = errors.New("all positions are past the end of the segment")
 )
 
 // restore gives a segment the rows of a file and of the blocks before it.
@@ -133,7 +133,7 @@ func (o *opener) restore(seg *mutable.Segment, name string, block int) error {
 		o.blocks = append(o.blocks, b)
 	}
 	if len(o.blocks) < block {
-		return segment.Corruptf("a block before it is damaged")
+		return segment.Corruptf("an earlier block is damaged")
 	}
 	return segment.Guard(func() error { return seg.Restore(o.blocks[:block], rows, at) })
 }
@@ -148,7 +148,7 @@ func (o *opener) readRows(raw []byte, block int) (rows []*column.Batch, at mutab
 			break
 		}
 		if r.Text() != o.j.key || r.Uint() != uint64(block) {
-			return nil, at, segment.Corruptf("rows of another segment")
+			return nil, at, segment.Corruptf("rows belong to another segment")
 		}
 		next := readPosition(r, at)
 		note := r.Text()

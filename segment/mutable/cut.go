@@ -18,7 +18,7 @@ var ErrCut = errors.New("the segment does not have that position")
 func (v *View) Cut(at Position) (*Segment, error) {
 	st := v.st
 	if at.Rows > st.rows || at.Records > st.records || at.Rejected > st.rejected || at.NextOffset > st.next {
-		return nil, fmt.Errorf("%w: %d rows of %d records are wanted, there are %d of %d", ErrCut, at.Rows, at.Records, st.rows, st.records)
+		return nil, fmt.Errorf("%w: requested %d rows from %d records, but it has %d from %d", ErrCut, at.Rows, at.Records, st.rows, st.records)
 	}
 	marks, refused := 1, min(len(st.errors), int(min(at.Rejected, MaxErrors)))
 	for marks < len(st.marks) && st.marks[marks].Offset < at.NextOffset {

@@ -147,7 +147,7 @@ func ReadBlock(r *frame.Reader, s *schema.Schema, file any, fresh bool) (*Block,
 func readPart(r *frame.Reader, t schema.Type, fresh bool) (*part, error) {
 	p := &part{closed: true, packed: int64(r.Uint() & math.MaxInt64), nulls: encoding.View[uint64](r.Array())}
 	if len(p.nulls) != 0 && len(p.nulls) != nullWords {
-		return nil, segment.Corruptf("NULLs of a block in %d words", len(p.nulls))
+		return nil, segment.Corruptf("invalid NULL bitmap of %d words in a block", len(p.nulls))
 	}
 	var err error
 	if r.Uint() == 0 {
@@ -158,7 +158,7 @@ func readPart(r *frame.Reader, t schema.Type, fresh bool) (*part, error) {
 	p.lo, p.hi = uint32(r.Uint()), uint32(r.Uint())
 	buf := r.Array()
 	if r.Err() != nil || p.lo > p.hi {
-		return nil, segment.Corruptf("ids of a block from %d to %d", p.lo, p.hi)
+		return nil, segment.Corruptf("invalid id range %d to %d in a block", p.lo, p.hi)
 	}
 	if p.ids, err = openIDs(buf, p.lo&^63, p.hi, fresh); err != nil {
 		return nil, err
@@ -196,7 +196,7 @@ func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 		return readPages(r, segment.BlockRows, fresh)
 	}
 	if v.N != segment.BlockRows {
-		return nil, segment.Corruptf("block of %d rows", v.N)
+		return nil, segment.Corruptf("invalid block of %d rows", v.N)
 	}
 	switch t.Kind() {
 	case schema.KindFloat32:
@@ -212,7 +212,7 @@ func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 func readCoded[T any](r *frame.Reader, c *code[T]) (values, error) {
 	buf := r.Array()
 	if len(buf) != segment.BlockRows*c.size {
-		return nil, segment.Corruptf("block of %d bytes, %d each", len(buf), c.size)
+		return nil, segment.Corruptf("invalid block of %d bytes with values of %d bytes", len(buf), c.size)
 	}
 	return &codedValues[T]{buf: buf, code: c}, nil
 }
@@ -250,7 +250,7 @@ func readPostings(r *frame.Reader) (*postings, error) {
 	}
 	p.rows, p.words = encoding.View[uint16](r.Array()), encoding.View[uint64](r.Array())
 	if len(p.counts) != len(p.ids) || len(p.starts) != len(p.ids) {
-		return nil, segment.Corruptf("postings of %d ids", len(p.ids))
+		return nil, segment.Corruptf("invalid posting lists for %d ids", len(p.ids))
 	}
 	for i, n := range p.counts {
 		end, have := uint64(p.starts[i])+uint64(n), uint64(len(p.rows))
@@ -258,7 +258,7 @@ func readPostings(r *frame.Reader) (*postings, error) {
 			end, have = uint64(p.starts[i])+containerWords, uint64(len(p.words))
 		}
 		if end > have {
-			return nil, segment.Corruptf("postings beyond their rows")
+			return nil, segment.Corruptf("posting lists refer to rows out of range")
 		}
 	}
 	return p, r.Err()

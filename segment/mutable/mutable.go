@@ -44,7 +44,7 @@ var (
 	ErrFull = errors.New("consuming segment is full")
 	// ErrBatch is returned for a batch that does not fit the schema. Nothing
 	// of it was appended.
-	ErrBatch = errors.New("batch does not fit the segment's schema")
+	ErrBatch = errors.New("batch does not match the segment's schema")
 )
 
 // MaxErrors is the number of refused records that a segment keeps; beyond it

@@ -48,7 +48,7 @@ func (s *Segment) Restore(blocks []*Block, open []*column.Batch, at Position) er
 		}
 	}
 	if s.rows != at.Rows || len(at.Marks) == 0 {
-		return segment.Corruptf("%d rows restored, recorded are %d", s.rows, at.Rows)
+		return segment.Corruptf("restored %d rows, expected %d", s.rows, at.Rows)
 	}
 	s.marks, s.errors = at.Marks, at.Errors
 	s.account()
@@ -94,7 +94,7 @@ func (w *columnWriter) learn(p *part, fresh *column.Vector, scratch []uint32) er
 		}
 	}
 	if w.dict.size() != p.known || p.ids != nil && int(p.hi) >= max(p.known, 1) {
-		return segment.Corruptf("ids up to %d with %d of %d values", p.hi, w.dict.size(), p.known)
+		return segment.Corruptf("invalid ids up to %d with %d of %d dictionary values", p.hi, w.dict.size(), p.known)
 	}
 	return nil
 }

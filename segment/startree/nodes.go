@@ -72,7 +72,7 @@ func (r *Reader) values(from uint32, dst []uint32) {
 // dimension, their records tile the parent's, values ascend.
 func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 	if len(raw) == 0 || len(raw)%NodeBytes != 0 {
-		return nil, segment.Corruptf("%d bytes of star-tree nodes", len(raw))
+		return nil, segment.Corruptf("invalid star-tree node data size of %d bytes", len(raw))
 	}
 	t := &Nodes{words: encoding.View[uint32](raw), dims: dims}
 	// Depths are handed from parents to children, which come later.
@@ -81,11 +81,11 @@ func OpenNodes(raw []byte, dims []Reader, records uint32) (*Nodes, error) {
 		n := t.node(uint32(i))
 		switch {
 		case n.start >= n.end || n.end > records || n.total >= records:
-			return nil, segment.Corruptf("records of star-tree node %d", i)
+			return nil, segment.Corruptf("invalid records in star-tree node %d", i)
 		case n.children == 0:
 			continue
 		case int(depth[i]) >= len(dims) || uint64(n.child)+uint64(n.children) > uint64(len(depth)) || n.child <= uint32(i):
-			return nil, segment.Corruptf("children of star-tree node %d", i)
+			return nil, segment.Corruptf("invalid children of star-tree node %d", i)
 		}
 		if err := t.checkChildren(uint32(i), n, &dims[depth[i]]); err != nil {
 			return nil, err
@@ -106,19 +106,19 @@ func (t *Nodes) checkChildren(i uint32, n node, d *Reader) error {
 		k := t.node(n.child + c)
 		switch {
 		case int64(k.value) <= last || k.value > d.Cardinality && k.value != starValue:
-			return segment.Corruptf("values below star-tree node %d", i)
+			return segment.Corruptf("invalid values below star-tree node %d", i)
 		case k.value == starValue:
 			if c == 0 {
-				return segment.Corruptf("only a star below star-tree node %d", i)
+				return segment.Corruptf("star-tree node %d has only a star child", i)
 			}
 			continue
 		case k.start != at:
-			return segment.Corruptf("records below star-tree node %d", i)
+			return segment.Corruptf("invalid records below star-tree node %d", i)
 		}
 		at, last = k.end, int64(k.value)
 	}
 	if at != n.end {
-		return segment.Corruptf("records below star-tree node %d", i)
+		return segment.Corruptf("invalid records below star-tree node %d", i)
 	}
 	return nil
 }

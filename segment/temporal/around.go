@@ -205,7 +205,7 @@ const noKey = ^uint32(0)
 // find returns the number of the key of each of n rows.
 func (k *Keys) find(cols []*column.Vector, n int) ([]uint32, error) {
 	if len(cols) != len(k.cols) {
-		return nil, fmt.Errorf("a key of %d columns where the table has %d", len(cols), len(k.cols))
+		return nil, fmt.Errorf("key has %d columns, but the table's key has %d", len(cols), len(k.cols))
 	}
 	k.mu.RLock()
 	defer k.mu.RUnlock()

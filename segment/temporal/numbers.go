@@ -32,7 +32,7 @@ func openNumbers(seg segment.Segment, id uint32, null int64) (*numbers, error) {
 	}
 	x := &numbers{col: col, meta: col.Meta(), null: null, lo: 1}
 	if k := x.meta.Type.Kind(); k != schema.KindInt32 && k != schema.KindInt64 {
-		return nil, fmt.Errorf("segment %s: column %s has no whole numbers", seg.Metadata().Name, x.meta.Name)
+		return nil, fmt.Errorf("segment %s: column %s is not an integer column", seg.Metadata().Name, x.meta.Name)
 	}
 	return x, nil
 }

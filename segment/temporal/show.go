@@ -72,7 +72,7 @@ func (r *resolver) extended(s *source) (segment.Segment, error) {
 			col := s.from.col
 			if x.Kind == ValidTo {
 				if s.to == nil {
-					return nil, fmt.Errorf("segment %s: where its intervals end is not known", s.seg.Metadata().Name)
+					return nil, fmt.Errorf("segment %s: the ends of its valid-time periods are unknown", s.seg.Metadata().Name)
 				}
 				col = s.to.col
 			}
@@ -81,7 +81,7 @@ func (r *resolver) extended(s *source) (segment.Segment, error) {
 			v.add(x.ID(), r.commits(s, x, nil))
 		case SystemTo: // of all rows NULL, as is a column that is not there
 		default:
-			return nil, fmt.Errorf("no extra column %d", x.Kind)
+			return nil, fmt.Errorf("unknown extra column %d", x.Kind)
 		}
 	}
 	return v, nil
@@ -126,7 +126,7 @@ func (r *resolver) cutView(s *source, cuts []cut) (*view, error) {
 		case x.Kind == SystemTo:
 			v.add(id, r.moments(x, cuts, func(c *cut) uint64 { return c.until }))
 		case x.Kind > Commit:
-			return nil, fmt.Errorf("no extra column %d", x.Kind)
+			return nil, fmt.Errorf("unknown extra column %d", x.Kind)
 		default:
 			v.add(id, r.extra(s, x, docs, from, to))
 		}

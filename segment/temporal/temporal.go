@@ -28,9 +28,9 @@ const (
 // Errors of Resolve, checked with errors.Is.
 var (
 	// ErrPartitions is returned for rows of several partitions, which have no common order.
-	ErrPartitions = errors.New("rows of a bi-temporal table lie in several partitions")
+	ErrPartitions = errors.New("rows of a bitemporal table span several partitions")
 	// ErrKeyType is returned for a key column whose values cannot be numbered.
-	ErrKeyType = errors.New("a column of this type cannot be part of the key of a bi-temporal table")
+	ErrKeyType = errors.New("a column of this type cannot be part of the key of a bitemporal table")
 )
 
 // Columns says, by column id, what the rows of a table tell of their event.
@@ -72,7 +72,7 @@ func (c *Columns) open(seg segment.Segment) (from, to *numbers, err error) {
 		}
 	}
 	if from == nil || to == nil && !c.Forward() {
-		return nil, nil, segment.Corruptf("segment %s lacks a column of valid time", seg.Metadata().Name)
+		return nil, nil, segment.Corruptf("segment %s is missing a valid-time column", seg.Metadata().Name)
 	}
 	return from, to, nil
 }

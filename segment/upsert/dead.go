@@ -11,7 +11,7 @@ import (
 
 // ErrForgotten is returned for a moment so long ago that it is not known any more which
 // rows stood then.
-var ErrForgotten = errors.New("it is not known any more which rows stood then")
+var ErrForgotten = errors.New("row visibility at that snapshot is no longer available")
 
 // dead are the rows of a partition that do not stand as of its latest row. A log tells
 // which rows took them away, so that a reader of an earlier moment puts back what stood

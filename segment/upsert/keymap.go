@@ -57,7 +57,7 @@ func (p place) row() uint64 { return rowOf(p.shard.wordAt(p.at)) }
 // put gives the key of a place a row.
 func (m *keyMap) put(p place, h hash, row uint64) error {
 	if row > maxRow {
-		return fmt.Errorf("row number %d is beyond what keys are kept for", row)
+		return fmt.Errorf("row number %d exceeds the range of the primary key index", row)
 	}
 	for !p.found {
 		if !p.shard.full() && p.shard.insert(p.at, h, row) {
@@ -94,7 +94,7 @@ func (m *keyMap) grow(i int) error {
 			if k > 0 {
 				halves[0].free()
 			}
-			return fmt.Errorf("memory for keys: %w", err)
+			return fmt.Errorf("could not allocate memory for the primary key index: %w", err)
 		}
 		halves[k] = half
 	}
@@ -103,7 +103,7 @@ func (m *keyMap) grow(i int) error {
 		_, fits = s.moveTo(halves[1], next, ^uint64(0), nil)
 	}
 	if !fits {
-		return fmt.Errorf("keys whose hashes are not spread: %d in one place", s.n)
+		return fmt.Errorf("too many primary key hash collisions: %d keys in one shard", s.n)
 	}
 	for k := range run {
 		m.dir[first+k] = halves[k*2/run]
@@ -128,7 +128,7 @@ func (m *keyMap) replace(i int, drop func(row uint64) bool, slots int) error {
 	for ; ; slots += slots/4 + firstSlots {
 		next, err := newShard(m.arena, slots, s.depth)
 		if err != nil {
-			return fmt.Errorf("memory for keys: %w", err)
+			return fmt.Errorf("could not allocate memory for the primary key index: %w", err)
 		}
 		if _, fits := s.moveTo(next, 0, ^uint64(0), drop); !fits {
 			next.free()

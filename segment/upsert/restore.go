@@ -143,7 +143,7 @@ func (s *restorer) head(n []uint64) error {
 	}
 	x := s.x
 	if n[1] != x.rule.id() {
-		return fmt.Errorf("the keys were saved by another rule")
+		return fmt.Errorf("the key checkpoint was written with a different upsert configuration")
 	}
 	x.begin, x.next, x.dead.base = n[2], n[3], n[6]
 	x.values.highest, x.values.any, x.values.first = int64(n[4]), n[5] != 0, n[3]
@@ -181,7 +181,7 @@ func (m *keyMap) shardOf(data []byte) (*shard, error) {
 	for slots := roomFor(n); ; slots += slots/4 + firstSlots {
 		s, err := newShard(m.arena, slots, depth)
 		if err != nil {
-			return nil, fmt.Errorf("memory for keys: %w", err)
+			return nil, fmt.Errorf("could not allocate memory for the primary key index: %w", err)
 		}
 		if s.fill(keys) {
 			return s, nil

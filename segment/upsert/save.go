@@ -59,7 +59,7 @@ const (
 
 // ErrMoved is returned by Save when it is not known any more what was known at the row. It may be
 // at a later one.
-var ErrMoved = errors.New("what was known of keys at this row is forgotten")
+var ErrMoved = errors.New("the state of the primary key index at this row is no longer available")
 
 // mark is what an index knew of values when the segment began whose first row it names.
 type mark struct {
@@ -318,4 +318,4 @@ func SavedAt(r io.Reader) (end uint64, err error) {
 	return binary.LittleEndian.Uint64(data[24:]), nil
 }
 
-var errDamaged = errors.New("what was saved of keys is damaged, or of another version")
+var errDamaged = errors.New("the key checkpoint is damaged or has an unsupported version")

@@ -116,7 +116,7 @@ func (x *Index) Close() {
 }
 
 // ErrClosed is returned by an index that was closed.
-var ErrClosed = errors.New("the index of keys is closed")
+var ErrClosed = errors.New("the primary key index is closed")
 
 // takeRows is the number of rows that are taken up at once. Readers come in between.
 const takeRows = 4096

@@ -34,7 +34,7 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	case x.err != nil:
 		return nil, x.err
 	case end > x.next:
-		return nil, fmt.Errorf("segment %s: the rows up to %d are not taken up yet", seg.Metadata().Name, end)
+		return nil, fmt.Errorf("segment %s: rows up to %d are not in the primary key index yet", seg.Metadata().Name, end)
 	}
 	changed := x.dead.changed(r.first, r.end)
 	if changed == 0 {

@@ -50,7 +50,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 func Sum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
 // ErrNone is returned for a block that is not here, or whose bytes are damaged.
-var ErrNone = errors.New("the block is not here")
+var ErrNone = errors.New("the block is not on this server")
 
 // Store keeps blocks in a folder. It is safe for concurrent use.
 //
@@ -356,10 +356,10 @@ func (s *Store) Get(id string) ([]byte, error) {
 	if _, err := b.in.f.ReadAt(data, b.at); errors.Is(err, segment.ErrCorrupt) {
 		return nil, fmt.Errorf("%w: %v", ErrNone, err) //nolint:errorlint // a corrupt block counts as missing
 	} else if err != nil {
-		return nil, fmt.Errorf("reading block %s: %w", id, err)
+		return nil, fmt.Errorf("could not read block %s: %w", id, err)
 	}
 	if Sum(data) != b.crc {
-		return nil, fmt.Errorf("%w: its checksum is wrong", ErrNone)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrNone)
 	}
 	return data, nil
 }

@@ -104,7 +104,7 @@ func HeldRows(ctx context.Context, t *clusterview.Table, h *api.Hold, segs []seg
 	}
 	cond, err := match.Compile(def, where, 0)
 	if err != nil {
-		return nil, fmt.Errorf("condition of a hold: %w", err)
+		return nil, fmt.Errorf("legal hold predicate: %w", err)
 	}
 	return docs(ctx, cond, segs)
 }
@@ -125,7 +125,7 @@ func docs(ctx context.Context, cond *match.Condition, segs []segment.Segment) ([
 func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, where string, now int64, written uint64, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 	cond, err := match.Compile(t.Def, where, now)
 	if err != nil {
-		return nil, fmt.Errorf("condition: %w", err)
+		return nil, fmt.Errorf("predicate: %w", err)
 	}
 	gone, err := docs(ctx, cond, segs)
 	if err != nil {
@@ -145,7 +145,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 		}
 		for i := range segs {
 			if held[i].Intersects(gone[i]) {
-				return nil, fmt.Errorf("the hold %s keeps some of the rows: %s", o.Name, hold.Reason)
+				return nil, fmt.Errorf("legal hold %s protects some of the rows: %s", o.Name, hold.Reason)
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (c *csvWriter) list(v *column.Vector, i int) error {
 		c.cell = text(c.cell, v.Elems, int(k))
 		e := c.cell[start:]
 		if v.Elems.IsNull(int(k)) || len(e) == 0 || bytes.IndexByte(e, listDelimiter) >= 0 {
-			return fmt.Errorf("%w as CSV: an element that is NULL, empty or holds %q", ErrFormat, listDelimiter)
+			return fmt.Errorf("%w as CSV: an array element is NULL, empty or contains %q", ErrFormat, listDelimiter)
 		}
 	}
 	return nil

@@ -42,7 +42,7 @@ func ParseFormat(name string) (Format, error) {
 	case "json":
 		return JSON, nil
 	}
-	return 0, fmt.Errorf("%w: there is no format %q; it is parquet, csv or json", ErrFormat, name)
+	return 0, fmt.Errorf("%w: unknown format %q; use parquet, csv or json", ErrFormat, name)
 }
 
 // blockRows is the number of rows that are read at a time, and that a row group

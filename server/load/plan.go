@@ -58,7 +58,7 @@ func RowsPerSegment(cfg *schema.TableConfig) (int, error) {
 		}
 		n, err := strconv.Atoi(fmt.Sprint(v))
 		if err != nil || n <= 0 {
-			return 0, fmt.Errorf("table config: task.taskTypeConfigsMap.%s.%s: %v is no number of rows", name, key, v)
+			return 0, fmt.Errorf("table config: task.taskTypeConfigsMap.%s.%s: %v is not a valid row count", name, key, v)
 		}
 		return n, nil
 	}
@@ -283,10 +283,10 @@ func (u *unit) inputs(all []file.Input) []file.Input {
 // check refuses options that cannot work and fills in defaults.
 func (o *Options) check() error {
 	if o.Table == nil || o.Table.Schema == nil {
-		return errors.New("load: no table")
+		return errors.New("load: no table specified")
 	}
 	if o.Dir == "" {
-		return errors.New("load: no folder for segments")
+		return errors.New("load: no segment directory specified")
 	}
 	if o.Name != "" {
 		o.RowsPerSegment = math.MaxInt32
@@ -302,7 +302,7 @@ func (o *Options) check() error {
 		o.RowsPerSegment = DefaultRowsPerSegment
 	}
 	if o.RowsPerSegment < 0 {
-		return fmt.Errorf("load: %d rows per segment", o.RowsPerSegment)
+		return fmt.Errorf("load: invalid number of rows per segment: %d", o.RowsPerSegment)
 	}
 	o.File.Decode.FillDefault = o.Table.FillsDefault
 	if o.Table.Config != nil && o.File.Decode.TimeColumn == "" {

@@ -34,7 +34,7 @@ func (r *Rejected) Sentences() (out []string) {
 		out = append(out, e.Error())
 	}
 	if more := r.Rows - int64(len(r.First)); more > 0 {
-		out = append(out, fmt.Sprintf("%d more rows that do not fit", more))
+		out = append(out, fmt.Sprintf("%d more rows that do not match the schema", more))
 	}
 	return out
 }
@@ -45,7 +45,7 @@ func (r *Rejected) Check(taken int64) error {
 	if r.Rows == 0 || taken > 0 {
 		return nil
 	}
-	return fmt.Errorf("no row fits the table: %w", r.First[0])
+	return fmt.Errorf("no row matches the table's schema: %w", r.First[0])
 }
 
 // sieve builds a unit of Parquet files of which some rows do not fit. It goes by rows, since a column cannot know

@@ -43,7 +43,7 @@ func run(ctx context.Context, opt Options, inputs []file.Input, emit func(contex
 		return Summary{}, err
 	}
 	if opt.Name != "" && len(inputs) != 1 {
-		return Summary{}, fmt.Errorf("load: %d inputs for the one segment %s", len(inputs), opt.Name)
+		return Summary{}, fmt.Errorf("load: %d inputs given for the single segment %s", len(inputs), opt.Name)
 	}
 	if opt.FS == nil {
 		opt.FS = vfs.OS
@@ -431,7 +431,7 @@ func (t *textUnit) full(l *lane) (bool, error) {
 		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
 	}
 	if l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
-		return false, fmt.Errorf("the rows are too many for the one segment %s, which may take %d MiB while it is built: alluvium ingest divides them", t.name(l), namedMemory>>20)
+		return false, fmt.Errorf("too many rows for the single segment %s, which is limited to %d MiB while it is built: use alluvium ingest to split them", t.name(l), namedMemory>>20)
 	}
 	return false, nil
 }

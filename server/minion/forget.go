@@ -29,7 +29,7 @@ func erase(ctx context.Context, w *Work) error {
 		Written uint64 `json:"written"`
 	}
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
-		return fmt.Errorf("settings of the task: %w", err)
+		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	return w.leaveOut(ctx, func(st *clusterview.State, t *clusterview.Table, segs []segment.Segment) ([]*roaring.Bitmap, error) {
 		return expiry.Erased(ctx, st, t, how.Where, how.Now, how.Written, segs)
@@ -80,7 +80,7 @@ func (w *Work) current(ctx context.Context) (*clusterview.State, *clusterview.Ta
 	defer cancel()
 	st, err := w.m.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= w.Unit.Load })
 	if err != nil {
-		return nil, nil, fmt.Errorf("this minion does not know entry %d of the log yet: %w", w.Unit.Load, err)
+		return nil, nil, fmt.Errorf("this minion has not seen log entry %d yet: %w", w.Unit.Load, err)
 	}
 	t := st.Tables[w.Unit.Table.Id]
 	if t == nil || t.Def == nil {

@@ -28,7 +28,7 @@ func merge(ctx context.Context, w *Work) error {
 		Round  map[string]int64  `json:"round"`
 	}
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
-		return fmt.Errorf("settings of the task: %w", err)
+		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	pieces, err := w.pieces(ctx, w.Unit.Replaces)
 	defer release(pieces)
@@ -76,7 +76,7 @@ func (w *Work) rollUp(ctx context.Context, path string, pieces []build.Piece, cf
 	how := build.Rollup{Metrics: map[string]build.Aggregate{}, Round: round}
 	for column, sum := range sums {
 		if i := def.Schema.Index(column); i < 0 || def.Schema.Fields[i].Role != schema.Metric {
-			return build.Result{}, fmt.Errorf("the table has no metric %q that could be aggregated", column)
+			return build.Result{}, fmt.Errorf("the table has no metric %q to aggregate", column)
 		}
 		how.Metrics[column] = build.Aggregate(sum)
 	}
@@ -109,7 +109,7 @@ func (w *Work) piece(ctx context.Context, seg *pb.Segment) (p build.Piece, err e
 	}
 	if err != nil {
 		file.Release()
-		return p, fmt.Errorf("segment %s: dead rows: %w", seg.Name, err)
+		return p, fmt.Errorf("segment %s: deleted rows: %w", seg.Name, err)
 	}
 	return build.Piece{Segment: file, Drop: rows}, nil
 }
@@ -137,7 +137,7 @@ func (w *Work) dropReplaced(pieces []build.Piece) error {
 	}
 	gone, err := upsert.Replaced(*rule, segs, late)
 	if err != nil {
-		return fmt.Errorf("rows that others replaced: %w", err)
+		return fmt.Errorf("superseded rows: %w", err)
 	}
 	for i, docs := range gone {
 		if pieces[i].Drop == nil {

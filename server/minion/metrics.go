@@ -13,10 +13,10 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 		return prometheus.CounterOpts{Namespace: "alluvium", Subsystem: "minion", Name: name, Help: help}
 	}
 	m := &metrics{
-		units: prometheus.NewCounterVec(opts("units_total", "Pieces of tasks that were worked on."), []string{"task", "result"}),
+		units: prometheus.NewCounterVec(opts("units_total", "Total number of subtasks executed."), []string{"task", "result"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{Namespace: "alluvium", Subsystem: "minion", Name: "unit_seconds",
-			Help: "Time that pieces of tasks took.", Buckets: prometheus.ExponentialBuckets(0.05, 2, 15)}, []string{"task"}),
-		bytes: prometheus.NewCounterVec(opts("bytes_total", "Bytes read from and written to the deep store."), []string{"direction"}),
+			Help: "Duration of subtasks, in seconds.", Buckets: prometheus.ExponentialBuckets(0.05, 2, 15)}, []string{"task"}),
+		bytes: prometheus.NewCounterVec(opts("bytes_total", "Total bytes read from and written to the deep store."), []string{"direction"}),
 	}
 	if reg != nil {
 		reg.MustRegister(m.units, m.seconds, m.bytes)

@@ -81,7 +81,7 @@ type Minion struct {
 // New returns a minion that does nothing until Start.
 func New(cfg Config) (*Minion, error) {
 	if cfg.Instance == nil || cfg.Controller == nil || cfg.DeepStore == nil || cfg.Dir == "" || cfg.Logger == nil {
-		return nil, errors.New("minion: the instance, the controllers, the deep store, the folder and the log must be given")
+		return nil, errors.New("minion: the instance, controllers, deep store, directory and logger are required")
 	}
 	cfg.Units = max(cfg.Units, 1)
 	if cfg.Poll == 0 {
@@ -101,10 +101,10 @@ func New(cfg Config) (*Minion, error) {
 // Start begins to work.
 func (m *Minion) Start() error {
 	if err := os.RemoveAll(m.cfg.Dir); err != nil {
-		return fmt.Errorf("folder of tasks: %w", err)
+		return fmt.Errorf("task directory: %w", err)
 	}
 	if err := os.MkdirAll(m.cfg.Dir, 0o750); err != nil {
-		return fmt.Errorf("folder of tasks: %w", err)
+		return fmt.Errorf("task directory: %w", err)
 	}
 	safego.Daemon(&m.wg, func() { m.view.Run(m.ctx, m.cfg.Controller) })
 	safego.Daemon(&m.wg, m.heartbeats)

@@ -20,7 +20,7 @@ import (
 func move(ctx context.Context, w *Work) error {
 	how := &moveSettings{}
 	if err := json.Unmarshal(w.Unit.Settings, how); err != nil {
-		return fmt.Errorf("settings of the task: %w", err)
+		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	def, err := api.DecodeTable(w.Unit.Source)
 	if err != nil {
@@ -29,7 +29,7 @@ func move(ctx context.Context, w *Work) error {
 	column := `"` + strings.ReplaceAll(def.Config.TimeColumn, `"`, `""`) + `"`
 	outside, err := match.Compile(def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
 	if err != nil {
-		return fmt.Errorf("the bucket of time: %w", err)
+		return fmt.Errorf("time bucket: %w", err)
 	}
 	b := &mover{w: w, how: how}
 	defer func() { release(b.pieces) }()

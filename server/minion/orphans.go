@@ -25,7 +25,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 		DryRun    bool          `json:"dryRun"`
 	}
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
-		return fmt.Errorf("settings of the task: %w", err)
+		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	if err := w.onlyCluster(ctx, how.OlderThan); err != nil {
 		return err
@@ -62,7 +62,7 @@ type orphansFound struct {
 
 func (o *orphans) look(ctx context.Context, i objstore.Info) error {
 	o.looked++
-	o.w.Progress(o.looked, 0, "looking at "+i.Key)
+	o.w.Progress(o.looked, 0, "checking "+i.Key)
 	if i.Modified.IsZero() || i.Modified.After(o.before) {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (o *orphans) ask(ctx context.Context) error {
 			if err := o.w.m.cfg.DeepStore.Delete(ctx, key); err != nil {
 				return err
 			}
-			o.w.m.log.Info("file that no segment needs deleted", "key", key, "bytes", sizes[key])
+			o.w.m.log.Info("orphaned file deleted", "key", key, "bytes", sizes[key])
 		}
 		o.found.Objects, o.found.Bytes, o.found.Deleted = o.found.Objects+1, o.found.Bytes+sizes[key], !o.dry
 		if len(o.found.Keys) < toldKeys {
@@ -114,7 +114,7 @@ func (w *Work) onlyCluster(ctx context.Context, lately time.Duration) error {
 	return w.m.cfg.DeepStore.List(ctx, "state/", func(i objstore.Info) error {
 		id, _, _ := strings.Cut(strings.TrimPrefix(i.Key, "state/"), "/")
 		if id != own && i.Modified.After(since) {
-			return fmt.Errorf("the cluster %s uses this deep store, too (%s is of %s): nothing is deleted", id, i.Key, i.Modified.UTC().Format(time.RFC3339))
+			return fmt.Errorf("nothing was deleted because cluster %s also uses this deep store (%s was modified at %s)", id, i.Key, i.Modified.UTC().Format(time.RFC3339))
 		}
 		return nil
 	})

@@ -23,7 +23,7 @@ func purge(ctx context.Context, w *Work) error {
 		Now   int64  `json:"nowMicros"`
 	}
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
-		return fmt.Errorf("settings of the task: %w", err)
+		return fmt.Errorf("invalid task settings: %w", err)
 	}
 	def, err := api.DecodeTable(w.Unit.Table)
 	if err != nil {
@@ -31,7 +31,7 @@ func purge(ctx context.Context, w *Work) error {
 	}
 	cond, err := match.Compile(def, how.Where, how.Now)
 	if err != nil {
-		return fmt.Errorf("condition: %w", err)
+		return fmt.Errorf("predicate: %w", err)
 	}
 	if rule := upsert.RuleOf(def); rule != nil {
 		return w.purgeKeys(ctx, *rule, cond)
@@ -68,7 +68,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 		return err
 	}
 	if err := upsert.Purged(rule, segs, late, gone); err != nil {
-		return fmt.Errorf("other rows of the same keys: %w", err)
+		return fmt.Errorf("other rows with the same keys: %w", err)
 	}
 	var purged uint64
 	for _, docs := range gone {

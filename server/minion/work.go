@@ -83,7 +83,7 @@ func (w *Work) run() {
 	cancel()
 	beats.Wait()
 	if err := os.RemoveAll(w.dir); err != nil {
-		w.m.log.Warn("files of a task stay until the next start", "dir", w.dir, "err", err)
+		w.m.log.Warn("could not remove task files; they will be removed at the next start", "dir", w.dir, "err", err)
 	}
 	result := "built"
 	switch {
@@ -91,13 +91,13 @@ func (w *Work) run() {
 		result = "lost"
 	case err != nil:
 		result = "failed"
-		w.m.log.Warn("a piece of a task failed", "task", w.Unit.Job, "piece", w.Unit.Number, "err", err)
+		w.m.log.Warn("subtask failed", "task", w.Unit.Job, "subtask", w.Unit.Number, "err", err)
 		_, err = w.report(w.m.ctx, pb.UnitStatus_UNIT_FAILED, err.Error())
 	default:
 		_, err = w.report(w.m.ctx, pb.UnitStatus_UNIT_BUILT, "")
 	}
 	if err != nil && !lost {
-		w.m.log.Warn("the end of a piece of a task could not be reported", "task", w.Unit.Job, "piece", w.Unit.Number, "err", err)
+		w.m.log.Warn("could not report subtask result", "task", w.Unit.Job, "subtask", w.Unit.Number, "err", err)
 	}
 	w.m.metrics.units.WithLabelValues(w.Unit.Kind, result).Inc()
 	w.m.metrics.seconds.WithLabelValues(w.Unit.Kind).Observe(time.Since(start).Seconds())
@@ -106,7 +106,7 @@ func (w *Work) run() {
 func (w *Work) execute(ctx context.Context) error {
 	do := executors[w.Unit.Kind]
 	if do == nil {
-		return fmt.Errorf("this minion knows no tasks of the type %s", w.Unit.Kind)
+		return fmt.Errorf("this minion does not support task type %s", w.Unit.Kind)
 	}
 	if err := os.MkdirAll(w.dir, 0o750); err != nil {
 		return err
@@ -156,7 +156,7 @@ func (w *Work) Orphans(ctx context.Context, keys []string) ([]string, error) {
 	res, err := w.m.cfg.Controller.ReportUnit(ctx, &pb.ReportUnitRequest{ProtocolVersion: api.ProtocolVersion,
 		InstanceId: w.m.cfg.Instance.Id, Load: w.Unit.Load, Status: pb.UnitStatus_UNIT_RUNNING, Objects: keys})
 	if err == nil && res.Lost {
-		err = errors.New("the piece was given to another minion")
+		err = errors.New("the subtask was reassigned to another minion")
 	}
 	return res.GetOrphans(), err
 }
@@ -193,7 +193,7 @@ func (w *Work) Open(ctx context.Context, seg *pb.Segment) (*immutable.Segment, e
 	}
 	w.m.metrics.bytes.WithLabelValues("read").Add(float64(n))
 	if h.Sum32() != seg.Crc {
-		return nil, fmt.Errorf("segment %s: %w", seg.Name, segment.Corruptf("the copy in the deep store has checksum %08x, committed is %08x", h.Sum32(), seg.Crc))
+		return nil, fmt.Errorf("segment %s: %w", seg.Name, segment.Corruptf("the copy in the deep store has checksum %08x, expected %08x", h.Sum32(), seg.Crc))
 	}
 	file, err := immutable.Open(w.m.fs, path, immutable.Options{})
 	if err != nil {
@@ -249,7 +249,7 @@ func (w *Work) Add(ctx context.Context, path string, res build.Result, def *sche
 	e := def.Config.Encryption
 	kept, err := objstore.PutEncrypted(ctx, w.m.cfg.DeepStore, key, io.NewSectionReader(f, 0, int64(res.Bytes)), int64(res.Bytes), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
 	if err != nil {
-		return fmt.Errorf("the deep store does not take segment %s: %w", m.Name, err)
+		return fmt.Errorf("could not write segment %s to the deep store: %w", m.Name, err)
 	}
 	seg.Encryption, seg.KmsKey, seg.EncryptedBy = kept.SSE, kept.KMSKey, kept.EncryptedBy
 	w.m.metrics.bytes.WithLabelValues("written").Add(float64(res.Bytes))

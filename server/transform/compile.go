@@ -77,7 +77,7 @@ func compile(cfg *schema.TableConfig, s *schema.Schema, opt decode.Options, stre
 	}
 	for _, r := range c.rules {
 		if !r.emitted {
-			c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: no column %q in the schema, and no other expression uses it", r.where, r.name))
+			c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: column %q does not exist in the schema, and no other expression uses it", r.where, r.name))
 		}
 	}
 	return c.p, errors.Join(c.errs...)
@@ -161,7 +161,7 @@ func (c *compiler) field(name string) *schema.Field {
 // typeRule binds an expression, after those whose values it uses.
 func (c *compiler) typeRule(r *rule) {
 	if r.typing {
-		c.fail(r.describe(), errors.New("it is computed of itself, by way of others"))
+		c.fail(r.describe(), errors.New("it has a circular dependency on itself"))
 	}
 	if r.typing || r.types != nil {
 		return
@@ -325,7 +325,7 @@ func (c *compiler) raw(name string) *value {
 // emit lays out what a rule computes. Rows that have a value as own keep it.
 func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 	if r.emitted {
-		c.fail(r.describe(), errors.New("it is computed of an array that is made of it"))
+		c.fail(r.describe(), errors.New("it is computed from an array that depends on it"))
 		return &value{}
 	}
 	r.emitted = true

@@ -54,9 +54,9 @@ func (p *pipeline) protect() (unwanted *column.Vector) {
 func (p *pipeline) withheld(reason string) string {
 	name, _, _ := strings.Cut(reason, ": ")
 	if p.read.Index(name) >= 0 || slices.ContainsFunc(p.columns, func(c output) bool { return c.name == name }) {
-		return name + ": the value is missing or does not fit " + privacy.Withheld
+		return name + ": the value is missing or invalid " + privacy.Withheld
 	}
-	return "the record cannot be read " + privacy.Withheld
+	return "could not decode the record " + privacy.Withheld
 }
 
 // withheldRow is withheld for the fault of a row of a file.
@@ -88,8 +88,7 @@ func checkTreatedColumns(t *schema.Table) error {
 	}
 	for _, p := range t.Config.Ingestion.Privacy {
 		if p.Treatment != "" && plan.ReferencesColumn(p.Column, expressions...) {
-			return fmt.Errorf("ingestionConfig.privacyConfigs: the column %q is used by a CHECK or a generated column, "+
-				"which would see one value when a row is inserted and another when it is updated", p.Column)
+			return fmt.Errorf("ingestionConfig.privacyConfigs: column %q is used by a CHECK constraint or generated column, which would see different values on insert and on update", p.Column)
 		}
 	}
 	return nil

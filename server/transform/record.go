@@ -54,12 +54,12 @@ func (c *compiler) recordPart(f schema.Field, name string) *value {
 			return f.Text([]byte(place(r.Meta)))
 		}
 		if place == nil {
-			c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: records have no such metadata; there are %s, recordTimestamp and recordSerializedValueSize",
+			c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: unknown record metadata; valid names: %s, recordTimestamp and recordSerializedValueSize",
 				name, strings.Join(slices.Sorted(maps.Keys(places)), ", ")))
 		}
 	}
 	if s := c.cfg.Stream; (isHeader || place != nil) && !s.Metadata {
-		c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: it needs stream.%s.metadata.populate = true", name, s.Kind))
+		c.p.pointless = append(c.p.pointless, fmt.Errorf("%s: requires stream.%s.metadata.populate = true", name, s.Kind))
 	}
 	c.p.parts, c.p.levels[0].values = append(c.p.parts, part), append(c.p.levels[0].values, part.to)
 	return part.to

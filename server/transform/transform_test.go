@@ -249,7 +249,7 @@ func TestComplexTypes(t *testing.T) {
 		`{"data":"[{\"name\":\"a\"},{\"name\":\"b\"}]"}`, "a; b")
 	wide := `{"s":"` + strings.Repeat("x", 1<<20) + `","l":[` + strings.Repeat("1,", 99) + `1]}`
 	got := inBatches(t, newDecoder(t, table(t, "s:STRING l:INT", complex(`"fieldsToUnnest":["l"]`))), []ingest.Record{{Value: []byte(wide)}, {Value: []byte(`{"l":[2,3]}`)}}, 2)
-	if !strings.HasPrefix(got[0], "refused: l: the record's other values repeat") || got[1] != "NULL|2; NULL|3" {
+	if !strings.HasPrefix(got[0], "refused: l: repeating the record's other values") || got[1] != "NULL|2; NULL|3" {
 		t.Errorf("a long text beside a long array: %.100q", got)
 	}
 }
@@ -306,12 +306,12 @@ func TestCheck(t *testing.T) {
 		}
 	}
 	f("a:LONG b:LONG c:LONG d:LONG e:LONG", transforms("a", "now()", "b", "nothing(x)", "c", "1 +", "d", "sum(x)", "e", "(SELECT 1)")+","+filter("random() < 0.5"),
-		`of "a": now() may have another value`, `of "b": function nothing`, `of "c": syntax error`, `of "d"`, `of "e"`, "filterFunction: random()")
-	f("a:LONG b:LONG", transforms("a", "b + 1", "b", "a + 1"), "computed of itself")
-	f("a:LONG", transforms("a", "1) FROM t WHERE (true"), "not one expression")
+		`of "a": cannot use now() because its result can differ`, `of "b": function nothing`, `of "c": syntax error`, `of "d"`, `of "e"`, "filterFunction: random()")
+	f("a:LONG b:LONG", transforms("a", "b + 1", "b", "a + 1"), "has a circular dependency on itself")
+	f("a:LONG", transforms("a", "1) FROM t WHERE (true"), "expected a single row-level expression")
 	f("a:LONG", transforms("b", "1"), `no column "b"`)
 	f("a:LONG", filter("a + 1"), "must be type boolean")
-	f("__metadata$color:STRING", "", "no such metadata")
+	f("__metadata$color:STRING", "", "unknown record metadata")
 	tab := table(t, "__header$x:STRING", "")
 	tab.Config.Stream.Metadata = false
 	if err := Check(tab); err == nil || !strings.Contains(err.Error(), "metadata.populate") {
@@ -372,7 +372,7 @@ func TestFiles(t *testing.T) {
 	}
 	f("a.csv", "id,n,tag\n1,4,\"[\"\"a\"\",\"\"b\"\"]\"\n2,5,x\n3,,c\n", "1|8|a; 1|8|b; 3|NULL|c")
 	f("a.json", `{"id":1,"n":4,"tag":["a"]} {"id":2}`, "1|8|a")
-	f("b.json", `{"id":1} {"id":3,"n":1e300}`, ", row 2: file does not fit the schema: twice: ")
+	f("b.json", `{"id":1} {"id":3,"n":1e300}`, ", row 2: file does not match the schema: twice: ")
 
 	// Rows keep their numbers, whether the file's reader or a transform has left out those before.
 	var rows []int64
@@ -438,8 +438,8 @@ func TestPrivacy(t *testing.T) {
 		`{"id":7,"zip":"1"}`, "",
 		`{"id":2,"who":"Hi There"}`, "",
 		`{"id":3}`, "3|NULL|NULL|NULL|NULL|NULL",
-		`{"id":"secret"}`, "refused: id: the value is missing or does not fit (withheld",
-		`{"note": secret}`, "refused: the record cannot be read (withheld")
+		`{"id":"secret"}`, "refused: id: the value is missing or invalid (withheld",
+		`{"note": secret}`, "refused: could not decode the record (withheld")
 
 	path := filepath.Join(t.TempDir(), "a.csv")
 	if err := os.WriteFile(path, []byte("id,zip\nsecret,1\n"), 0o644); err != nil {

@@ -113,7 +113,7 @@ func (c *compiler) levelOf(name string) int {
 		l.array = c.locate(own, name)
 	}
 	if t := l.array.typ; t.List || t.Kind() != schema.KindBytes {
-		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest", fmt.Errorf("the column %q of type %s cannot hold the array whose elements other names reach into", name, t))
+		c.fail("ingestionConfig.complexTypeConfig.fieldsToUnnest", fmt.Errorf("column %q of type %s cannot hold an array whose elements are referenced by other columns", name, t))
 	}
 	c.p.levels = append(c.p.levels, l)
 	return len(c.p.levels) - 1
@@ -264,7 +264,7 @@ func (p *pipeline) refuseWide(at int, times []uint32) (some bool, total int) {
 			total += row
 		} else {
 			some = true
-			p.reject(p.origin[i], fmt.Sprintf("%s: the record's other values repeat for each element, which would take more than %d MB", p.levels[at].name, maxRepeatedBytes>>20))
+			p.reject(p.origin[i], fmt.Sprintf("%s: repeating the record's other values for each element would exceed %d MB", p.levels[at].name, maxRepeatedBytes>>20))
 		}
 	}
 	return some, total

@@ -50,12 +50,12 @@ func Parse(address string) (Target, error) {
 	}
 	for name := range query {
 		if v := query.Get(name); audit.IsSecret(name, v) && !strings.HasPrefix(v, "${") {
-			return Target{}, fmt.Errorf("must hold no secret: give %s as ${env:NAME} or ${file:PATH}", name)
+			return Target{}, fmt.Errorf("must not contain a secret: specify %s as ${env:NAME} or ${file:PATH}", name)
 		}
 	}
 	switch {
 	case u.User != nil:
-		return Target{}, fmt.Errorf("must hold no user or password before the host")
+		return Target{}, fmt.Errorf("must not contain a user name or password")
 	case u.Scheme == "s3", u.Scheme == "kafka" && len(u.Path) > 1:
 	case networks[u.Scheme] != "" && u.Port() != "" && u.Path == "" && u.RawQuery == "":
 	default:

@@ -108,7 +108,7 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     const server = of("server")[1];
     await page.goto(`${base}/`);
     await frozen(server, async () => {
-      await page.waitForSelector(`[data-health=bad] li:has-text("${server.instance} has not been heard of")`);
+      await page.waitForSelector(`[data-health=bad] li:has-text("${server.instance} has sent no heartbeat")`);
       assert.equal(await page.textContent("[data-figure=servers] b"), "2 of 3");
       await ui.check("overview-trouble");
     });

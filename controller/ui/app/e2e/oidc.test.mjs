@@ -42,7 +42,7 @@ test("who is in no group stays out", options, async (t) => {
   const { page } = await browser(t);
   await page.goto(`${base}/v1/login/oidc`);
   await signIn(page, "bob");
-  await page.waitForSelector("text=no group of oidc:bob");
+  await page.waitForSelector("text=none of the groups of oidc:bob");
   assert.equal((await page.request.get(`${base}/v1/session`)).status(), 401);
 });
 

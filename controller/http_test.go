@@ -83,7 +83,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("PUT", "/schemas/other", more, 400, "differs")
 
 	// Methods and paths.
-	f("PATCH", "/tables", "", 405, "allowed are GET, POST")
+	f("PATCH", "/tables", "", 405, "allowed methods: GET, POST")
 	f("GET", "/nothing", "", 404, `"code":404`)
 	f("GET", "/", "", 200, "Alluvium")
 	f("GET", "/ui/", "", 200, "Alluvium")

@@ -80,7 +80,7 @@ func testLiveChanges(t *testing.T) {
 	both := `{"tableName":"events","schema":` + wide + `,"realtime":` + strings.Replace(testTable, `["user"]`, `["user","price"]`, 1) + `}`
 	f("PUT", "/tableConfigs/events", both, 409, "dropping column customer")
 
-	f("GET", v1+"/versions", "", 200, `"current":4`, `"user":"admin"`, `"change":"column user is customer"`)
+	f("GET", v1+"/versions", "", 200, `"current":4`, `"user":"admin"`, `"change":"column user renamed to customer"`)
 	f("GET", v1+"/versions/1", "", 200, `"price"`, `"config":{`)
 	f("GET", v1+"/versions/9", "", 404, "does not exist")
 	f("GET", v1+"/diff?from=1&to=2", "", 200, `{"path":"schema.metricFieldSpecs[price].dataType","from":"INT","to":"LONG"}`)

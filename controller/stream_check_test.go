@@ -67,7 +67,7 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: in.Id, Health: map[string]string{"stream events": "no Kafka broker is reachable"}}); err != nil {
 		t.Fatal(err)
 	}
-	if _, body := n.call(t, "GET", "/health", ""); body != "OK\ntable events: Server_a_1 cannot read the stream: no broker answers" {
+	if _, body := n.call(t, "GET", "/health", ""); body != "OK\ntable events: Server_a_1 cannot read the stream: no Kafka broker is reachable" {
 		t.Errorf("health %q", body)
 	}
 }

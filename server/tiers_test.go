@@ -154,7 +154,7 @@ func testTierTakenBackMovesNothing(t *testing.T) {
 	c.age(8)
 	eventually(t, "moves that wait", busy(true))
 	c.putTiers("")
-	eventually(t, "do not support tiers", func() bool { return tiers() == 0 })
+	eventually(t, "no tiers", func() bool { return tiers() == 0 })
 	<-c.srv.tierSlots
 	eventually(t, "the end of the moves", busy(false))
 	if n := c.store.ranges.Load(); n != 0 {

@@ -62,7 +62,7 @@ func TestFromPinot(t *testing.T) {
 	}
 	const imports = "import pinot --controller http://pinot:9000 "
 	f(imports+"--table orders --segments --yes", "orders: exists here", "nothing more is copied")
-	f(imports+"--table nothing", "table nothing does not exist")
+	f(imports+"--table nothing", "there is no table nothing")
 	f(imports+"--into http://pinot:9000", "cannot be both")
 	f("import pinot http://pinot:9000 --table orders", "orders: exists here")
 	f("import pinot", "--controller must say")
@@ -91,7 +91,7 @@ func TestFromPinot(t *testing.T) {
 
 	// The task that moves rows waits for the copy, and goes on at Pinot's watermark.
 	pinot.noFiles.Store(true)
-	f(imports+"--table moved --segments --yes", "moved: made", "resumes at 2023-11-17T00:00:00Z", "begins behind the watermark", "FAILED to copy")
+	f(imports+"--table moved --segments --yes", "moved: made", "goes on at 2023-11-17T00:00:00Z", "begins behind the watermark", "FAILED to copy")
 	pinot.noFiles.Store(false)
 	f(imports+"--table moved --segments --yes", "copies 2 rows of 1 OFFLINE", "copies 4 rows of 2 REALTIME", "0 made, 0 refused")
 	sum("moved", 15)

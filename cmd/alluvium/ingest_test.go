@@ -381,7 +381,7 @@ func TestIngestRefusals(t *testing.T) {
 	f("unknown file format", "--format", "xml", dir)
 	f("--replace must be", "--replace=yesterday", dir)
 	f("no time column", "--replace=2024-01-01..2024-01-02", dir)
-	f("single byte", "--csv-delimiter", "ab", dir)
+	f("one byte", "--csv-delimiter", "ab", dir)
 	f("does not go with --key", "--key", "k", "--again", dir)
 	f("not a URL", "--controller", "localhost", dir)
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--table", "nobody", dir), 1, "--create makes it")

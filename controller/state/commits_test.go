@@ -118,7 +118,7 @@ func TestCommitConditions(t *testing.T) {
 	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the other table has the later one
 	code(api.HeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
 
-	h.refused(api.ErrConflict, "meanwhile", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
+	h.refused(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))
 	if numbers := slices.Collect(h.st.Commits()); len(numbers) != 4 || numbers[3].Number != 4 {
 		t.Errorf("refusals left %d commits", len(numbers))

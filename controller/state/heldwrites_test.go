@@ -84,10 +84,10 @@ func TestRowsThatACommitCountsOn(t *testing.T) {
 	}
 	m.must(held(1, 2))
 	m.must(deleteRows(tab, seg, 0, 2))
-	m.refused(api.ErrConflict, "meanwhile", held(1, 2))
+	m.refused(api.ErrConflict, "concurrent", held(1, 2))
 	own := &pb.Batch{Commands: []*pb.Command{deleteRows(tab, seg, 0, 1), held(1)}}
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: own}})
-	m.refused(api.ErrConflict, "meanwhile", held(1))
+	m.refused(api.ErrConflict, "concurrent", held(1))
 }
 
 // A server that gets the write partition back, while it has an older segment of it, is told of the rows that

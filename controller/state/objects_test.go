@@ -34,7 +34,7 @@ func TestObjects(t *testing.T) {
 	m.refused(api.ErrConflict, `view "v" already exists`, createTable("v", "a"))
 	m.refused(api.ErrConflict, "modified concurrently", putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w"}, 7))
 	m.refused(api.ErrNotFound, "a dependency was dropped", putObject(&pb.SQLObject{Kind: "view", Name: "x", Uses: []uint32{99}}, 0))
-	m.refused(api.ErrNotFound, "object with id", dropObject(99))
+	m.refused(api.ErrNotFound, "object with id 99 does not exist", dropObject(99))
 
 	m.must(putObject(&pb.SQLObject{Id: v.Id, Kind: "view", Name: "w", Uses: []uint32{table}}, 1))
 	if read, err := Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || read.Object(v.Id).GetName() != "w" || read.Object(v.Id).Version != 2 {

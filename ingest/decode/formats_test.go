@@ -195,7 +195,7 @@ func TestProtobufRecords(t *testing.T) {
 	opt := Options{Format: schema.RecordFormat{Schema: `syntax = "proto3"; message A { int32 x = 1; message B { int32 id = 1; } }`, Message: "com.shop.Outer$B"}}
 	expect(t, decodeAll(decoderOf(t, "protobuf", opt, orderFields[0]), "\x08\x07"), "7")
 	opt.Format.Message = "C"
-	if _, err := New("protobuf", &schema.Schema{Fields: orderFields}, opt); err == nil || !strings.Contains(err.Error(), "no message C") {
+	if _, err := New("protobuf", &schema.Schema{Fields: orderFields}, opt); err == nil || !strings.Contains(err.Error(), "message C is not defined") {
 		t.Errorf("a message that the file lacks: %v", err)
 	}
 }

@@ -53,7 +53,7 @@ func TestProposedIndexes(t *testing.T) {
 	}
 	f(20000, orders, "order_id custkey region product region_code session", "region (5 values)",
 		"custkey (name suggests a key, 12000 values in 20000 rows)", "order_id (name suggests a key, nearly unique)",
-		"product (9000 distinct strings in 20000 rows)", "customer (changes with custkey)")
+		"product (9000 distinct strings in 20000 rows)", "customer (correlated with custkey)")
 	// A small table is read as quickly.
 	f(2000, []col{{"custkey", long, 1200, 1}, {"region", text, 5, 2}}, "region")
 	// Keys go before texts, and there is an end.

@@ -114,7 +114,7 @@ func TestWrongMetadata(t *testing.T) {
 			t.Errorf("%s: %v, want %q", to, err, want)
 		}
 	}
-	f(0, "segment.total.docs = 20", "segment.total.docs = 200", ErrCorrupt, "early")
+	f(0, "segment.total.docs = 20", "segment.total.docs = 200", ErrCorrupt, "unexpected end")
 	f(0, "segment.total.docs = 20", "segment.total.docs = -1", ErrCorrupt, "segment.total.docs")
 	f(0, "segment.padding.character = ", "segment.padding.character = %\nwas = ", ErrUnsupported, "padded")
 	f(0, "long_dict.dataType = LONG", "long_dict.dataType = STRUCT", ErrUnsupported, "STRUCT")
@@ -133,7 +133,7 @@ func TestWrongArchives(t *testing.T) {
 	few := archive(t, "few")
 	f(nil, ErrCorrupt, "no metadata.properties")
 	f([]byte("a,b\n1,2\n"), ErrCorrupt, "not a tar archive")
-	f(few[:bytes.Index(few, []byte("segment.total.docs"))], ErrCorrupt, "early")
+	f(few[:bytes.Index(few, []byte("segment.total.docs"))], ErrCorrupt, "unexpected end")
 	end := (len(bytes.TrimRight(few, "\x00")) + 511) / 512 * 512
 	f(slices.Concat(few[:end], archive(t, "old")), ErrUnsupported, "several segments")
 }

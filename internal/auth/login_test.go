@@ -156,7 +156,7 @@ func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
 	refused(ann, TokenRequest{Life: time.Hour, Attributes: shop.Attributes}, "require roles")
 	refused(asToken, TokenRequest{Life: time.Hour}, "outlive")
 	refused(b.emergency(), TokenRequest{Life: time.Hour}, "outlive")
-	refused(root, TokenRequest{Life: MaxTokenTime + 1}, "lasts")
+	refused(root, TokenRequest{Life: MaxTokenTime + 1}, "token lifetime")
 	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": " "}}, "requires a table and a predicate")
 	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": strings.Repeat("x", maxTokenBytes)}}, "would exceed")
 	short := *eve

@@ -103,7 +103,7 @@ func TestRole(t *testing.T) {
 	fake.mu.Unlock()
 	f(who(), "sts:GetCallerIdentity on me: the credentials have expired")
 	f(who(), "role-2")
-	f(caller("other")(), "sts:GetCallerIdentity on me: sts:AssumeRole on "+role+": the permission sts:AssumeRole is missing, or the role's trust policy")
+	f(caller("other")(), "sts:GetCallerIdentity on me: sts:AssumeRole on "+role+": missing permission sts:AssumeRole, or the role's trust policy")
 }
 
 func TestExplain(t *testing.T) {
@@ -127,7 +127,7 @@ func TestExplain(t *testing.T) {
 	f("S3 GetObject", 400, "KMS.DisabledException", "arn:key is disabled.", KeyUnusable, "enable the key (KMS.DisabledException: arn:key")
 	f("S3 HeadObject", 301, "", "", OtherRegion, "in region eu-north-1")
 	f("S3 GetObject", 404, "NoSuchKey", "", Missing, "was deleted")
-	f("S3 PutObject", 503, "SlowDown", "", Throttled, "slow down (SlowDown)")
+	f("S3 PutObject", 503, "SlowDown", "", Throttled, "throttling requests (SlowDown)")
 	f("S3 PutObject", 403, "RequestTimeTooSkewed", "", ClockSkew, "clock is 2h0m")
 	f("Kinesis GetRecords", 400, "InvalidSignatureException", "Signature expired: 1 is now earlier than 2", ClockSkew, "ahead of AWS")
 	f("S3 PutObject", 500, "InternalError", "again", Other, "s3:PutObject on it: InternalError: again")

@@ -87,7 +87,7 @@ func TestParseErrors(t *testing.T) {
 	f("a~2", "fuzzy")
 	f("a^2", "boosting")
 	f("title:a", "fields (title:)")
-	f("[a TO b]", "ranges")
+	f("[a TO b]", "range queries")
 	f("a ]", "unexpected")
 	f(strings.Repeat("(", 300), "too deeply")
 }

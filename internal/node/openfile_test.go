@@ -40,6 +40,6 @@ func TestOpenFile(t *testing.T) {
 	f(web.URL+"/x", "file")
 	f(web.URL+"/none", "error: the server returned 404")
 	f("file:"+dir+"/x", "file")
-	f("file://"+dir+"/../x", "error: the controller cannot read local files")
+	f("file://"+dir+"/../x", "error: the controller can read local files only")
 	f("hdfs://name/x", `error: URI scheme "hdfs"`)
 }

@@ -95,14 +95,14 @@ func TestTableErrors(t *testing.T) {
 	f(`{"tableName":"a/b","tableType":"OFFLINE"}`, `contains '/'`)
 	f(`{"tableName":"a.b.c","tableType":"OFFLINE"}`, "must be of the form name or schema.name")
 	f(`{"tableName":".b","tableType":"OFFLINE"}`, "must be of the form name or schema.name")
-	f(`{"tableName":"t","tableType":"OFFLINE","isMaterializedView":true}`, "MaterializedViewTask.definedSQL: is missing")
+	f(`{"tableName":"t","tableType":"OFFLINE","isMaterializedView":true}`, "MaterializedViewTask.definedSQL: is required")
 	for _, more := range []struct{ doc, want string }{
 		{`,"upsertConfig":{"mode":"ALL"}`, `upsertConfig.mode: unknown mode "ALL"`},
 		{`,"upsertConfig":{"mode":"FULL","partialUpsertMergerClass":"x"}`, "upsertConfig.partialUpsertMergerClass: is not supported yet"},
 		{`,"upsertConfig":{"mode":"FULL","metadataTTL":-1}`, "upsertConfig.metadataTTL: must be a number of at least 0"},
 		{`,"upsertConfig":{"mode":"FULL","partialUpsertStrategies":{"a":"MAX"}}`, "partialUpsertStrategies: requires mode PARTIAL"},
 		{`,"upsertConfig":{"mode":"PARTIAL","partialUpsertStrategies":{"a":"AVG"}}`, `partialUpsertStrategies.a: unknown strategy "AVG"`},
-		{`,"upsertConfig":{"mode":"FULL"},"dedupConfig":{"dedupEnabled":true}`, "dedupConfig: contradicts upsertConfig"},
+		{`,"upsertConfig":{"mode":"FULL"},"dedupConfig":{"dedupEnabled":true}`, "dedupConfig: conflicts with upsertConfig"},
 		{`,"upsertConfig":{"mode":"FULL"},"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"fixed"}]`, "tierConfigs: the segments of a partition are always colocated"},
 		{`,"tierConfigs":[{"name":"x"}]`, "tierConfigs[0].serverTag: is missing"},
 		{`,"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"time","segmentAge":"old"}]`, `tierConfigs[0].segmentAge: "old" is not a period`},
@@ -121,7 +121,7 @@ func TestTableErrors(t *testing.T) {
 		{`,"temporalConfig":{"mode":"PERIOD"}`, "temporalConfig.keyColumns: is missing"},
 		{`,"segmentsConfig":{"replication":"none"}`, "segmentsConfig.replication: must be an integer of at least 1"},
 		{`,"segmentsConfig":{"replicasPerPartition":0}`, "segmentsConfig.replicasPerPartition: must be an integer of at least 1"},
-		{`,"segmentsConfig":{"retentionTimeValue":"5"}`, "retentionTimeUnit: is missing"},
+		{`,"segmentsConfig":{"retentionTimeValue":"5"}`, "retentionTimeUnit: is required"},
 		{`,"segmentsConfig":{"retentionTimeValue":"5","retentionTimeUnit":"WEEKS"}`, `unknown time unit "WEEKS"`},
 		{`,"segmentsConfig":{"retentionTimeValue":"999999999999","retentionTimeUnit":"DAYS"}`, "too long"},
 		{`,"segmentsConfig":{"schemaName":"u"}`, "must be the table's name"},
@@ -144,14 +144,14 @@ func TestTableErrors(t *testing.T) {
 	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"invertedIndexColumns":["a","a"]}}`, `"a" is specified more than once`)
 	f(`{"tableName":"t","tableType":"OFFLINE","tableIndexConfig":{"streamConfigs":{"streamType":"kafka"}}}`, "an OFFLINE table cannot have a stream")
 	for _, stream := range []struct{ doc, want string }{
-		{`,"realtime.segment.flush.threshold.time":"soon"`, `["realtime.segment.flush.threshold.time"]: "soon" is no period`},
+		{`,"realtime.segment.flush.threshold.time":"soon"`, `["realtime.segment.flush.threshold.time"]: "soon" is not a period`},
 		{`,"realtime.segment.flush.threshold.rows":"-1"`, `must be an integer`},
 		{`,"realtime.segment.flush.threshold.segment.size":"big"`, `"big" is not a size`},
 		{`,"stream.kafka.consumer.prop.auto.offset.reset":"2d"`, `"2d" must be smallest`},
 		{`,"stream.kafka.consumer.type":"highlevel"`, `consumer type "highlevel" is not supported`},
 		{`,"stream.kafka.decoder.class.name":"x.KafkaAvroMessageDecoder"`, `decoder "x.KafkaAvroMessageDecoder" is not supported`},
 		{`,"stream.kafka.decoder.class.name":"x.KafkaConfluentSchemaRegistryAvroMessageDecoder"`, `schema.registry.rest.url"]: is missing`},
-		{`,"stream.kafka.decoder.class.name":"avro"`, `decoder.prop.schema"]: is missing`},
+		{`,"stream.kafka.decoder.class.name":"avro"`, `decoder.prop.schema"]: is required`},
 		{`,"stream.kafka.decoder.class.name":"protobuf","stream.kafka.decoder.prop.descriptorFile":"a.desc"`, `supply the contents of the .proto file`},
 		{`,"stream.kafka.decoder.class.name":"csv","stream.kafka.decoder.prop.delimiter":"||"`, `"||" must be a single byte`},
 		{`,"alluvium.on.gap":"panic"`, `"panic" is neither stop nor resume`},
@@ -198,13 +198,13 @@ func TestValidate(t *testing.T) {
 	f(`timeColumnName: column "tss" does not exist in the schema, did you mean ts?`, TableConfig{TimeColumn: "tss"})
 	f(`timeColumnName: "a" is not one of dateTimeFieldSpecs`, TableConfig{TimeColumn: "a"})
 	f("retentionTimeValue is set", TableConfig{Retention: time.Hour})
-	f(`invertedIndexColumns: no column "z"`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"z"}}})
+	f(`invertedIndexColumns: column "z" does not exist`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"z"}}})
 	f(`has no dictionary`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"a"}, NoDictionary: []string{"a"}}})
 	f("", TableConfig{Indexing: IndexingConfig{Inverted: []string{"mv"}}})
 	f(`has no dictionary`, TableConfig{Indexing: IndexingConfig{Inverted: []string{"mv"}, NoDictionary: []string{"mv"}}})
 	f(`always has a dictionary`, TableConfig{Indexing: IndexingConfig{NoDictionary: []string{"sym"}}})
 	f(`"mv" is a multi-value column`, TableConfig{Indexing: IndexingConfig{SortedColumn: "mv"}})
-	f(`fieldConfigList: no column "q"`, TableConfig{Indexing: IndexingConfig{Compression: map[string]string{"q": "LZ4"}}})
+	f(`fieldConfigList: column "q" does not exist`, TableConfig{Indexing: IndexingConfig{Compression: map[string]string{"q": "LZ4"}}})
 	f(`"a" of type STRING cannot hold the record timestamp`, TableConfig{ArrivalColumns: []string{"a"}})
 	f(`"txt" of type STRING cannot hold`, TableConfig{ArrivalColumns: []string{"txt"}})
 }

@@ -262,17 +262,17 @@ func TestCheckConfig(t *testing.T) {
 		return func(tb *schema.Table) { change(&tb.Config.Indexing) }
 	}
 	f(func(*schema.Table) {}, "")
-	f(ix(func(x *schema.IndexingConfig) { x.Range = []string{"nope"} }), `rangeIndexColumns: no column "nope"`)
+	f(ix(func(x *schema.IndexingConfig) { x.Range = []string{"nope"} }), `rangeIndexColumns: column "nope" does not exist`)
 	f(func(tb *schema.Table) {
 		tb.Schema.Fields[0].Type = schema.JSON
 		tb.Config.Indexing = schema.IndexingConfig{Range: []string{"country"}}
 	}, `range index of column "country"`)
-	f(ix(func(x *schema.IndexingConfig) { x.Bloom = map[string]schema.BloomConfig{"nope": {}} }), `bloomFilterColumns: no column "nope"`)
+	f(ix(func(x *schema.IndexingConfig) { x.Bloom = map[string]schema.BloomConfig{"nope": {}} }), `bloomFilterColumns: column "nope" does not exist`)
 	f(func(tb *schema.Table) {
 		tb.Schema.Fields[0].Type = schema.JSON
 		tb.Config.Indexing = schema.IndexingConfig{Bloom: map[string]schema.BloomConfig{"country": {}}}
 	}, `bloom filter of column "country"`)
-	f(ix(func(x *schema.IndexingConfig) { x.SortedColumn = "nope" }), `no column "nope"`)
+	f(ix(func(x *schema.IndexingConfig) { x.SortedColumn = "nope" }), `column "nope" does not exist`)
 	f(ix(func(x *schema.IndexingConfig) { x.NoDictionary = []string{"country"} }), "no dictionary")
 	f(ix(func(x *schema.IndexingConfig) { x.Compression = map[string]string{"code": "CLP"} }), `codec "CLP"`)
 	f(func(tb *schema.Table) { tb.Schema.Fields[1].ID = 1 }, `"amount"`)

@@ -1523,598 +1523,598 @@ export interface ZkStat {
 
 /** Every operation: names of its parameters, and the documents that it takes and answers. */
 export interface Operations {
-  /** Machine, program and settings of this controller */
+  /** Get the host, build and configuration of this controller */
   "GET /appconfigs": { path: never; query: never; in: undefined; out: AppConfigs };
-  /** How users log in */
+  /** Get the authentication method */
   "GET /auth/info": { path: never; query: never; in: undefined; out: AuthInfo };
-  /** Whether the caller may do something */
+  /** Check whether the caller has a permission */
   "GET /auth/verify": { path: never; query: "tableName" | "accessType" | "endpointUrl"; in: undefined; out: boolean };
-  /** Whether the caller may do something */
+  /** Check whether the caller has a permission */
   "GET /auth/verify/v2": { path: never; query: "tableName" | "accessType" | "endpointUrl"; in: undefined; out: boolean };
-  /** Brokers by table and by tenant */
+  /** List brokers by table and by tenant */
   "GET /brokers": { path: never; query: "state"; in: undefined; out: BrokerNamesBy };
-  /** Brokers by table */
+  /** List brokers by table */
   "GET /brokers/tables": { path: never; query: "state"; in: undefined; out: Record<string, string[]> };
-  /** Brokers of a table */
+  /** List the brokers of a table */
   "GET /brokers/tables/{table}": { path: "table"; query: "state"; in: undefined; out: string[] };
-  /** Brokers by tenant */
+  /** List brokers by tenant */
   "GET /brokers/tenants": { path: never; query: "state"; in: undefined; out: Record<string, string[]> };
-  /** Brokers of a tenant */
+  /** List the brokers of a tenant */
   "GET /brokers/tenants/{tenant}": { path: "tenant"; query: "state"; in: undefined; out: string[] };
-  /** Cancel a query by the id that its client gave it (option clientQueryId) */
+  /** Cancel a query by its client query id (option clientQueryId) */
   "DELETE /clientQuery/{broker}/{query}": { path: "broker" | "query"; query: never; in: undefined; out: Cancelled };
-  /** Cancel a query by the id that its client gave it, whatever broker runs it */
+  /** Cancel a query by its client query id, on any broker */
   "DELETE /clientQuery/{query}": { path: "query"; query: never; in: undefined; out: Cancelled };
-  /** Cluster settings */
+  /** List cluster settings */
   "GET /cluster/configs": { path: never; query: never; in: undefined; out: Record<string, string> };
   /** Change cluster settings */
   "POST /cluster/configs": { path: never; query: never; in: Record<string, string>; out: Change };
-  /** Put a cluster setting back to its default */
+  /** Reset a cluster setting to its default */
   "DELETE /cluster/configs/{name}": { path: "name"; query: never; in: undefined; out: Change };
-  /** Name of the cluster */
+  /** Get the cluster name */
   "GET /cluster/info": { path: never; query: never; in: undefined; out: ClusterInfo };
-  /** Names of the databases */
+  /** List databases */
   "GET /databases": { path: never; query: never; in: undefined; out: string[] };
   /** Delete all tables with their schemas */
   "DELETE /databases/{database}": { path: "database"; query: "dryRun"; in: undefined; out: DroppedTables };
-  /** What the servers say of a segment */
+  /** Get the status of a segment on each server */
   "GET /debug/segments/{table}/{segment}": { path: "table" | "segment"; query: never; in: undefined; out: ServerState[] };
-  /** What is wrong with a table, by segment and server */
+  /** List the errors of a table by segment and server */
   "GET /debug/tables/{table}": { path: "table"; query: "type" | "verbosity"; in: undefined; out: TableDebug[] };
-  /** Read partitions again from the beginning of a segment on; what is read takes the place of what was there */
+  /** Re-ingest partitions from the start of a segment, replacing the existing rows */
   "DELETE /deleteSegmentsFromSequenceNum/{table}": { path: "table"; query: "segments" | "dryRun"; in: undefined; out: Rewound };
-  /** OK when ready */
+  /** Readiness check; returns OK */
   "GET /health": { path: never; query: never; in: undefined; out: string };
-  /** OK as long as the process answers */
+  /** Liveness check; returns OK */
   "GET /health/liveness": { path: never; query: never; in: undefined; out: string };
-  /** OK when ready */
+  /** Readiness check; returns OK */
   "GET /health/readiness": { path: never; query: never; in: undefined; out: string };
-  /** Load a file, sent as the only part of a form, into an OFFLINE table */
+  /** Load a file, sent as a single form part, into an OFFLINE table */
   "POST /ingestFromFile": { path: never; query: "tableNameWithType" | "batchConfigMapStr"; in: undefined; out: Change };
-  /** Load a file in S3 into an OFFLINE table */
+  /** Load a file from S3 into an OFFLINE table */
   "POST /ingestFromURI": { path: never; query: "tableNameWithType" | "batchConfigMapStr" | "sourceURIStr"; in: undefined; out: Change };
-  /** Ids of all instances */
+  /** List instance ids */
   "GET /instances": { path: never; query: never; in: undefined; out: InstanceList };
-  /** Say what an instance is for before it starts: its tags and pool then hold whatever it is started with */
+  /** Register an instance before it starts; its tags and pool override its startup flags */
   "POST /instances": { path: never; query: never; in: Announced; out: Change };
-  /** Whether instances can be forgotten, and why not */
+  /** Check whether instances can be safely removed */
   "GET /instances/dropInstance/validate": { path: never; query: "instanceNames"; in: undefined; out: DropCheck[] };
-  /** Which tables would lack servers if instances had other tags */
+  /** Check which tables would have too few servers after a tag change */
   "POST /instances/updateTags/validate": { path: never; query: never; in: TagWish[]; out: DropCheck[] };
-  /** Forget an instance that is down and holds nothing */
+  /** Remove an instance that is down and holds no segments */
   "DELETE /instances/{instance}": { path: "instance"; query: never; in: undefined; out: Change };
-  /** An instance */
+  /** Get an instance */
   "GET /instances/{instance}": { path: "instance"; query: never; in: undefined; out: InstanceDoc };
-  /** Change tags and pool of an instance */
+  /** Change the tags and pool of an instance */
   "PUT /instances/{instance}": { path: "instance"; query: never; in: unknown; out: Change };
-  /** The same, with the state as body */
+  /** Enable, drain or remove an instance, with the state in the request body */
   "POST /instances/{instance}/state": { path: "instance"; query: never; in: unknown; out: Change };
-  /** ENABLE puts an instance back to work, DISABLE drains it, DROP forgets it */
+  /** Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance */
   "PUT /instances/{instance}/state": { path: "instance"; query: "state"; in: undefined; out: Change };
-  /** Accepted: brokers follow their tags at once */
+  /** No-op: tag changes take effect on brokers immediately */
   "POST /instances/{instance}/updateBrokerResource": { path: "instance"; query: never; in: undefined; out: Change };
   /** Change the tags of an instance */
   "PUT /instances/{instance}/updateTags": { path: "instance"; query: "tags" | "updateBrokerResource"; in: undefined; out: Change };
-  /** Settings that this controller could not read: none, as it would not have started */
+  /** List invalid controller settings; always empty, because they prevent startup */
   "GET /invalidconfigs": { path: never; query: never; in: undefined; out: Record<string, string> };
-  /** Which controller leads which tables: one leads all */
+  /** Get the lead controller of each table; one controller leads all tables */
   "GET /leader/tables": { path: never; query: never; in: undefined; out: TableLeaders };
-  /** Which controller leads a table */
+  /** Get the lead controller of a table */
   "GET /leader/tables/{table}": { path: "table"; query: never; in: undefined; out: TableLeaders };
-  /** Ids of the instances that are up */
+  /** List the ids of live instances */
   "GET /liveinstances": { path: never; query: never; in: undefined; out: InstanceIDs };
-  /** Loggers of this process */
+  /** List the loggers of this process */
   "GET /loggers": { path: never; query: never; in: undefined; out: string[] };
-  /** Level of a logger */
+  /** Get the level of a logger */
   "GET /loggers/{logger}": { path: "logger"; query: never; in: undefined; out: LoggerInfo };
-  /** Change the level of a logger of this process at once */
+  /** Set the level of a logger in this process */
   "PUT /loggers/{logger}": { path: "logger"; query: "level"; in: undefined; out: LoggerInfo };
-  /** Names of the logical tables */
+  /** List logical tables */
   "GET /logicalTables": { path: never; query: never; in: undefined; out: string[] };
-  /** Give several tables one name, with the columns of the schema of that name */
+  /** Create a logical table over several tables, using the schema of the same name */
   "POST /logicalTables": { path: never; query: never; in: LogicalTable; out: Change };
-  /** Delete a logical table; its tables and its schema stay */
+  /** Delete a logical table, keeping its physical tables and schema */
   "DELETE /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: undefined; out: Change };
-  /** The config of a logical table */
+  /** Get the config of a logical table */
   "GET /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: undefined; out: LogicalTable };
-  /** Change in one step which tables a logical table has */
+  /** Atomically change the physical tables of a logical table */
   "PUT /logicalTables/{logicalTable}": { path: "logicalTable"; query: never; in: LogicalTable; out: Change };
-  /** Minions and how much they work on */
+  /** List minions and their load */
   "GET /minions/status": { path: never; query: "status" | "limit"; in: undefined; out: MinionsStatus };
-  /** This description */
+  /** Get this OpenAPI description */
   "GET /openapi.json": { path: never; query: never; in: undefined; out: unknown };
-  /** What the leader does from time to time */
+  /** List the leader's periodic tasks */
   "GET /periodictask/names": { path: never; query: never; in: undefined; out: string[] };
-  /** Do something now that the leader does from time to time; for administrators */
+  /** Run a periodic task now (administrators only) */
   "GET /periodictask/run": { path: never; query: "taskname" | "tableName" | "type"; in: undefined; out: TaskRun };
-  /** Do something now that the leader does from time to time */
+  /** Run a periodic task now */
   "POST /periodictask/run": { path: never; query: "taskname" | "tableName" | "type"; in: undefined; out: TaskRun };
-  /** GOOD as long as the process answers */
+  /** Liveness check; returns GOOD */
   "GET /pinot-controller/admin": { path: never; query: never; in: undefined; out: string };
-  /** Running queries by broker and id */
+  /** List running queries by broker and id */
   "GET /queries": { path: never; query: never; in: undefined; out: Record<string, Record<string, string>> };
-  /** Names of the tables that a statement reads */
+  /** List the tables that a statement reads */
   "POST /query/tableNames": { path: never; query: never; in: SqlRequest; out: string[] };
-  /** Cancel a query; everybody may cancel the own ones */
+  /** Cancel a query; users can always cancel their own queries */
   "DELETE /query/{broker}/{query}": { path: "broker" | "query"; query: never; in: undefined; out: Cancelled };
-  /** How far a rebalance is */
+  /** Get the progress of a rebalance */
   "GET /rebalanceStatus/{job}": { path: "job"; query: never; in: undefined; out: Record<string, unknown> };
-  /** Names of the schemas */
+  /** List schemas */
   "GET /schemas": { path: never; query: never; in: undefined; out: string[] };
-  /** Create a schema, or change it */
+  /** Create or update a schema */
   "POST /schemas": { path: never; query: "override" | "force"; in: SchemaDoc; out: Change };
-  /** Which data types columns can have */
+  /** List the supported column data types */
   "GET /schemas/fieldSpec": { path: never; query: never; in: undefined; out: FieldSpecs };
-  /** Schemas with the number of their columns */
+  /** List schemas with their column counts */
   "GET /schemas/info": { path: never; query: never; in: undefined; out: SchemasInfo };
-  /** Check a schema and change nothing */
+  /** Validate a schema */
   "POST /schemas/validate": { path: never; query: never; in: SchemaDoc; out: SchemaDoc };
   /** Delete a schema that no table uses */
   "DELETE /schemas/{schema}": { path: "schema"; query: never; in: undefined; out: Change };
-  /** A schema as it was written */
+  /** Get a schema as it was submitted */
   "GET /schemas/{schema}": { path: "schema"; query: never; in: undefined; out: SchemaDoc };
-  /** Change a schema; columns can be added, widened and dropped while a table uses it */
+  /** Update a schema; columns can be added, widened and dropped while a table uses it */
   "PUT /schemas/{schema}": { path: "schema"; query: "force"; in: SchemaDoc; out: Change };
-  /** Add a segment of Pinot (tar.gz) or of this cluster to an OFFLINE table: as body, as the only part of a form, or by the header DOWNLOAD_URI */
+  /** Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header */
   "POST /segments": { path: never; query: "tableName" | "tableType" | "allowRefresh" | "enableParallelPushProtection"; in: undefined; out: Change };
-  /** Add the segments whose addresses Pinot's batch push of metadata lists, one after the other */
+  /** Add the segments listed in a Pinot batch metadata push, one at a time */
   "POST /segments/batchUpload": { path: never; query: "tableName" | "tableType" | "allowRefresh" | "enableParallelPushProtection"; in: undefined; out: Change };
-  /** How far a reload is */
+  /** Get the progress of a reload */
   "GET /segments/segmentReloadStatus/{jobId}": { path: "jobId"; query: never; in: undefined; out: ReloadState };
   /** Delete all sealed segments of a table */
   "DELETE /segments/{table}": { path: "table"; query: "type"; in: undefined; out: Change };
-  /** Names of a table's segments */
+  /** List the segments of a table */
   "GET /segments/{table}": { path: "table"; query: "type"; in: undefined; out: (Record<string, string[]>)[] };
-  /** Delete the sealed segments whose rows all lie in a range of time */
+  /** Delete the sealed segments that are entirely within a time range */
   "DELETE /segments/{table}/choose": { path: "table"; query: "startTimestamp" | "endTimestamp" | "excludeOverlapping"; in: undefined; out: Change };
-  /** Checksums of the sealed segments of a table */
+  /** Get the checksums of the sealed segments of a table */
   "GET /segments/{table}/crc": { path: "table"; query: never; in: undefined; out: Record<string, string> };
   /** Delete sealed segments */
   "POST /segments/{table}/delete": { path: "table"; query: never; in: string[]; out: Change };
-  /** Let the uploaded segments take their place, all at once */
+  /** Complete a segment replacement atomically */
   "POST /segments/{table}/endReplaceSegments": { path: "table"; query: "type" | "segmentLineageEntryId" | "cleanup"; in: undefined; out: Change };
-  /** Segments with values of several partitions of a column (segmentPartitionConfig) */
+  /** List segments that span several partitions of a column (segmentPartitionConfig) */
   "GET /segments/{table}/invalidPartitionMetadata": { path: "table"; query: "partitionColumn"; in: undefined; out: Record<string, string> };
-  /** Segments whose files lack the table's layout of today, by server */
+  /** List, by server, the segments whose files do not match the current table config */
   "GET /segments/{table}/isStale": { path: "table"; query: never; in: undefined; out: Record<string, StaleSegments> };
-  /** Which segments took the place of which */
+  /** Get the segment lineage of a table */
   "GET /segments/{table}/lineage": { path: "table"; query: "type"; in: undefined; out: Lineage };
-  /** Metadata of all segments of a table */
+  /** Get the metadata of all segments of a table */
   "GET /segments/{table}/metadata": { path: "table"; query: "type"; in: undefined; out: Record<string, Record<string, string>> };
-  /** Whether servers still build files with the table's indexes */
+  /** Check whether servers are still building the configured indexes */
   "GET /segments/{table}/needReload": { path: "table"; query: "type" | "verbose"; in: undefined; out: ReloadNeed };
-  /** A job that tells when all segments have the table's indexes */
+  /** Start a job that completes when all segments have the configured indexes */
   "POST /segments/{table}/reload": { path: "table"; query: "type" | "forceDownload"; in: undefined; out: Change };
-  /** Let servers look at their copies anew: files are checked and fetched again, streams opened again, nothing waits after a failure */
+  /** Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff */
   "POST /segments/{table}/reset": { path: "table"; query: "targetInstance" | "errorSegmentsOnly"; in: undefined; out: Change };
-  /** Put replaced segments back, as long as they are kept */
+  /** Revert a segment replacement while the replaced segments are still retained */
   "POST /segments/{table}/revertReplaceSegments": { path: "table"; query: "type" | "segmentLineageEntryId" | "forceRevert"; in: undefined; out: Change };
-  /** Names of the segments with rows in a range of time */
+  /** List the segments with rows in a time range */
   "GET /segments/{table}/select": { path: "table"; query: "startTimestamp" | "endTimestamp" | "excludeOverlapping"; in: undefined; out: (Record<string, string[]>)[] };
-  /** Segments by server */
+  /** List segments by server */
   "GET /segments/{table}/servers": { path: "table"; query: "type"; in: undefined; out: ServerSegments[] };
-  /** Announce segments that are to be uploaded to POST /segments and to take the place of others */
+  /** Start a segment replacement; upload the new segments with POST /segments */
   "POST /segments/{table}/startReplaceSegments": { path: "table"; query: "type" | "forceCleanup"; in: ReplaceRequest; out: ReplaceEntry };
-  /** Where the segments of a table belong by their age */
+  /** Get the target tier of each segment of a table */
   "GET /segments/{table}/tiers": { path: "table"; query: never; in: undefined; out: SegmentTiers };
-  /** Accepted: the times of a segment are always those of its rows */
+  /** No-op: a segment's time range always matches its rows */
   "POST /segments/{table}/updateZKTimeInterval": { path: "table"; query: never; in: undefined; out: Change };
-  /** Let servers try at once to upload what the deep store lacks */
+  /** Retry uploading segments that are missing from the deep store */
   "POST /segments/{table}/uploadFromServerToDeepstore": { path: "table"; query: "segmentNames"; in: undefined; out: Change };
-  /** Metadata of all segments of a table */
+  /** Get the metadata of all segments of a table */
   "GET /segments/{table}/zkmetadata": { path: "table"; query: "type"; in: undefined; out: Record<string, Record<string, string>> };
   /** Delete a sealed segment */
   "DELETE /segments/{table}/{segment}": { path: "table" | "segment"; query: "lost"; in: undefined; out: Change };
-  /** Load a segment file down */
+  /** Download a segment file */
   "GET /segments/{table}/{segment}": { path: "table" | "segment"; query: never; in: undefined; out: string };
-  /** Metadata of a segment */
+  /** Get the metadata of a segment */
   "GET /segments/{table}/{segment}/metadata": { path: "table" | "segment"; query: never; in: undefined; out: Record<string, string> };
-  /** A job that tells when a segment has the table's indexes */
+  /** Start a job that completes when a segment has the configured indexes */
   "POST /segments/{table}/{segment}/reload": { path: "table" | "segment"; query: "type" | "forceDownload"; in: undefined; out: Change };
-  /** Let servers look at their copies of a segment anew */
+  /** Reset the replicas of a segment */
   "POST /segments/{table}/{segment}/reset": { path: "table" | "segment"; query: "targetInstance"; in: undefined; out: Change };
-  /** Where a segment belongs by its age */
+  /** Get the target tier of a segment */
   "GET /segments/{table}/{segment}/tiers": { path: "table" | "segment"; query: never; in: undefined; out: SegmentTiers };
-  /** Run a query at a broker */
+  /** Run a query on a broker */
   "GET /sql": { path: never; query: "sql" | "queryOptions"; in: undefined; out: unknown };
-  /** Run a query at a broker */
+  /** Run a query on a broker */
   "POST /sql": { path: never; query: never; in: SqlRequest; out: unknown };
-  /** When this controller began */
+  /** Get the start time of this controller */
   "GET /start-time": { path: never; query: never; in: undefined; out: string };
-  /** Jobs of a table by id */
+  /** List the jobs of a table by id */
   "GET /table/{table}/jobs": { path: "table"; query: "type"; in: undefined; out: Record<string, PinotJob> };
-  /** Names of the tables */
+  /** List tables */
   "GET /tableConfigs": { path: never; query: never; in: undefined; out: string[] };
   /** Create a schema and its table together */
   "POST /tableConfigs": { path: never; query: never; in: Combined; out: Change };
-  /** Check a schema with its table; there are no tuners, so it is answered as it is */
+  /** Validate a schema and table config and return them unchanged; tuners are not supported */
   "POST /tableConfigs/tune": { path: never; query: never; in: Combined; out: Combined };
-  /** Check a schema with its table and change nothing */
+  /** Validate a schema and its table config */
   "POST /tableConfigs/validate": { path: never; query: never; in: Combined; out: CheckedTable };
   /** Delete a table and its schema */
   "DELETE /tableConfigs/{table}": { path: "table"; query: never; in: undefined; out: Change };
-  /** Schema and config of a table */
+  /** Get the schema and config of a table */
   "GET /tableConfigs/{table}": { path: "table"; query: never; in: undefined; out: Combined };
-  /** Change schema and config of a live table in one step */
+  /** Atomically update the schema and config of a live table */
   "PUT /tableConfigs/{table}": { path: "table"; query: "dryRun" | "force"; in: Combined; out: VersionDiff };
-  /** Names of the tables */
+  /** List tables */
   "GET /tables": { path: never; query: "type"; in: undefined; out: TableList };
-  /** Create a table of an existing schema */
+  /** Create a table from an existing schema */
   "POST /tables": { path: never; query: never; in: unknown; out: Change };
-  /** How far a forceCommit is */
+  /** Get the progress of a forceCommit */
   "GET /tables/forceCommitStatus/{jobId}": { path: "jobId"; query: never; in: undefined; out: CommitStatus };
-  /** Live brokers by table, raw and with its type */
+  /** List live brokers by table, with and without the type suffix */
   "GET /tables/livebrokers": { path: never; query: "tables"; in: undefined; out: Record<string, Broker[]> };
-  /** Check a table config and change nothing */
+  /** Validate a table config */
   "POST /tables/validate": { path: never; query: never; in: unknown; out: TableConfigs };
   /** Delete a table with its segments */
   "DELETE /tables/{table}": { path: "table"; query: "type"; in: undefined; out: Change };
-  /** Config of a table by type */
+  /** Get the config of a table by type */
   "GET /tables/{table}": { path: "table"; query: "type"; in: undefined; out: TableConfigs };
-  /** Change a live table: indexes, how and where the stream is read, retention, replication */
+  /** Update a live table's indexes, stream settings, retention or replication */
   "PUT /tables/{table}": { path: "table"; query: never; in: unknown; out: Change };
-  /** Rows, segments and bytes of a table */
+  /** Get the row count, segment count and size of a table */
   "GET /tables/{table}/aggregateMetadata": { path: "table"; query: "type" | "columns"; in: undefined; out: TableMetadata };
-  /** Divide the servers as the table's config says */
+  /** Assign servers according to the table config */
   "POST /tables/{table}/assignInstances": { path: "table"; query: "type" | "dryRun"; in: undefined; out: Record<string, PinotParts> };
-  /** Segments that no server answers for, by partition */
+  /** List segments that no server is serving, by partition */
   "GET /tables/{table}/badLLCSegmentsPerPartition": { path: "table"; query: never; in: undefined; out: Record<string, string[]> };
-  /** Where the consumption of each partition would go on if nothing unsealed were left */
+  /** Get the offset at which each partition would resume if its unsealed rows were lost */
   "GET /tables/{table}/consumerWatermarks": { path: "table"; query: never; in: undefined; out: Watermarks };
-  /** Offsets and lag of the consuming segments */
+  /** Get the offsets and lag of consuming segments */
   "GET /tables/{table}/consumingSegmentsInfo": { path: "table"; query: never; in: undefined; out: ConsumingSegments };
-  /** Where each segment is */
+  /** Get the actual placement of each segment (external view) */
   "GET /tables/{table}/externalview": { path: "table"; query: "type"; in: undefined; out: StatesByType };
   /** Seal consuming segments now */
   "POST /tables/{table}/forceCommit": { path: "table"; query: "partitions" | "segments" | "batchSize"; in: undefined; out: ForceCommit };
-  /** Where each segment should be */
+  /** Get the desired placement of each segment (ideal state) */
   "GET /tables/{table}/idealstate": { path: "table"; query: "type"; in: undefined; out: StatesByType };
-  /** In how many sealed segments each column has which index */
+  /** Count the sealed segments that have each index, by column */
   "GET /tables/{table}/indexes": { path: "table"; query: "type"; in: undefined; out: IndexCounts };
-  /** Let the cluster divide the servers again */
+  /** Return to automatic assignment of servers */
   "DELETE /tables/{table}/instancePartitions": { path: "table"; query: "type"; in: undefined; out: Change };
-  /** Servers by partition and replica group */
+  /** List servers by partition and replica group */
   "GET /tables/{table}/instancePartitions": { path: "table"; query: "type"; in: undefined; out: Record<string, PinotParts> };
-  /** Say which servers hold which replica group */
+  /** Assign servers to replica groups manually */
   "PUT /tables/{table}/instancePartitions": { path: "table"; query: "type"; in: unknown; out: Record<string, PinotParts> };
-  /** Brokers and servers of a table */
+  /** List the brokers and servers of a table */
   "GET /tables/{table}/instances": { path: "table"; query: "type"; in: undefined; out: TableInstances };
-  /** Rows, segments and bytes of a table */
+  /** Get the row count, segment count and size of a table */
   "GET /tables/{table}/metadata": { path: "table"; query: "type" | "columns"; in: undefined; out: TableMetadata };
-  /** Seal what is consumed and consume nothing more */
+  /** Seal the consuming segments and pause ingestion */
   "POST /tables/{table}/pauseConsumption": { path: "table"; query: "comment"; in: undefined; out: PauseStatus };
-  /** Whether a table is paused, and what still consumes */
+  /** Get the pause status of a table and its consuming segments */
   "GET /tables/{table}/pauseStatus": { path: "table"; query: never; in: undefined; out: PauseStatus };
-  /** pauseConsumption of the table's only topic */
+  /** Pause ingestion from the table's topic; same as pauseConsumption */
   "POST /tables/{table}/pauseTopicConsumption": { path: "table"; query: "topicIndices" | "comment"; in: undefined; out: PauseStatus };
-  /** Segments with errors by server, and those that ended and are not committed */
+  /** List segments with errors by server, and completed segments that are not committed */
   "GET /tables/{table}/pauselessDebugInfo": { path: "table"; query: never; in: undefined; out: Unfinished };
   /** Cancel the rebalance of a table */
   "DELETE /tables/{table}/rebalance": { path: "table"; query: "type"; in: undefined; out: string[] };
-  /** Put the segments of a table where they belong, spread evenly */
+  /** Rebalance the segments of a table across its servers */
   "POST /tables/{table}/rebalance": { path: "table"; query: "type" | "dryRun" | "includeConsuming" | "minAvailableReplicas" | "batchSizePerServer" | "externalViewStabilizationTimeoutInMs"; in: undefined; out: PinotRebalance };
-  /** Accepted: brokers follow their tags at once */
+  /** No-op: tag changes take effect on brokers immediately */
   "POST /tables/{table}/rebuildBrokerResourceFromHelixTags": { path: "table"; query: never; in: undefined; out: Change };
-  /** Put one server in the place of another */
+  /** Replace one server with another */
   "POST /tables/{table}/replaceInstance": { path: "table"; query: "type" | "oldInstanceId" | "newInstanceId"; in: undefined; out: Record<string, PinotParts> };
-  /** Let a paused table, or stopped partitions, go on */
+  /** Resume a paused table or stopped partitions */
   "POST /tables/{table}/resumeConsumption": { path: "table"; query: "consumeFrom" | "partitions"; in: undefined; out: PauseStatus };
-  /** resumeConsumption of the table's only topic */
+  /** Resume ingestion from the table's topic; same as resumeConsumption */
   "POST /tables/{table}/resumeTopicConsumption": { path: "table"; query: "topicIndices" | "consumeFrom"; in: undefined; out: PauseStatus };
-  /** Schema of a table, in Pinot's types */
+  /** Get the schema of a table, using Pinot types */
   "GET /tables/{table}/schema": { path: "table"; query: never; in: undefined; out: SchemaDoc };
-  /** Which segments are served by all, some or none of their servers */
+  /** List segments by whether all, some or none of their replicas are serving */
   "GET /tables/{table}/segmentsStatus": { path: "table"; query: "type"; in: undefined; out: SegmentStatus[] };
-  /** Size of a table */
+  /** Get the size of a table */
   "GET /tables/{table}/size": { path: "table"; query: never; in: undefined; out: TableSize };
-  /** Whether a table is enabled */
+  /** Check whether a table is enabled */
   "GET /tables/{table}/state": { path: "table"; query: "type"; in: undefined; out: TableState };
-  /** Disable a table, which then consumes nothing and answers no query, or enable it */
+  /** Enable or disable a table; a disabled table does not ingest or serve queries */
   "PUT /tables/{table}/state": { path: "table"; query: "type" | "state" | "comment"; in: undefined; out: Change };
-  /** When a table was made */
+  /** Get the creation time of a table */
   "GET /tables/{table}/stats": { path: "table"; query: "type"; in: undefined; out: TableStats };
-  /** Whether new rows arrive */
+  /** Get the ingestion status of a table */
   "GET /tables/{table}/status": { path: "table"; query: "type"; in: undefined; out: TableStatus };
-  /** Let the time boundary of a hybrid table follow the files that are loaded */
+  /** Reset the time boundary of a hybrid table so that it advances with loaded files */
   "DELETE /tables/{table}/timeBoundary": { path: "table"; query: never; in: undefined; out: Change };
-  /** Up to which time a hybrid table is read from its OFFLINE half */
+  /** Get the time boundary of a hybrid table */
   "GET /tables/{table}/timeBoundary": { path: "table"; query: never; in: undefined; out: BoundaryInfo };
-  /** Fix the time boundary of a hybrid table at the newest row of its OFFLINE half */
+  /** Set the time boundary of a hybrid table to the newest row of its OFFLINE table */
   "POST /tables/{table}/timeBoundary": { path: "table"; query: "time"; in: undefined; out: Change };
-  /** Accepted: the metrics of a partition go with its consumer */
+  /** No-op: partition metrics are removed with their consumer */
   "DELETE /tables/{table}/{instance}/ingestionMetrics": { path: "table" | "instance"; query: never; in: undefined; out: Change };
-  /** Begin a task with settings of its own */
+  /** Start a task with custom settings */
   "POST /tasks/execute": { path: never; query: never; in: AdhocTask; out: Record<string, string> };
-  /** What the last looks for work brought */
+  /** Get the results of recent task generation runs */
   "GET /tasks/generator/{table}/{taskType}/debug": { path: "table" | "taskType"; query: never; in: undefined; out: TaskGenerator[] };
-  /** Cancel what keeps a type of task from working on a table */
+  /** Release a task type's lock on a table by canceling the task that holds it */
   "DELETE /tasks/lock/forceRelease": { path: never; query: "tableNameWithType" | "taskType"; in: undefined; out: Change };
-  /** Look for work now, and begin it */
+  /** Generate and start tasks now */
   "POST /tasks/schedule": { path: never; query: "taskType" | "tableName"; in: undefined; out: Record<string, string> };
-  /** Schedules of tasks */
+  /** List task schedules */
   "GET /tasks/scheduler/information": { path: never; query: never; in: undefined; out: SchedulerInfo };
-  /** Schedule of a type of task for a table */
+  /** Get the schedule of a task type for a table */
   "GET /tasks/scheduler/jobDetails": { path: never; query: "tableName" | "taskType"; in: undefined; out: ScheduledJob };
-  /** Tables and types with a schedule */
+  /** List the tables and task types that have a schedule */
   "GET /tasks/scheduler/jobKeys": { path: never; query: never; in: undefined; out: JobKey[] };
-  /** What workers last said of their subtasks */
+  /** Get the last reported subtask progress of each worker */
   "GET /tasks/subtask/workers/progress": { path: never; query: "minionWorkerIds" | "subTaskState"; in: undefined; out: Record<string, Record<string, string>> };
-  /** What some subtasks do */
+  /** Get the configs of selected subtasks */
   "GET /tasks/subtask/{taskName}/config": { path: "taskName"; query: "subtaskNames"; in: undefined; out: Record<string, PinotTaskConfig> };
-  /** What the workers of some subtasks last said */
+  /** Get the last reported progress of selected subtasks */
   "GET /tasks/subtask/{taskName}/progress": { path: "taskName"; query: "subtaskNames"; in: undefined; out: Record<string, string> };
-  /** State of each subtask */
+  /** Get the state of each subtask */
   "GET /tasks/subtask/{taskName}/state": { path: "taskName"; query: never; in: undefined; out: Record<string, string> };
-  /** Subtasks that run and wait, by tenant and type */
+  /** Count running and waiting subtasks by tenant and type */
   "GET /tasks/summary": { path: never; query: "tenant"; in: undefined; out: TaskSummary };
-  /** Cancel and forget a task */
+  /** Cancel and delete a task */
   "DELETE /tasks/task/{taskName}": { path: "taskName"; query: never; in: undefined; out: Change };
-  /** What the subtasks of a task do */
+  /** Get the configs of a task's subtasks */
   "GET /tasks/task/{taskName}/config": { path: "taskName"; query: never; in: undefined; out: PinotTaskConfig[] };
-  /** A task with its subtasks */
+  /** Get a task with its subtasks */
   "GET /tasks/task/{taskName}/debug": { path: "taskName"; query: "verbosity"; in: undefined; out: TaskDebug };
-  /** Settings that a task was made by */
+  /** Get the settings that a task was created with */
   "GET /tasks/task/{taskName}/runtime/config": { path: "taskName"; query: never; in: undefined; out: Record<string, string> };
-  /** State of a task */
+  /** Get the state of a task */
   "GET /tasks/task/{taskName}/state": { path: "taskName"; query: never; in: undefined; out: string };
-  /** Types of background tasks */
+  /** List background task types */
   "GET /tasks/tasktypes": { path: never; query: never; in: undefined; out: string[] };
-  /** Cancel and forget all tasks of a type */
+  /** Cancel and delete all tasks of a type */
   "DELETE /tasks/{taskType}": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** Forget tasks of a type that are over */
+  /** Delete the finished tasks of a type */
   "PUT /tasks/{taskType}/cleanup": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** Tasks of a type with their subtasks */
+  /** List the tasks of a type with their subtasks */
   "GET /tasks/{taskType}/debug": { path: "taskType"; query: "verbosity"; in: undefined; out: Record<string, TaskDebug> };
-  /** Let tasks of a type go on */
+  /** Resume the tasks of a type */
   "PUT /tasks/{taskType}/resume": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** Whether tasks of a type are begun: IN_PROGRESS or STOPPED */
+  /** Get the queue state of a task type: IN_PROGRESS or STOPPED */
   "GET /tasks/{taskType}/state": { path: "taskType"; query: never; in: undefined; out: string };
-  /** Let all tasks of a type rest and begin no others */
+  /** Pause all tasks of a type and stop scheduling new ones */
   "PUT /tasks/{taskType}/stop": { path: "taskType"; query: never; in: undefined; out: Change };
-  /** Subtasks of each task of a type, by state */
+  /** Count the subtasks of each task of a type, by state */
   "GET /tasks/{taskType}/taskcounts": { path: "taskType"; query: never; in: undefined; out: Record<string, TaskCount> };
-  /** Tasks of a type */
+  /** List the tasks of a type */
   "GET /tasks/{taskType}/tasks": { path: "taskType"; query: never; in: undefined; out: string[] };
-  /** Number of tasks of a type */
+  /** Count the tasks of a type */
   "GET /tasks/{taskType}/tasks/count": { path: "taskType"; query: never; in: undefined; out: number };
-  /** State of each task of a type */
+  /** Get the state of each task of a type */
   "GET /tasks/{taskType}/taskstates": { path: "taskType"; query: never; in: undefined; out: Record<string, string> };
-  /** Tasks of a type for a table with their subtasks */
+  /** List the tasks of a type for a table, with their subtasks */
   "GET /tasks/{taskType}/{table}/debug": { path: "taskType" | "table"; query: "verbosity"; in: undefined; out: Record<string, TaskDebug> };
-  /** Let a type of task begin with a table anew */
+  /** Reset the watermark of a task type for a table */
   "DELETE /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: Change };
-  /** How far a type of task has come with a table */
+  /** Get the watermark of a task type for a table */
   "GET /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: undefined; out: TaskNode };
-  /** Say before which time the rows of a REALTIME table are in its OFFLINE half already, before RealtimeToOfflineSegmentsTask has moved any */
+  /** Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table */
   "PUT /tasks/{taskType}/{table}/metadata": { path: "taskType" | "table"; query: never; in: MoveMark; out: Change };
-  /** State of each task of a type for a table */
+  /** Get the state of each task of a type for a table */
   "GET /tasks/{taskType}/{table}/state": { path: "taskType" | "table"; query: never; in: undefined; out: Record<string, string> };
-  /** Names of the tenants */
+  /** List tenants */
   "GET /tenants": { path: never; query: never; in: undefined; out: TenantNames };
-  /** Give untagged instances to a tenant */
+  /** Create a tenant from untagged instances */
   "POST /tenants": { path: never; query: never; in: unknown; out: Change };
-  /** Bring a tenant to a number of instances */
+  /** Resize a tenant */
   "PUT /tenants": { path: never; query: never; in: unknown; out: Change };
   /** Cancel the rebalance of a tenant */
   "DELETE /tenants/rebalance/{job}": { path: "job"; query: never; in: undefined; out: Change };
-  /** How far the rebalance of a tenant is */
+  /** Get the progress of a tenant rebalance */
   "GET /tenants/rebalanceStatus/{job}": { path: "job"; query: never; in: undefined; out: Record<string, unknown> };
-  /** Take a tenant's tags off its instances, unless a table needs them */
+  /** Delete a tenant by untagging its instances; rejected if a table uses it */
   "DELETE /tenants/{tenant}": { path: "tenant"; query: "type"; in: undefined; out: Change };
-  /** Instances of a tenant */
+  /** List the instances of a tenant */
   "GET /tenants/{tenant}": { path: "tenant"; query: "type"; in: undefined; out: TenantMembers };
-  /** Disable or enable all tables of a tenant together */
+  /** Enable or disable all tables of a tenant */
   "POST /tenants/{tenant}": { path: "tenant"; query: "type" | "state" | "comment"; in: undefined; out: Change };
-  /** Servers by partition and replica group, where all tables of a tenant have the same */
+  /** List servers by partition and replica group, if all tables of the tenant share the same assignment */
   "GET /tenants/{tenant}/instancePartitions": { path: "tenant"; query: "instancePartitionType"; in: undefined; out: PinotParts };
-  /** Say for all tables of a tenant which servers hold which replica group */
+  /** Assign servers to replica groups for all tables of a tenant */
   "PUT /tenants/{tenant}/instancePartitions": { path: "tenant"; query: "instancePartitionType"; in: PinotParts; out: PinotParts };
-  /** Instances of a tenant by what they serve */
+  /** List the instances of a tenant by type */
   "GET /tenants/{tenant}/metadata": { path: "tenant"; query: "type"; in: undefined; out: Record<string, unknown> };
-  /** Disable or enable all tables of a tenant together */
+  /** Enable or disable all tables of a tenant */
   "POST /tenants/{tenant}/metadata": { path: "tenant"; query: "type" | "state" | "comment"; in: undefined; out: Change };
   /** Rebalance all tables of a tenant */
   "POST /tenants/{tenant}/rebalance": { path: "tenant"; query: "degreeOfParallelism" | "dryRun"; in: undefined; out: Record<string, unknown> };
-  /** Rebalances of a tenant */
+  /** List the rebalances of a tenant */
   "GET /tenants/{tenant}/rebalanceJobs": { path: "tenant"; query: never; in: undefined; out: JobInfo[] };
-  /** Tables of a tenant */
+  /** List the tables of a tenant */
   "GET /tenants/{tenant}/tables": { path: "tenant"; query: "type"; in: undefined; out: TableList };
-  /** Languages for time series: there are none */
+  /** List time series query languages; always empty */
   "GET /timeseries/languages": { path: never; query: never; in: undefined; out: string[] };
-  /** Seconds since this controller began */
+  /** Get the uptime of this controller in seconds */
   "GET /uptime": { path: never; query: never; in: undefined; out: string };
-  /** Users with their roles */
+  /** List users and their roles */
   "GET /users": { path: never; query: never; in: undefined; out: UserList };
-  /** Make a user: username, password, role ADMIN or USER (may query and look, or only the tables that are named) */
+  /** Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables) */
   "POST /users": { path: never; query: never; in: UserDoc; out: Change };
   /** Delete a user */
   "DELETE /users/{user}": { path: "user"; query: "component"; in: undefined; out: Change };
-  /** A user's role */
+  /** Get a user's role */
   "GET /users/{user}": { path: "user"; query: "component"; in: undefined; out: Record<string, ShownUser> };
-  /** Change password or role of a user; everybody may change the own password */
+  /** Change a user's password or role; users can always change their own password */
   "PUT /users/{user}": { path: "user"; query: "component" | "passwordChanged"; in: UserDoc; out: Change };
-  /** How busy the cluster was within the last hour, as far as the leader leads */
+  /** Get cluster activity for the last hour, or since the current leader was elected */
   "GET /v1/activity": { path: never; query: never; in: undefined; out: ActivityList };
-  /** Bring the cluster to what schemas, table configs, roles and clusterConfigs say, all of it or nothing */
+  /** Apply schemas, table configs, roles and clusterConfigs atomically */
   "POST /v1/apply": { path: never; query: "dryRun" | "prune" | "force"; in: ApplyRequest; out: ApplyResult };
-  /** Where the audit trail stands: what is recorded, its first and last entry, its receivers */
+  /** Get the audit log status: policy, first and last entry, and receivers */
   "GET /v1/audit": { path: never; query: never; in: undefined; out: AuditStatus };
-  /** A page of the audit trail: an entry per line, with the hashes that chain them; none behind the last */
+  /** Read a page of the audit log, one hash-chained entry per line; empty after the last entry */
   "GET /v1/audit/entries": { path: never; query: "from"; in: undefined; out: string };
-  /** Backups of tables */
+  /** List table backups */
   "GET /v1/backups": { path: never; query: never; in: undefined; out: BackupList };
-  /** Delete a backup, and the files that only it has */
+  /** Delete a backup and the files that only it references */
   "DELETE /v1/backups/{backup}": { path: "backup"; query: never; in: undefined; out: Change };
-  /** Make a table of a backup */
+  /** Restore a backup to a new table */
   "POST /v1/backups/{backup}/restore": { path: "backup"; query: never; in: RestoreRequest; out: CopyInfo };
-  /** The controllers: who leads, votes, catches up, or waits to be added */
+  /** List controllers and their status: leader, voter, catching up or waiting to be added */
   "GET /v1/controllers": { path: never; query: never; in: undefined; out: ControllerList };
-  /** Remove a controller; refused while the others have no majority */
+  /** Remove a controller; rejected if the remaining controllers would have no quorum */
   "DELETE /v1/controllers/{id}": { path: "id"; query: never; in: undefined; out: ControllerList };
-  /** Give a waiting controller a vote, in the place of another one if that is named */
+  /** Add a waiting controller as a voter, optionally replacing another controller */
   "POST /v1/controllers/{id}": { path: "id"; query: "replaces"; in: undefined; out: ControllerList };
-  /** Dashboards, without their queries */
+  /** List dashboards, without their queries */
   "GET /v1/dashboards": { path: never; query: never; in: undefined; out: DashboardList };
-  /** Delete a dashboard of one's own */
+  /** Delete a dashboard that you own */
   "DELETE /v1/dashboards/{dashboard}": { path: "dashboard"; query: never; in: undefined; out: Change };
-  /** A dashboard */
+  /** Get a dashboard */
   "GET /v1/dashboards/{dashboard}": { path: "dashboard"; query: never; in: undefined; out: KeptDashboard };
-  /** Make or change a dashboard; everybody may, but only the own ones */
+  /** Create a dashboard, or update one that you own */
   "PUT /v1/dashboards/{dashboard}": { path: "dashboard"; query: "version"; in: Dashboard; out: KeptDashboard };
-  /** Make a link by which everybody sees a dashboard without a login until it expires, and can do nothing else */
+  /** Create an expiring link that gives read-only access to a dashboard without a login */
   "POST /v1/dashboards/{dashboard}/links": { path: "dashboard"; query: never; in: LinkRequest; out: DashboardLink };
-  /** Run the query of a panel, the first is 0, with values for its filters; the answer is that of POST /sql, in the form that Accept names */
+  /** Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept */
   "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: FilterValues; out: string };
-  /** What happened in the cluster and who wanted it, the newest first */
+  /** List cluster events and who initiated them, newest first */
   "GET /v1/events": { path: never; query: "table" | "limit"; in: undefined; out: EventList };
-  /** Records lost by the stream's retention */
+  /** List records lost to stream retention */
   "GET /v1/gaps": { path: never; query: never; in: undefined; out: GapList };
-  /** Instances of all roles with their state, health and load */
+  /** List all instances with their state, health and load */
   "GET /v1/instances": { path: never; query: never; in: undefined; out: InstanceInfos };
-  /** Put a drained server back to work */
+  /** Return a drained server to service */
   "DELETE /v1/instances/{instance}/drain": { path: "instance"; query: never; in: undefined; out: Change };
-  /** What a drain of a server would move, and what would be lost if it went without one */
+  /** Preview a drain: what would move, and what would be lost if the server were removed without one */
   "GET /v1/instances/{instance}/drain": { path: "instance"; query: never; in: undefined; out: DrainPreview };
-  /** Move all segments off a server and give it no new ones */
+  /** Drain a server: move all its segments away and assign no new ones */
   "POST /v1/instances/{instance}/drain": { path: "instance"; query: never; in: undefined; out: JobInfo };
-  /** Long-running work and what became of it, the newest first */
+  /** List long-running jobs and their status, newest first */
   "GET /v1/jobs": { path: never; query: "table" | "kind" | "status"; in: undefined; out: JobList };
-  /** A job with its progress */
+  /** Get a job and its progress */
   "GET /v1/jobs/{job}": { path: "job"; query: never; in: undefined; out: JobInfo };
-  /** Give a job up */
+  /** Cancel a job */
   "POST /v1/jobs/{job}/cancel": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
-  /** Let a job rest after its present step */
+  /** Pause a job after its current step */
   "POST /v1/jobs/{job}/pause": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
-  /** The pieces of a background task, and who works on them */
+  /** List the subtasks of a background task and their workers */
   "GET /v1/jobs/{job}/pieces": { path: "job"; query: never; in: undefined; out: TaskPlan };
-  /** Let a paused job go on */
+  /** Resume a paused job */
   "POST /v1/jobs/{job}/resume": { path: "job"; query: "reason"; in: undefined; out: JobInfo };
-  /** The keys that tables are encrypted with, and whether they can be used */
+  /** List table encryption keys and their status */
   "GET /v1/keys": { path: never; query: never; in: undefined; out: KeyList };
-  /** Ask now whether the keys can be used, and lock tables or bring them back */
+  /** Check the encryption keys now, and lock or unlock tables accordingly */
   "POST /v1/keys/check": { path: never; query: never; in: undefined; out: KeyList };
-  /** The ways in which a browser may log in */
+  /** List the login methods available to browsers */
   "GET /v1/login": { path: never; query: never; in: undefined; out: LoginWays };
-  /** Send a browser to the identity provider */
+  /** Redirect a browser to the identity provider */
   "GET /v1/login/oidc": { path: never; query: "next"; in: undefined; out: string };
-  /** Where the identity provider sends a browser back to */
+  /** Handle the callback from the identity provider */
   "GET /v1/login/oidc/callback": { path: never; query: "code" | "state"; in: undefined; out: string };
-  /** Counters and lists of the whole cluster */
+  /** Get cluster-wide counters and lists */
   "GET /v1/overview": { path: never; query: never; in: undefined; out: Overview };
-  /** Row policies and masks by table */
+  /** List row policies and column masks by table */
   "GET /v1/policies": { path: never; query: never; in: undefined; out: PolicyList };
-  /** Users and roles with what they were granted */
+  /** List users and roles with their grants */
   "GET /v1/roles": { path: never; query: never; in: undefined; out: RoleList };
-  /** Drop a user or role with what it was granted; refused while it owns something or a policy names it */
+  /** Drop a user or role and its grants; rejected if it owns objects or a policy refers to it */
   "DELETE /v1/roles/{role}": { path: "role"; query: never; in: undefined; out: Change };
-  /** A user or role with what it was granted */
+  /** Get a user or role with its grants */
   "GET /v1/roles/{role}": { path: "role"; query: never; in: undefined; out: RoleDoc };
-  /** Make a user or role, or bring it to what the document says, its grants too */
+  /** Create or replace a user or role, including its grants */
   "PUT /v1/roles/{role}": { path: "role"; query: never; in: RoleDoc; out: Change };
-  /** Queries that somebody saved */
+  /** List saved queries */
   "GET /v1/savedQueries": { path: never; query: never; in: undefined; out: QueryList };
-  /** Delete a saved query of one's own */
+  /** Delete a saved query that you own */
   "DELETE /v1/savedQueries/{name}": { path: "name"; query: never; in: undefined; out: Change };
-  /** Save a query; everybody may, but change only the own ones */
+  /** Save a query, or update one that you own */
   "PUT /v1/savedQueries/{name}": { path: "name"; query: "version"; in: Panel; out: SavedQuery };
-  /** How many replicas each role of each tenant should have, and why */
+  /** Get the recommended replica count for each role and tenant, with the reason */
   "GET /v1/scale": { path: never; query: "role" | "tenant"; in: undefined; out: ScaleAdvice };
-  /** Log out: forget the cookie */
+  /** Log out and clear the session cookie */
   "DELETE /v1/session": { path: never; query: never; in: undefined; out: SessionInfo };
-  /** Who the caller is */
+  /** Get the current user */
   "GET /v1/session": { path: never; query: never; in: undefined; out: SessionInfo };
-  /** Log in: send name and password by basic authentication and get a cookie that stands for them */
+  /** Log in with basic authentication and receive a session cookie */
   "POST /v1/session": { path: never; query: never; in: undefined; out: SessionInfo };
-  /** What a link shows */
+  /** Get a shared dashboard */
   "GET /v1/shared/{token}": { path: "token"; query: never; in: undefined; out: SharedDashboard };
-  /** Run the query of a panel that a link shows */
+  /** Run a panel's query on a shared dashboard */
   "POST /v1/shared/{token}/panels/{panel}": { path: "token" | "panel"; query: never; in: FilterValues; out: string };
-  /** The state of the cluster: a record per line, as JSON */
+  /** Export the cluster state as JSON Lines */
   "POST /v1/state/export": { path: never; query: "secrets"; in: undefined; out: string };
-  /** How the cluster is: what is up, how much it holds, and what is wrong */
+  /** Get a cluster summary: instance status, data size and problems */
   "GET /v1/status": { path: never; query: never; in: undefined; out: ClusterStatus };
-  /** Propose schema, time column and indexes for the rows of a file, or the beginning of one */
+  /** Suggest a schema, time column and indexes from a file or the first part of one */
   "POST /v1/suggest": { path: never; query: "table" | "file" | "uri"; in: undefined; out: Suggestion };
-  /** Propose a table for a stream, by its first records, which a server reads */
+  /** Suggest a table definition from the first records of a stream */
   "POST /v1/suggest/stream": { path: never; query: never; in: StreamToSuggest; out: Suggestion };
-  /** Tables with their size and what is wrong with them, a page at a time */
+  /** List tables with their size and problems, with pagination */
   "GET /v1/tables": { path: never; query: "name" | "search" | "problem" | "sort" | "offset" | "limit"; in: undefined; out: TablePage };
-  /** Offset ledger of every partition */
+  /** Get the offset ledger of every partition */
   "GET /v1/tables/{table}/audit": { path: "table"; query: never; in: undefined; out: AuditDoc };
-  /** Keep a table as it is now */
+  /** Back up a table */
   "POST /v1/tables/{table}/backup": { path: "table"; query: never; in: BackupRequest; out: BackupInfo };
-  /** Make a table with the rows that another one has now, which goes on reading the stream */
+  /** Branch a table from its current rows; the branch continues to consume the stream */
   "POST /v1/tables/{table}/branch": { path: "table"; query: never; in: CloneRequest; out: CopyInfo };
-  /** Make a table with the rows that another one has now; it does not read the stream */
+  /** Clone a table's current rows; the clone does not consume the stream */
   "POST /v1/tables/{table}/clone": { path: "table"; query: never; in: CloneRequest; out: CopyInfo };
-  /** Rename a column of a live table, also in its config */
+  /** Rename a column of a live table, including references in its config */
   "POST /v1/tables/{table}/columns/{column}/rename": { path: "table" | "column"; query: "to" | "dryRun"; in: undefined; out: VersionDiff };
-  /** Consuming partitions with offsets, lag and freshness */
+  /** List consuming partitions with their offsets, lag and freshness */
   "GET /v1/tables/{table}/consuming": { path: "table"; query: never; in: undefined; out: ConsumingList };
-  /** A table with its versions and column ids */
+  /** Get a table definition with its versions and column ids */
   "GET /v1/tables/{table}/definition": { path: "table"; query: never; in: undefined; out: unknown };
-  /** What differs between two definitions of a table */
+  /** Compare two versions of a table definition */
   "GET /v1/tables/{table}/diff": { path: "table"; query: "from" | "to"; in: undefined; out: VersionDiff };
-  /** Give a table another key, and begin to encrypt its segments anew */
+  /** Change a table's encryption key and start re-encrypting its segments */
   "PUT /v1/tables/{table}/key": { path: "table"; query: "type"; in: KeyChange; out: Change };
-  /** Which of some files are in the table already */
+  /** Check which files have already been loaded into a table */
   "POST /v1/tables/{table}/loadedFiles": { path: "table"; query: never; in: FileList; out: KnownFiles };
-  /** Batch loads of a table */
+  /** List the batch loads of a table */
   "GET /v1/tables/{table}/loads": { path: "table"; query: never; in: undefined; out: LoadList };
-  /** Begin a batch load, or find the one of the same key */
+  /** Start a batch load, or return the existing load with the same key */
   "POST /v1/tables/{table}/loads": { path: "table"; query: never; in: BeginRequest; out: LoadInfo };
-  /** Abort a batch load: nothing of it stays */
+  /** Abort a batch load and discard its segments */
   "DELETE /v1/tables/{table}/loads/{load}": { path: "table" | "load"; query: "reason"; in: undefined; out: LoadInfo };
-  /** A batch load with its segments */
+  /** Get a batch load and its segments */
   "GET /v1/tables/{table}/loads/{load}": { path: "table" | "load"; query: never; in: undefined; out: LoadInfo };
-  /** Make all staged segments visible together */
+  /** Commit a batch load, making all staged segments visible atomically */
   "POST /v1/tables/{table}/loads/{load}/commit": { path: "table" | "load"; query: "segments" | "timeout"; in: undefined; out: LoadInfo };
-  /** Stage a segment: servers load it, queries don't see it yet */
+  /** Stage a segment: servers load it, but it is not yet visible to queries */
   "PUT /v1/tables/{table}/loads/{load}/segments/{segment}": { path: "table" | "load" | "segment"; query: "crc"; in: undefined; out: StagedSegment };
-  /** Let partitions go on at other offsets: what lies ahead is skipped, what lies behind read again and replaced */
+  /** Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows */
   "POST /v1/tables/{table}/offsets": { path: "table"; query: "dryRun"; in: MoveRequest; out: MovePlan };
-  /** Delete the rows that fulfil a condition for good, from all files */
+  /** Permanently delete the rows that match a predicate from all files */
   "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeAnswer };
-  /** What a rebalance would move, and whether anything is in its way */
+  /** Preview a rebalance and run its pre-checks */
   "GET /v1/tables/{table}/rebalance": { path: "table"; query: never; in: undefined; out: Preview };
-  /** Give a table the definition back that it had */
+  /** Roll a table back to an earlier definition */
   "POST /v1/tables/{table}/rollback": { path: "table"; query: "version" | "dryRun"; in: undefined; out: VersionDiff };
-  /** Segments of a table, desired and observed */
+  /** List the segments of a table with their desired and observed state */
   "GET /v1/tables/{table}/segments": { path: "table"; query: "search" | "status" | "faulty" | "sort" | "offset" | "limit"; in: undefined; out: SegmentList };
-  /** Definitions that a table had, with who changed them and when */
+  /** List the versions of a table definition, with author and time */
   "GET /v1/tables/{table}/versions": { path: "table"; query: never; in: undefined; out: VersionList };
-  /** A definition that a table had */
+  /** Get a version of a table definition */
   "GET /v1/tables/{table}/versions/{version}": { path: "table" | "version"; query: never; in: undefined; out: VersionDoc };
-  /** Begin a background task now, or show with dryRun what it would do */
+  /** Start a background task, or preview it with dryRun */
   "POST /v1/tasks": { path: never; query: never; in: TaskRequest; out: TaskPlan };
-  /** Make a short-lived token for a service or an embedded dashboard, which may do no more than the caller */
+  /** Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges */
   "POST /v1/tokens": { path: never; query: never; in: TokenRequest; out: MadeToken };
-  /** Take what is left of purged rows out of the files that tables share: blocks of written rows, the controllers' log, its archive */
+  /** Remove remnants of purged rows from shared files: write blocks, the controller log and its archive */
   "POST /v1/wipe": { path: never; query: never; in: undefined; out: JobInfo };
-  /** Brokers with addresses by table and by tenant */
+  /** List brokers and their addresses by table and by tenant */
   "GET /v2/brokers": { path: never; query: "state"; in: undefined; out: BrokersBy };
-  /** Brokers with addresses by table */
+  /** List brokers and their addresses by table */
   "GET /v2/brokers/tables": { path: never; query: "state"; in: undefined; out: Record<string, Broker[]> };
-  /** Brokers with addresses of a table */
+  /** List the brokers of a table with their addresses */
   "GET /v2/brokers/tables/{table}": { path: "table"; query: "state"; in: undefined; out: Broker[] };
-  /** Brokers with addresses by tenant */
+  /** List brokers and their addresses by tenant */
   "GET /v2/brokers/tenants": { path: never; query: "state"; in: undefined; out: Record<string, Broker[]> };
-  /** Brokers with addresses of a tenant */
+  /** List the brokers of a tenant with their addresses */
   "GET /v2/brokers/tenants/{tenant}": { path: "tenant"; query: "state"; in: undefined; out: Broker[] };
-  /** Add a segment of Pinot (tar.gz) or of this cluster to an OFFLINE table: as body, as the only part of a form, or by the header DOWNLOAD_URI */
+  /** Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header */
   "POST /v2/segments": { path: never; query: "tableName" | "tableType" | "allowRefresh" | "enableParallelPushProtection"; in: undefined; out: Change };
-  /** Whether statements can be planned */
+  /** Validate statements without running them */
   "POST /validateMultiStageQuery": { path: never; query: never; in: Statements; out: Validation[] };
-  /** Version of the program */
+  /** Get the version */
   "GET /version": { path: never; query: never; in: undefined; out: Record<string, string> };
-  /** What Pinot would keep at a path in ZooKeeper */
+  /** Get the data that Pinot would store at a ZooKeeper path */
   "GET /zk/get": { path: never; query: "path"; in: undefined; out: ZkRecord };
-  /** What stands below a path */
+  /** Get the data of the children of a path */
   "GET /zk/getChildren": { path: never; query: "path"; in: undefined; out: ZkRecord[] };
-  /** Names below a path */
+  /** List the children of a path */
   "GET /zk/ls": { path: never; query: "path"; in: undefined; out: string[] };
-  /** Names below a path with their sizes */
+  /** List the children of a path with their sizes */
   "GET /zk/lsl": { path: never; query: "path"; in: undefined; out: Record<string, ZkStat> };
-  /** Size of what stands at a path, and how much is below it */
+  /** Get the data size and child count of a path */
   "GET /zk/stat": { path: never; query: "path"; in: undefined; out: ZkStat };
 }

@@ -70,7 +70,7 @@ func TestRecordsOfBadFiles(t *testing.T) {
 	f("a.json", "{\"a\":1}\n{\"a\":\n\nnone\r\n{\"a\":4}", Options{}, `{"a":1}`, `{"a":`, "none\r", `{"a":4}`)
 	f("a.jsonl", "{\"a\n{\"a\":2}\n", Options{}, `{"a`, `{"a":2}`)
 	f("a.json", `{"a":1}{"a":2} {"a"`, Options{}, `{"a":1}`, `{"a":2}`, "!!a.json, row 3: corrupt file")
-	f("a.csv", "a,b\n1,\n1,2,3\n\"\",\xff\n\"x,y\",4\n\"open", Options{}, `{"a":"1","b":null}`, "!3 fields", "!text is not valid", `{"a":"x,y","b":"4"}`, "!!a.csv")
+	f("a.csv", "a,b\n1,\n1,2,3\n\"\",\xff\n\"x,y\",4\n\"open", Options{}, `{"a":"1","b":null}`, "!found 3 fields", "!text is not valid", `{"a":"x,y","b":"4"}`, "!!a.csv")
 	f("labels", "tabby, cat: 0.5\n", Options{Format: CSV, Delimiter: ':', Header: []string{"l", "p"}}, `{"l":"tabby, cat","p":" 0.5"}`)
 	f("a.txt", "x", Options{}, "!!not supported: cannot infer the format from the file name")
 	f("a.parquet", "PAR1 no more", Options{}, "!!a.parquet: corrupt file")

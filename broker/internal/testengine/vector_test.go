@@ -107,6 +107,6 @@ func TestOrderByDistanceOfOddRows(t *testing.T) {
 		f("id <> 2", "LIMIT 3", "[0,1,3]")
 		f("id <> 2", "NULLS LAST LIMIT 2", "[1,3]")
 		f("id IN (0, 3)", "NULLS LAST LIMIT 2", "[3,0]")
-		f("true", "LIMIT 1", "have 1 and 2 dimensions")
+		f("true", "LIMIT 1", "different vector dimensions 1 and 2")
 	}
 }

@@ -58,7 +58,7 @@ func testDashboards(t *testing.T) {
 	f("bob", "GET", "/v1/dashboards/Sales", "", 200, "{region}")
 	f("bob", "PUT", "/v1/dashboards/sales", page, 403, "belongs to ann")
 	f("bob", "DELETE", "/v1/dashboards/sales", "", 403, "belongs to ann")
-	f("bob", "POST", "/v1/dashboards/sales/links", `{"hours":1}`, 403, "belongs to ann")
+	f("bob", "POST", "/v1/dashboards/sales/links", `{"hours":1}`, 403, "only by its owner, ann")
 	f("", "GET", "/v1/dashboards", "", 401, "")
 	f("ann", "PUT", "/v1/dashboards/a.b", page, 400, "letters")
 	f("ann", "PUT", "/v1/dashboards/x", `{"panels":[{"title":"p","sql":"DROP TABLE t"}]}`, 400, "must be read-only")

@@ -89,7 +89,7 @@ func testReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := l.reloaded(job)
-	if s.Done != 1 || s.Failed != 1 || len(s.Errors) != 1 || !strings.Contains(s.Errors[0], "two at "+loadServer+": disk is full") || s.Remaining <= 0 {
+	if s.Done != 1 || s.Failed != 1 || len(s.Errors) != 1 || !strings.Contains(s.Errors[0], "two on "+loadServer+": disk is full") || s.Remaining <= 0 {
 		t.Errorf("half is done: %+v", s)
 	}
 	l.must("GET", "/segments/events/needReload?verbose=true", "", 200, `"`+loadServer+`":{"needReload":true`)

@@ -42,7 +42,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("POST", "/schemas", `{`, 400, "line 1")
 	f("POST", "/schemas", "", 400, "empty")
 	f("POST", "/schemas", `{"schemaName":"x_REALTIME","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`, 400, "_REALTIME")
-	f("POST", "/schemas", strings.Repeat(" ", maxBodyBytes+1), 413, "longer")
+	f("POST", "/schemas", strings.Repeat(" ", maxBodyBytes+1), 413, "exceeds")
 	f("GET", "/schemas", "", 200, "[]")
 
 	f("POST", "/schemas/validate", testSchema, 200, `"schemaName": "events"`)

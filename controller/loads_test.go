@@ -262,7 +262,7 @@ func testStageRefusals(t *testing.T) {
 	f("bad checksum", at+"a?crc=xyz", good, 400, "hexadecimal")
 	f("bad name", at+"a%2Fb", good, 400, "contains '/'")
 	f("hidden name", at+".a", good, 400, "begins with a dot")
-	f("no load", "/99999/segments/a", good, 404, "load 99999 does not exist")
+	f("no load", "/99999/segments/a", good, 404, "no load 99999")
 	f("bad load", "/x/segments/a", good, 400, "a number")
 	change := func(c func(*schema.Table, *segment.Metadata)) []byte { return l.segmentFile("a", c, 1) }
 	f("other table", at+"a", change(func(_ *schema.Table, m *segment.Metadata) { m.Table = "orders" }), 400, `table \"orders\"`)
@@ -298,7 +298,7 @@ func testBeginRefusals(t *testing.T) {
 	f(`{"mode":"append"}`, 400, "no key")
 	f(`{"key":"k","mode":"append","from":"2024-01-01","to":"2024-01-02"}`, 400, "requires both from and to")
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01"}`, 400, "both")
-	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" is neither`)
+	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" must be a date or timestamp`)
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-02","to":"2024-01-02"}`, 400, "empty")
 	f(`nonsense`, 400, "must be JSON")
 	var info loadInfo

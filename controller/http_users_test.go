@@ -30,18 +30,18 @@ func testUsers(t *testing.T) {
 		}
 	}
 	nobody, root, ann := as("", ""), as("root", "pw-1"), as("ann", "pw-2")
-	f(nobody, "POST", "/users", `{"username":"ann","password":"pw-2","role":"USER"}`, 409, "no other administrator")
-	f(nobody, "POST", "/users", `{"username":"root","password":"pw-1","role":"ADMIN","component":"CONTROLLER"}`, 200, "needs a password")
+	f(nobody, "POST", "/users", `{"username":"ann","password":"pw-2","role":"USER"}`, 409, "is the only administrator")
+	f(nobody, "POST", "/users", `{"username":"root","password":"pw-1","role":"ADMIN","component":"CONTROLLER"}`, 200, "required for all connections")
 	f(nobody, "GET", "/users", "", 401, "")
 	f(root, "POST", "/users", `{"username":"root","password":"pw-1","role":"admin","component":"BROKER"}`, 200, "all components")
 	f(root, "POST", "/users", `{"username":"root","password":"pw-0","role":"ADMIN"}`, 409, "exists")
 	f(root, "POST", "/users", `{"username":"ann","password":"pw-2","role":"USER","component":"BROKER","permissions":["READ"],"tables":["ALL"]}`, 200, "added")
-	f(root, "POST", "/users", `{"username":"bob","password":"pw-3","role":"USER","tables":["events"]}`, 400, "no table")
+	f(root, "POST", "/users", `{"username":"bob","password":"pw-3","role":"USER","tables":["events"]}`, 400, "it does not exist")
 	f(root, "POST", "/users", `{"username":"bob","password":"pw-3","permissions":["WRITE"]}`, 400, "WRITE")
 	f(root, "POST", "/users", `{"username":"bob","password":"pw-3","rol":"ADMIN"}`, 400, "did you mean role")
-	f(root, "POST", "/users", `{"username":"a:b","password":"pw-3"}`, 400, "signs")
+	f(root, "POST", "/users", `{"username":"a:b","password":"pw-3"}`, 400, "invalid characters")
 	f(root, "POST", "/users", `{"username":"bob"}`, 400, "password is empty")
-	f(root, "POST", "/users", `{"username":5}`, 400, "texts")
+	f(root, "POST", "/users", `{"username":5}`, 400, "strings")
 	f(root, "GET", "/users", "", 200, `"ann":{"username":"ann","password":"********","role":"USER"`)
 	f(root, "GET", "/users/ann?component=BROKER", "", 200, "USER")
 	f(root, "GET", "/users/bob", "", 404, "bob")
@@ -59,7 +59,7 @@ func testUsers(t *testing.T) {
 
 	// There is always an administrator.
 	f(root, "DELETE", "/users/root", "", 409, "no other administrator")
-	f(root, "PUT", "/users/root", `{"role":"USER"}`, 409, "no other administrator")
+	f(root, "PUT", "/users/root", `{"role":"USER"}`, 409, "is the only administrator")
 	f(root, "PUT", "/users/ann", `{"role":"ADMIN","password":"********"}`, 200, "updated")
 	f(ann, "DELETE", "/users/root", "", 200, "deleted")
 	f(root, "GET", "/tables", "", 401, "")

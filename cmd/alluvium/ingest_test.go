@@ -326,7 +326,7 @@ func TestIngest(t *testing.T) {
 	}
 	in.run(table("list"), 0, "orders +OFFLINE")
 	in.run(table("describe", "orders"), 0, `"tableType": "OFFLINE"`)
-	in.run(table("audit", "orders"), 1, "is OFFLINE")
+	in.run(table("audit", "orders"), 1, "is an OFFLINE table")
 	in.run(table("delete", "orders"), 0, "deleted")
 }
 

@@ -63,16 +63,16 @@ func TestParse(t *testing.T) {
 	}
 	f(`{"title":"t","filters":[{"name":"x"}],"panels":[{"title":"<script>","sql":"SELECT {x}","view":"pie"}]}`, "")
 	f(`{}`, "")
-	f(`{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, "panel 1 (p): sql uses {y}")
+	f(`{"panels":[{"title":"p","sql":"SELECT {y}"}]}`, "panel 1 (p): sql refers to undefined filter {y}")
 	f(`{"panels":[{"title":"p","sql":""}]}`, "1 to")
 	f(`{"panels":[{"title":"p","sql":"x","view":"map"}]}`, `not "map"`)
 	f(`{"panels":[{"title":"p","sq":"x"}]}`, "sq")
 	f(`{"filters":[{"name":"a b"}]}`, "a b")
-	f(`{"filters":[{"name":"a"},{"name":"a"}]}`, "two filters")
+	f(`{"filters":[{"name":"a"},{"name":"a"}]}`, "duplicate filter name")
 	f(`{"refreshSeconds":-1}`, "refreshSeconds")
 	f(`{"title":"`+strings.Repeat("x", 300)+`"}`, "title")
 	f(`{"panels":[`+strings.Repeat(`{"title":"p","sql":"x"},`, 50)+`{"title":"p","sql":"x"}]}`, "at most 40")
-	f(`{} {}`, "behind its end")
+	f(`{} {}`, "unexpected data after the end of the document")
 	f(`[`, "document")
 }
 

@@ -71,8 +71,8 @@ func TestCommits(t *testing.T) {
 	if back.Number != 3 || back.Tables[0].Rollback != 1 || back.Tables[0].FirstSeq != 7 {
 		t.Errorf("a rollback is %v", back)
 	}
-	h.refused(api.ErrNotFound, "no commit 9", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
-	h.refused(api.ErrInvalid, "none of its rows goes", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
+	h.refused(api.ErrNotFound, "commit 9 does not exist", h.command(1, nil, &pb.TableWrites{TableId: h.a, Rollback: 9}))
+	h.refused(api.ErrInvalid, "cannot be physically deleted", h.command(1, nil, &pb.TableWrites{TableId: h.a, Truncate: true}))
 	h.refused(api.ErrConflict, "is temporal", &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: h.a, Key: "l", Mode: pb.LoadMode_LOAD_APPEND}}})
 
 	st, err := Read(bytes.NewReader(snapshotOf(t, h.st)))
@@ -118,7 +118,7 @@ func TestCommitConditions(t *testing.T) {
 	h.commit(5, &pb.CommitInfo{HasHead: true, IfHead: 1}, h.writes(h.a, 1, "z")) // the other table has the later one
 	code(api.HeadMoved, h.command(6, &pb.CommitInfo{HasHead: true, IfHead: 2}, h.writes(h.a, 1, "w")))
 
-	h.refused(api.ErrConflict, "meanwhile", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
+	h.refused(api.ErrConflict, "concurrent", h.command(7, &pb.CommitInfo{Base: 2, Reads: []uint32{h.a}}, h.writes(h.b, 1, "v")))
 	h.commit(8, &pb.CommitInfo{Base: 2, Reads: []uint32{h.b}}, h.writes(h.a, 1, "v"))
 	if numbers := slices.Collect(h.st.Commits()); len(numbers) != 4 || numbers[3].Number != 4 {
 		t.Errorf("refusals left %d commits", len(numbers))
@@ -176,7 +176,7 @@ func TestHistoryStays(t *testing.T) {
 	s.setSegment(sealed)
 	s.setSegment(merged)
 	h.st = &s.State
-	h.refused(api.ErrConflict, "DROP TABLE forgets them all", deleteSegments(h.a, "merged", "old"))
+	h.refused(api.ErrConflict, "DROP TABLE to remove all history", deleteSegments(h.a, "merged", "old"))
 	h.must(deleteSegments(h.a, "merged"))
 	lost := deleteSegments(h.a, "old")
 	lost.GetDeleteSegments().Lost = true

@@ -84,10 +84,10 @@ func TestRowsThatACommitCountsOn(t *testing.T) {
 	}
 	m.must(held(1, 2))
 	m.must(deleteRows(tab, seg, 0, 2))
-	m.refused(api.ErrConflict, "meanwhile", held(1, 2))
+	m.refused(api.ErrConflict, "concurrent", held(1, 2))
 	own := &pb.Batch{Commands: []*pb.Command{deleteRows(tab, seg, 0, 1), held(1)}}
 	m.must(&pb.Command{Body: &pb.Command_Batch{Batch: own}})
-	m.refused(api.ErrConflict, "meanwhile", held(1))
+	m.refused(api.ErrConflict, "concurrent", held(1))
 }
 
 // A server that gets the write partition back, while it has an older segment of it, is told of the rows that
@@ -122,7 +122,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 	write("1")
 	first := m.st.writeSegment(tab).Name
 	follow(end(first, string(api.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
-	m.refused(api.ErrConflict, "in the next one", deleteRows(tab, first, 0, 3)) // chosen where it still consumes
+	m.refused(api.ErrConflict, "in the next segment", deleteRows(tab, first, 0, 3)) // chosen where it still consumes
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
 	write("2")

@@ -29,13 +29,13 @@ func TestTaskConfigs(t *testing.T) {
 	f(`{"RealtimeToOfflineSegmentsTask":{"mergeType":"dedup"}}`, `"dedup" is not supported`, "")
 	f(`{"RealtimeToOfflineSegmentsTask":{"bucketTime":"1d"}}`, "", "unknown key")
 	f(`{"MergeRollupTask":{"1day.mergeType":"dedup"}}`, `"dedup" is not supported`, "")
-	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"a day"}}`, "must be a time", "")
+	f(`{"MergeRollupTask":{"1day.bucketTimePeriod":"a day"}}`, "must be a duration", "")
 	f(`{"MergeRollupTask":{"x.aggregationType":"distinctCountHLL"}}`, "sum, min or max", "")
-	f(`{"MergeRollupTask":{"schedule":"daily"}}`, "no cron expression", "")
+	f(`{"MergeRollupTask":{"schedule":"daily"}}`, "not a Quartz cron expression", "")
 	f(`{"MergeRollupTask":{"schedule":"0 0 3 ? * 9"}}`, "cron expression", "")
 	f(`{"MergeRollupTask":{"1day.bukketTimePeriod":"1d"}}`, "", "unknown key")
 	f(`{"MergeRollupTask":{"1day.maxNumParallelBuckets":"3"}}`, "", "no effect")
-	f(`{"Dust":{}}`, "is no type of task", "")
+	f(`{"Dust":{}}`, "is not a task type", "")
 	f(`{"UpsertCompactionTask":{}}`, "not supported yet", "")
 	f(`{"PurgeTask":{}}`, "/v1/tables/t/purge", "")
 }
@@ -46,7 +46,7 @@ func TestAggregatedMetricsExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for column, want := range map[string]string{"price": "", "prise": `no column "prise"`, "city": "not one of metricFieldSpecs"} {
+	for column, want := range map[string]string{"price": "", "prise": `column "prise" does not exist`, "city": "not one of metricFieldSpecs"} {
 		err := Validate(&TableConfig{Tasks: map[string]TaskConfig{TaskMerge: {column + ".aggregationType": "max"}}}, s)
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%s: %v, want %q", column, err, want)

@@ -73,6 +73,8 @@ type Config struct {
 	HeartbeatInterval time.Duration
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
+	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
+	SlowQueryThreshold time.Duration
 	// Files are those that COPY reads and writes beside the client's.
 	Files session.Files
 	// KnowsStreamProperty is session.Config.KnowsStreamProperty.
@@ -143,7 +145,8 @@ func New(cfg Config) *Broker {
 		Catalog: cat, Statistics: b.scatter.Statistics, NewRunner: b.scatter.NewRunner, Memory: cfg.Memory, Spill: cfg.Spill,
 		Definer: &definer{src: src}, Files: cfg.Files, Locks: b.locks, KnowsStreamProperty: cfg.KnowsStreamProperty,
 		Audit: b.recorder, AuditEntry: src.auditEntry, Budgets: b.budgets, LogConstants: cfg.LogConstants,
-		Rules: func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
+		SlowQueryThreshold: cfg.SlowQueryThreshold,
+		Rules:              func() *resource.Rules { return b.view.State().Rules }, Logger: cfg.Logger, Registerer: cfg.Registerer,
 		Number: brokerNumber(cfg.Instance.Id), Elsewhere: b.cancelElsewhere, CatchUp: b.catchUp,
 	})
 	b.peers = pgwire.Peers{Secret: cfg.Secret, TLS: cfg.PeerTLS}

@@ -56,7 +56,7 @@ func observation(res *pb.StatusResponse, ids iter.Seq[string], now time.Time) ca
 		age := time.Duration(res.HeartbeatAgeMillis[i]) * time.Millisecond
 		r := catalog.InstanceReport{State: api.InstanceState(true, beat.Draining, age, lease), Seen: now.Add(-age), Segments: map[string]catalog.SegmentReport{}}
 		for _, s := range beat.Segments {
-			r.Segments[s.Name] = catalog.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Error: s.Error}
+			r.Segments[s.Name] = catalog.SegmentReport{State: s.State, Rows: int64(s.Rows), Bytes: int64(s.Bytes), Superseded: int64(s.SupersededRows), Error: s.Error}
 		}
 		out[beat.InstanceId] = r
 	}

@@ -198,7 +198,7 @@ func segmentOf(t *clusterview.Table, g *pb.Segment) catalog.Segment {
 	c := catalog.Segment{
 		Table: t.Def.NameWithType(), Name: g.Name, Partition: int32(g.Partition), State: state, Rows: int64(g.Rows), Bytes: int64(g.Bytes),
 		Start: g.StartOffsetText, End: g.EndOffsetText, Created: micros(g.CreatedMicros), URI: g.Uri,
-		Encryption: g.Encryption, KMSKey: g.KmsKey,
+		Encryption: g.Encryption, KMSKey: g.KmsKey, Deleted: int64(api.DeadRows(g)),
 	}
 	if oldest, newest, ok := api.SegmentTimes(t.Def, g); ok {
 		c.MinTime, c.MaxTime = micros(oldest), micros(newest)

@@ -164,12 +164,12 @@ func (c *Controller) tenantInfos() []tenantInfo {
 	return out
 }
 
-// tableInfo sums up a table. Rows of a consuming segment are those that the
-// replica that is farthest reports.
+// tableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
+// highest that a replica reports.
 func (c *Controller) tableInfo(t *pb.Table, reported map[string][]observedReport) tableInfo {
 	info := tableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
 	sums := c.sums.table(c.State(), t.Id)
-	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows, sums.sealed.bytes
+	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
 	for name, known := range sums.consuming {
 		rows, size := known.rows, known.bytes
 		for _, rep := range reported[name] {
@@ -178,7 +178,7 @@ func (c *Controller) tableInfo(t *pb.Table, reported map[string][]observedReport
 		if len(reported[name]) == 0 {
 			info.Uncounted++
 		}
-		info.Rows += rows
+		info.Rows += rows - min(known.deleted, rows)
 		info.Bytes += size
 	}
 	return info

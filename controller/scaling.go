@@ -178,7 +178,10 @@ func scaleGroups(st *state.State, observed map[string]observation) []scale.Group
 		for _, consumer := range o.beat.GetConsumers() {
 			g := x.of(scale.Server, tenants[consumer.TableId])
 			g.Consuming++
-			g.Lag = max(g.Lag, millis(consumer.LagMillis))
+			// More servers do not reduce the lag of a partition that is paused or stopped.
+			if consumer.State == "CONSUMING" || consumer.State == "CATCHING_UP" {
+				g.Lag = max(g.Lag, millis(consumer.LagMillis))
+			}
 		}
 	}
 	return x.groups
@@ -189,7 +192,11 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 	if u == nil {
 		return scale.Instance{CPU: -1, Queue: -1}
 	}
-	return scale.Instance{CPU: u.Cpu, Queue: u.Queue, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal}
+	in := scale.Instance{CPU: u.Cpu, Queue: u.Queue, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal}
+	if u.SegmentBytes != nil {
+		in.DiskOther = u.DiskUsed - min(u.GetSegmentBytes(), u.DiskUsed)
+	}
+	return in
 }
 
 // desired shows the advice as metrics, at the leader.

@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // summaryRoutes tell how the cluster is, in answers that stay small however many tables
@@ -75,9 +77,11 @@ func (c *Controller) sumUp(ctx context.Context) *summary {
 	st, observed := c.State(), c.observed(ctx)
 	reported, consumption := unsealedReports(observed), consumptionOf(observed)
 	faults, lost := streamFaultsOf(observed), lostByTable(st, observed)
+	superseded := supersededRows(st, observed)
 	out := &summary{tables: []tableInfo{}, sum: tableInfo{Lag: -1, Freshness: -1}}
 	for t := range st.Tables() {
 		info := c.tableInfo(t, reported)
+		info.Rows -= min(superseded[t.Id], info.Rows)
 		info.Problem = cmp.Or(c.problemOf(st, t, faults), lost[t.Id].problem(observed))
 		if of := consumption[t.Id]; of != nil {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
@@ -94,6 +98,26 @@ func (t *tableInfo) add(o *tableInfo) {
 	t.Segments, t.Consuming, t.Uncounted = t.Segments+o.Segments, t.Consuming+o.Consuming, t.Uncounted+o.Uncounted
 	t.Rows, t.Bytes, t.RowsPerSecond = t.Rows+o.Rows, t.Bytes+o.Bytes, t.RowsPerSecond+o.RowsPerSecond
 	t.Lag, t.Freshness = max(t.Lag, o.Lag), max(t.Freshness, o.Freshness)
+}
+
+// supersededRows returns, by table ID, the number of rows that upserts or deduplication hide from
+// queries and that the state does not already record as deleted.
+func supersededRows(st *state.State, observed map[string]observation) map[uint32]uint64 {
+	bySegment := map[string]uint64{}
+	for _, o := range observed {
+		for _, s := range o.beat.GetSegments() {
+			if s.SupersededRows > bySegment[s.Name] {
+				bySegment[s.Name] = s.SupersededRows
+			}
+		}
+	}
+	byTable := map[uint32]uint64{}
+	for name, n := range bySegment {
+		if seg := st.Segment(name); seg != nil && api.Visible(seg) {
+			byTable[seg.TableId] += n - min(api.DeadRows(seg), n)
+		}
+	}
+	return byTable
 }
 
 // unsealedReports is reportsOf without the segments whose rows the state knows.

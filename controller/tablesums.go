@@ -26,7 +26,8 @@ type segmentSums struct {
 	consuming map[string]rowsAndBytes // by name; their servers may know of more
 }
 
-type rowsAndBytes struct{ rows, bytes uint64 }
+// rowsAndBytes is the size of segments. rows includes the deleted rows.
+type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 
 // followPeriod is how often sums follow the state while nobody asks: what changed since
 // is then little, and no old state is kept for long.
@@ -81,9 +82,10 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	case consumes && n < 0:
 		delete(of.consuming, s.Name)
 	case consumes:
-		of.consuming[s.Name] = rowsAndBytes{s.Rows, s.Bytes}
+		of.consuming[s.Name] = rowsAndBytes{s.Rows, api.DeadRows(s), s.Bytes}
 	default:
 		of.sealed.rows += uint64(n) * s.Rows // -1 takes away: sums wrap around
+		of.sealed.deleted += uint64(n) * api.DeadRows(s)
 		of.sealed.bytes += uint64(n) * s.Bytes
 	}
 	if of.segments == 0 {

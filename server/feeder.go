@@ -52,7 +52,7 @@ func (rt *tableRuntime) keepFed() {
 		def := rt.table()
 		feeds, paused := rt.feeds()
 		if !feeds || paused {
-			rt.fed.rest(paused && feeds, rt.srv.feedPatience)
+			rt.fed.rest(rt, paused && feeds)
 			rt.listen(def)
 			sleep(rt.ctx, rt.srv.feedLook)
 			continue

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 )
@@ -36,6 +37,15 @@ type fedPartition struct {
 func (s *fedState) partition(rt *tableRuntime, id uint32, at *pb.FedPartition) *fedPartition {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	p := s.ensure(rt, id)
+	s.unread = ""
+	p.report.OffsetText, p.asOf = at.OffsetText, time.Now()
+	p.become(consumerCatchingUp, "")
+	return p
+}
+
+// ensure returns the state of a partition, creating it if necessary. s.mu must be held.
+func (s *fedState) ensure(rt *tableRuntime, id uint32) *fedPartition {
 	p := s.parts[id]
 	if p == nil {
 		p = &fedPartition{s: s}
@@ -45,9 +55,6 @@ func (s *fedState) partition(rt *tableRuntime, id uint32, at *pb.FedPartition) *
 		}
 		s.parts[id] = p
 	}
-	s.unread = ""
-	p.report.OffsetText, p.asOf = at.OffsetText, time.Now()
-	p.become(consumerCatchingUp, "")
 	return p
 }
 
@@ -121,19 +128,34 @@ func (s *fedState) tries(every time.Duration) bool {
 	return true
 }
 
-// rest notes that this server reads nothing. Only one that is paused has something to tell.
-func (s *fedState) rest(paused bool, patience time.Duration) {
+// rest records that this server does not read the stream. If paused is true, the server is still
+// the table's feeder and keeps reporting its partitions, at their committed offsets.
+func (s *fedState) rest(rt *tableRuntime, paused bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !paused {
+		patience := rt.srv.feedPatience
 		if s.silent(patience) && s.lost.IsZero() {
 			s.lost = time.Now().Add(-patience)
 		}
 		s.unread = ""
+		for id := range s.parts { // stale gauges would keep a lag alert firing
+			rt.srv.metrics.forgetPartition(rt.table().Name, id)
+		}
 		s.parts = nil
+		return
+	}
+	if t := rt.srv.view.State().Tables[rt.table().ID]; t != nil {
+		for _, at := range t.Partitions[api.WritePartition].GetFed() {
+			if !at.Done {
+				s.ensure(rt, at.Partition).report.OffsetText = at.OffsetText
+			}
+		}
 	}
 	for _, p := range s.parts {
-		p.become(consumerPaused, "")
+		if p.report.State != consumerEnded {
+			p.become(consumerPaused, "")
+		}
 	}
 }
 
@@ -262,8 +284,12 @@ func (rt *tableRuntime) describeFed() (out []*pb.ConsumerReport) {
 		r := &pb.ConsumerReport{
 			TableId: p.report.TableId, Partition: p.report.Partition, State: p.report.State, Error: p.report.Error, SinceMicros: p.report.SinceMicros,
 			OffsetText: p.report.OffsetText, HighWatermarkText: p.report.HighWatermarkText, LagRecords: p.report.LagRecords, LagMillis: p.report.LagMillis,
-			Rows: p.report.Rows, RowsPerSecond: p.rate.perSecond(now), FreshnessMillis: -1, HeardMicros: p.asOf.UnixMicro(),
+			Rows: p.report.Rows, RowsPerSecond: p.rate.perSecond(now), FreshnessMillis: -1,
 		}
+		if !p.asOf.IsZero() {
+			r.HeardMicros = p.asOf.UnixMicro()
+		}
+		assumeCaughtUp(r)
 		if silent := time.Since(p.asOf); silent > streamSilence && (r.State == consumerConsuming || r.State == consumerCatchingUp) {
 			r.State, r.Error = consumerRetrying, "the stream has not answered for "+silent.Round(time.Second).String()
 			r.LagRecords, r.LagMillis = -1, -1
@@ -271,9 +297,14 @@ func (rt *tableRuntime) describeFed() (out []*pb.ConsumerReport) {
 		if p.newest > 0 {
 			r.FreshnessMillis = max(now.Sub(time.UnixMicro(p.newest)).Milliseconds(), 0)
 		}
-		r.LossHorizonMillis = lossHorizon(s.retention, r, time.Since(p.asOf))
-		part := strconv.Itoa(int(r.Partition))
-		rt.srv.metrics.lag.WithLabelValues(rt.table().Name, part).Set(float64(r.LagRecords))
+		lagAge := time.Since(p.asOf)
+		if rt.lag.apply(r, now) {
+			lagAge = 0
+		} else if r.State == consumerPaused && lagAge > streamSilence {
+			r.LagRecords, r.LagMillis = -1, -1
+		}
+		r.LossHorizonMillis = lossHorizon(s.retention, r, lagAge)
+		rt.srv.metrics.publishLag(rt.table().Name, r)
 		out = append(out, r)
 	}
 	return out

@@ -92,7 +92,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	var disk, pending float64
 	for _, h := range s.set.all() {
 		info := h.snapshot()
-		sr := &pb.SegmentReport{Name: info.Name, State: info.State, Bytes: info.Bytes}
+		sr := &pb.SegmentReport{Name: info.Name, State: info.State, Bytes: info.Bytes, SupersededRows: h.superseded.Load()}
 		if info.Meta != nil {
 			sr.Rows = uint64(info.Meta.NumDocs)
 		}
@@ -117,6 +117,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	for name, err := range failures {
 		r.Segments = append(r.Segments, &pb.SegmentReport{Name: name, State: stateError, Error: err.Error()})
 	}
+	r.Usage.SegmentBytes = proto.Uint64(uint64(disk))
 	s.metrics.diskBytes.Set(disk)
 	s.metrics.pendingUploads.Set(pending)
 	s.metrics.memoryHeld.Set(float64(s.memory.held.Load()))

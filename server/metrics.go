@@ -4,6 +4,8 @@ import (
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api/pb"
 )
 
 // metrics are the server's counters and latencies, registered together. Every
@@ -14,6 +16,7 @@ type metrics struct {
 	steps                            *prometheus.HistogramVec // by step
 	stepErrors                       *prometheus.CounterVec   // by step
 	freshness                        *prometheus.HistogramVec // by table
+	lagSeconds                       *prometheus.GaugeVec     // by table and partition
 	lag, lossHorizon, memory         *prometheus.GaugeVec     // by table and partition
 	sealed                           *prometheus.CounterVec   // by reason
 	queries                          *prometheus.CounterVec   // by result
@@ -49,11 +52,25 @@ const (
 	stepTier    = "tier"
 )
 
+// publishLag sets the lag gauges of a partition from its report.
+func (m *metrics) publishLag(table string, r *pb.ConsumerReport) {
+	seconds := func(millis int64) float64 {
+		if millis < 0 {
+			return -1
+		}
+		return float64(millis) / 1000
+	}
+	part := strconv.Itoa(int(r.Partition))
+	m.lag.WithLabelValues(table, part).Set(float64(r.LagRecords))
+	m.lagSeconds.WithLabelValues(table, part).Set(seconds(r.LagMillis))
+	m.lossHorizon.WithLabelValues(table, part).Set(seconds(r.LossHorizonMillis))
+}
+
 // forgetPartition drops the gauges of a partition that is not consumed here any
 // more.
 func (m *metrics) forgetPartition(table string, partition uint32) {
 	part := strconv.Itoa(int(partition))
-	for _, g := range []*prometheus.GaugeVec{m.lag, m.lossHorizon, m.memory} {
+	for _, g := range []*prometheus.GaugeVec{m.lag, m.lagSeconds, m.lossHorizon, m.memory} {
 		g.DeleteLabelValues(table, part)
 	}
 }
@@ -62,7 +79,7 @@ func (m *metrics) forgetPartition(table string, partition uint32) {
 func (m *metrics) forgetTable(table string) {
 	labels := prometheus.Labels{"table": table}
 	for _, v := range []interface{ DeletePartialMatch(prometheus.Labels) int }{
-		m.records, m.rows, m.lateRows, m.rejected, m.retries, m.freshness, m.lag, m.lossHorizon, m.memory,
+		m.records, m.rows, m.lateRows, m.rejected, m.retries, m.freshness, m.lag, m.lagSeconds, m.lossHorizon, m.memory,
 	} {
 		v.DeletePartialMatch(labels)
 	}
@@ -88,6 +105,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 			Help: "Age of a batch's newest record, by the stream's timestamp, when it became visible.", Buckets: prometheus.ExponentialBuckets(1e-3, 2, 20)}, []string{"table"}),
 		lag:            gauge("consumer_lag_records", "Records behind the end of the partition, -1 unknown.", "table", "partition"),
 		lossHorizon:    gauge("consumer_loss_horizon_seconds", "Time until unread records leave the stream, -1 unknown.", "table", "partition"),
+		lagSeconds:     gauge("consumer_lag_seconds", "Age of the consumer's position in the partition, in seconds: 0 at the end of the partition, -1 if unknown.", "table", "partition"),
 		memory:         gauge("consuming_memory_bytes", "Memory of the consuming segment.", "table", "partition"),
 		sealed:         counter("segments_sealed_total", "Consuming segments ended, by reason.", "reason"),
 		queries:        counter("fragments_total", "Query fragments by result.", "result"),
@@ -104,7 +122,7 @@ func newMetrics(reg prometheus.Registerer) *metrics {
 	}
 	m.queryTime, m.queriesOK = m.steps.WithLabelValues(stepQuery), m.queries.WithLabelValues("ok")
 	if reg != nil {
-		reg.MustRegister(m.records, m.rows, m.lateRows, m.rejected, m.retries, m.steps, m.stepErrors, m.freshness, m.lag,
+		reg.MustRegister(m.records, m.rows, m.lateRows, m.rejected, m.retries, m.steps, m.stepErrors, m.freshness, m.lag, m.lagSeconds,
 			m.lossHorizon, m.memory, m.sealed, m.queries, m.quarantined, m.scrubBytes, m.scrubDamaged, m.scrubRepaired, m.diskBytes, m.pendingUploads, m.memoryHeld, m.keysHeld, m.memoryWaits, m.restarts)
 	}
 	return m

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/privacy"
@@ -170,6 +171,14 @@ func (c *consumer) silent(r *pb.ConsumerReport, now time.Time) {
 	}
 }
 
+// assumeCaughtUp sets the lag of a consumer that has not fetched a batch yet to zero. Such a
+// consumer reaches the CONSUMING state only after the stream has responded without records.
+func assumeCaughtUp(r *pb.ConsumerReport) {
+	if r.State == consumerConsuming && r.LagRecords < 0 && r.LagMillis < 0 {
+		r.LagRecords, r.LagMillis = 0, 0
+	}
+}
+
 func (c *consumer) setState(state string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -193,6 +202,7 @@ func (c *consumer) describe() *pb.ConsumerReport {
 		ShownRows: uint64(c.kept.journal.Shown()),
 	}
 	r.MinTime, r.HasTime = c.live.Oldest()
+	assumeCaughtUp(r)
 	c.silent(r, now)
 	if c.stuck.Load() {
 		r.State, r.Error = consumerStuck, "the stream has records that do not arrive here, also after it was opened anew"
@@ -204,7 +214,11 @@ func (c *consumer) describe() *pb.ConsumerReport {
 	if c.newest > 0 {
 		r.FreshnessMillis = max(now.Sub(time.UnixMicro(c.newest)).Milliseconds(), 0)
 	}
-	r.LossHorizonMillis = lossHorizon(c.rt.retention.Load(), r, now.Sub(c.asOf))
+	lagAge := now.Sub(c.asOf)
+	if c.seg.Partition != api.WritePartition && c.rt.lag.apply(r, now) {
+		lagAge = 0
+	}
+	r.LossHorizonMillis = lossHorizon(c.rt.retention.Load(), r, lagAge)
 	c.mu.Unlock()
 	c.publish(r)
 	return r
@@ -230,14 +244,8 @@ func lossHorizon(retention int64, r *pb.ConsumerReport, since time.Duration) int
 }
 
 func (c *consumer) publish(r *pb.ConsumerReport) {
-	part := strconv.Itoa(int(r.Partition))
-	c.srv.metrics.lag.WithLabelValues(c.table.Name, part).Set(float64(r.LagRecords))
-	horizon := float64(r.LossHorizonMillis)
-	if r.LossHorizonMillis > 0 {
-		horizon /= 1000
-	}
-	c.srv.metrics.lossHorizon.WithLabelValues(c.table.Name, part).Set(horizon)
-	c.srv.metrics.memory.WithLabelValues(c.table.Name, part).Set(float64(r.MemoryBytes))
+	c.srv.metrics.publishLag(c.table.Name, r)
+	c.srv.metrics.memory.WithLabelValues(c.table.Name, strconv.Itoa(int(r.Partition))).Set(float64(r.MemoryBytes))
 }
 
 // rateMeter is an exponentially weighted rate over about ten seconds, or over as long

@@ -47,6 +47,10 @@ type holder struct {
 	left atomic.Bool
 	// keys tells which rows stand, nil where all do.
 	keys *keySet
+	// superseded counts the rows that keys hides from queries. supersededAsOf is the position of the
+	// key index at that count; only countSupersededRows uses it.
+	superseded     atomic.Uint64
+	supersededAsOf uint64
 	// journal has the rows of a segment that is not yet built, nil for others.
 	journal *journal.Journal
 	// opened is when the segment was taken up here. shown tells that reconcile has

@@ -336,6 +336,7 @@ func (s *Server) Start() error {
 	safego.Daemon(&s.wg, s.keepRows)
 	safego.Daemon(&s.wg, s.reconcileLoop)
 	safego.Daemon(&s.wg, s.scrub)
+	safego.Daemon(&s.wg, s.countSupersededRows)
 	safego.Daemon(&s.wg, s.keepBlocks)
 	safego.Daemon(&s.wg, s.keepHeld)
 	return nil

@@ -106,6 +106,7 @@ func testSummedRows(t *testing.T) {
 func followRows(t *testing.T, how string, l *keyedRows) {
 	t.Helper()
 	servers := startKeyed(t, 2, 300, how)
+	servers[0].serveController()
 	for round := range 6 {
 		for range 1 + l.rng.IntN(4) {
 			records := make([]string, 50+l.rng.IntN(200))
@@ -126,6 +127,14 @@ func followRows(t *testing.T, how string, l *keyedRows) {
 		for _, c := range servers {
 			c.shows(l.total())
 		}
+		want, _ := l.total()
+		testutil.Eventually(t, func() error {
+			var page struct{ Tables []struct{ Rows int64 } }
+			if servers[0].ask("GET", "/v1/tables", "", &page); page.Tables[0].Rows != want {
+				return fmt.Errorf("the table list has %d rows, want %d", page.Tables[0].Rows, want)
+			}
+			return nil
+		})
 	}
 }
 

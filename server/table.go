@@ -39,6 +39,7 @@ type tableRuntime struct {
 	lastFault atomic.Int64 // ms since 1970 of the latest failed fetch
 	floors    floors
 	fields    fieldUsage
+	lag       lagProbe
 	fed       fedState // of a temporal table with a stream
 	// effort is what reading backlogs has taken.
 	effort resource.Effort
@@ -278,6 +279,7 @@ func (rt *tableRuntime) look() error {
 		rt.askRetention(rt.ctx, src)
 	}
 	rt.findStuck(rt.ctx, src)
+	rt.probeLag(rt.ctx, src)
 	return nil
 }
 

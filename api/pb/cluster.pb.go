@@ -6645,16 +6645,17 @@ func (x *RegisterResponse) GetIndex() uint64 {
 }
 
 type SegmentReport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	State         string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // CONSUMING BUILDING ONLINE LOADING ERROR OFFLINE
-	Rows          uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
-	Bytes         uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
-	Error         string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
-	Crc           uint32                 `protobuf:"varint,6,opt,name=crc,proto3" json:"crc,omitempty"`
-	Layout        string                 `protobuf:"bytes,7,opt,name=layout,proto3" json:"layout,omitempty"` // schema.Table.Layout that the file which serves was built by, "" for none
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Name           string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	State          string                 `protobuf:"bytes,2,opt,name=state,proto3" json:"state,omitempty"` // CONSUMING BUILDING ONLINE LOADING ERROR OFFLINE
+	Rows           uint64                 `protobuf:"varint,3,opt,name=rows,proto3" json:"rows,omitempty"`
+	Bytes          uint64                 `protobuf:"varint,4,opt,name=bytes,proto3" json:"bytes,omitempty"`
+	Error          string                 `protobuf:"bytes,5,opt,name=error,proto3" json:"error,omitempty"`
+	Crc            uint32                 `protobuf:"varint,6,opt,name=crc,proto3" json:"crc,omitempty"`
+	Layout         string                 `protobuf:"bytes,7,opt,name=layout,proto3" json:"layout,omitempty"`                                        // schema.Table.Layout that the file which serves was built by, "" for none
+	SupersededRows uint64                 `protobuf:"varint,8,opt,name=superseded_rows,json=supersededRows,proto3" json:"superseded_rows,omitempty"` // rows that an upsert or deduplication hides from queries
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *SegmentReport) Reset() {
@@ -6734,6 +6735,13 @@ func (x *SegmentReport) GetLayout() string {
 		return x.Layout
 	}
 	return ""
+}
+
+func (x *SegmentReport) GetSupersededRows() uint64 {
+	if x != nil {
+		return x.SupersededRows
+	}
+	return 0
 }
 
 type ConsumerReport struct {
@@ -7090,7 +7098,8 @@ type Usage struct {
 	Cpu           float64                `protobuf:"fixed64,1,opt,name=cpu,proto3" json:"cpu,omitempty"`     // busy share of its cores over the last minute, -1 unknown
 	Queue         float64                `protobuf:"fixed64,2,opt,name=queue,proto3" json:"queue,omitempty"` // queries that waited for each core, -1 unknown
 	DiskUsed      uint64                 `protobuf:"varint,3,opt,name=disk_used,json=diskUsed,proto3" json:"disk_used,omitempty"`
-	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"` // 0 unknown
+	DiskTotal     uint64                 `protobuf:"varint,4,opt,name=disk_total,json=diskTotal,proto3" json:"disk_total,omitempty"`                // 0 unknown
+	SegmentBytes  *uint64                `protobuf:"varint,5,opt,name=segment_bytes,json=segmentBytes,proto3,oneof" json:"segment_bytes,omitempty"` // the share of disk_used in segment files; older servers omit it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -7149,6 +7158,13 @@ func (x *Usage) GetDiskUsed() uint64 {
 func (x *Usage) GetDiskTotal() uint64 {
 	if x != nil {
 		return x.DiskTotal
+	}
+	return 0
+}
+
+func (x *Usage) GetSegmentBytes() uint64 {
+	if x != nil && x.SegmentBytes != nil {
+		return *x.SegmentBytes
 	}
 	return 0
 }
@@ -16566,7 +16582,7 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\tR\tclusterId\x12!\n" +
 	"\flease_millis\x18\x02 \x01(\x03R\vleaseMillis\x12\x14\n" +
-	"\x05index\x18\x03 \x01(\x04R\x05index\"\xa3\x01\n" +
+	"\x05index\x18\x03 \x01(\x04R\x05index\"\xcc\x01\n" +
 	"\rSegmentReport\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -16574,7 +16590,8 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05bytes\x18\x04 \x01(\x04R\x05bytes\x12\x14\n" +
 	"\x05error\x18\x05 \x01(\tR\x05error\x12\x10\n" +
 	"\x03crc\x18\x06 \x01(\rR\x03crc\x12\x16\n" +
-	"\x06layout\x18\a \x01(\tR\x06layout\"\xf5\x04\n" +
+	"\x06layout\x18\a \x01(\tR\x06layout\x12'\n" +
+	"\x0fsuperseded_rows\x18\b \x01(\x04R\x0esupersededRows\"\xf5\x04\n" +
 	"\x0eConsumerReport\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\rR\tpartition\x12\x18\n" +
@@ -16619,13 +16636,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x05wiped\x18\xc0\x02 \x01(\x04R\x05wiped\x1a9\n" +
 	"\vHealthEntry\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\tR\x03key\x12\x14\n" +
-	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"k\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value:\x028\x01\"\xa7\x01\n" +
 	"\x05Usage\x12\x10\n" +
 	"\x03cpu\x18\x01 \x01(\x01R\x03cpu\x12\x14\n" +
 	"\x05queue\x18\x02 \x01(\x01R\x05queue\x12\x1b\n" +
 	"\tdisk_used\x18\x03 \x01(\x04R\bdiskUsed\x12\x1d\n" +
 	"\n" +
-	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\"\x91\x01\n" +
+	"disk_total\x18\x04 \x01(\x04R\tdiskTotal\x12(\n" +
+	"\rsegment_bytes\x18\x05 \x01(\x04H\x00R\fsegmentBytes\x88\x01\x01B\x10\n" +
+	"\x0e_segment_bytes\"\x91\x01\n" +
 	"\x11HeartbeatResponse\x12!\n" +
 	"\flease_millis\x18\x01 \x01(\x03R\vleaseMillis\x12)\n" +
 	"\x10unknown_instance\x18\x02 \x01(\bR\x0funknownInstance\x12\x18\n" +
@@ -17965,6 +17984,7 @@ func file_pb_cluster_proto_init() {
 		(*Change_Commit)(nil),
 		(*Change_CommitRun)(nil),
 	}
+	file_pb_cluster_proto_msgTypes[65].OneofWrappers = []any{}
 	file_pb_cluster_proto_msgTypes[79].OneofWrappers = []any{
 		(*Command_Bootstrap)(nil),
 		(*Command_PutInstance)(nil),

@@ -154,7 +154,7 @@ func (c *Catalog) stats(ctx context.Context) map[string]*tableStats {
 			t.consuming++
 		}
 		rows, bytes, ok := seen.size(&s)
-		t.rows += rows
+		t.rows += seen.liveRows(&s, rows)
 		t.bytes += bytes
 		t.partial = t.partial || !ok
 	}
@@ -174,6 +174,16 @@ func (o Observation) size(s *Segment) (rows, bytes int64, ok bool) {
 		}
 	}
 	return rows, bytes, ok
+}
+
+// liveRows returns how many of a segment's stored rows queries see. The two counts of hidden rows
+// are not added: the deleted rows of an upsert table are a subset of its superseded rows.
+func (o Observation) liveRows(s *Segment, stored int64) int64 {
+	hidden := s.Deleted
+	for _, id := range s.Servers {
+		hidden = max(hidden, o[id].Segments[s.Name].Superseded)
+	}
+	return max(stored-hidden, 0)
 }
 
 // ifKnown is NULL for what is not known.

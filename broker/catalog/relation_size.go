@@ -74,7 +74,7 @@ func (c *Catalog) tableSizes(ctx context.Context) map[string]tableStats {
 			rows, known = max(rows, n), true
 		}
 		size := sizes[name]
-		size.rows += rows
+		size.rows += seen.liveRows(&s, rows)
 		size.bytes += max(bytes, min(rows, 1))
 		size.partial = size.partial || !known
 		sizes[name] = size

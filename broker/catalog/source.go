@@ -113,7 +113,9 @@ type InstanceReport struct {
 type SegmentReport struct {
 	State       string // ONLINE, CONSUMING, LOADING, …
 	Rows, Bytes int64
-	Error       string
+	// Superseded counts the rows that an upsert or deduplication hides from queries.
+	Superseded int64
+	Error      string
 }
 
 // known tells whether the leader can tell how an instance does.
@@ -137,7 +139,8 @@ type Segment struct {
 	Name      string
 	Partition int32
 	State     string // CONSUMING, COMMITTED, DURABLE, …; STAGED and RETIRED: queries don't see it
-	Rows      int64
+	Rows      int64  // stored, including deleted rows
+	Deleted   int64  // rows that a DELETE or UPDATE has removed
 	Bytes     int64
 	MinTime   time.Time
 	MaxTime   time.Time

@@ -208,6 +208,8 @@ type Config struct {
 	Registerer prometheus.Registerer
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
+	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
+	SlowQueryThreshold time.Duration
 }
 
 // Engine opens sessions and keeps what they share: the plan cache and the list

@@ -267,18 +267,15 @@ func (s *Session) record(r *Result) {
 		return
 	}
 	m.ok.Inc()
-	level := slog.LevelDebug
-	if took > slowQuery {
-		level = slog.LevelInfo
+	level, message := slog.LevelDebug, "query"
+	if threshold := s.eng.cfg.SlowQueryThreshold; threshold > 0 && took >= threshold {
+		level, message = slog.LevelWarn, "slow query"
 	}
 	if log.Enabled(context.Background(), level) {
-		log.Log(context.Background(), level, "query", "query_id", r.query.id, "user", s.opt.User,
+		log.Log(context.Background(), level, message, "query_id", r.query.id, "user", s.opt.User,
 			"rows", r.n, "took", took, "sql", s.eng.LoggedSQL(r.query.text))
 	}
 }
-
-// slowQuery is how long a statement takes that is worth a line in the log.
-const slowQuery = time.Second
 
 func clip(s string) string {
 	if len(s) > 500 {

@@ -62,6 +62,7 @@ func (f *roleFlags) broker(cmd *cobra.Command) {
 	fs.StringVar(&f.cfg.BrokerAddr, "broker-addr", "127.0.0.1:8099", "HTTP address of the broker")
 	fs.StringVar(&f.cfg.PGAddr, "pg-addr", "127.0.0.1:5433", "PostgreSQL wire address of the broker")
 	fs.StringVar(&f.cfg.CopyDir, "copy-dir", "", "folder that administrators' COPY … TO and FROM 'file:///…' and the batchConfigMaps of tables may reach (default: none; s3://bucket/prefix/ needs no folder)")
+	fs.DurationVar(&f.cfg.SlowQueryThreshold, "slow-query-threshold", time.Second, "log statements that take at least this long; 0 disables the slow query log")
 	fs.BoolVar(&f.cfg.LogConstants, "log-constants", false, "log statements with their constants, and error messages that can quote values")
 	fs.BoolVar(&f.cfg.RequireTLS, "require-tls", false, "refuse plain-text PostgreSQL connections from other hosts")
 }

@@ -49,16 +49,15 @@ func (h *History) of(g Group, now time.Time) *past {
 	return p
 }
 
-// Growth notes how full the disks of a group are and returns by how many bytes a second
-// they have filled. It counts by the mean of the instances, so that joining and leaving
-// ones don't look like growth.
+// Growth records the size of a group's segment files and returns their growth in bytes per second.
+// It uses the mean per instance, so that instances that join or leave do not look like growth.
 func (h *History) Growth(g Group, now time.Time) float64 {
 	if len(g.Instances) == 0 {
 		return 0
 	}
 	used := 0.0
 	for _, i := range g.Instances {
-		used += float64(i.DiskUsed)
+		used += i.segmentBytes()
 	}
 	mean := used / float64(len(g.Instances))
 	p := h.of(g, now)

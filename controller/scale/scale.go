@@ -40,6 +40,10 @@ const (
 	step = 0.25
 	// diskLimit is how full disks may become: builds and downloads need room.
 	diskLimit = 0.85
+	// maxOtherShare caps how much of a disk's capacity is written off to other files. Without a cap,
+	// a disk that another process fills would leave no room, and any amount of data would need any
+	// number of servers. The disk usage alarm reports such a disk instead.
+	maxOtherShare = 0.5
 )
 
 // Instance is what was observed of a live instance.
@@ -49,6 +53,9 @@ type Instance struct {
 	CPU, Queue float64
 	// DiskUsed and DiskTotal are bytes; a total of 0 means unknown.
 	DiskUsed, DiskTotal uint64
+	// DiskOther is the share of DiskUsed that is not segment files: the operating system, caches and
+	// the files of other processes. Adding servers does not move it.
+	DiskOther uint64
 }
 
 // Group is the instances of one role that serve one tenant.
@@ -162,26 +169,29 @@ func (a *Advice) late(g Group, p Policy) {
 
 func (a *Advice) more() int { return a.Current + max(1, int(math.Round(step*float64(a.Current)))) }
 
-// disk asks for as many servers as hold what there is, and what comes within the
+// disk asks for enough servers to hold the segments that exist and those expected within the
 // policy's horizon.
 func (a *Advice) disk(g Group, p Policy) {
-	var used, size float64
+	var stored, capacity float64
 	for _, i := range g.Instances {
 		if i.DiskTotal == 0 {
-			a.ask(signalCurrent, a.Current, "it is not known how full the disks are")
+			a.ask(signalCurrent, a.Current, "disk usage is unknown")
 			return
 		}
-		used += float64(i.DiskUsed)
-		size += float64(i.DiskTotal)
+		size := float64(i.DiskTotal)
+		stored += i.segmentBytes()
+		capacity += diskLimit*size - min(float64(i.DiskOther), maxOtherShare*size)
 	}
-	if size == 0 {
+	if capacity == 0 {
 		return
 	}
-	coming := max(g.Growth, 0) * p.Disk.Seconds()
-	each := diskLimit * size / float64(a.Current)
-	a.ask(signalDisk, int(math.Ceil((used+coming)/each-1e-9)), "disks are %.0f %% full and %.0f %% in %s, %.0f %% may be",
-		100*used/size, 100*(used+coming)/size, p.Disk, 100*diskLimit)
+	projected := stored + max(g.Growth, 0)*p.Disk.Seconds()
+	a.ask(signalDisk, int(math.Ceil(projected/capacity*float64(a.Current)-1e-9)),
+		"segments use %.0f%% of the disk space available to them, projected %.0f%% in %g hours",
+		100*stored/capacity, 100*projected/capacity, p.Disk.Hours())
 }
+
+func (i Instance) segmentBytes() float64 { return float64(i.DiskUsed - i.DiskOther) }
 
 // decide takes the largest number that was asked for, within the policy's maximum.
 func (a *Advice) decide(p Policy) {

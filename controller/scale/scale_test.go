@@ -42,6 +42,8 @@ func TestAdvise(t *testing.T) {
 		{"late, few partitions", Group{Instances: alike(4, Instance{CPU: 0.6, DiskTotal: gb}), Lag: time.Minute, Consuming: 4}, nil, 0, 4, signalCPU},
 		{"late by the stream", Group{Instances: alike(4, Instance{CPU: 0.1, DiskTotal: gb}), Lag: time.Hour, Consuming: 12}, nil, 0, 1, signalCPU},
 		{"full soon", Group{Instances: alike(2, Instance{CPU: 0.1, DiskUsed: 50 * gb, DiskTotal: 100 * gb}), Growth: 100 * gb / (72 * 3600.)}, nil, 0, 3, signalDisk},
+		{"another process fills the disk", Group{Instances: alike(1, Instance{CPU: 0.1, DiskUsed: 99 * gb, DiskOther: 99*gb - 27<<20, DiskTotal: 100 * gb})}, nil, 0, 1, signalCPU},
+		{"other files take space from segments", Group{Instances: alike(2, Instance{CPU: 0.1, DiskUsed: 90 * gb, DiskOther: 30 * gb, DiskTotal: 100 * gb})}, nil, 0, 3, signalDisk},
 		{"copies", Group{Instances: alike(4, Instance{CPU: 0.1, DiskTotal: gb}), Replication: 3}, nil, 0, 3, signalReplication},
 		{"at least", Group{Instances: alike(4, calm)}, func(p *Policy) { p.Min = 3 }, 0, 3, signalMinimum},
 		{"at most", Group{Instances: alike(4, busy)}, func(p *Policy) { p.Max = 5 }, 0, 5, signalMaximum},
@@ -111,7 +113,8 @@ func TestGrowth(t *testing.T) {
 		if minute > 20 {
 			n = 4 // joined, with as much on each
 		}
-		g := Group{Instances: alike(n, Instance{DiskUsed: uint64(minute) * 60 * 1000, DiskTotal: gb})}
+		other := uint64(minute) << 20 // the growth of other files does not count
+		g := Group{Instances: alike(n, Instance{DiskUsed: uint64(minute)*60*1000 + other, DiskOther: other, DiskTotal: gb})}
 		got = h.Growth(g, noon.Add(time.Duration(minute)*time.Minute))
 	}
 	if got < 3900 || got > 4100 {

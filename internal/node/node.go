@@ -75,6 +75,8 @@ type Config struct {
 	SecretEnv, SecretDirs []string
 	// LogConstants includes the constants of statements in the log.
 	LogConstants bool
+	// SlowQueryThreshold is the duration from which a statement is logged as slow; 0 disables the log.
+	SlowQueryThreshold time.Duration
 	// ProtectMetrics lets only users read metrics.
 	ProtectMetrics bool
 	// Demo lets loopback clients in without a password until one is set.

@@ -203,7 +203,8 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
 		OnlyTLS: n.tls.Required(), Dial: n.tls.Dialer(), PeerTLS: n.tls.ToRoles(),
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
-		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
+		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
+		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
 	})
 	n.equip(b.Gate(), b.View().Role, ctl.Propose)
 	b.Start(pgL)

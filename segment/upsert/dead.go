@@ -3,6 +3,7 @@ package upsert
 import (
 	"cmp"
 	"errors"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -174,6 +175,19 @@ func (d *dead) changed(first, end uint64) (last uint64) {
 		}
 	}
 	return last
+}
+
+// count returns the number of dead rows in [first, end).
+func (d *dead) count(first, end uint64) uint64 {
+	n := 0
+	for row := first; row < end; row += 64 {
+		w := d.word(row)
+		if end-row < 64 {
+			w &= 1<<(end-row) - 1
+		}
+		n += bits.OnesCount64(w)
+	}
+	return uint64(n)
 }
 
 // word returns the bits of 64 rows from one on.

@@ -61,6 +61,28 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	return m.to, nil
 }
 
+// CountSuperseded returns the number of rows in a segment that a reader of the latest indexed row
+// does not see: replaced rows, duplicates and tombstones.
+func (x *Index) CountSuperseded(seg segment.Segment) (uint64, error) {
+	r, err := newReader(seg, &Rule{})
+	if err != nil {
+		return 0, err
+	}
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.err != nil || x.dead.changed(r.first, r.end) == 0 {
+		return 0, x.err
+	}
+	if r.end-r.first == uint64(seg.NumDocs()) {
+		return x.dead.count(r.first, r.end), nil
+	}
+	docs, err := x.standing(r, x.next, false) // a purge has left gaps in the row numbers
+	if err != nil {
+		return 0, err
+	}
+	return uint64(seg.NumDocs()) - docs.GetCardinality(), nil
+}
+
 // Keep forgets what is kept of segments that are gone.
 func (x *Index) Keep(there func(name string) bool) {
 	x.mu.Lock()

@@ -32,7 +32,13 @@ step "CDK stack"
   AWS_EC2_METADATA_DISABLED=true npx cdk synth --quiet --no-notices --no-lookups --strict -c binary=../../bin/alluvium --output "$work/cdk"
 )
 
+step "alert rules"
+promtool=$(scripts/external-tool.sh promtool)
+prometheus=$(scripts/external-tool.sh prometheus)
+"$promtool" check rules --lint-fatal deploy/prometheus/alerts.yml
+"$promtool" test rules deploy/prometheus/alerts_test.yml
+
 step "roles"
-ALLUVIUM_TEST_TEMPLATE=$work/cdk/Alluvium.template.json ALLUVIUM_TEST_HELM=$helm \
+ALLUVIUM_TEST_TEMPLATE=$work/cdk/Alluvium.template.json ALLUVIUM_TEST_HELM=$helm ALLUVIUM_TEST_PROMETHEUS=$prometheus \
   go test -tags integration -count=1 -timeout 12m ./internal/deploytest "$@"
 step "done"

@@ -40,7 +40,8 @@ run "raw sketches and cells of H3 beside the libraries of Java" scripts/sketches
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
 run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/clustertest -long
 run "S3, SQS, KMS and STS of moto" scripts/s3-moto.sh
-run "encryption at rest: KMS of moto, Vault, kill -9, a restore" scripts/encryption.sh
+run "encryption at rest: KMS of moto, Vault, kill -9, a restore" sh -c 'VAULT=$(scripts/external-tool.sh vault) && export VAULT && scripts/encryption.sh'
+run "the Helm chart on a Kubernetes control plane" scripts/kubernetes-check.sh
 run "pages of the console with 10,000 tables and a million segments" bin/alluvium-bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
 run "logins at Keycloak, in a browser" scripts/keycloak-check.sh "$(mktemp -d)"
 run "Trino with its Pinot connector" scripts/trino-check.sh "$(mktemp -d)"

@@ -1,59 +1,60 @@
+# docs/operations/monitoring.md explains how to respond to each alert. alerts_test.yml tests the rules.
 groups:
   - name: alluvium
     rules:
-      - alert: AlluviumStreamAway
-        expr: alluvium_component_healthy{component=~"stream .*"} == 0
+      - alert: AlluviumStreamUnavailable
+        expr: alluvium_component_healthy{component=~"stream .*|table .* partition .*"} == 0
         for: 5m
         annotations:
-          summary: "{{ $labels.instance }}: {{ $labels.component }} does not answer, or a partition of it stopped; see system.consumers"
-      - alert: AlluviumSealsFail
+          summary: "{{ $labels.instance }} cannot consume {{ $labels.component }}. See system.consumers."
+      - alert: AlluviumSegmentStorageFailing
         expr: alluvium_component_healthy{role="server",component=~"segments|deep store|data folder|consuming rows on disk"} == 0
         for: 10m
         annotations:
-          summary: "{{ $labels.instance }}: {{ $labels.component }} fails; /health says why"
-      - alert: AlluviumInstanceSilent
+          summary: "{{ $labels.instance }} cannot build or store segments ({{ $labels.component }}). See its /health endpoint."
+      - alert: AlluviumInstanceDown
         expr: alluvium_controller_instance_silent_seconds > 30
         annotations:
-          summary: "{{ $labels.id }} was last heard of {{ $value }} s ago"
+          summary: "{{ $labels.id }} has sent no heartbeat for {{ $value | humanizeDuration }}."
       - alert: AlluviumNoLeader
         expr: sum(alluvium_controller_is_leader) == 0 or absent(alluvium_controller_is_leader)
         for: 1m
         annotations:
-          summary: "no controller leads: tables can't change and segments can't be committed"
-      - alert: AlluviumMemoryNearBudget
-        expr: go_memstats_heap_inuse_bytes > 0.9 * go_gc_gomemlimit_bytes
+          summary: "The controllers have no leader. Writes, DDL and segment commits are blocked."
+      - alert: AlluviumMemoryNearLimit
+        expr: go_memstats_heap_inuse_bytes > 0.9 * go_gc_gomemlimit_bytes and on (instance) alluvium_component_healthy
         for: 10m
         annotations:
-          summary: "{{ $labels.instance }}: memory stays within a tenth of its budget"
-      - alert: AlluviumDataLossNear
-        expr: alluvium_server_consumer_loss_horizon_seconds >= 0 and alluvium_server_consumer_loss_horizon_seconds < 3600
+          summary: "{{ $labels.instance }} is using more than 90% of its memory limit."
+      - alert: AlluviumUnreadRecordsExpiring
+        expr: alluvium_server_consumer_loss_horizon_seconds >= 0 < 3600 and alluvium_server_consumer_lag_seconds > 60
         for: 5m
         annotations:
-          summary: "{{ $labels.table }} partition {{ $labels.partition }}: unread records leave the stream within an hour"
-      - alert: AlluviumLagGrows
-        expr: deriv(alluvium_server_consumer_lag_records[15m]) > 0 and alluvium_server_consumer_lag_records > 100000
+          summary: "Unread records of {{ $labels.table }} partition {{ $labels.partition }} expire from the stream within an hour."
+      - alert: AlluviumConsumerLagGrowing
+        expr: alluvium_server_consumer_lag_seconds > 300 and deriv(alluvium_server_consumer_lag_seconds[15m]) > 0
         for: 15m
         annotations:
-          summary: "{{ $labels.table }} partition {{ $labels.partition }} falls behind"
-      - alert: AlluviumRecordsRefused
+          summary: "{{ $labels.table }} partition {{ $labels.partition }} is {{ $value | humanizeDuration }} behind, and the lag is growing."
+      - alert: AlluviumRecordsRejected
         expr: rate(alluvium_server_records_rejected_total[10m]) > 0
         for: 10m
         annotations:
-          summary: "{{ $labels.table }}: records are refused; see system.ingestion_errors"
+          summary: "{{ $labels.table }} is rejecting records. See system.ingestion_errors."
       - alert: AlluviumUploadsPending
         expr: alluvium_server_uploads_pending > 10
         for: 30m
         annotations:
-          summary: "{{ $labels.instance }}: sealed segments wait for the deep store"
+          summary: "{{ $labels.instance }} has {{ $value }} sealed segments that are not in the deep store."
       - alert: AlluviumSegmentQuarantined
         expr: increase(alluvium_server_segments_quarantined_total[1h]) > 0
         annotations:
-          summary: "{{ $labels.instance }}: a segment file was corrupt and set aside"
-      - alert: AlluviumTasksFail
+          summary: "{{ $labels.instance }} quarantined a corrupt segment file."
+      - alert: AlluviumTasksFailing
         expr: increase(alluvium_controller_task_units_total{result="failed"}[1h]) > 10
         annotations:
-          summary: "{{ $labels.task }}: background work fails again and again; see system.jobs"
-      - alert: AlluviumCertificateEnds
+          summary: "Background tasks of type {{ $labels.task }} are failing repeatedly. See system.jobs."
+      - alert: AlluviumCertificateExpiring
         expr: alluvium_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         annotations:
-          summary: "{{ $labels.instance }}: the certificate ({{ $labels.of }}) ends within two weeks"
+          summary: "The {{ $labels.of }} certificate of {{ $labels.instance }} expires within 14 days."

@@ -1,0 +1,196 @@
+//go:build integration
+
+package deploytest
+
+import (
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+const podsPath = "/api/v1/namespaces/default/pods"
+
+// controlPlane is a real etcd, API server and controller manager. It has no kubelet: the test
+// updates the status of pods and runs the commands of hooks itself.
+type controlPlane struct {
+	t               *testing.T
+	url, kubeconfig string
+	caFile          string
+	client          *http.Client
+}
+
+func startControlPlane(t *testing.T) *controlPlane {
+	etcd, api, manager := newHost(t, "etcd", ""), newHost(t, "kube-apiserver", ""), newHost(t, "kube-controller-manager", "")
+	etcdURL := "http://" + etcd.address + ":2379"
+	etcd.startProgram(given(t, "ALLUVIUM_TEST_ETCD"), "--data-dir=data", "--listen-client-urls="+etcdURL, "--advertise-client-urls="+etcdURL,
+		"--listen-peer-urls=http://"+etcd.address+":2380")
+
+	key, err := rsa.GenerateKey(rand.Reader, 2048)
+	must(t, err)
+	must(t, os.WriteFile(api.path("key.pem"), pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)}), 0o600))
+	must(t, os.WriteFile(api.path("tokens.csv"), []byte(password+",admin,admin,system:masters\n"), 0o600))
+	// The self-signed certificate is valid for the bind address.
+	api.startProgram(given(t, "ALLUVIUM_TEST_KUBE_APISERVER"), "--etcd-servers="+etcdURL, "--bind-address="+api.address, "--secure-port=6443",
+		"--advertise-address=192.0.2.1", "--cert-dir=certs", "--token-auth-file=tokens.csv", "--authorization-mode=RBAC",
+		"--service-cluster-ip-range=10.0.0.0/24", "--service-account-issuer=test", "--service-account-key-file=key.pem",
+		"--service-account-signing-key-file=key.pem")
+
+	k := &controlPlane{t: t, url: "https://" + api.address + ":6443", kubeconfig: api.path("kubeconfig"), caFile: api.path("certs/apiserver.crt")}
+	eventually(t, func() error {
+		roots := x509.NewCertPool()
+		ca, _ := os.ReadFile(k.caFile) // the request fails until the API server has written the file
+		roots.AppendCertsFromPEM(ca)
+		k.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}}
+		_, err := k.call("GET", "/api/v1/namespaces/default", "")
+		return err
+	})
+	must(t, os.WriteFile(k.kubeconfig, fmt.Appendf(nil, `
+apiVersion: v1
+kind: Config
+current-context: test
+clusters: [{name: test, cluster: {server: %q, certificate-authority: %q}}]
+users: [{name: admin, user: {token: %q}}]
+contexts: [{name: test, context: {cluster: test, user: admin, namespace: default}}]
+`, k.url, k.caFile, password), 0o600))
+	manager.startProgram(given(t, "ALLUVIUM_TEST_KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+k.kubeconfig, "--leader-elect=false", "--secure-port=0",
+		"--controllers=statefulset,job,serviceaccount,garbagecollector")
+	return k
+}
+
+func (k *controlPlane) call(method, path, body string) (tree, error) {
+	req, err := http.NewRequestWithContext(k.t.Context(), method, k.url+path, strings.NewReader(body))
+	if err != nil {
+		return tree{}, err
+	}
+	req.Header.Set("Authorization", "Bearer "+password)
+	if method == "PATCH" {
+		req.Header.Set("Content-Type", "application/merge-patch+json")
+	}
+	res, err := k.client.Do(req)
+	if err != nil {
+		return tree{}, err
+	}
+	defer res.Body.Close()
+	raw, err := io.ReadAll(res.Body)
+	if err != nil {
+		return tree{}, err
+	}
+	if res.StatusCode >= 300 {
+		return tree{}, fmt.Errorf("%s %s: %s: %s", method, path, res.Status, raw)
+	}
+	return parseJSON(k.t, string(raw)), nil
+}
+
+func (k *controlPlane) list(path string) []tree {
+	all, err := k.call("GET", path, "")
+	must(k.t, err)
+	return all.at("items").list()
+}
+
+// asPod returns a command that runs the binary with the credentials of a pod's service account.
+func (k *controlPlane) asPod(pod tree, args ...string) *exec.Cmd {
+	token, err := k.call("POST", "/api/v1/namespaces/default/serviceaccounts/"+pod.at("spec/serviceAccountName").text()+"/token", "{}")
+	must(k.t, err)
+	ca, err := os.ReadFile(k.caFile)
+	must(k.t, err)
+	dir := k.t.TempDir()
+	for name, content := range map[string]string{"token": token.at("status/token").text(), "ca.crt": string(ca), "namespace": "default"} {
+		must(k.t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
+	}
+	return exec.CommandContext(k.t.Context(), binary, append(args, "--kubernetes-api", k.url, "--service-account", dir)...)
+}
+
+// helm runs a Helm command while it plays the kubelet, until the command has ended and the given
+// number of pods has started. It returns their components, in the order in which they started.
+func (k *controlPlane) helm(pods int, args ...string) (started []string) {
+	t := k.t
+	results := make(chan error, 8)
+	background := func(cmd *exec.Cmd, then func() error) {
+		out, err := cmd.CombinedOutput()
+		if err == nil {
+			err = then()
+		}
+		if err != nil {
+			err = fmt.Errorf("%v: %w\n%s", cmd.Args, err, out)
+		}
+		results <- err
+	}
+	running := 1
+	go background(exec.CommandContext(t.Context(), given(t, "ALLUVIUM_TEST_HELM"), append(args, "--kubeconfig", k.kubeconfig)...), func() error { return nil })
+	setStatus := func(pod tree, status string) error {
+		_, err := k.call("PATCH", podsPath+"/"+pod.at("metadata/name").text()+"/status", `{"status":`+status+`}`)
+		return err
+	}
+	// The pod has been ready for longer than the chart's minReadySeconds.
+	ready := fmt.Sprintf(`{"phase":"Running","conditions":[{"type":"Ready","status":"True","lastTransitionTime":%q}]}`, time.Now().Add(-time.Hour).Format(time.RFC3339))
+	eventually(t, func() error {
+		for _, pod := range k.list(podsPath) {
+			if pod.at("status/phase").text() != "Pending" {
+				continue
+			}
+			must(t, setStatus(pod, ready))
+			container := pod.at("spec/containers").list()[0]
+			if name := container.at("name").text(); name != "rollout" {
+				started = append(started, name)
+				continue
+			}
+			running++
+			go background(k.asPod(pod, append(container.at("args").texts(), "--period=100ms")...), func() error { return setStatus(pod, `{"phase":"Succeeded"}`) })
+		}
+		for ; len(results) > 0; running-- {
+			must(t, <-results)
+		}
+		if running > 0 || len(started) < pods {
+			return fmt.Errorf("helm %s: %d commands are running, and these pods have started: %v", args[0], running, started)
+		}
+		return nil
+	})
+	return started
+}
+
+// TestChartOnKubernetes installs, upgrades and rolls back the chart with real Helm, RBAC and
+// StatefulSet controller. scripts/kubernetes-check.sh runs it.
+func TestChartOnKubernetes(t *testing.T) {
+	given(t, "ALLUVIUM_TEST_KUBE_APISERVER")
+	k := startControlPlane(t)
+	chart := root + "/deploy/helm/alluvium"
+	values := "--set=image.repository=alluvium,deepStore=s3://bucket/prefix,controller.replicas=3,server.replicas=2,broker.replicas=2,minion.replicas=1"
+	order := []string{"controller", "controller", "controller", "server", "server", "minion", "broker", "broker"}
+	secret := func() string {
+		s, err := k.call("GET", "/api/v1/namespaces/default/secrets/alluvium", "")
+		must(t, err)
+		return s.at("data").text()
+	}
+
+	k.helm(len(order), "install", "alluvium", chart, values, "--set=image.tag=old")
+	generated := secret()
+	if got := k.helm(len(order), "upgrade", "alluvium", chart, values, "--set=image.tag=new"); !slices.Equal(got, order) {
+		t.Errorf("the upgrade replaced pods in the order %v, want %v", got, order)
+	}
+	if secret() != generated {
+		t.Error("the upgrade changed the generated secrets")
+	}
+	slices.Reverse(order)
+	if got := k.helm(len(order), "rollback", "alluvium"); !slices.Equal(got, order) {
+		t.Errorf("the rollback replaced pods in the order %v, want %v", got, order)
+	}
+
+	// A server's service account can find out that its pod is only restarting.
+	server, err := k.call("GET", podsPath+"/alluvium-server-1", "")
+	must(t, err)
+	if out, err := k.asPod(server, "prestop", "--pod=alluvium-server-1", "--instance=unused").CombinedOutput(); err != nil {
+		t.Errorf("prestop: %v\n%s", err, out)
+	}
+}

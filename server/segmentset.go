@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/immutable"
 	"github.com/alluviumdb/alluvium/segment/journal"
 	"github.com/alluviumdb/alluvium/segment/mutable"
+	"github.com/alluviumdb/alluvium/segment/upsert"
 )
 
 // The states of a segment as this server reports them.
@@ -47,10 +48,10 @@ type holder struct {
 	left atomic.Bool
 	// keys tells which rows stand, nil where all do.
 	keys *keySet
-	// superseded counts the rows that keys hides from queries. supersededAsOf is the position of the
-	// key index at that count; only countSupersededRows uses it.
-	superseded     atomic.Uint64
-	supersededAsOf uint64
+	// superseded counts the rows that keys hides from queries. supersededCount is the result that it
+	// was taken from; only countSupersededRows uses it.
+	superseded      atomic.Uint64
+	supersededCount upsert.SupersededCount
 	// journal has the rows of a segment that is not yet built, nil for others.
 	journal *journal.Journal
 	// opened is when the segment was taken up here. shown tells that reconcile has

@@ -14,19 +14,14 @@ func (s *Server) countSupersededRows() {
 }
 
 func (h *holder) countSuperseded() {
-	index := h.keys.index()
-	next := index.Next()
-	if next == h.supersededAsOf {
-		return
-	}
 	seg, ok := h.acquire()
 	if !ok {
 		return
 	}
 	defer seg.Release()
 	// After an error the previous count stays, and the next pass tries again.
-	if n, err := index.CountSuperseded(seg); err == nil {
-		h.superseded.Store(n)
-		h.supersededAsOf = next
+	if count, err := h.keys.index().CountSuperseded(seg, h.supersededCount); err == nil {
+		h.superseded.Store(count.Rows)
+		h.supersededCount = count
 	}
 }

@@ -61,26 +61,53 @@ func (x *Index) Visible(seg segment.Segment, end uint64) (segment.Segment, error
 	return m.to, nil
 }
 
+// SupersededCount is a result of CountSuperseded.
+type SupersededCount struct {
+	Rows uint64
+
+	// The count is valid for as long as these values stay the same.
+	index   *Index
+	docs    uint32
+	end     uint64
+	changed uint64
+}
+
 // CountSuperseded returns the number of rows in a segment that a reader of the latest indexed row
-// does not see: replaced rows, duplicates and tombstones.
-func (x *Index) CountSuperseded(seg segment.Segment) (uint64, error) {
+// does not see: replaced rows, duplicates and tombstones. previous is the last result for the
+// segment, or the zero value. Counting blocks ingestion and queries and can read the segment, so
+// previous is returned if it is still valid.
+func (x *Index) CountSuperseded(seg segment.Segment, previous SupersededCount) (SupersededCount, error) {
+	if previous.index == x && previous.docs == seg.NumDocs() {
+		first := seg.Metadata().FirstSeq
+		x.mu.Lock()
+		valid := x.err == nil && x.dead.changed(first, previous.end) == previous.changed
+		x.mu.Unlock()
+		if valid {
+			return previous, nil
+		}
+	}
 	r, err := newReader(seg, &Rule{})
 	if err != nil {
-		return 0, err
+		return SupersededCount{}, err
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.err != nil || x.dead.changed(r.first, r.end) == 0 {
-		return 0, x.err
+	if x.err != nil {
+		return SupersededCount{}, x.err
 	}
-	if r.end-r.first == uint64(seg.NumDocs()) {
-		return x.dead.count(r.first, r.end), nil
+	count := SupersededCount{index: x, docs: seg.NumDocs(), end: r.end, changed: x.dead.changed(r.first, r.end)}
+	switch {
+	case count.changed == 0:
+	case r.end-r.first == uint64(count.docs):
+		count.Rows = x.dead.count(r.first, r.end)
+	default: // a purge has left gaps in the row numbers
+		docs, err := x.standing(r, x.next, false)
+		if err != nil {
+			return SupersededCount{}, err
+		}
+		count.Rows = uint64(count.docs) - docs.GetCardinality()
 	}
-	docs, err := x.standing(r, x.next, false) // a purge has left gaps in the row numbers
-	if err != nil {
-		return 0, err
-	}
-	return uint64(seg.NumDocs()) - docs.GetCardinality(), nil
+	return count, nil
 }
 
 // Keep forgets what is kept of segments that are gone.

@@ -67,7 +67,9 @@ func (rt *tableRuntime) stalledOffsets() map[uint32]string {
 	}
 	offsets := map[uint32]string{}
 	for _, r := range reports {
-		if !fetching(r.State) {
+		// The probe would repeat the read that a stuck consumer failed at, and a retry of that read
+		// would replace the STUCK state (see FetchRetry).
+		if !fetching(r.State) && r.State != consumerStuck {
 			offsets[r.Partition] = r.OffsetText
 		}
 	}
@@ -130,7 +132,11 @@ func firstTimestamp(ctx context.Context, src ingest.Source, partition uint32, at
 		if err != nil {
 			return time.Time{}
 		}
-		if len(b.Records) > 0 { // a batch of transaction markers has no records
+		switch {
+		case len(b.Records) == 0: // a batch of transaction markers
+		case b.Records[0].Timestamp <= 0: // the producer set no timestamp
+			return time.Time{}
+		default:
 			return time.UnixMicro(b.Records[0].Timestamp)
 		}
 	}

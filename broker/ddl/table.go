@@ -357,7 +357,11 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 			typ.ID = schema.TypeJSON // as records have it
 		}
 	case schema.TypeNumeric:
-		if p, _ := typ.Digits(); p <= schema.MaxPrecision {
+		p, scale := typ.Digits()
+		if p > 0 && (scale < 0 || scale > p) {
+			return typ, sqlerr.Unsupported("a numeric column whose scale is negative or greater than its precision").At(loc)
+		}
+		if p <= schema.MaxPrecision {
 			return typ, nil
 		}
 		return typ, sqlerr.Unsupported("a numeric column of more than 38 digits").At(loc).WithHint("numeric without a precision keeps them.")

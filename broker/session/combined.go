@@ -75,6 +75,9 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 		if slices.ContainsFunc(with.Ctes[:i], func(o *pg.Node) bool { return o.GetCommonTableExpr().Ctename == cte.Ctename }) {
 			return sqlerr.New(sqlerr.DuplicateAlias, "WITH query name %q specified more than once", cte.Ctename).At(int(cte.Location))
 		}
+		if with.Recursive && slices.ContainsFunc(with.Ctes[i+1:], func(o *pg.Node) bool { return plan.Mentions(cte.Ctequery, o.GetCommonTableExpr().Ctename) }) {
+			return sqlerr.Unsupported("a reference to a later query of WITH RECURSIVE").At(int(cte.Location))
+		}
 		part, names := cte.Ctequery, cte.Aliascolnames
 		if part.GetSelectStmt() != nil {
 			if known = append(known, n); readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last) < 2 {

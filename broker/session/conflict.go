@@ -44,6 +44,9 @@ func (s *Session) prepareConflict(ctx context.Context, p *Prepared, t *schema.Ta
 	if c.Action != pg.OnConflictAction_ONCONFLICT_UPDATE {
 		return out, nil
 	}
+	if to.Relname == excluded {
+		return nil, sqlerr.Unsupported(`ON CONFLICT DO UPDATE on a table named "excluded"`).At(int(c.Location))
+	}
 	target := calledAs(to)
 	where := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: -1}
 	if index != nil {

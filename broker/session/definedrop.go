@@ -213,6 +213,9 @@ func (x *dropping) function(f *pg.ObjectWithArgs) error {
 
 func (x *dropping) index(ctx context.Context, name []string) error {
 	v := rangeVarOf(name)
+	if x.s.dropTemporaryIndex(v) {
+		return nil
+	}
 	o := x.s.indexNamed(v.Schemaname, v.Relname)
 	switch {
 	case o != nil:

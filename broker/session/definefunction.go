@@ -76,6 +76,9 @@ func signature(raw string, args []catalog.Column) string {
 
 func (s *Session) functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definition, error) {
 	def := &catalog.Definition{Language: "sql"}
+	if err := functionOptions(c, def); err != nil {
+		return nil, err
+	}
 	for _, n := range c.Parameters {
 		a := n.GetFunctionParameter()
 		typ, err := plan.TypeOf(a.ArgType, fn.Postgres)
@@ -112,7 +115,7 @@ func (s *Session) functionDefinition(c *pg.CreateFunctionStmt) (*catalog.Definit
 	if def.Returns == "" && len(def.Columns) == 0 {
 		return nil, sqlerr.New(invalidFunction, "function result type must be specified")
 	}
-	return def, functionOptions(c, def)
+	return def, nil
 }
 
 // functionOptions reads what stands around the body. How volatile a function is follows from

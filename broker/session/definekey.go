@@ -15,7 +15,7 @@ import (
 // newKeysIn returns the unique keys that a definition has and the table before it has not.
 func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 	before := old.Keys()
-	return slices.DeleteFunc(t.Keys(), func(u schema.Unique) bool {
+	return slices.DeleteFunc(slices.Clone(t.Keys()), func(u schema.Unique) bool {
 		return slices.ContainsFunc(before, func(b schema.Unique) bool { return slices.Equal(b.Columns, u.Columns) })
 	})
 }

@@ -319,8 +319,7 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	case err != nil:
 		return tag, err
 	case k.Temporary:
-		r.notice("NOTICE", sqlerr.SuccessfulCompletion, "temporary tables have no indexes: the index has no effect")
-		return tag, nil
+		return tag, s.createTemporaryIndex(r, k, x)
 	case k.Store != nil:
 		k = &catalog.Known{ID: k.Store.ID, Raw: k.Raw, Table: k.Store}
 	case k.Object != nil && k.Object.Kind == catalog.KindMaterialized:

@@ -46,7 +46,7 @@ func (s *Session) Execute(ctx context.Context, p *Prepared, params []column.Valu
 		err = s.run(ctx, r, p, params)
 	}
 	if err != nil {
-		r.failed = r.explain(err)
+		r.failed = r.explain(s.explainRowType(ctx, err))
 		r.Close()
 		return nil, r.failed
 	}

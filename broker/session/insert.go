@@ -72,6 +72,8 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to the tables that it reads.")
 	case rel.View != nil:
 		return nil, sqlerr.Unsupported("writing to the view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to the table that it reads.")
+	case rel.Virtual != nil && rel.Virtual.Schema == "pg_catalog":
+		return nil, sqlerr.Unsupported("writing to the system catalog " + r.Relname).At(loc)
 	case rel.Table == nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "relation %q cannot be written to: its rows are made when they are asked for", r.Relname).At(loc)
 	}

@@ -175,13 +175,22 @@ func arbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 	missing := func(stored string) bool {
 		return !slices.ContainsFunc(parts, func(part string) bool { return sameExpression(stored, part) })
 	}
+	var unproven error
 	for i := range t.Schema.UniqueIndexes {
 		x := &t.Schema.UniqueIndexes[i]
-		if (x.Where == "" || sameExpression(x.Where, where)) && len(parts) == len(x.Parts) && !slices.ContainsFunc(x.Parts, missing) {
+		extra := func(part string) bool {
+			return !slices.ContainsFunc(x.Parts, func(stored string) bool { return sameExpression(stored, part) })
+		}
+		switch {
+		case slices.ContainsFunc(x.Parts, missing) || slices.ContainsFunc(parts, extra):
+		case x.Where == "" || sameExpression(x.Where, where):
 			return x, nil
+		case where != "": // PostgreSQL tries to prove that the predicate implies that of the index
+			unproven = sqlerr.Unsupported("an ON CONFLICT predicate that differs from the predicate of the unique index").
+				WithHint("Use WHERE %s.", x.Where)
 		}
 	}
-	return nil, nil
+	return nil, unproven
 }
 
 // sameByIndex are the conditions under which a row of target has the key of one of other.

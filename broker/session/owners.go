@@ -110,7 +110,7 @@ func (s *Session) mayChangeTable(c *pb.ChangeTable) error {
 // ownersOptions are the parts of a table's config that say how its rows are kept, and reach nothing outside of it.
 var ownersOptions = map[string]bool{
 	"tableName": true, "tableType": true, "segmentsConfig": true, "tableIndexConfig": true, "fieldConfigList": true, "metadata": true,
-	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true,
+	"upsertConfig": true, "dedupConfig": true, "temporalConfig": true, "isDimTable": true, "routing": true, "uniqueKey": true,
 }
 
 // mayConfigure refuses a config that has servers read streams and buckets, use secrets, or take the room of other

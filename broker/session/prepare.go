@@ -107,6 +107,7 @@ func (s *Session) Prepare(ctx context.Context, stmt *Statement, types []schema.T
 	start := s.eng.now()
 	p, err := s.prepareKnown(ctx, stmt, types)
 	if err != nil {
+		err = s.explainRowType(ctx, err)
 		s.eng.metrics.failed(err)
 		s.eng.log.add(shapeOf(stmt.Text), start, s.eng.now().Sub(start), 0, &LeafStats{}, true)
 		s.auditFailure(stmt, err, true)

@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -43,6 +44,7 @@ type temporary struct {
 	oid      uint32
 	blocks   []tempBlock
 	onCommit pg.OnCommitAction
+	indexes  []string // names of the indexes, which have no effect; replaced, never modified
 }
 
 // tempBlock are rows in memory, or in the file of the session.
@@ -84,6 +86,35 @@ func (s *Session) setTemporary(def *schema.Table, blocks []tempBlock) {
 		x.blocks = nil // the statement was a transaction of its own
 	}
 	s.temps.count()
+}
+
+// createTemporaryIndex accepts an index that would only affect performance, and remembers its name
+// for DROP INDEX.
+func (s *Session) createTemporaryIndex(r *Result, k *catalog.Known, x *pg.IndexStmt) error {
+	if x.Unique {
+		return sqlerr.Unsupported("a unique index on a temporary table").WithHint("Declare a UNIQUE constraint in CREATE TEMPORARY TABLE.")
+	}
+	r.notice("NOTICE", sqlerr.SuccessfulCompletion, "indexes on temporary tables have no effect")
+	if t := s.temps.find(x.Relation.Relname); t != nil {
+		s.rememberTemps()
+		t.indexes = append(slices.Clip(t.indexes), cmp.Or(x.Idxname, s.indexName(k, x)))
+	}
+	return nil
+}
+
+// dropTemporaryIndex drops the index of a temporary table, and reports whether it existed.
+func (s *Session) dropTemporaryIndex(name *pg.RangeVar) bool {
+	if name.Schemaname != "" && name.Schemaname != tempSchema {
+		return false
+	}
+	for _, t := range s.temps.tables {
+		if i := slices.Index(t.indexes, name.Relname); i >= 0 {
+			s.rememberTemps()
+			t.indexes = slices.Delete(slices.Clone(t.indexes), i, i+1)
+			return true
+		}
+	}
+	return false
 }
 
 // relations returns the tables as the catalog takes them.

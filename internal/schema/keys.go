@@ -56,6 +56,7 @@ func (t *Table) Keys() []Unique { return t.Schema.KeysOf(t.Name, t.Config.Unique
 
 // KeysOf returns the unique keys of a table with the schema. primary tells whether the primary key is
 // enforced.
+// The caller must not modify the result.
 func (s *Schema) KeysOf(table string, primary bool) []Unique {
 	if !primary {
 		return s.Uniques

@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -120,6 +121,9 @@ func fractionParams(s *Spec, params []column.Value) ([]column.Value, error) {
 func fractions(s *Spec, v column.Value, limit float64) (column.Value, error) {
 	if !v.Type.List {
 		return fraction(s, v, limit)
+	}
+	if v.Type.More > 0 {
+		return v, sqlerr.Unsupported("a multidimensional array of percentiles")
 	}
 	out := column.Value{Type: schema.Float64.AsList(), Null: v.Null, List: column.New(schema.Float64, 0)}
 	if v.Null || v.List == nil {

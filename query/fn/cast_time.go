@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // timeConversion returns the conversion among dates, times and intervals, nil
@@ -54,7 +55,14 @@ func castZoned(shift func(*time.Location, int64) int64) converter {
 			c.out.N = c.v.N
 			return nil
 		}
-		return c.int64s(c.v.Int64s, func(x int64) (int64, error) { return checkTS(shift(loc, x)) })
+		return c.int64s(c.v.Int64s, func(x int64) (int64, error) {
+			shifted := shift(loc, x)
+			if finite(shifted) && shifted < minTS {
+				// PostgreSQL compares such values across the two types without converting them.
+				return 0, sqlerr.Unsupported("converting the time zone of a timestamp on November 24, 4714 BC")
+			}
+			return checkTS(shifted)
+		})
 	}
 }
 

@@ -27,12 +27,17 @@ const (
 // since 1970 can hold (294247-01-09).
 const (
 	minDay  = -2440588
-	maxDay  = 2145042541
+	maxDay  = 2145042905
 	minTS   = minDay * usDay
 	maxTSus = math.MaxInt64/usDay*usDay - 1
 )
 
 func finite(ts int64) bool { return ts != tsInfinity && ts != tsNegInfinity }
+
+// lastPostgresDay is 294276-12-31, the last day of PostgreSQL's timestamps, which count from 2000.
+const lastPostgresDay = 106762939
+
+var errLateTimestamp = sqlerr.Unsupported("a timestamp after January 9, 294247")
 
 var errTSRange = sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range")
 

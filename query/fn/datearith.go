@@ -124,6 +124,9 @@ func shift(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64,
 			day = addMonths(day, sign*int64(iv.Months))
 		}
 		day += sign * int64(iv.Days)
+		if day > maxTSus/usDay && day <= lastPostgresDay {
+			return 0, errLateTimestamp
+		}
 		if day < minDay || day > maxTSus/usDay {
 			return 0, errTSRange
 		}

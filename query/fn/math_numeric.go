@@ -136,7 +136,7 @@ func factorial(c *call, i int) error {
 
 // roundNumeric rounds half away from zero; negative digits round before the point.
 func roundNumeric(n column.Numeric, digits int) column.Numeric {
-	digits = min(max(digits, -column.MaxWholeDigits), column.MaxNumericScale)
+	digits = min(max(digits, -column.MaxWholeDigits-1), column.MaxNumericScale)
 	return wholeScale(n.Rescale(digits))
 }
 

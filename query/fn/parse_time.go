@@ -147,7 +147,11 @@ func (p *timeParser) value() (int64, error) {
 		return 0, p.bad()
 	}
 	day := dayNumber(p.year, p.month, p.day)
-	if day < minDay || day > maxDay {
+	first := int64(minDay)
+	if p.typ.ID == schema.TypeTimestampTZ {
+		first-- // the first instant falls on the previous day west of Greenwich
+	}
+	if day < first || day > maxDay {
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "date out of range: %q", p.text)
 	}
 	if p.typ.ID == schema.TypeDate {
@@ -201,6 +205,9 @@ func (p *timeParser) timeOfDay() (int64, error) {
 
 // instant joins day and time of day; for timestamptz it applies the zone.
 func (p *timeParser) instant(day, us int64) (int64, error) {
+	if day > maxTSus/usDay && day <= lastPostgresDay {
+		return 0, errLateTimestamp
+	}
 	if day > maxTSus/usDay {
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range: %q", p.text)
 	}

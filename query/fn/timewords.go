@@ -1,6 +1,7 @@
 package fn
 
 import (
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -136,8 +137,13 @@ func isTimeName(low string) bool {
 	return monthNumber(low) > 0 || isWeekday(low)
 }
 
+var labeledFields = regexp.MustCompile(`^\s*[yY]\d+[mM]\d+[dD]\d`)
+
 // words reads a literal word by word.
 func (p *timeParser) words(s string) error {
+	if labeledFields.MatchString(s) {
+		return sqlerr.Unsupported("date input with labeled fields, such as Y2001M02D03,")
+	}
 	list, ok := scanTimeWords(s)
 	if !ok {
 		return p.bad()
@@ -193,7 +199,7 @@ func (p *timeParser) dateWord(w string) (fieldSet, error) {
 		p.zone = loc
 		return haveZone, nil
 	}
-	p.label = ""
+	julian := p.label == "julian"
 	at := strings.IndexByte(w, '-')
 	if at < 0 || p.have&haveTime != 0 {
 		return 0, p.bad()
@@ -203,6 +209,11 @@ func (p *timeParser) dateWord(w string) (fieldSet, error) {
 		return 0, p.bad()
 	}
 	p.offset = int64(secs)
+	if julian {
+		set, err := p.numberWord(w[:at])
+		return set | haveZone, err
+	}
+	p.label = ""
 	set, err := p.run(w[:at], p.have)
 	return set | haveZone, err
 }
@@ -254,6 +265,9 @@ func (p *timeParser) numberWord(w string) (fieldSet, error) {
 	switch p.label {
 	case "julian":
 		p.label = ""
+		if strings.Contains(w, ".") {
+			return 0, sqlerr.Unsupported("a fractional Julian day")
+		}
 		day, err := strconv.ParseInt(w, 10, 64)
 		if err != nil || day > maxDay {
 			return 0, p.bad()
@@ -389,6 +403,9 @@ func (p *timeParser) clock(w string) error {
 
 // name reads a word of letters.
 func (p *timeParser) name(w string) (fieldSet, error) {
+	if err := unsupportedAbbreviation(w); err != nil {
+		return 0, err
+	}
 	switch w {
 	case "am", "pm":
 		p.am, p.pm = w == "am", w == "pm"

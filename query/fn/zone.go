@@ -3,6 +3,7 @@ package fn
 import (
 	"encoding/binary"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -26,6 +27,26 @@ var abbreviations = map[string]int{
 	"EST": -18000, "EDT": -14400, "CST": -21600, "CDT": -18000, "MST": -25200, "MDT": -21600,
 	"PST": -28800, "PDT": -25200, "AKST": -32400, "AKDT": -28800, "HST": -36000,
 	"AST": -14400, "ADT": -10800, "NST": -12600, "NDT": -9000, "BRT": -10800, "ART": -10800, "CLT": -10800,
+}
+
+// rareAbbreviations are the other abbreviations that PostgreSQL accepts by default.
+var rareAbbreviations = strings.Fields(`
+	ACDT ACSST ACT ACWST AESST AFT ALMST ALMT AMST AMT ANAST ANAT ARST AWSST AZOST AZOT AZST AZT
+	BDST BDT BNT BORT BOT BRA BRST BTT CADT CAST CCT CETDST CHADT CHAST CHUT CKT CLST COT CXT DAVT
+	DDUT EASST EAST EAT EETDST EGST EGT FET FJST FJT FKST FKT FNST FNT GALT GAMT GEST GET GFT GILT
+	GYT ICT IDT IOT IRKST IRKT IRT JAYT KDT KGST KGT KOST KRAST KRAT LHDT LHST LIGT LINT LKT MAGST
+	MAGT MART MAWT MEST METDST MHT MMT MPT MSD MUST MUT MVT MYT NFT NOVST NOVT NPT NUT NZT OMSST
+	OMST PET PETST PETT PGT PHT PKST PKT PMDT PMST PONT PWT PYST PYT RET SADT SCT TAHT TFT TJT TKT
+	TMT TOT TRUT TVT ULAST ULAT UYST UYT UZST UZT VET VLAST VLAT VOLT VUT WADT WAKT WAST WAT WDT
+	WETDST WFT WGST WGT XJT YAKST YAKT YAPT YEKST YEKT`)
+
+// unsupportedAbbreviation returns an error with SQLSTATE 0A000 if name is a time zone abbreviation
+// that only PostgreSQL knows, and nil otherwise.
+func unsupportedAbbreviation(name string) error {
+	if name = strings.ToUpper(name); slices.Contains(rareAbbreviations, name) {
+		return sqlerr.Unsupported("the time zone abbreviation " + name).WithHint("Use a UTC offset or a zone name such as America/Caracas.")
+	}
+	return nil
 }
 
 // changingAbbreviations are the abbreviations whose offset depends on the date.
@@ -69,6 +90,9 @@ func LoadZone(name string) (*time.Location, error) {
 		return l.(*time.Location), nil
 	}
 	l, ok := findZone(strings.TrimSpace(name))
+	if err := unsupportedAbbreviation(key); err != nil {
+		return nil, err
+	}
 	if !ok && posixDaylightZone.MatchString(key) {
 		return nil, sqlerr.Unsupported("a POSIX time zone with daylight saving time").WithHint("Use a zone name such as America/Chicago.")
 	}
@@ -147,7 +171,7 @@ func parseOffset(s string) (secs int, ok bool) {
 	if len(s) < 2 || s[0] != '+' && s[0] != '-' {
 		return 0, false
 	}
-	parts := strings.Split(s[1:], ":")
+	parts := strings.Split(strings.TrimSuffix(s[1:], ":"), ":")
 	if len(parts) == 1 && len(parts[0]) > 2 {
 		if len(parts[0]) == 3 {
 			parts[0] = "0" + parts[0]

@@ -459,6 +459,9 @@ func (b *binder) join(j *pg.JoinExpr, sc *scope) (fromItem, []*nsItem, error) {
 	inner := &scope{parent: sc.parent, ctes: sc.ctes, items: slices.Clone(sc.items), pending: sc.pending}
 	if kind == JoinInner || kind == JoinLeft {
 		if err := addItems(inner, leftNames); err != nil {
+			if j.Alias != nil { // the alias hides the inner names, so the statement is valid
+				err = sqlerr.Unsupported("reusing a table name inside a join that has an alias")
+			}
 			return nil, nil, err
 		}
 	}

@@ -352,6 +352,9 @@ func (d *cteDef) setColumns(q *query, c *pg.CommonTableExpr) error {
 // recursiveCTE binds base UNION [ALL] step, where step reads the CTE.
 func (b *binder) recursiveCTE(def *cteDef, c *pg.CommonTableExpr, sel *pg.SelectStmt, sc *scope) error {
 	loc := int(c.Location)
+	if slices.ContainsFunc(sel.WithClause.GetCtes(), func(n *pg.Node) bool { return n.GetCommonTableExpr().Ctename == def.name }) {
+		return sqlerr.Unsupported("a nested WITH query that has the name of the enclosing recursive query").At(loc)
+	}
 	if sel.Op != pg.SetOperation_SETOP_UNION {
 		return sqlerr.New(codeInvalidRecursion, "recursive query %q does not have the form non-recursive-term UNION [ALL] recursive-term", def.name).At(loc)
 	}

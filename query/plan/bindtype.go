@@ -49,6 +49,7 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	}
 	if !ok {
 		e := sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", strings.Join(parts, ".")).At(loc)
+		e.Err = &UndefinedTypeError{Name: name}
 		if near, ok := sqlerr.Nearest(name, typeNames); ok {
 			return t, e.WithHint("Did you mean %q?", near)
 		}
@@ -59,6 +60,12 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 	}
 	return t, nil
 }
+
+// UndefinedTypeError is the cause of the error for an unknown type name. Type names are resolved
+// without the catalog, so a caller that has one can check whether the name is a table's row type.
+type UndefinedTypeError struct{ Name string }
+
+func (e *UndefinedTypeError) Error() string { return "undefined type " + e.Name }
 
 var informationSchemaDomains = []string{"cardinal_number", "character_data", "sql_identifier", "time_stamp", "yes_or_no"}
 

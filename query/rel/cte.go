@@ -113,7 +113,8 @@ func (st *cteState) recurse() error {
 	next, err := st.round(st.base, seen)
 	for rounds := 0; err == nil && next.N > 0; rounds++ {
 		if rounds == maxRounds {
-			return sqlerr.New(sqlerr.StatementTooComplex, "recursive query %q did not end after %d rounds", st.node.Name, maxRounds)
+			return sqlerr.New(sqlerr.FeatureNotSupported, "recursive query %q exceeds the supported maximum of %d iterations", st.node.Name, maxRounds).
+				WithHint("Add a WHERE clause that ends the recursion. An outer LIMIT does not end it.")
 		}
 		st.working = next
 		st.rounds++

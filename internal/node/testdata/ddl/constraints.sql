@@ -122,3 +122,17 @@ INSERT INTO xm VALUES (2, 2) RETURNING *, xmax
 > 2|2|0
 DROP TABLE xm
 > DROP TABLE
+
+-- ALTER TABLE keeps the unique constraints of a table without a primary key.
+CREATE TABLE staff (badge int UNIQUE, manager int);
+> CREATE TABLE
+ALTER TABLE staff ADD COLUMN desk int;
+> ALTER TABLE
+ALTER TABLE staff ADD FOREIGN KEY (manager) REFERENCES staff (badge);
+> ALTER TABLE
+INSERT INTO staff (badge) VALUES (1), (1);
+> ERROR 23505
+INSERT INTO staff (badge, manager) VALUES (1, 2);
+> ERROR 23503
+DROP TABLE staff;
+> DROP TABLE

@@ -144,7 +144,7 @@ func (t *Table) indexColumn(x *Index, name string) error {
 		return noMethod(x.Method)
 	case x.Unique && (f.Type.List || f.Type.ID == schema.TypeJSONB):
 		return sqlerr.Unsupported("a unique index on a column of type " + f.Type.String())
-	case methodFor(x.Method, f.Type) == "range" && !x.Unique && (f.Type.ID == schema.TypeJSONB || f.Type.ID == schema.TypeInterval):
+	case methodFor(x.Method, f.Type) == "range" && !x.Unique && f.Type.ID == schema.TypeJSONB:
 		return sqlerr.Unsupported("a B-tree index on a column of type " + f.Type.String())
 	case x.Unique && !f.Type.Keyable():
 		return sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be a part of a unique index", f.Name, f.Type)

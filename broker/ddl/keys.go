@@ -32,7 +32,10 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 		if slices.Contains(out[:i], name) {
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q appears twice in %s", name, what).At(loc)
 		}
-		if f := &t.Schema.Fields[t.Schema.Index(name)]; !f.Type.Keyable() {
+		switch f := &t.Schema.Fields[t.Schema.Index(name)]; {
+		case f.Type.List || f.Type.ID == schema.TypeJSONB:
+			return nil, sqlerr.Unsupported("a key column of type " + f.Type.String()).At(loc)
+		case !f.Type.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be a part of %s", f.Name, f.Type, what).At(loc)
 		}
 	}

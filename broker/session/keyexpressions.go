@@ -33,7 +33,10 @@ func (s *Session) readKeyRule(ctx context.Context, t *schema.Table, x *schema.Un
 		if err != nil {
 			return nil, err
 		}
-		if typ := e.expr.Type(); !typ.Keyable() {
+		switch typ := e.expr.Type(); {
+		case typ.List || typ.ID == schema.TypeJSONB:
+			return nil, sqlerr.Unsupported("a unique index on an expression of type " + typ.String())
+		case !typ.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "%s of type %s cannot be a part of a unique index", part, typ)
 		}
 		out.parts = append(out.parts, *e)

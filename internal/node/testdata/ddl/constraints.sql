@@ -89,7 +89,7 @@ DROP TABLE part, part2
 > DROP TABLE
 -- What is left for later says so.
 CREATE TABLE k (id int[] PRIMARY KEY)
-> ERROR 42704
+> ERROR 0A000
 CREATE TABLE k (id int REFERENCES acc)
 > ERROR 42830
 CREATE TABLE k (id int, EXCLUDE USING gist (id WITH =))

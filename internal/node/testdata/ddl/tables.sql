@@ -10,7 +10,7 @@ CREATE TABLE bad (id json PRIMARY KEY)
 CREATE TABLE bad (id int) WITH (retantion = '1 day')
 > ERROR 22023
 CREATE TABLE bad (id int[] UNIQUE)
-> ERROR 42704
+> ERROR 0A000
 CREATE TABLE bad (id int, "ID" text)
 > ERROR 42701
 CREATE TABLE nowhere.bad (id int)

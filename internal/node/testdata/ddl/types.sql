@@ -44,7 +44,7 @@ CREATE UNIQUE INDEX ON kinds (took)
 INSERT INTO kinds (id, took) VALUES (9, '1 mon')
 > ERROR 23505
 CREATE TABLE docs (doc jsonb PRIMARY KEY)
-> ERROR 42704
+> ERROR 0A000
 DROP TABLE kinds
 > DROP TABLE
 

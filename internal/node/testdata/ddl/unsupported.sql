@@ -11,12 +11,14 @@ CREATE FUNCTION un_in(cstring) RETURNS un_missing LANGUAGE internal AS 'textin';
 > ERROR 0A000
 CREATE TABLE un_rounded (n numeric(4, -2));
 > ERROR 0A000
-CREATE TABLE un_docs (tags int[], doc jsonb, n numeric);
+CREATE TABLE un_docs (tags int[], doc jsonb, n numeric, took interval);
 > CREATE TABLE
 CREATE UNIQUE INDEX ON un_docs (tags);
 > ERROR 0A000
 CREATE INDEX ON un_docs (doc);
 > ERROR 0A000
+CREATE INDEX ON un_docs (took);
+> CREATE INDEX
 INSERT INTO un_docs (n) VALUES (1e60);
 > ERROR 0A000
 UPDATE pg_class SET relpages = 1;

@@ -37,7 +37,8 @@ func finite(ts int64) bool { return ts != tsInfinity && ts != tsNegInfinity }
 // lastPostgresDay is 294276-12-31, the last day of PostgreSQL's timestamps, which count from 2000.
 const lastPostgresDay = 106762939
 
-var errLateTimestamp = sqlerr.Unsupported("a timestamp after January 9, 294247")
+// lateTimestampError returns a new error each time, because the binder sets its position.
+func lateTimestampError() error { return sqlerr.Unsupported("a timestamp after January 9, 294247") }
 
 var errTSRange = sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range")
 

@@ -125,7 +125,7 @@ func shift(loc *time.Location, ts int64, iv column.Interval, sign int64) (int64,
 		}
 		day += sign * int64(iv.Days)
 		if day > maxTSus/usDay && day <= lastPostgresDay {
-			return 0, errLateTimestamp
+			return 0, lateTimestampError()
 		}
 		if day < minDay || day > maxTSus/usDay {
 			return 0, errTSRange

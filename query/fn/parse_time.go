@@ -206,7 +206,7 @@ func (p *timeParser) timeOfDay() (int64, error) {
 // instant joins day and time of day; for timestamptz it applies the zone.
 func (p *timeParser) instant(day, us int64) (int64, error) {
 	if day > maxTSus/usDay && day <= lastPostgresDay {
-		return 0, errLateTimestamp
+		return 0, lateTimestampError()
 	}
 	if day > maxTSus/usDay {
 		return 0, sqlerr.New(sqlerr.DatetimeOverflow, "timestamp out of range: %q", p.text)

@@ -403,9 +403,6 @@ func (p *timeParser) clock(w string) error {
 
 // name reads a word of letters.
 func (p *timeParser) name(w string) (fieldSet, error) {
-	if err := unsupportedAbbreviation(w); err != nil {
-		return 0, err
-	}
 	switch w {
 	case "am", "pm":
 		p.am, p.pm = w == "am", w == "pm"
@@ -446,6 +443,9 @@ func (p *timeParser) name(w string) (fieldSet, error) {
 	}
 	loc, ok := findZone(w)
 	if !ok {
+		if err := unsupportedAbbreviation(w); err != nil {
+			return 0, err
+		}
 		return 0, p.bad()
 	}
 	p.zone = loc

@@ -80,7 +80,7 @@ func TestWrites(t *testing.T) {
 	f("INSERT INTO notes (id) VALUES (3, 4)", "42601")
 	f("INSERT INTO nobody VALUES (3)", "42P01")
 	f("CREATE TABLE numbers (x numeric)", "")
-	f("INSERT INTO numbers VALUES (1), (1e50)", "22003") // 51 digits
+	f("INSERT INTO numbers VALUES (1), (1e50)", "0A000") // 51 digits
 	f("INSERT INTO numbers VALUES (2)", "")
 	if got := one[int64](t, conn, "SELECT sum(x)::bigint FROM numbers"); got != 2 {
 		t.Errorf("the numbers are %d", got)

@@ -357,7 +357,11 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 			typ.ID = schema.TypeJSON // as records have it
 		}
 	case schema.TypeNumeric:
-		if p, _ := typ.Digits(); p <= schema.MaxPrecision {
+		p, scale := typ.Digits()
+		if p > 0 && (scale < 0 || scale > p) {
+			return typ, sqlerr.Unsupported("a numeric column whose scale is negative or greater than its precision").At(loc)
+		}
+		if p <= schema.MaxPrecision {
 			return typ, nil
 		}
 		return typ, sqlerr.Unsupported("a numeric column with a precision greater than 38").At(loc).WithHint("Use numeric without a precision instead.")

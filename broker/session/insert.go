@@ -72,6 +72,8 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot change materialized view %q", r.Relname).At(loc).WithHint("Write to its underlying tables instead.")
 	case rel.View != nil:
 		return nil, sqlerr.Unsupported("writing to view " + strconv.Quote(r.Relname)).At(loc).WithHint("Write to its underlying table instead.")
+	case rel.Virtual != nil && rel.Virtual.Schema == "pg_catalog":
+		return nil, sqlerr.Unsupported("writing to the system catalog " + r.Relname).At(loc)
 	case rel.Table == nil:
 		return nil, sqlerr.New(sqlerr.WrongObjectType, "cannot write to relation %q because it is a virtual table", r.Relname).At(loc)
 	}

@@ -33,7 +33,10 @@ func (s *Session) readKeyRule(ctx context.Context, t *schema.Table, x *schema.Un
 		if err != nil {
 			return nil, err
 		}
-		if typ := e.expr.Type(); !typ.Keyable() {
+		switch typ := e.expr.Type(); {
+		case typ.List || typ.ID == schema.TypeJSONB:
+			return nil, sqlerr.Unsupported("a unique index on an expression of type " + typ.String())
+		case !typ.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "%s of type %s cannot be part of a unique index", part, typ)
 		}
 		out.parts = append(out.parts, *e)
@@ -175,13 +178,22 @@ func arbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 	missing := func(stored string) bool {
 		return !slices.ContainsFunc(parts, func(part string) bool { return sameExpression(stored, part) })
 	}
+	var unproven error
 	for i := range t.Schema.UniqueIndexes {
 		x := &t.Schema.UniqueIndexes[i]
-		if (x.Where == "" || sameExpression(x.Where, where)) && len(parts) == len(x.Parts) && !slices.ContainsFunc(x.Parts, missing) {
+		extra := func(part string) bool {
+			return !slices.ContainsFunc(x.Parts, func(stored string) bool { return sameExpression(stored, part) })
+		}
+		switch {
+		case slices.ContainsFunc(x.Parts, missing) || slices.ContainsFunc(parts, extra):
+		case x.Where == "" || sameExpression(x.Where, where):
 			return x, nil
+		case where != "": // PostgreSQL tries to prove that the predicate implies that of the index
+			unproven = sqlerr.Unsupported("an ON CONFLICT predicate that differs from the predicate of the unique index").
+				WithHint("Use WHERE %s.", x.Where)
 		}
 	}
-	return nil, nil
+	return nil, unproven
 }
 
 // sameByIndex are the conditions under which a row of target has the key of one of other.

@@ -89,7 +89,7 @@ DROP TABLE part, part2
 > DROP TABLE
 -- What is left for later says so.
 CREATE TABLE k (id int[] PRIMARY KEY)
-> ERROR 42704
+> ERROR 0A000
 CREATE TABLE k (id int REFERENCES acc)
 > ERROR 42830
 CREATE TABLE k (id int, EXCLUDE USING gist (id WITH =))
@@ -121,4 +121,18 @@ INSERT INTO xm VALUES (1, 2) ON CONFLICT (id) DO UPDATE SET v = excluded.v RETUR
 INSERT INTO xm VALUES (2, 2) RETURNING *, xmax
 > 2|2|0
 DROP TABLE xm
+> DROP TABLE
+
+-- ALTER TABLE keeps the unique constraints of a table without a primary key.
+CREATE TABLE staff (badge int UNIQUE, manager int);
+> CREATE TABLE
+ALTER TABLE staff ADD COLUMN desk int;
+> ALTER TABLE
+ALTER TABLE staff ADD FOREIGN KEY (manager) REFERENCES staff (badge);
+> ALTER TABLE
+INSERT INTO staff (badge) VALUES (1), (1);
+> ERROR 23505
+INSERT INTO staff (badge, manager) VALUES (1, 2);
+> ERROR 23503
+DROP TABLE staff;
 > DROP TABLE

@@ -112,7 +112,7 @@ func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
 		check("copies", p.Short == 0, "%d segments would remain under-replicated: no server has capacity for them", p.Short),
 		check("placement", p.Stuck == 0, "%d segments would remain misplaced: no other server can host them", p.Stuck),
 		check("files", p.Later == 0, "%d segments will move after their files are built", p.Later),
-		check("unresponsive servers", len(gone) == 0, "these servers are treated as lost: %s", strings.Join(gone, ", ")),
+		check("silent servers", len(gone) == 0, "these servers are treated as lost: %s", strings.Join(gone, ", ")),
 	}
 }
 

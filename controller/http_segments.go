@@ -397,7 +397,7 @@ func (c *Controller) removeSegment(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "aborted manually", Keep: true}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "deleted manually", Keep: true}
 	if del.Lost, err = boolParam(r, "lost", false); err != nil {
 		return nil, err
 	}

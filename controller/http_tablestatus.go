@@ -394,7 +394,7 @@ func (c *Controller) dropSegments(r *http.Request, tab *pb.Table, names []string
 	if err := oldestFirst(c.State(), tab, names); err != nil {
 		return nil, err
 	}
-	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "aborted manually", Keep: true}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
 	if _, err := c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
 		return nil, err
 	}

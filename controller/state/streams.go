@@ -85,7 +85,7 @@ func (t *tx) revive(p, in *pb.Partition) {
 	t.putGap(&pb.Gap{
 		TableId: p.TableId, Partition: p.Id, FromOffset: end.Offset, FromText: end.OffsetText,
 		ToOffset: in.StartOffset, ToText: in.StartOffsetText, Generation: p.Generation,
-		Reason: "the stream was made anew after this partition had been read to its end",
+		Reason: "the stream was recreated after this partition had been fully consumed",
 	})
 }
 

@@ -62,7 +62,7 @@ func MeantForHost(next http.Handler) http.Handler {
 func SameSite(next http.Handler) http.Handler {
 	protection := http.NewCrossOriginProtection()
 	protection.SetDenyHandler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		refuse(w, http.StatusForbidden, "the request is a cross-site request")
+		refuse(w, http.StatusForbidden, "the request comes from another site")
 	}))
 	guarded := protection.Handler(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +70,7 @@ func SameSite(next http.Handler) http.Handler {
 		if reads && r.URL.RawQuery != "" && !strings.HasPrefix(r.URL.Path, "/ui/") && r.URL.Query().Has("sql") {
 			asked := *r
 			if asked.Method = http.MethodPost; protection.Check(&asked) != nil {
-				refuse(w, http.StatusForbidden, "the request is a cross-site request")
+				refuse(w, http.StatusForbidden, "the request comes from another site")
 				return
 			}
 		}

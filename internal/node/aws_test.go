@@ -96,7 +96,7 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	fake.Refuse("GetRecords", "AccessDeniedException")
 	put(10)
 	until("SELECT count(*) > 0 FROM system.consumers WHERE state = 'RETRYING' AND error LIKE '%%missing permission kinesis:GetRecords%%'")
-	if _, health := get(t, "http://"+n.Addr("server-http-addr")+"/health?format=json"); !strings.Contains(health, "the permission kinesis:") {
+	if _, health := get(t, "http://"+n.Addr("server-http-addr")+"/health?format=json"); !strings.Contains(health, "missing permission kinesis:") {
 		t.Errorf("health: %s", health)
 	}
 	fake.ExpireSessions()

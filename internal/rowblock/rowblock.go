@@ -44,7 +44,7 @@ const version = 1
 const MaxRows = 1 << 24
 
 // ErrWide is returned by Append for a numeric of more than 38 digits, which segments do not hold.
-var ErrWide = errors.New("a numeric of more than 38 digits cannot be stored")
+var ErrWide = errors.New("cannot store a numeric value with more than 38 digits")
 
 // encoder has the memory that blocks are made with.
 type encoder struct {

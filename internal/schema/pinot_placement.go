@@ -185,7 +185,7 @@ func (o *object) readBackend(t *TierConfig) {
 	}
 	class, _ := p.str("storageClass")
 	if t.StorageClass = strings.ToUpper(class); class != "" && !slices.Contains(storageClasses, t.StorageClass) {
-		p.fail("storageClass", "%q is not a storage class with immediate access: %s", class, strings.Join(storageClasses, ", "))
+		p.fail("storageClass", "%q is not a storage class with immediate access; valid classes: %s", class, strings.Join(storageClasses, ", "))
 	}
 	for _, key := range p.untaken() {
 		p.fail(key, "is not supported: all tiers use the deep store and the data directory, and a tier can set only storageClass")

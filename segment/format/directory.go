@@ -35,7 +35,7 @@ func (r Role) String() string {
 		return "nodes"
 	}
 	names := [...]string{1: "forward", "dictionary", "nulls", "zones", "inverted", "offsets",
-		"range", "bloom", "text", "json", "geo", "timestamp", "invalid packed dictionary", "vector"}
+		"range", "bloom", "text", "json", "geo", "timestamp", "packed dictionary", "vector"}
 	if int(r) < len(names) && r > 0 {
 		return names[r]
 	}

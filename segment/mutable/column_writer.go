@@ -171,7 +171,7 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	case v.Kind() == schema.KindList && v.Elems.Kind() != w.typ.Elem().Kind():
 		return fmt.Errorf("%w: list of %s for type %s", ErrBatch, v.Elems.Kind(), w.typ)
 	case v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide():
-		return fmt.Errorf("%w: a numeric of more than 38 digits cannot be stored", ErrBatch)
+		return fmt.Errorf("%w: cannot store a numeric value with more than 38 digits", ErrBatch)
 	case v.Kind() != schema.KindBytes || rows == 0:
 		return nil
 	}

@@ -1,4 +1,4 @@
-about: "impressions joined with the clicks that follow within two minutes, from two streams"
+about: "join two streams to match ad impressions with the clicks that follow within two minutes"
 records:
 - topic: impressions
   record: |

@@ -1,4 +1,4 @@
-about: "what cars measure, with faulty records among it"
+about: "vehicle telemetry with malformed records, generated columns and a range join"
 kinesis: true
 records:
 - topic: automotive-data

@@ -1,1 +1,1 @@
-about: "indices of bonds, their corrections, and what was published before them: a table that keeps its history"
+about: "bond indices in a bitemporal table: apply corrections and reproduce published values"

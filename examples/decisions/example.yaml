@@ -1,4 +1,4 @@
-about: "decisions that are delivered up to three times, and counted once: a new field, an archive that is read again, a legal hold"
+about: "deduplicate an at-least-once stream, add a column, backfill from an archive and place a legal hold"
 records:
 - topic: decisions
   count: 20000
@@ -11,7 +11,7 @@ records:
     {"id": "d-20000", "consumer": "c-42", "outcome": "granted", "at": "2024-06-01T06:00:00Z", "score": 710}
     {"id": "d-20001", "consumer": "c-43", "outcome": "refused", "at": "2024-06-01T06:00:01Z", "score": {"value": 320, "model": "b"}}
     {"id": "d-20002", "consumer": "c-44", "outcome": "granted", "at": "2024-06-01T06:00:02Z"}
-# The first 3000 decisions of the stream and, in a second export, 2000 of them again.
+# An export of the stream's first 3000 decisions, and a second export that repeats 2000 of them.
 - file: archive/export-1/decisions.json
   count: 3000
   record: |

@@ -1,5 +1,5 @@
-about: "anomalies of a series without times, whose numbers come as texts"
-lacks: "records that are bare numbers, not JSON objects"
+about: "find anomalies in a series that has no timestamps and encodes numbers as strings"
+lacks: "ingesting records that are bare numbers rather than JSON objects"
 records:
 - topic: discords
   count: 2000

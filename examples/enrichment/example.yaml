@@ -1,4 +1,4 @@
-about: "orders with the customer as the database has it, the rate of their time, and the country of an address"
+about: "enrich orders with customers from CDC, historical exchange rates and IP address ranges"
 records:
 - topic: customers
   record: |

@@ -1,4 +1,4 @@
-about: "labels of images with their probabilities, from files with separators in their values"
+about: "ingest image labels and probabilities from delimited files in S3"
 records:
 - file: labels/one.csv
   count: 1000

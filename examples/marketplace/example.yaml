@@ -1,4 +1,4 @@
-about: "nested events of a marketplace: sessions, distinct users, sign-ups by address, masks, Grafana, files in the place of a night's rows"
+about: "nested JSON events: sessions, distinct users, column masks, Grafana queries and a hybrid table"
 kinesis: true
 records:
 - topic: marketplace

@@ -1,4 +1,4 @@
-about: "positions of cages, of which a third comes up to an hour late; a roll call of 380,000"
+about: "position reports that arrive up to an hour late, ingestion-time rollup and 380,000 devices"
 kinesis: true
 records:
 - topic: cages
@@ -7,7 +7,7 @@ records:
   by: 7200
   record: &report |
     {"device": "cage-{{mod . 10}}", "at": "{{time "2006-01-02T15:04:05Z" "2024-05-01T06:00:00Z" (whole (div . 2))}}", "moves": {{int 0 9}}, "lat": {{fixed 4 (add 52 (div (int 0 9999) 10000))}}, "lon": {{fixed 4 (add 13 (div (int 0 9999) 10000))}}}
-# The same records, of which none is late by as much as one place.
+# The same records, in order.
 - topic: cages-in-order
   count: 36000
   late: 0.3

@@ -1,5 +1,5 @@
-about: "a sine curve with a deterministic anomaly, and times that are no times"
-lacks: "the score of a random cut forest"
+about: "find an anomaly in a sine wave whose time column is a counter"
+lacks: "a query that scores the samples with a random cut forest (anomaly_score)"
 records:
 - topic: sine
   count: 36000

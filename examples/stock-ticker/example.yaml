@@ -1,4 +1,4 @@
-about: "prices of currencies by minute, and their export into a folder each"
+about: "aggregate price ticks by minute and export them to one directory per ticker"
 records:
 - topic: ticker
   count: 6000

@@ -1,5 +1,5 @@
-about: "two days of taxi rides within a moment: windows follow the rides, not the clock"
-lacks: "rides with coordinates, grouped by their geohash (the function is there: encodegeohash)"
+about: "replay two days of taxi rides at full speed and query them by event time"
+lacks: "a query that groups rides by the geohash of their coordinates (encodegeohash)"
 records:
 - topic: taxi
   count: 20000

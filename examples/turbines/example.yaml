@@ -1,4 +1,4 @@
-about: "speeds of wind turbines that say nothing of the time: it is that of their arrival"
+about: "wind turbine speeds without timestamps, using arrival time as the time column"
 records:
 - topic: turbines
   count: 3000

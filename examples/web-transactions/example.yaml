@@ -1,2 +1,2 @@
-about: "orders of a web shop, thousands a second, on a dashboard that follows them"
+about: "thousands of online orders per second on a live dashboard"
 live: true

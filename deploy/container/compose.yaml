@@ -1,4 +1,5 @@
-# A whole cluster on one machine, with a volume as its deep store. deploy/README.md says how to start it.
+# A complete cluster on one machine, with a volume as its deep store. See deploy/README.md for
+# usage.
 name: alluvium
 
 x-role: &role
@@ -10,7 +11,7 @@ x-role: &role
   stop_grace_period: 30s
 
 x-secret: &secret
-  ALLUVIUM_CLUSTER_SECRET: ${ALLUVIUM_CLUSTER_SECRET:?a random text for all roles}
+  ALLUVIUM_CLUSTER_SECRET: ${ALLUVIUM_CLUSTER_SECRET:?set it to a random string shared by all nodes}
   ALLUVIUM_DEEP_STORE: file:///var/lib/deep-store
 
 x-controller: &controller
@@ -18,7 +19,7 @@ x-controller: &controller
   command: [controller]
   environment:
     <<: *secret
-    ALLUVIUM_ADMIN_PASSWORD: ${ALLUVIUM_ADMIN_PASSWORD:?the password of the user admin}
+    ALLUVIUM_ADMIN_PASSWORD: ${ALLUVIUM_ADMIN_PASSWORD:?set it to the password for the admin user}
     ALLUVIUM_PEERS: Controller_controller-0_9000=controller-0:9001=controller-0:9002,Controller_controller-1_9000=controller-1:9001=controller-1:9002,Controller_controller-2_9000=controller-2:9001=controller-2:9002
 
 x-follower: &follower
@@ -27,7 +28,7 @@ x-follower: &follower
     <<: *secret
     ALLUVIUM_CONTROLLERS: controller-0:9002,controller-1:9002,controller-2:9002
 
-# A role tells the others its host name, which is therefore that of its service.
+# Each node advertises its host name to the others, so the host name must match the service name.
 services:
   controller-0:
     <<: *controller

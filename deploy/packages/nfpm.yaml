@@ -6,7 +6,7 @@ platform: linux
 version: ${VERSION}
 section: database
 maintainer: The Alluvium authors
-description: "A real-time OLAP datastore: streams in, SQL out"
+description: "A real-time OLAP database for SQL queries on streaming data"
 license: Apache-2.0
 recommends: [ca-certificates]
 rpm:

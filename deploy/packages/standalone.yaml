@@ -1,2 +1,3 @@
-# The keys are the flags of `alluvium standalone --help`. It listens on loopback unless addresses are named.
+# Each key is a flag listed by `alluvium standalone --help`. By default, Alluvium listens only on
+# the loopback interface.
 data-dir: /var/lib/alluvium

@@ -1,6 +1,6 @@
-"""An AWS Lambda function that gives a new cluster its first tables, as `alluvium apply` would.
+"""An AWS Lambda function that creates the initial tables of a cluster, like `alluvium apply`.
 
-Settings are those of alluvium_autoscaling, and ALLUVIUM_DOCUMENTS: a JSON array of schemas and
+It uses the settings of alluvium_autoscaling, plus ALLUVIUM_DOCUMENTS, a JSON array of schemas and
 table configs.
 """
 

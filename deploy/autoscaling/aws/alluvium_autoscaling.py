@@ -1,23 +1,22 @@
-"""An AWS Lambda function that lets EC2 Auto Scaling groups follow an Alluvium cluster.
+"""An AWS Lambda function that integrates EC2 Auto Scaling groups with an Alluvium cluster.
 
-It answers three kinds of events:
+It handles three types of event:
 
-- Instance-terminate lifecycle actions: the instance is drained, so that no copy of a
-  segment is lost and no query fails, and only then may it go.
-- Instance-launch lifecycle actions: the instance counts as in service once it has
-  registered.
-- Scheduled events: the group gets as many instances as GET /v1/scale asks for.
+- Instance-terminate lifecycle actions: it drains the instance before allowing termination, so
+  that no segment replica is lost and no query fails.
+- Instance-launch lifecycle actions: it puts the instance in service once it has registered.
+- Scheduled events: it sets the group's desired capacity to the value from GET /v1/scale.
 
-A drain may take longer than a function may run. Then the function tells Auto Scaling that
-the work goes on and calls itself again with the same event. It waits, too, while no
-controller answers or no other server can take the segments yet, as when a replacement is
-still starting. In the end it gives up (PATIENCE), lets the instance go, and fails.
+A drain can outlast the Lambda timeout. In that case, the function records a lifecycle heartbeat
+and reinvokes itself with the same event. It also waits while no controller is reachable or no
+other server can host the segments, for example while a replacement is starting. After the timeout
+in PATIENCE, it lets the instance terminate and raises an error.
 
-Settings are environment variables:
+It is configured with environment variables:
 
-ALLUVIUM_CONTROLLERS       URLs of the controllers, with commas between
-ALLUVIUM_USER              an administrator (default: admin)
-ALLUVIUM_PASSWORD_SECRET   ARN or name of the secret in Secrets Manager that is the password
+ALLUVIUM_CONTROLLERS       comma-separated controller URLs
+ALLUVIUM_USER              name of an administrator (default: admin)
+ALLUVIUM_PASSWORD_SECRET   ARN or name of the Secrets Manager secret that contains the password
 ALLUVIUM_GROUPS            JSON: {"<Auto Scaling group>": {"role": "server", "tenant": "DefaultTenant"}, ...}
 """
 
@@ -53,7 +52,7 @@ class Cluster:
     def __init__(self, urls, user, password):
         self.urls = [u.strip().rstrip("/") for u in urls.split(",") if u.strip()]
         if not self.urls:
-            raise ValueError("ALLUVIUM_CONTROLLERS names no controller")
+            raise ValueError("ALLUVIUM_CONTROLLERS must list at least one controller URL")
         token = base64.b64encode(f"{user}:{password}".encode()).decode()
         self.headers = {"Authorization": "Basic " + token, "Accept": "application/json", "Content-Type": "application/json"}
 
@@ -117,11 +116,11 @@ class Hook:
         if kind == "Scheduled Event":
             return [self.resize(name) for name in self.groups]
         if "Lifecycle Action" not in kind:
-            raise ValueError(f"events of the kind {kind!r} are not known")
+            raise ValueError(f"unsupported event type {kind!r}")
         detail = event["detail"]
         group = self.groups.get(detail["AutoScalingGroupName"])
         if group is None:
-            raise ValueError(f"ALLUVIUM_GROUPS does not name {detail['AutoScalingGroupName']}")
+            raise ValueError(f"ALLUVIUM_GROUPS has no entry for {detail['AutoScalingGroupName']}")
         transition = detail["LifecycleTransition"].rpartition("_")[2]
         step = self.leaves if transition == "TERMINATING" else self.joins
         patience, verdict = PATIENCE[transition]
@@ -130,7 +129,7 @@ class Hook:
         while why := self.look(step, group, hosts):
             if time.time() - began > patience:
                 self.aws["autoscaling"].complete_lifecycle_action(LifecycleActionResult=verdict, **self.action(detail))
-                raise TimeoutError(f"{detail['EC2InstanceId']} is given up after {patience} s: {why}")
+                raise TimeoutError(f"timed out waiting for {detail['EC2InstanceId']} after {patience} s: {why}")
             if context.get_remaining_time_in_millis() < 1000 * (RESERVE + PERIOD):
                 return self.hand_on(event, detail, context)
             self.sleep(PERIOD)
@@ -147,7 +146,7 @@ class Hook:
                 raise
             return str(e)
         except (OSError, http.client.HTTPException) as e:
-            return f"no controller answers: {e}"
+            return f"could not reach any controller: {e}"
 
     def leaves(self, group, hosts):
         """One look at an instance that is to go."""
@@ -161,14 +160,14 @@ class Hook:
         if job["status"] in ("DONE", "FAILED", "CANCELLED"):
             self.job = None  # a further look begins another one
         if job["status"] != "DONE":
-            return f"its drain is {job['status']} {job.get('error', '')}"
+            return f"the drain job is {job['status']} {job.get('error', '')}"
         self.cluster.drop(instance["id"])
         return None
 
     def joins(self, group, hosts):
         """One look at an instance that was launched."""
         instance = self.cluster.instance(group["role"], hosts)
-        return None if instance and instance["alive"] else "it has not registered"
+        return None if instance and instance["alive"] else "the instance has not registered"
 
     def hosts(self, ec2_id):
         """The names by which a machine may have registered."""
@@ -182,14 +181,14 @@ class Hook:
         self.aws["autoscaling"].record_lifecycle_action_heartbeat(**self.action(detail))
         self.aws["lambda"].invoke(
             FunctionName=context.invoked_function_arn, InvocationType="Event", Payload=json.dumps(event).encode())
-        return "goes on"
+        return "reinvoked"
 
     def resize(self, name):
         group = self.groups[name]
         advice = self.cluster.desired(group["role"], group.get("tenant", "DefaultTenant"))
         found = self.aws["autoscaling"].describe_auto_scaling_groups(AutoScalingGroupNames=[name])["AutoScalingGroups"]
         if not found:
-            raise ValueError(f"there is no Auto Scaling group {name}")
+            raise ValueError(f"Auto Scaling group {name} does not exist")
         if any(p["ProcessName"] == "AlarmNotification" for p in found[0].get("SuspendedProcesses", [])):
             return {"group": name, "suspended": True}  # by an operator, or by a rolling update
         least, most = found[0]["MinSize"], found[0]["MaxSize"]

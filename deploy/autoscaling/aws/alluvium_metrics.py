@@ -1,8 +1,8 @@
-"""An AWS Lambda function that tells CloudWatch how an Alluvium cluster does; call it each minute.
+"""An AWS Lambda function that publishes Alluvium metrics to CloudWatch. Invoke it every minute.
 
-It writes one line in CloudWatch's embedded metric format, which needs no permission but that
-to log. The line also says what is not well, for whoever follows an alarm. Settings are those of
-alluvium_autoscaling, and ALLUVIUM_CLUSTER: the value of the dimension Cluster.
+It logs one line in the CloudWatch embedded metric format, so publishing requires only permission
+to write logs. The line also lists the current problems, to help diagnose an alarm. It uses the
+settings of alluvium_autoscaling, plus ALLUVIUM_CLUSTER, the value of the Cluster dimension.
 """
 
 import concurrent.futures

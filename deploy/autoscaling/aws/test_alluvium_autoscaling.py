@@ -152,7 +152,7 @@ class Hooks(unittest.TestCase):
 
     def test_launch_goes_on_later(self):
         aws = AWS("192.0.2.1")  # it never registers
-        self.assertEqual(self.hook(aws).handle(lifecycle("Launch"), Context(0)), "goes on")
+        self.assertEqual(self.hook(aws).handle(lifecycle("Launch"), Context(0)), "reinvoked")
         self.assertEqual([name for name, _ in aws.calls], ["record_lifecycle_action_heartbeat", "invoke"])
         self.assertEqual(json.loads(aws.calls[1][1]["Payload"]), lifecycle("Launch"))
 
@@ -174,7 +174,7 @@ class Hooks(unittest.TestCase):
                 self.assertNotIn(server["id"], table["serverToSegmentsMap"])
 
     def test_faults_are_named(self):
-        with self.assertRaisesRegex(ValueError, "not known"):
+        with self.assertRaisesRegex(ValueError, "unsupported event type"):
             self.hook(AWS(self.host)).handle({"detail-type": "Else"}, Context(1))
 
 

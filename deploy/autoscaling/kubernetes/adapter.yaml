@@ -1,4 +1,4 @@
-# A rule for prometheus-adapter: only the leader tells, so the largest value is its.
+# A prometheus-adapter rule. Only the leader reports this metric, so max() selects its value.
 externalRules:
   - seriesQuery: alluvium_controller_desired_replicas
     resources:

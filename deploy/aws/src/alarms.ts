@@ -34,7 +34,7 @@ export class Alarms extends Construct {
     this.add("HooksFail", hooks.metricErrors({ period }), ">", 0, 5);
     const graph = (title: string, metric: cloudwatch.IMetric) => new cloudwatch.GraphWidget({ title, left: [metric] });
     new cloudwatch.Dashboard(this, "Dashboard").addWidgets(
-      graph("Rows a second", figure("RowsPerSecond", "Maximum")),
+      graph("Ingestion rate (rows/s)", figure("RowsPerSecond", "Maximum")),
       graph("Brokers", figure("BrokersAlive", "Minimum")),
       ...this.widgets,
     );
@@ -44,7 +44,7 @@ export class Alarms extends Construct {
     const { LESS_THAN_THRESHOLD, GREATER_THAN_THRESHOLD } = cloudwatch.ComparisonOperator;
     const alarm = new cloudwatch.Alarm(this, name, {
       alarmName: `${Aws.STACK_NAME}-${name}`,
-      alarmDescription: `What to do: ${name} in docs/operations/aws.md of Alluvium.`,
+      alarmDescription: `For troubleshooting steps, see ${name} in the Alluvium documentation (docs/operations/aws.md).`,
       metric,
       comparisonOperator: when === "<" ? LESS_THAN_THRESHOLD : GREATER_THAN_THRESHOLD,
       threshold,

@@ -37,9 +37,9 @@ export function settingsOf(lookUp: (key: string) => unknown): Settings {
     Object.entries(defaults).map(([key, usual]) => [key, parse(key, lookUp(key) ?? usual, usual)]),
   ) as typeof defaults;
   for (const [least, most] of [["minServers", "maxServers"], ["minBrokers", "maxBrokers"]] as const) {
-    if (s[most] <= s[least]) throw new Error(`${most} must be above ${least}: an upgrade starts a machine before it stops one`);
+    if (s[most] <= s[least]) throw new Error(`${most} must be greater than ${least}, because an upgrade launches an instance before it terminates one`);
   }
-  if (s.sample && s.minServers < 2) throw new Error("minServers must be 2 or more: the sample's table keeps two copies");
+  if (s.sample && s.minServers < 2) throw new Error("minServers must be at least 2, because the sample table has two replicas");
   const arm = isForArm(s.binary);
   const generation = arm ? "7g" : "7i";
   s.controllerType ||= `m${generation}.large`;
@@ -55,14 +55,14 @@ function parse(key: string, given: unknown, usual: unknown): unknown {
   if (typeof usual === "string") return text;
   const isNumber = typeof usual === "number";
   if (!(isNumber ? /^[1-9]\d*$/ : /^(true|false)$/).test(text)) {
-    throw new Error(`${key} must be ${isNumber ? "a number above 0" : "true or false"}, not "${text}"`);
+    throw new Error(`${key} must be ${isNumber ? "a positive integer" : "true or false"}, not "${text}"`);
   }
   return JSON.parse(text);
 }
 
 /** The machines are chosen to fit the binary, by the header of its ELF file. */
 function isForArm(binary: string): boolean {
-  if (!fs.existsSync(binary)) throw new Error(`${binary} is missing: run make release PLATFORMS=linux/amd64, or name one by -c binary=…`);
+  if (!fs.existsSync(binary)) throw new Error(`${binary} does not exist: run make release PLATFORMS=linux/amd64, or specify a binary with -c binary=…`);
   const header = Buffer.alloc(20);
   const file = fs.openSync(binary, "r");
   fs.readSync(file, header);
@@ -70,7 +70,7 @@ function isForArm(binary: string): boolean {
   const [amd64, arm64] = [0x3e, 0xb7];
   const machine = header.readUInt16LE(18);
   if (header.toString("latin1", 0, 4) !== "\x7fELF" || (machine !== amd64 && machine !== arm64)) {
-    throw new Error(`${binary} is no program for Linux on amd64 or arm64`);
+    throw new Error(`${binary} is not a Linux executable for amd64 or arm64`);
   }
   return machine === arm64;
 }

@@ -159,8 +159,8 @@ test("settings take effect", () => {
 });
 
 test("wrong settings are named", () => {
-  assert.throws(() => settings({ minServers: "many" }), /minServers must be a number/);
-  assert.throws(() => settings({ minBrokers: 6 }), /maxBrokers must be above minBrokers/);
+  assert.throws(() => settings({ minServers: "many" }), /minServers must be a positive integer/);
+  assert.throws(() => settings({ minBrokers: 6 }), /maxBrokers must be greater than minBrokers/);
   assert.throws(() => settings({ binary: path.join(scratch, "none") }), /make release/);
-  assert.throws(() => settings({ binary: __filename }), /no program for Linux/);
+  assert.throws(() => settings({ binary: __filename }), /not a Linux executable/);
 });

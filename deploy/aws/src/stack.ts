@@ -33,12 +33,12 @@ export class AlluviumStack extends Stack {
   private readonly places: Place[];
 
   constructor(scope: Construct, id: string, private readonly s: Settings) {
-    super(scope, id, { description: "Alluvium, a real-time OLAP datastore", terminationProtection: true });
+    super(scope, id, { description: "Alluvium, a real-time OLAP database", terminationProtection: true });
     Tags.of(this).add(clusterTag, this.stackName);
     const clients = new CfnParameter(this, "IpAddress", {
-      description: "The address from which the console and the brokers may be reached, such as 203.0.113.7/32",
+      description: "The IP address that is allowed to access the console and the brokers, such as 203.0.113.7/32",
       allowedPattern: String.raw`^(\d{1,3}\.){3}\d{1,3}/32$`,
-      constraintDescription: "must be one IPv4 address with /32 behind it",
+      constraintDescription: "must be a single IPv4 address followed by /32",
     });
 
     // Bucket, key and secrets outlive the stack: together they are the backup.
@@ -74,13 +74,13 @@ export class AlluviumStack extends Stack {
     alarms.node.addDependency(functions.minute);
 
     for (const [name, value, description] of [
-      ["ControllerDNSUrl", balancers.controller.loadBalancerDnsName, "The console and the controllers' API"],
-      ["BrokerDNSUrl", balancers.broker.loadBalancerDnsName, "Queries: by HTTP, and by PostgreSQL's wire at port 5433"],
-      ["AdminPasswordArn", this.password.secretArn, "The secret with the password of the user admin"],
-      ["BucketName", this.bucket.bucketName, `${deepStore}/ is the deep store, ${files}/ is for files of your own`],
-      ["VpcId", vpc.vpcId, "For MSK and for clients within AWS"],
-      ["LogGroupName", logGroup.logGroupName, "The logs of all roles"],
-      ["AlarmTopicArn", alarms.topic.topicArn, "Subscribe to it"],
+      ["ControllerDNSUrl", balancers.controller.loadBalancerDnsName, "DNS name of the console and the controller API"],
+      ["BrokerDNSUrl", balancers.broker.loadBalancerDnsName, "DNS name for queries over HTTP and the PostgreSQL protocol (port 5433)"],
+      ["AdminPasswordArn", this.password.secretArn, "ARN of the secret that contains the admin password"],
+      ["BucketName", this.bucket.bucketName, `S3 bucket for the deep store (${deepStore}/) and your own files (${files}/)`],
+      ["VpcId", vpc.vpcId, "ID of the VPC, for connecting MSK and clients in AWS"],
+      ["LogGroupName", logGroup.logGroupName, "CloudWatch log group for all nodes"],
+      ["AlarmTopicArn", alarms.topic.topicArn, "SNS topic for alarms; subscribe to it to receive notifications"],
     ]) {
       new CfnOutput(this, name, { value, description });
     }

@@ -1,44 +1,51 @@
 image:
-  # Required: where you have pushed what `make image` builds.
+  # Required. The repository and tag to which you pushed the image built by `make image`.
   repository: ""
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
-# Required: s3://bucket/prefix
+# Required. The deep store location, in the form s3://bucket/prefix.
 deepStore: ""
-# An S3 other than AWS's.
+# The endpoint of an S3-compatible object store. Leave empty for Amazon S3.
 s3Endpoint: ""
 
-# A secret with the keys cluster-secret and admin-password. Without one the chart makes it and keeps it for
-# ever; that needs Helm to reach the cluster, which `helm template` and Argo CD do not.
+# The name of a Secret with the keys cluster-secret and admin-password. If empty, the chart
+# generates a Secret and never deletes it. Reusing the generated Secret requires cluster access at
+# render time, so set this value if you use `helm template` or Argo CD.
 existingSecret: ""
 
-# TLS on every port, mutual between roles: a secret with ca.crt, tls.crt and tls.key (docs/security/tls.md). A cluster that runs
-# gets there by three upgrades, with the modes allow, prefer and require.
+# Enables TLS on every port and mutual TLS between nodes. `secret` names a Secret with ca.crt,
+# tls.crt and tls.key (see docs/security/tls.md). To enable TLS on a running cluster, upgrade three
+# times, with `mode` set to allow, then prefer, then require.
 tls: {secret: "", mode: require}
 
-# A secret with identity.yaml (docs/security/authentication.md) and the files that it names, below /etc/alluvium/identity.
+# The name of a Secret with identity.yaml and the files that it references, mounted at
+# /etc/alluvium/identity (see docs/security/authentication.md).
 identitySecret: ""
 
 serviceAccount:
-  # For IAM roles of service accounts: eks.amazonaws.com/role-arn
+  # To use IAM roles for service accounts (IRSA), set eks.amazonaws.com/role-arn.
   annotations: {}
 
-# For all roles, as in a container's spec: AWS_REGION, credentials of streams.
+# Environment variables for all components, in container spec format. Use them for AWS_REGION or
+# stream credentials, for example.
 env: []
 envFrom: []
 
 clusterDomain: cluster.local
 
 upgrade:
-  # A job replaces controllers, servers, minions and brokers in this order, and in the reverse one for a rollback.
-  # Turn it off where hooks do not run, or something undoes changes of StatefulSets: then all roll at once.
+  # If true, a hook Job upgrades controllers, servers, minions and brokers in that order, and in
+  # reverse order on rollback. Set to false if Helm hooks do not run in your environment, or if
+  # another tool reverts changes to StatefulSets. All components then roll concurrently.
   ordered: true
 
-# Of each role: `flags` are those of `alluvium ROLE --help`. A role sizes its caches and limits by its memory limit.
+# For each component, `flags` accepts the flags listed by its help, such as `alluvium server
+# --help`. Each component sizes its caches and internal limits from its container memory limit.
 controller:
-  # After the installation, more need `alluvium controller add`, and fewer `alluvium controller remove` beforehand.
+  # To scale up after installation, also run `alluvium controller add`. To scale down, run `alluvium
+  # controller remove` first.
   replicas: 3
   flags: {forget-after: 5m}
   resources:
@@ -57,12 +64,14 @@ server:
     requests: {cpu: "2", memory: 8Gi}
     limits: {memory: 8Gi}
   storage: {size: 100Gi, className: ""}
-  # Follows the controllers' advice; needs Prometheus and the rule in deploy/autoscaling/kubernetes/adapter.yaml.
-  # matchLabels tell this cluster's metric from that of others. minReplicas is no less than the largest replication.
+  # Scales to the replica count that the controllers recommend. Requires Prometheus and the rule in
+  # deploy/autoscaling/kubernetes/adapter.yaml. Use matchLabels to select this cluster's metric.
+  # minReplicas must be at least the highest replication factor of any table.
   autoscaling: {enabled: false, minReplicas: 3, maxReplicas: 12, matchLabels: {tenant: DefaultTenant}}
   nodeSelector: {}
   tolerations: []
-  # As long as moving the segments of a server may take. A restart takes seconds.
+  # Must be long enough to move all segments off a server on scale-down. A plain restart takes only
+  # seconds.
   terminationGracePeriodSeconds: 3600
 
 minion:
@@ -81,7 +90,8 @@ broker:
   resources:
     requests: {cpu: "1", memory: 4Gi}
     limits: {memory: 4Gi}
-  # A secret of the type kubernetes.io/tls for the PostgreSQL wire. Without one each broker signs its own certificate.
+  # The name of a kubernetes.io/tls Secret for the PostgreSQL protocol. If empty, each broker
+  # generates a self-signed certificate.
   tlsSecret: ""
   service: {type: ClusterIP, annotations: {}, loadBalancerSourceRanges: []}
   autoscaling: {enabled: false, minReplicas: 2, maxReplicas: 6, matchLabels: {tenant: DefaultTenant}}

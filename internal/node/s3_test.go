@@ -108,7 +108,7 @@ func prefixAsSource(t *testing.T) {
 	c.s3.Put("in", "p/e.json", `{"id":6,"n":6000}`)
 	c.s3.Intercept(nil)
 	c.eventually(sum, 6080)
-	c.eventually("SELECT count(*) FROM system.ingestion_gaps WHERE reason LIKE 's3://in/p/d.json was deleted before it was read%'", 1)
+	c.eventually("SELECT count(*) FROM system.ingestion_gaps WHERE reason LIKE 's3://in/p/d.json was deleted before it was fully read%'", 1)
 	c.restart()
 	c.s3.Put("in", "p/0.json", `{"id":7,"n":70000}`)
 	c.eventually(sum, 76080)

@@ -336,7 +336,7 @@ type auditDoc struct {
 	Table      string             `json:"table"`
 	Partitions []ledger.Partition `json:"partitions"`
 	// HidesRows is true if queries can return fewer rows than the segments store, because rows
-	// supersede others.
+	// supersede others or lie before the time boundary of a hybrid table.
 	HidesRows bool `json:"hidesRows,omitempty"`
 }
 
@@ -357,11 +357,16 @@ func (c *Controller) v1Audit(r *http.Request) (any, error) {
 	}
 	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !api.Visible(s) || !api.InPlace(tab.Type, s) })
 	parts := ledger.Check(segs, gaps)
+	for i := range parts {
+		if stop := st.Partition(tab.Id, parts[i].Partition).GetStop(); stop != nil {
+			parts[i].Faults = append(parts[i].Faults, ledger.StoppedFault+stop.Reason)
+		}
+	}
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Config.Together()}, nil
+	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Config.Together() || st.OtherHalf(tab) != nil}, nil
 }
 
 type gapInfo struct {

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -18,23 +20,40 @@ func tableAudit(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "audit TABLE", Short: "Prove per partition that every record is in the table exactly once", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var doc struct {
-				Partitions []ledger.Partition `json:"partitions"`
-				HidesRows  bool               `json:"hidesRows"`
+			// The ledger and the row counts come from different processes. A merge, retention or a
+			// restart between the two requests makes them disagree, so only a lasting result counts.
+			for attempt := 1; ; attempt++ {
+				var doc auditDoc
+				if err := c.do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
+					return err
+				}
+				counted, err := countByPartition(cmd, c, args[0])
+				if err == nil {
+					err = doc.addStopped(cmd, c, args[0])
+				}
+				lacksRows := slices.ContainsFunc(doc.Partitions, func(p ledger.Partition) bool { return !doc.HidesRows && counted[p.Partition] < p.Rows })
+				switch {
+				case (err != nil || lacksRows) && attempt < auditAttempts && cmd.Context().Err() == nil:
+					time.Sleep(auditRetryDelay)
+				case err != nil:
+					return err
+				default:
+					return printAudit(cmd, doc.Partitions, counted, doc.HidesRows)
+				}
 			}
-			if err := c.do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(args[0])+"/audit", nil, &doc); err != nil {
-				return err
-			}
-			counted, err := countByPartition(cmd, c, args[0])
-			if err != nil {
-				return err
-			}
-			if err := addStopped(cmd, c, args[0], doc.Partitions); err != nil {
-				return err
-			}
-			return printAudit(cmd, doc.Partitions, counted, doc.HidesRows)
 		},
 	}
+}
+
+const (
+	auditAttempts   = 5
+	auditRetryDelay = time.Second
+)
+
+// auditDoc is the controller's ledger of a table.
+type auditDoc struct {
+	Partitions []ledger.Partition `json:"partitions"`
+	HidesRows  bool               `json:"hidesRows"`
 }
 
 // sqlAnswer is Pinot's response as far as it is needed here, with rows of type R.
@@ -93,9 +112,9 @@ func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]u
 	return out, nil
 }
 
-// addStopped makes a fault of each partition that stopped consuming: what it
+// addStopped marks each partition whose consumer reports that it stopped: what it
 // has is sound, but the records behind do not come.
-func addStopped(cmd *cobra.Command, c *client, table string, parts []ledger.Partition) error {
+func (d *auditDoc) addStopped(cmd *cobra.Command, c *client, table string) error {
 	rows, err := querySQL[[2]any](cmd, c, fmt.Sprintf(
 		`SELECT "partition", error FROM system.consumers WHERE table_name = '%s' AND state LIKE 'STOPPED%%' LIMIT 100000`,
 		strings.ReplaceAll(table, "'", "''")))
@@ -103,10 +122,14 @@ func addStopped(cmd *cobra.Command, c *client, table string, parts []ledger.Part
 		return fmt.Errorf("looking for stopped partitions: %w", err)
 	}
 	for _, r := range rows {
-		for i := range parts {
-			if p := &parts[i]; fmt.Sprint(r[0]) == fmt.Sprint(p.Partition) {
-				p.Faults = append(p.Faults, fmt.Sprintf("consuming stopped: %v", r[1]))
-			}
+		number, _ := r[0].(float64)
+		i := slices.IndexFunc(d.Partitions, func(p ledger.Partition) bool { return p.Partition == uint32(number) })
+		if i < 0 { // the stream of a table that SQL also writes to has no segments of its own
+			i, d.Partitions = len(d.Partitions), append(d.Partitions, ledger.Partition{Partition: uint32(number)})
+		}
+		p := &d.Partitions[i]
+		if !slices.ContainsFunc(p.Faults, func(f string) bool { return strings.HasPrefix(f, ledger.StoppedFault) }) {
+			p.Faults = append(p.Faults, fmt.Sprint(ledger.StoppedFault, r[1]))
 		}
 	}
 	return nil
@@ -128,6 +151,13 @@ func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32
 		result := "ok"
 		if len(list) > 0 {
 			result = "FAULT"
+		} else if p.Gaps > 0 {
+			result = "GAP"
+		}
+		if p.Gaps > 0 {
+			list = append(list, "records of the stream may be missing from the table; system.ingestion_gaps lists the gaps")
+		}
+		if len(list) > 0 {
 			bad++
 		}
 		for _, f := range list {

@@ -16,6 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
+// StoppedFault is the prefix of the fault of a partition that no longer consumes, for example at a
+// gap that is not recorded yet.
+const StoppedFault = "consuming stopped: "
+
 // Partition is the account of one partition.
 type Partition struct {
 	Partition uint32 `json:"partition"`
@@ -64,6 +68,11 @@ func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 	for _, s := range segments {
 		byPart[s.Partition] = append(byPart[s.Partition], s)
 	}
+	for _, g := range gaps {
+		if _, ok := byPart[g.Partition]; !ok {
+			byPart[g.Partition] = nil // its rows are in the write partition, or have expired
+		}
+	}
 	out := make([]Partition, 0, len(byPart))
 	for id, list := range byPart {
 		slices.SortFunc(list, func(a, b *pb.Segment) int { return cmp.Compare(a.Sequence, b.Sequence) })
@@ -74,7 +83,10 @@ func Check(segments []*pb.Segment, gaps []*pb.Gap) []Partition {
 }
 
 func account(id uint32, list []*pb.Segment, gaps []*pb.Gap) Partition {
-	p := Partition{Partition: id, Segments: len(list), Start: list[0].StartOffsetText, NextSeq: list[0].FirstSeq, Faults: []string{}}
+	p := Partition{Partition: id, Segments: len(list), Faults: []string{}}
+	if len(list) > 0 {
+		p.Start, p.NextSeq = list[0].StartOffsetText, list[0].FirstSeq
+	}
 	for _, g := range gaps {
 		if g.Partition == id {
 			p.Gaps++

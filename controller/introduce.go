@@ -16,16 +16,26 @@ import (
 // others why.
 const introducePeriod = time.Second
 
+// electionGrace is how long a controller may be without a leader before the log warns about it.
+const electionGrace = 10 * time.Second
+
 // introduce has this controller tell the others of itself as long as it has no
 // leader: because its disk is empty, because it was removed or moved, or because it
 // is a copy of one that runs. A cluster that is only made now has no others that
 // know one, and is made by all of them.
 func (c *Controller) introduce() {
+	lastLeader, warned := time.Now(), ""
 	for {
 		if c.node.Leader() != "" && !c.node.Waiting() {
 			c.outside.Store(nil)
+			lastLeader, warned = time.Now(), ""
 		} else if others := c.others(); len(others) > 0 {
-			c.introduceTo(others)
+			why := c.introduceTo(others)
+			c.outside.Store(&why)
+			if why != "" && why != warned && time.Since(lastLeader) > electionGrace {
+				warned = why
+				c.log.Warn("no leader talks to this controller", "why", why)
+			}
 		}
 		if !sleep(c.ctx, c.ctx, min(introducePeriod, c.cfg.Lease/4)) {
 			return
@@ -47,9 +57,9 @@ func (c *Controller) others() []string {
 	return slices.Compact(out)
 }
 
-func (c *Controller) introduceTo(others []string) {
+// introduceTo contacts the other controllers and returns why this one has no leader, if they know.
+func (c *Controller) introduceTo(others []string) (why string) {
 	empty := 0
-	why := ""
 	for _, addr := range others {
 		res, err := c.introduceOne(addr)
 		switch {
@@ -80,9 +90,7 @@ func (c *Controller) introduceTo(others []string) {
 			why = err.Error()
 		}
 	}
-	if old := c.outside.Swap(&why); why != "" && (old == nil || *old != why) {
-		c.log.Warn("no leader talks to this controller", "why", why)
-	}
+	return why
 }
 
 // exclude keeps this controller from voting: another one has its id, or the cluster

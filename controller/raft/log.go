@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -22,12 +23,15 @@ func newLogger(log *slog.Logger) hclog.Logger {
 		return hclog.NewNullLogger()
 	}
 	return hclog.New(&hclog.LoggerOptions{
-		Level: hclog.Info, Output: logWriter{log.With("component", "raft")}, DisableTime: true,
+		Level: hclog.Info, Output: logWriter{log.With("component", "raft"), &peerOutages{byPeer: map[string]outage{}}}, DisableTime: true,
 	})
 }
 
 // logWriter turns lines "[LEVEL] text" into records.
-type logWriter struct{ log *slog.Logger }
+type logWriter struct {
+	log     *slog.Logger
+	outages *peerOutages
+}
 
 var levels = []struct {
 	prefix string
@@ -50,9 +54,6 @@ func (w logWriter) Write(p []byte) (int, error) {
 			break
 		}
 	}
-	if bytes.HasPrefix(line, []byte("heartbeat timeout reached")) {
-		level = slog.LevelInfo // the first election of every start is one
-	}
-	w.log.Log(context.Background(), level, string(line))
+	w.log.Log(context.Background(), w.outages.level(line, level, time.Now()), string(line))
 	return len(p), nil
 }

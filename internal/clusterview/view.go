@@ -184,15 +184,23 @@ func (v *View) Run(ctx context.Context, c api.Controller) {
 	}
 }
 
+// reconnectGrace is how long the watch may be down before the log warns about it. Every start and
+// every restart of a controller interrupts it briefly.
+const reconnectGrace = 10 * time.Second
+
 // broke notes that a watch ended.
 func (v *View) broke(err error) {
 	now := time.Now() // with its monotonic reading: clocks are set
 	v.staleAt.CompareAndSwap(nil, &now)
+	level := slog.LevelInfo
+	if errors.Is(err, ErrOtherCluster) || v.Stale() > reconnectGrace {
+		level = slog.LevelWarn
+	}
 	if errors.Is(err, ErrOtherCluster) {
 		text := err.Error()
 		v.refused.Store(&text)
 	}
-	v.log.Warn("watch of the cluster state broke", "err", err, "index", v.State().Index)
+	v.log.Log(context.Background(), level, "watch of the cluster state broke", "err", err, "index", v.State().Index)
 }
 
 // receiver gathers a snapshot aside; it is shown when it is whole.

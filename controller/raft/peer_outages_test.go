@@ -1,0 +1,26 @@
+package raft
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+)
+
+func TestOnlyLongOutagesAreWarnings(t *testing.T) {
+	outages, now := &peerOutages{byPeer: map[string]outage{}}, time.Now()
+	warnings := func(peer string, seconds int) (n int) {
+		for range seconds {
+			now = now.Add(time.Second)
+			if outages.level([]byte("failed to heartbeat to: peer="+peer+" error=EOF"), slog.LevelError, now) >= slog.LevelWarn {
+				n++
+			}
+		}
+		return n
+	}
+	if n := warnings("a:1", 40) + warnings("b:1", 40) + warnings("a:1", 40); n != 0 {
+		t.Errorf("a rolling restart caused %d warnings", n)
+	}
+	if n := warnings("c:1", 150); n != 2 {
+		t.Errorf("an outage of 150 seconds caused %d warnings, want 2", n)
+	}
+}

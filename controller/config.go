@@ -41,6 +41,8 @@ type Config struct {
 	// DataDir holds the Raft log and snapshots. Empty keeps everything in
 	// memory, for tests.
 	DataDir string
+	// CheckDisk, if not nil, returns an error while DataDir is not writable. It must not block.
+	CheckDisk func() error
 	// HTTPListener and GRPCListener are where the caller serves Handler and
 	// RegisterGRPC; only their addresses are used. RaftListener is owned and
 	// served by the controller. RaftAddr is listened on when there is none.

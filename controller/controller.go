@@ -176,6 +176,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	node, err := raft.Open(raft.Config{
 		ID: c.cfg.ID, Dir: dir, Box: box, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
 		Secret: c.cfg.Secret, Timeout: c.cfg.ElectionTimeout, Logger: c.log, Dial: c.cfg.raftDial(), Guest: len(c.cfg.Others) > 0,
+		CheckDisk: c.cfg.CheckDisk,
 	})
 	if err != nil {
 		return err
@@ -229,6 +230,9 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	} else if c.node.Refilling() {
 		h["raft"] = "this controller has no log yet, or lost it; the others are filling it"
 	}
+	if err := c.diskError(); err != nil {
+		h["disk"] = err.Error()
+	}
 	if !c.synced() {
 		h["cluster"] = "not set up, or not read from the log yet"
 	} else if !c.versionRegistered() {
@@ -242,7 +246,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		h["retention"] = text
 	}
 	c.keyHealth(h)
-	ready = h["raft"] == "ok" && h["cluster"] == "ok"
+	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
 	var observed map[string]observation // known to the leader; asking it would take time
 	if c.leads() {
 		observed = c.observed(c.ctx)
@@ -259,6 +263,19 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 		}
 	}
 	return h, ready
+}
+
+// diskError returns why this controller cannot write to its data directory, or nil if it can.
+func (c *Controller) diskError() error {
+	if c.cfg.CheckDisk != nil {
+		if err := c.cfg.CheckDisk(); err != nil {
+			return err
+		}
+	}
+	if c.node == nil {
+		return nil
+	}
+	return c.node.DiskError()
 }
 
 // synced tells whether the state here can be answered from: since the start it

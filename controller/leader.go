@@ -252,6 +252,7 @@ func (c *Controller) reportSelf() {
 }
 
 func (c *Controller) reportOnce() error {
+	c.node.RetryDisk()
 	if err := c.node.Remember(); err != nil {
 		c.log.Warn("the data folder could not be told its cluster", "err", err)
 	}

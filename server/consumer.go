@@ -187,6 +187,7 @@ func (s *Server) launch(rt *tableRuntime, t *clusterview.Table, seg *pb.Segment,
 	c.keys.beginAt(seg.FirstSeq + uint64(live.Rows()))
 	c.h.live, c.h.journal, c.kept.journal = live, j, j
 	c.h.cold.Store(from.cold)
+	c.h.saved.Store(from.saved)
 	c.report = pb.ConsumerReport{TableId: table.ID, Partition: seg.Partition, Segment: seg.Name, State: consumerCatchingUp,
 		OffsetText: seg.StartOffsetText, LagRecords: -1, LagMillis: -1, FreshnessMillis: -1, LossHorizonMillis: -1}
 	c.resume(rows)

@@ -178,7 +178,7 @@ func (c *consumer) beginNext(next *pb.Segment, left *leftover) {
 	if t == nil || t.Def == nil || t.Def.Schema.Version < next.SchemaVersion {
 		return
 	}
-	if err := s.launch(c.rt, t, next, &heritage{left: left, cold: c.h.cold.Load(), refilling: c.h.refilling.Load()}); err != nil {
+	if err := s.launch(c.rt, t, next, &heritage{left: left, cold: c.h.cold.Load(), refilling: c.h.refilling.Load(), saved: c.h.saved.Load()}); err != nil {
 		s.log.Warn("the next segment cannot be consumed yet", "table", t.Name, "segment", next.Name, "err", err)
 	}
 }

@@ -92,7 +92,7 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 	var disk, pending float64
 	for _, h := range s.set.all() {
 		info := h.snapshot()
-		sr := &pb.SegmentReport{Name: info.Name, State: info.State, Bytes: info.Bytes}
+		sr := &pb.SegmentReport{Name: info.Name, State: h.reportedState(info.State), Bytes: info.Bytes}
 		if info.Meta != nil {
 			sr.Rows = uint64(info.Meta.NumDocs)
 		}
@@ -100,6 +100,8 @@ func (s *Server) heartbeat() *pb.HeartbeatRequest {
 			sr.Error = info.Err.Error()
 		} else if err := failures[info.Name]; err != nil {
 			sr.Error = err.Error()
+		} else if sr.State != info.State && sr.State == stateError {
+			sr.Error = "could not write the rows to disk; this replica holds them only in memory"
 		}
 		delete(failures, info.Name)
 		if info.Remote {

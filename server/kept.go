@@ -117,6 +117,10 @@ func (c *consumer) keep() error {
 	if len(blocks) > 0 {
 		c.kept.offer(blocks)
 	}
+	c.h.saveFailed.Store(err != nil)
+	if wasSaved := c.h.saved.Swap(err == nil); err == nil && !wasSaved && !c.srv.serves(c.seg) {
+		c.srv.poke() // a new replica can now report that it serves
+	}
 	return err
 }
 
@@ -149,7 +153,10 @@ func (c *consumer) settle() {
 	if c.srv.ctx.Err() != nil {
 		end = func() error { return j.Settle(view, c.note(), c.live.Rows()) }
 	}
-	if err := end(); err != nil {
+	err := end()
+	c.h.saved.Store(err == nil)
+	c.h.saveFailed.Store(err != nil)
+	if err != nil {
 		c.srv.keptFailed(c.name(), err)
 	}
 }

@@ -25,6 +25,9 @@ type heritage struct {
 	cold bool      // the partition is not yet near the end of the stream
 	// refilling is true if the previous segment ended before the replica had refilled.
 	refilling bool
+	// saved is holder.saved of the previous segment, since a short segment may end before its
+	// journal is first written.
+	saved bool
 }
 
 // leftover returns what lies behind the fixed end, nil if there is nothing or next

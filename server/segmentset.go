@@ -42,6 +42,9 @@ type holder struct {
 	cold atomic.Bool
 	// refilling is true while a new replica of a write partition lacks committed rows (refill.go).
 	refilling atomic.Bool
+	// saved and saveFailed report the outcome of the latest write of the journal. A new replica
+	// starts with neither.
+	saved, saveFailed atomic.Bool
 	// left tells that another server was found to have the segment, which is no
 	// longer placed here.
 	left atomic.Bool

@@ -88,6 +88,8 @@ type Config struct {
 	BlockMemoryBytes, BlockDiskBytes int64
 	// DiskBytes tells how full the disk of a folder is; nil means resource.DiskBytes.
 	DiskBytes func(dir string) (used, total uint64)
+	// CheckDisk returns an error while DataDir is not writable. It must not block, and may be nil.
+	CheckDisk func() error
 	// Memory is what the statements of this process share; nil has no end.
 	Memory *resource.Pool
 	// Spill takes what operators over rows of other servers cannot hold in memory; nil: they
@@ -120,6 +122,9 @@ func (c *Config) setDefaults() {
 	}
 	if c.DiskBytes == nil {
 		c.DiskBytes = resource.DiskBytes
+	}
+	if c.CheckDisk == nil {
+		c.CheckDisk = func() error { return nil }
 	}
 	if c.DecryptedBytes <= 0 {
 		c.DecryptedBytes = 2 * resource.Process().Caches
@@ -448,6 +453,9 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 		}
 	}
 	s.cfg.Keys.Health(h)
+	if err := s.cfg.CheckDisk(); err != nil {
+		h["disk"] = err.Error()
+	}
 	if r := s.view.Refused(); r != "" {
 		h["cluster"] = r
 	}

@@ -49,6 +49,27 @@ func (s *Server) answers(seg *pb.Segment) (can, good bool) {
 	return can, can && !h.cold.Load()
 }
 
+// isOnDisk reports whether this server's copy of a segment survives a restart. A new replica does
+// not report itself as serving before that, because a drain or a rebalance then drops the old one.
+func (s *Server) isOnDisk(seg *pb.Segment) bool {
+	h := s.set.get(seg.Name)
+	return h != nil && (h.hasFile() || h.remoteForm() != nil || h.saved.Load() && s.cfg.CheckDisk() == nil)
+}
+
+// reportedState returns the state of a copy for heartbeats. Controllers and system tables count a
+// CONSUMING or BUILDING copy as a replica, so that copy must have its rows, and have them on disk.
+func (h *holder) reportedState(state string) string {
+	switch {
+	case state != stateConsuming && state != stateBuilding:
+		return state
+	case h.saveFailed.Load():
+		return stateError
+	case h.behind.Load() || h.refilling.Load():
+		return stateLoading
+	}
+	return state
+}
+
 // serves tells whether the state has this server among those that answer queries
 // of a segment.
 func (s *Server) serves(seg *pb.Segment) bool { return slices.Contains(seg.Serving, s.cfg.Instance.Id) }
@@ -109,7 +130,7 @@ func (s *Server) newClaims(st *clusterview.State) (on, off []string) {
 			}
 			told := s.serves(seg)
 			switch can, good := s.answers(seg); {
-			case good && !told && !c.leaving.Load(): // what was left to others stays with them
+			case good && !told && !c.leaving.Load() && s.isOnDisk(seg): // what was left to others stays with them
 				on = append(on, seg.Name)
 			case !can && told && (!c.starting.Load() || s.emptyAtStart && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING):
 				since, known := c.silent[seg.Name]

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -196,8 +197,8 @@ func (n *Node) WaitIndex(ctx context.Context, index uint64) error {
 }
 
 // Halted returns why this node applies nothing any more: the log holds what
-// only a newer release understands. It is nil while all is well.
-func (n *Node) Halted() error { return n.fsm.halted() }
+// only a newer release understands, or the log cannot be written. It is nil while all is well.
+func (n *Node) Halted() error { return cmp.Or(n.fsm.halted(), n.disk.err()) }
 
 // StepAside gives the leadership to another voter, if there is one.
 func (n *Node) StepAside() error {

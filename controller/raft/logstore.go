@@ -224,7 +224,9 @@ func (s *logStore) StoreLogs(logs []*raft.Log) error {
 	for _, l := range logs {
 		s.summed.add(l.Term, l.Index)
 	}
-	return s.setMark(logs[len(logs)-1].Index)
+	// The mark may lag. An error would make the library append the stored entries again, forever.
+	_ = s.setMark(logs[len(logs)-1].Index)
+	return nil
 }
 
 // DeleteRange implements raft.LogStore.

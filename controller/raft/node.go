@@ -80,6 +80,8 @@ type Config struct {
 	// SnapshotEvery overrides after how many log entries a snapshot is taken;
 	// zero means 8192.
 	SnapshotEvery uint64
+	// CheckDisk, if not nil, returns an error while Dir is too full to write to. It must not block.
+	CheckDisk func() error
 }
 
 // Node is one member of the cluster of controllers. It is safe for concurrent use.
@@ -95,6 +97,7 @@ type Node struct {
 	known     belonging // as of the start
 	noted     belonging // belongs to Remember
 	closers   []io.Closer
+	disk      *diskGuard
 	logs      raft.LogStore
 	snaps     raft.SnapshotStore
 	watchers  atomic.Int64
@@ -145,6 +148,7 @@ func (n *Node) open(cfg Config) error {
 		return err
 	}
 	n.closers, n.logs, n.snaps = st.closers, st.logs, st.snaps
+	n.disk = n.guardDisk(st, cfg.CheckDisk)
 	if err := n.refill.load(); err != nil {
 		return err
 	}
@@ -176,7 +180,7 @@ func (n *Node) open(cfg Config) error {
 func (n *Node) run(conf *raft.Config, st *stores) (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout = never, never
 	transport := &outgrowing{guardedTransport: n.votes, past: make(chan uint64, 1)}
-	if n.raft, err = raft.NewRaft(conf, n.fsm, st.logs, st.stable, st.snaps, transport); err != nil {
+	if n.raft, err = raft.NewRaft(conf, n.fsm, n.disk, n.disk, st.snaps, transport); err != nil {
 		return fmt.Errorf("starting raft: %w", err)
 	}
 	n.workers.Go(func() { n.outgrow(transport.past) })

@@ -44,11 +44,15 @@ func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 		return nil, fmt.Errorf("raft folder: %w", err)
 	}
 	meta := &metadb.BoltMetaDB{} // ours to close: the log does not
-	log, err := openWAL(path, logger, meta)
+	opened, err := openWAL(path, logger, meta)
+	if isDiskFull(err) {
+		return nil, errors.Join(fmt.Errorf("could not open the Raft log in %s: %w", path, err), meta.Close())
+	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("the raft log in %s is %w: %w", path, ErrDamaged, err), meta.Close())
 	}
-	st := &stores{stable: log, closers: []io.Closer{log, meta}}
+	log := &rotatingWAL{dir: path, logger: logger, meta: meta, log: opened}
+	st := &stores{stable: log, closers: []io.Closer{log}}
 	logs, err := newLogStore(log, dir, box)
 	if err != nil {
 		return nil, errors.Join(err, st.close())
@@ -72,7 +76,7 @@ func openWAL(path string, logger hclog.Logger, meta *metadb.BoltMetaDB) (log *wa
 			err = fmt.Errorf("%v", p)
 		}
 	}()
-	return wal.Open(path, wal.WithSegmentSize(walSegmentBytes), wal.WithLogger(logger), wal.WithMetaStore(meta))
+	return wal.Open(path, wal.WithSegmentSize(walSegmentBytes), wal.WithLogger(logger), wal.WithMetaStore(sharedMeta{meta}))
 }
 
 // openGood opens a node's stores after reading all that a start needs. What is

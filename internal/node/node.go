@@ -135,6 +135,7 @@ type Node struct {
 	// controller and controllerHTTP are nil in a process without a controller.
 	controller     *controller.Controller
 	controllerHTTP net.Listener
+	disk           diskMonitor
 	// memory is what the statements of all roles share.
 	memory *resource.Pool
 	// spilled is the folder for what that does not hold, nil until a role asks for it.
@@ -371,6 +372,7 @@ func (n *Node) openDataDir(ctx context.Context) error {
 		return err
 	}
 	n.onClose(func(context.Context) { unlock() })
+	n.monitorDisk()
 	return n.startKeys(ctx)
 }
 

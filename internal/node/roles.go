@@ -94,7 +94,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
 		CheckTable: n.checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
 		RenameColumns: plan.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
-		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter,
+		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter, CheckDisk: n.disk.check,
 	})
 	if err != nil {
 		return nil, err
@@ -296,7 +296,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,
 		MaxConsumingBytes: n.cfg.MaxConsumingBytes, Workers: n.cfg.Workers, CacheBytes: n.cfg.CacheBytes, Secret: n.cfg.Secret, Demo: n.cfg.Demo,
-		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(), Refused: n.fail,
+		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "server"), Registerer: n.registerer(), Refused: n.fail, CheckDisk: n.disk.check,
 	})
 	if err != nil {
 		return nil, err

@@ -1,0 +1,152 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// diskRetryInterval is how long writes are rejected after one has failed.
+const diskRetryInterval = time.Second
+
+// isDiskFull reports whether an error is caused by a lack of space.
+func isDiskFull(err error) bool {
+	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) || errors.Is(err, syscall.EFBIG)
+}
+
+// diskGuard stands between the library and the node's stores, and lets the node outlast a disk that
+// cannot be written. The library tolerates a failed append or vote: a leader steps down, and a
+// follower falls behind. It panics if it cannot store the current term, so diskGuard keeps that
+// term in memory instead.
+//
+// INVARIANT: no vote or log entry is stored while a term is unsaved. The node thus makes no promise
+// in a term that a restart would forget.
+type diskGuard struct {
+	raft.LogStore
+	raft.StableStore
+	check    func() error // Config.CheckDisk
+	onChange func(error)  // called when the disk fails, and with nil when it recovers
+
+	failure atomic.Pointer[error]
+
+	mu          sync.Mutex // serializes writes and guards the fields below
+	failedAt    time.Time
+	unsavedTerm uint64
+}
+
+// IsMonotonic implements raft.MonotonicLogStore.
+func (d *diskGuard) IsMonotonic() bool {
+	m, ok := d.LogStore.(raft.MonotonicLogStore)
+	return ok && m.IsMonotonic()
+}
+
+// StoreLog implements raft.LogStore.
+func (d *diskGuard) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
+
+// StoreLogs implements raft.LogStore.
+func (d *diskGuard) StoreLogs(logs []*raft.Log) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.write(func() error { return d.LogStore.StoreLogs(logs) })
+}
+
+// Set implements raft.StableStore.
+func (d *diskGuard) Set(key, value []byte) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.write(func() error { return d.StableStore.Set(key, value) })
+}
+
+// SetUint64 implements raft.StableStore. It never fails for the current term.
+func (d *diskGuard) SetUint64(key []byte, value uint64) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if string(key) != keyTerm {
+		return d.write(func() error { return d.StableStore.SetUint64(key, value) })
+	}
+	d.unsavedTerm = value
+	_ = d.write(func() error { return nil }) // every later write retries the term first
+	return nil
+}
+
+// write saves an unsaved term and then calls f. The caller holds mu.
+func (d *diskGuard) write(f func() error) error {
+	failed := d.err()
+	if failed != nil && time.Since(d.failedAt) < diskRetryInterval {
+		return failed
+	}
+	err := d.prepare()
+	if err == nil {
+		err = f()
+	}
+	if err == nil {
+		if d.failure.Swap(nil) != nil {
+			d.onChange(nil)
+		}
+		return nil
+	}
+	err = fmt.Errorf("could not write the Raft log: %w", err)
+	d.failedAt = time.Now()
+	d.failure.Store(&err)
+	if failed == nil {
+		d.onChange(err)
+	}
+	return err
+}
+
+func (d *diskGuard) prepare() error {
+	if d.check != nil {
+		if err := d.check(); err != nil {
+			return err
+		}
+	}
+	if d.unsavedTerm != 0 {
+		if err := d.StableStore.SetUint64([]byte(keyTerm), d.unsavedTerm); err != nil {
+			return err
+		}
+		d.unsavedTerm = 0
+	}
+	return nil
+}
+
+// err returns the error of the last write.
+func (d *diskGuard) err() error {
+	if err := d.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// guardDisk returns the stores that the library is to use.
+func (n *Node) guardDisk(st *stores, check func() error) *diskGuard {
+	return &diskGuard{LogStore: st.logs, StableStore: st.stable, check: check, onChange: func(err error) {
+		if err == nil {
+			n.fsm.log.Info("the Raft log is writable again")
+			return
+		}
+		n.fsm.log.Error("this controller rejects changes until its disk is writable again", "err", err)
+		n.fsm.mu.Lock()
+		defer n.fsm.mu.Unlock()
+		n.fsm.wake() // watchers and waiting requests move to another controller
+	}}
+}
+
+// DiskError returns why the node cannot write its log, or nil if it can.
+func (n *Node) DiskError() error { return n.disk.err() }
+
+// RetryDisk tests a disk that has failed. The caller must call it periodically, because the library
+// does not write in an idle cluster.
+func (n *Node) RetryDisk() {
+	d := n.disk
+	if d.err() == nil {
+		return
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_ = d.write(func() error { return d.StableStore.SetUint64([]byte("DiskCheck"), 1) }) // DiskError reports it
+}

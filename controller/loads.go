@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -258,6 +259,10 @@ func (c *Controller) tidyLoads(ctx context.Context) error {
 func (c *Controller) tidy(ctx context.Context, st *state.State, l *pb.Load) error {
 	if l.TableId == 0 {
 		return nil // it made nothing
+	}
+	// Another cluster may be running a load with the same table name and ID.
+	if others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
+		return err
 	}
 	known := map[string]bool{}
 	know := func(seg *pb.Segment) error {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/auth"
@@ -108,7 +109,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 		return nil, err
 	}
 	info := jobInfoOf(job)
-	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: relatives(c.State(), tab)}, nil
+	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: c.holdersOf(r.Context(), c.State(), tab)}, nil
 }
 
 // checkPurgeOfKeys refuses to purge rows that replace others where some would be left or come back.
@@ -176,7 +177,7 @@ func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) 
 		if len(a.Exceptions) > 0 {
 			return nil, invalid("where: %s", a.Exceptions[0].Message)
 		}
-		out := purgeAnswer{Segments: map[string]uint64{}, HeldBy: relatives(c.State(), tab)}
+		out := purgeAnswer{Segments: map[string]uint64{}, HeldBy: c.holdersOf(r.Context(), c.State(), tab)}
 		for _, row := range a.ResultTable.Rows {
 			var name string
 			var n uint64
@@ -187,6 +188,23 @@ func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) 
 		return out, nil
 	}
 	return nil, api.Errorf(http.StatusServiceUnavailable, "no broker can count the rows")
+}
+
+// holdersOf returns what may still have rows of a table after a purge: its backups, clones and
+// branches, and other clusters in the deep store, for which files are kept.
+func (c *Controller) holdersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
+	holders := relatives(st, tab)
+	if c.cfg.DeepStore == nil {
+		return holders
+	}
+	others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID)
+	if err != nil {
+		c.log.Warn("could not list the clusters in the deep store", "err", err)
+	}
+	for _, id := range others {
+		holders = append(holders, "cluster "+id)
+	}
+	return holders
 }
 
 // purges tells whether rows of a table are being purged. Snapshots from before are refused as soon
@@ -206,7 +224,7 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 	if tab == nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table is gone"}, nil
 	}
-	p := purgeProgress{HeldBy: relatives(st, tab)}
+	p := purgeProgress{HeldBy: c.holdersOf(ctx, st, tab)}
 	seen, open, failed := map[string]bool{}, "", ""
 	for part := range st.Jobs() {
 		if part.Parent != job.Number {

@@ -253,10 +253,16 @@ func (s *Server) writeCluster(id string) error {
 	return vfs.WriteFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterFile), []byte(id+"\n"))
 }
 
-// rememberCluster writes down the cluster at first contact.
+// rememberCluster writes down the cluster at first contact, and when a recovered cluster has
+// replaced it.
 func (s *Server) rememberCluster(st *clusterview.State) error {
-	if s.clusterID != "" || st.ClusterID == "" {
+	if s.clusterID == st.ClusterID || st.ClusterID == "" {
 		return nil
+	}
+	if s.clusterID != "" {
+		if err := s.rollBack(st); err != nil {
+			return fmt.Errorf("could not join the recovered cluster: %w", err)
+		}
 	}
 	if err := s.writeCluster(st.ClusterID); err != nil {
 		return err

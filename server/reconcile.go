@@ -72,6 +72,7 @@ func (s *Server) awaitWork(st *clusterview.State, changed <-chan struct{}, tick 
 // here and not asked for. It starts work and does none itself.
 func (s *Server) reconcile(st *clusterview.State) {
 	s.sweep(st) // first, before anything is written
+	s.reportDiscarded()
 	for _, t := range st.Tables {
 		if t.Def == nil {
 			continue // Health tells; its segments stay as they are

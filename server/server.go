@@ -257,7 +257,9 @@ type Server struct {
 	clusterID string
 	// emptyAtStart is true if the data directory was new when this process started.
 	emptyAtStart bool
-	swept        time.Time
+	// nothingDiscarded is true once the directory of discarded files was found empty (recovery.go).
+	nothingDiscarded bool
+	swept            time.Time
 	// wipedBefore is when the last wipe began: the state knows the segments of all files from before. It is
 	// reconcile's. wiped is the number of the last one that is done here.
 	wipedBefore time.Time

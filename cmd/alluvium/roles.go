@@ -177,7 +177,7 @@ func newController() *cobra.Command {
 	cmd.Flags().StringSliceVar(&f.cfg.Peers, "peers", nil, "voters of a new cluster, this one included: id=raft-address=grpc-address")
 	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of a cluster's controllers: with an empty data folder this one waits to be added (alluvium controller add)")
 	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "how long a broker, server or minion that holds nothing may be silent until it is forgotten: for machines that come and go (default: for ever)")
-	cmd.AddCommand(newRecover())
+	cmd.AddCommand(newRecover(), newRecoverQuorum())
 	cmd.AddCommand(newImport(), newExport())
 	addControllerVerbs(cmd)
 	return cmd

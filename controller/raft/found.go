@@ -23,6 +23,10 @@ func Found(dir string, st *state.State, box *crypt.Box) error {
 	if HasState(dir) {
 		return fmt.Errorf("%s holds the state of a cluster already: a new one needs an empty folder", dir)
 	}
+	return writeFounded(dir, st, box)
+}
+
+func writeFounded(dir string, st *state.State, box *crypt.Box) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
@@ -65,10 +69,8 @@ func found(dir, id, advertise string, box *crypt.Box, log *slog.Logger) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	for _, name := range []string{logDir, markFile, snapshotDir} {
-		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
-			return err
-		}
+	if err := removeOldCluster(dir); err != nil {
+		return err
 	}
 	g := &goodState{fsm: newFSM(log), term: 1, voters: voters(nil, id, advertise)}
 	if err := g.fsm.Restore(r); err != nil {

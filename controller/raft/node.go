@@ -129,8 +129,8 @@ func (n *Node) open(cfg Config) error {
 		n.advertise = cfg.Listener.Addr().String()
 	}
 	var err error
-	if n.known, err = loadBelonging(cfg.Dir); err == nil {
-		err = found(cfg.Dir, cfg.ID, n.advertise, cfg.Box, cfg.Logger)
+	if err = found(cfg.Dir, cfg.ID, n.advertise, cfg.Box, cfg.Logger); err == nil {
+		n.known, err = loadBelonging(cfg.Dir)
 	}
 	if err != nil {
 		return errors.Join(err, cfg.Listener.Close())

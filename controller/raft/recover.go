@@ -84,22 +84,27 @@ type goodState struct {
 	voters      raft.Configuration
 }
 
+// loadSnapshot returns the state of the newest intact snapshot, or an empty state if there is none.
+// It moves damaged snapshots to the directory aside.
+func (s *stores) loadSnapshot(aside string, log *slog.Logger) (g *goodState, damaged []error, err error) {
+	g = &goodState{fsm: newFSM(log)}
+	best, damaged, err := s.snaps.(*snapshotStore).newest(aside)
+	if err != nil || best == nil {
+		return g, damaged, err
+	}
+	_, r, err := s.snaps.Open(best.ID)
+	if err != nil {
+		return nil, nil, err
+	}
+	g.index, g.term, g.voters = best.Index, best.Term, best.Configuration
+	return g, damaged, g.fsm.Restore(r)
+}
+
 // lastGood replays snapshot and log up to the first damage.
 func (s *stores) lastGood(rec *Recovery, log *slog.Logger) (*goodState, error) {
-	g := &goodState{fsm: newFSM(log)}
-	best, damaged, err := s.snaps.(*snapshotStore).newest(rec.Aside)
+	g, damaged, err := s.loadSnapshot(rec.Aside, log)
 	if err != nil {
 		return nil, err
-	}
-	if best != nil {
-		_, r, err := s.snaps.Open(best.ID)
-		if err != nil {
-			return nil, err
-		}
-		if err := g.fsm.Restore(r); err != nil {
-			return nil, err
-		}
-		g.index, g.term, g.voters = best.Index, best.Term, best.Configuration
 	}
 	whole := len(damaged) == 0 && s.logs != nil
 	if s.logs != nil {

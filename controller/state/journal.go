@@ -147,6 +147,7 @@ func (s *State) WithSecrets(f func(string) string) *State {
 func (s *State) Founded(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
 	t.ClusterID, t.instances = clusterID, table[*pb.Instance]{}
+	t.settings.delete(api.SettingRecoveredFrom) // no server may join with its data
 	for seg := range s.Segments() {
 		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {
 			continue

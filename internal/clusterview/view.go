@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -51,7 +53,7 @@ func New(instance string, log *slog.Logger) *View {
 	return v
 }
 
-// Expect makes the view refuse any other cluster than id. Without it the first
+// Expect makes the view refuse any other cluster than id or one recovered from it. Without it the first
 // one seen is the one. It must be called before Run.
 func (v *View) Expect(id string) { v.cluster = id }
 
@@ -229,7 +231,7 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 	}
 	st, deleted := in.pending, in.deleted
 	*in = receiver{}
-	if err := v.checkCluster(st.ClusterID); err != nil {
+	if err := v.checkCluster(st.ClusterID); err != nil && !v.mayJoinRecovered(st) {
 		return err
 	}
 	if now := v.State().Index; st.Index < now {
@@ -254,6 +256,12 @@ func (v *View) checkCluster(id string) error {
 		return fmt.Errorf("%w: it has no state yet", ErrBehind)
 	}
 	return fmt.Errorf("%w: this instance belongs to cluster %s, the controller to %s", ErrOtherCluster, want, id)
+}
+
+// mayJoinRecovered reports whether st is the state of a cluster that has replaced the expected one
+// after a loss of quorum. A view that has shown a state never joins, since it could go back in time.
+func (v *View) mayJoinRecovered(st *State) bool {
+	return !v.State().Synced && slices.Contains(strings.Split(st.Settings[api.SettingRecoveredFrom], ","), v.cluster)
 }
 
 // show tells of deletions and then publishes the state.

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -135,7 +136,9 @@ type Node struct {
 	// controller and controllerHTTP are nil in a process without a controller.
 	controller     *controller.Controller
 	controllerHTTP net.Listener
-	disk           diskMonitor
+	// clusterID returns the ID of the cluster, or "" while it is unknown. It is set before any role starts.
+	clusterID func() string
+	disk      diskMonitor
 	// memory is what the statements of all roles share.
 	memory *resource.Pool
 	// spilled is the folder for what that does not hold, nil until a role asks for it.
@@ -298,9 +301,9 @@ type httpRole interface {
 
 // serveGRPC serves a role's gRPC services. ends tells that all calls end by themselves:
 // they are waited for as long as Close may last.
-func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server)) {
+func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server), more ...grpc.ServerOption) {
 	l = auth.NewLobby(0).Listener(n.tls.Roles(l))
-	g := grpc.NewServer(append(api.ServerOptions(n.cfg.Secret), obs.RecoverCalls(n.log)...)...)
+	g := grpc.NewServer(slices.Concat(api.ServerOptions(n.cfg.Secret), obs.RecoverCalls(n.log), more)...)
 	register(g)
 	n.onClose(func(ctx context.Context) {
 		done := make(chan struct{})

@@ -19,6 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/broker"
 	"github.com/alluviumdb/alluvium/broker/scatter"
 	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/ingest/stream"
 	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/metering"
@@ -99,6 +100,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	if err != nil {
 		return nil, err
 	}
+	n.clusterID = func() string { return c.State().ClusterID }
 	n.onClose(func(context.Context) { c.Close() })
 	if err := c.Start(ctx); err != nil {
 		return nil, err
@@ -108,7 +110,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	n.addHealth("controller", c.Health)
 	n.equip(c.Gate(), func(name string) *pb.User { return c.State().User(name) }, c.Propose)
 	n.serveHTTP(httpL, "controller", c)
-	n.serveGRPC(grpcL, false, c.RegisterGRPC)
+	n.serveGRPC(grpcL, false, c.RegisterGRPC, grpc.ChainUnaryInterceptor(rejectOtherClusters(n.clusterID)))
 	return c, nil
 }
 
@@ -170,7 +172,10 @@ func (n *Node) dialControllers() (*api.Client, error) {
 	if n.cfg.Secret == "" {
 		return nil, errNoSecret("this role proves it to the controllers")
 	}
-	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.Over(n.tls.Dialer()))
+	fence := &clusterFence{}
+	n.clusterID = fence.clusterID
+	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.Over(n.tls.Dialer()),
+		grpc.WithChainUnaryInterceptor(fence.sendID), grpc.WithChainStreamInterceptor(fence.learnID))
 	if err != nil {
 		return nil, err
 	}
@@ -342,7 +347,9 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear), nil
+	archives := crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear)
+	guarded := archive.NewGuard(deep, archives, func() string { return n.clusterID() }, n.log)
+	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil
 }
 
 // s3Options say how this process reaches S3.

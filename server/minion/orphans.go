@@ -27,7 +27,7 @@ func deleteOrphans(ctx context.Context, w *Work) error {
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
 		return fmt.Errorf("settings of the task: %w", err)
 	}
-	if err := w.onlyCluster(ctx, how.OlderThan); err != nil {
+	if err := w.onlyCluster(ctx); err != nil {
 		return err
 	}
 	o := orphans{w: w, dry: how.DryRun, before: time.Now().Add(-how.OlderThan)}
@@ -105,15 +105,15 @@ func (o *orphans) ask(ctx context.Context) error {
 
 // onlyCluster refuses to judge the files of a deep store that another cluster uses as
 // well, such as the one that this one was restored from: each archives its state there.
-func (w *Work) onlyCluster(ctx context.Context, lately time.Duration) error {
+// The age of that state does not matter, because an idle or stopped cluster still needs its files.
+func (w *Work) onlyCluster(ctx context.Context) error {
 	own := w.m.view.State().ClusterID
 	if own == "" {
 		return fmt.Errorf("the cluster is not known yet")
 	}
-	since := time.Now().Add(-max(lately, 24*time.Hour))
 	return w.m.cfg.DeepStore.List(ctx, "state/", func(i objstore.Info) error {
 		id, _, _ := strings.Cut(strings.TrimPrefix(i.Key, "state/"), "/")
-		if id != own && i.Modified.After(since) {
+		if id != own {
 			return fmt.Errorf("the cluster %s uses this deep store, too (%s is of %s): nothing is deleted", id, i.Key, i.Modified.UTC().Format(time.RFC3339))
 		}
 		return nil

@@ -1,0 +1,140 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+const (
+	// listingTTL is how long a Guard may miss a cluster that has begun to use the deep store.
+	listingTTL = time.Second
+	// stateTTL is how long a Guard caches another cluster's state. A cluster inherits files only
+	// when it is created, so an older state protects more of this cluster's files, never fewer.
+	stateTTL = time.Minute
+)
+
+// OtherClusters returns the IDs of the clusters other than own that have an archive in store. The
+// age of an archive does not matter: an idle or stopped cluster still needs its files.
+func OtherClusters(ctx context.Context, store objstore.Store, own string) ([]string, error) {
+	ids, err := Clusters(ctx, store)
+	return slices.DeleteFunc(ids, func(id string) bool { return id == own }), err
+}
+
+// Guard is a deep store whose Delete skips the objects that another cluster needs. A restored
+// cluster shares its files with the original, and either may drop, merge or expire a segment that
+// the other still serves. Guard is safe for concurrent use.
+type Guard struct {
+	objstore.Store
+	archives objstore.Store
+	own      func() string
+	log      *slog.Logger
+
+	mu     sync.Mutex // guards the fields below
+	listed time.Time
+	others map[string]cachedState // by cluster ID
+}
+
+type cachedState struct {
+	st   *state.State
+	read time.Time
+}
+
+// NewGuard wraps store. archives is the same store with decryption, if the cluster encrypts. own
+// returns the ID of this cluster, or "" while it is unknown.
+func NewGuard(store, archives objstore.Store, own func() string, log *slog.Logger) *Guard {
+	return &Guard{Store: store, archives: archives, own: own, log: log}
+}
+
+// Delete implements objstore.Store. It succeeds without deleting an object that another cluster
+// needs, and fails if it cannot determine whether one does.
+func (g *Guard) Delete(ctx context.Context, key string) error {
+	user, err := g.otherUser(ctx, key)
+	switch {
+	case err != nil:
+		return fmt.Errorf("could not check whether another cluster needs %s: %w", g.URI(key), err)
+	case user != "":
+		g.log.Info("keeping a deep store object that another cluster needs", "key", key, "cluster", user)
+		return nil
+	}
+	return g.Store.Delete(ctx, key)
+}
+
+// otherUser returns the ID of another cluster that needs the object, or "" if none does.
+func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
+	own := g.own()
+	if own == "" {
+		return "", errors.New("the ID of this cluster is not known yet")
+	}
+	if strings.HasPrefix(key, prefix+own+"/") {
+		return "", nil
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.refresh(ctx, own); err != nil {
+		return "", err
+	}
+	for id, other := range g.others {
+		if needs(other.st, key) {
+			return id, nil
+		}
+	}
+	return "", nil
+}
+
+func (g *Guard) refresh(ctx context.Context, own string) error {
+	if time.Since(g.listed) < listingTTL {
+		return nil
+	}
+	ids, err := OtherClusters(ctx, g.archives, own)
+	if err != nil {
+		return err
+	}
+	others := make(map[string]cachedState, len(ids))
+	for _, id := range ids {
+		other := g.others[id]
+		if time.Since(other.read) >= stateTTL {
+			if other.st, err = Read(ctx, g.archives, id, ""); err != nil {
+				return fmt.Errorf("reading the state of cluster %s: %w", id, err)
+			}
+			other.read = time.Now()
+		}
+		others[id] = other
+	}
+	g.others, g.listed = others, time.Now()
+	return nil
+}
+
+// needs reports whether the cluster with the state st refers to an object or owns its directory.
+func needs(st *state.State, key string) bool {
+	if st.Lent(key) || slices.Contains(strings.Split(key, "/"), st.ClusterID) {
+		return true
+	}
+	isKey := func(uri string) bool { return strings.HasSuffix("/"+uri, "/"+key) }
+	// A segment's file is named <segment>-<checksum>.seg. A segment that has no URI yet may be
+	// uploaded under this key.
+	if name := path.Base(key); strings.HasSuffix(name, ".seg") {
+		seg := st.Segment(name[:max(strings.LastIndexByte(name, '-'), 0)])
+		return seg != nil && (seg.Uri == "" || isKey(seg.Uri))
+	}
+	for b := range st.Backups() {
+		if isKey(b.Uri) {
+			return true
+		}
+	}
+	for b := range st.AuditBlocks(0) {
+		if b.Object == key {
+			return true
+		}
+	}
+	return false
+}

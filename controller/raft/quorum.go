@@ -1,0 +1,76 @@
+package raft
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crypt"
+)
+
+// ReadSurvivor returns the state in the directory of a stopped node, and the time of the last
+// command in its log (zero if the log has none). The state is nil if dir holds none.
+//
+// Like the library's RecoverCluster, it applies every intact log entry. A follower does not know
+// which of its last entries were committed, and any of them may have been acknowledged.
+func ReadSurvivor(dir string, box *crypt.Box, log *slog.Logger) (st *state.State, last time.Time, err error) {
+	if !HasState(dir) {
+		return nil, last, nil
+	}
+	if _, err := os.Stat(filepath.Join(dir, foundFile)); err == nil {
+		return nil, last, fmt.Errorf("%s already holds a recovered or restored cluster that has not been started", dir)
+	}
+	s, err := openLog(dir, box, newLogger(log))
+	if err != nil {
+		return nil, last, err
+	}
+	defer func() { err = errors.Join(err, s.close()) }()
+	g, _, err := s.loadSnapshot(asideDir(dir), log)
+	if err != nil {
+		return nil, last, err
+	}
+	if err := g.replay(s.logs.(*logStore), &Recovery{}); errors.Is(err, ErrDamaged) {
+		newSlog(log).Warn("using only the intact part of the Raft log", "index", g.index, "err", err)
+	} else if err != nil {
+		return nil, last, err
+	}
+	if err := g.fsm.halted(); err != nil {
+		return nil, last, err
+	}
+	if st = g.fsm.state(); st.ClusterID == "" {
+		return nil, last, nil
+	}
+	var entry raft.Log
+	if s.logs.GetLog(st.Index, &entry) == nil {
+		_, last = describe(entry.Data)
+	}
+	return st, last, nil
+}
+
+// Replace is Found for a directory that may hold a log. It moves the log and the snapshots to the
+// directory aside, which is "" if there were none.
+func Replace(dir string, st *state.State, box *crypt.Box) (aside string, err error) {
+	hadState := HasState(dir)
+	// The new state is written first, so that a crash never leaves the directory without a state.
+	if err := writeFounded(dir, st, box); err != nil || !hadState {
+		return "", err
+	}
+	aside = asideDir(dir)
+	return aside, moveAside(dir, aside)
+}
+
+// removeOldCluster deletes everything that ties a directory to its previous cluster.
+func removeOldCluster(dir string) error {
+	for _, name := range []string{logDir, markFile, snapshotDir, refillFile, clusterFile} {
+		if err := os.RemoveAll(filepath.Join(dir, name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,39 @@
+package state
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Recovered returns the state as the first state of a cluster that replaces this one after a loss
+// of quorum. In contrast to Founded, servers keep their segments.
+//
+// Servers may have applied commits that this state lacks, and the new cluster assigns the same row
+// numbers to other rows. Every consuming write segment therefore ends here, so that a segment name
+// never stands for two different sequences of rows.
+func (s *State) Recovered(clusterID string, now time.Time) *State {
+	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
+	t.ClusterID = clusterID
+	t.settings.set(api.SettingRecoveredFrom, strings.TrimPrefix(s.Setting(api.SettingRecoveredFrom)+","+s.ClusterID, ","))
+	for in := range s.Instances() {
+		if in.Role == pb.Role_ROLE_CONTROLLER {
+			t.instances.delete(in.Id)
+		}
+	}
+	for _, tab := range slices.Collect(s.Tables()) {
+		seg := s.writeSegment(tab.Id)
+		if seg == nil {
+			continue
+		}
+		t.endWritten(tab, api.RecoveryEndReason(s.ClusterID))
+		// Replicas of an ended segment wait for the file of a replica that is listed as serving.
+		ended := clone(t.Segment(seg.Name))
+		ended.Serving = nil
+		t.setSegment(ended)
+	}
+	return &t.State
+}

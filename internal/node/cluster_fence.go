@@ -1,0 +1,76 @@
+package node
+
+import (
+	"context"
+	"net/http"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A process that keeps running during a quorum recovery has a state in memory that the recovered
+// cluster lacks. Its commits and segment proposals would refer to rows that do not exist. Each
+// process therefore sends the ID of the first cluster that it has seen with every call, and the
+// controllers of any other cluster reject the call.
+
+const clusterIDHeader = "alluvium-cluster-id"
+
+// clusterFence is the client side of the fence.
+type clusterFence struct{ id atomic.Pointer[string] }
+
+// clusterID returns "" until a watch has reported the ID.
+func (f *clusterFence) clusterID() string {
+	if id := f.id.Load(); id != nil {
+		return *id
+	}
+	return ""
+}
+
+func (f *clusterFence) sendID(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	if id := f.clusterID(); id != "" {
+		ctx = metadata.AppendToOutgoingContext(ctx, clusterIDHeader, id)
+	}
+	return invoke(ctx, method, req, res, conn, opts...)
+}
+
+func (f *clusterFence) learnID(ctx context.Context, desc *grpc.StreamDesc, conn *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
+	stream, err := open(ctx, desc, conn, method, opts...)
+	if err != nil || f.clusterID() != "" {
+		return stream, err
+	}
+	return &firstWatch{stream, f}, nil
+}
+
+// firstWatch records the cluster ID of a watch.
+type firstWatch struct {
+	grpc.ClientStream
+	fence *clusterFence
+}
+
+// RecvMsg implements grpc.ClientStream.
+func (w *firstWatch) RecvMsg(m any) error {
+	err := w.ClientStream.RecvMsg(m)
+	if ev, ok := m.(*pb.WatchEvent); ok && err == nil && ev.ClusterId != "" && w.fence.clusterID() == "" {
+		id := ev.ClusterId
+		w.fence.id.CompareAndSwap(nil, &id)
+	}
+	return err
+}
+
+// rejectOtherClusters is the controller's side of the fence. It responds with 503, so that the
+// caller behaves as it does while its own controllers are down.
+func rejectOtherClusters(own func() string) grpc.UnaryServerInterceptor {
+	return func(ctx context.Context, req any, _ *grpc.UnaryServerInfo, handle grpc.UnaryHandler) (any, error) {
+		if ids := metadata.ValueFromIncomingContext(ctx, clusterIDHeader); len(ids) > 0 {
+			if id := own(); id != "" && id != ids[0] {
+				return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable,
+					"this process belongs to cluster %s, but the controller belongs to cluster %s; restart the process if its cluster was recovered", ids[0], id))
+			}
+		}
+		return handle(ctx, req)
+	}
+}

@@ -1,0 +1,50 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"testing"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// watchOf is a watch of the cluster with the given ID.
+type watchOf struct {
+	grpc.ClientStream
+	cluster string
+}
+
+func (w watchOf) RecvMsg(m any) error {
+	m.(*pb.WatchEvent).ClusterId = w.cluster
+	return nil
+}
+
+func TestClusterFence(t *testing.T) {
+	fence := &clusterFence{}
+	call := func(cluster string) error {
+		return fence.sendID(t.Context(), "", nil, nil, nil, func(ctx context.Context, _ string, _, _ any, _ *grpc.ClientConn, _ ...grpc.CallOption) error {
+			md, _ := metadata.FromOutgoingContext(ctx)
+			_, err := rejectOtherClusters(func() string { return cluster })(metadata.NewIncomingContext(ctx, md), nil, nil,
+				func(context.Context, any) (any, error) { return nil, nil })
+			return api.FromStatus(err)
+		})
+	}
+	if err := call("old"); err != nil {
+		t.Errorf("before the first watch: %v", err)
+	}
+	for _, cluster := range []string{"old", "recovered"} {
+		if err := (&firstWatch{watchOf{cluster: cluster}, fence}).RecvMsg(&pb.WatchEvent{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := call("old"); err != nil {
+		t.Errorf("call to its own cluster: %v", err)
+	}
+	if err := call("recovered"); !errors.Is(err, api.ErrUnavailable) {
+		t.Errorf("call to the recovered cluster: got %v, want 503", err)
+	}
+}

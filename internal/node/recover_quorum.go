@@ -1,0 +1,41 @@
+package node
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/internal/crypt"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// RecoverQuorum prepares cfg.DataDir as the only controller of a cluster that has lost its quorum.
+// See controller.RecoverQuorum.
+func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool) (*controller.QuorumRecovery, error) {
+	unlock, err := lockFolder(cfg.DataDir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	keys, box, err := cfg.box(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer keys.Close()
+	if !dryRun {
+		if err := markFolder(cfg.DataDir, keys); err != nil {
+			return nil, err
+		}
+	}
+	recovery := controller.QuorumRecoveryConfig{
+		DataDir: controllerDir(cfg.DataDir), Cluster: cluster, Secret: cfg.Secret, Box: box, DryRun: dryRun, Logger: cfg.Logger,
+	}
+	if cfg.DeepStore != "" {
+		deep, err := objstore.Open(ctx, cfg.DeepStore, objstore.Options{S3Endpoint: cfg.S3Endpoint})
+		if err != nil {
+			return nil, err
+		}
+		defer deep.Close()
+		recovery.DeepStore = crypt.Store(keys, deep, cfg.Encryption.AcceptClear)
+	}
+	return controller.RecoverQuorum(ctx, recovery)
+}

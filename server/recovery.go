@@ -1,0 +1,176 @@
+package server
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment/journal"
+)
+
+// After a loss of quorum, the recovered cluster may lack log entries that this server has applied.
+// Before the server joins that cluster, it moves every file that depends on the lost entries out of
+// the way. What remains is what a crash at the recovery point would have left, so that the ordinary
+// reconcile steps apply. The server records the new cluster ID last, and so repeats the rollback
+// after a crash.
+
+// recoveryHealth is the health component that reports discarded files.
+const recoveryHealth = "recovery"
+
+func (s *Server) discardedDir() string { return filepath.Join(s.cfg.DataDir, "discarded") }
+
+// rollBack discards the local data that the recovered cluster with the state st does not know.
+func (s *Server) rollBack(st *clusterview.State) error {
+	// Checkpoints of primary-key indexes may include lost rows. The indexes are rebuilt.
+	if err := s.cfg.FS.RemoveAll(s.keysDir()); err != nil {
+		return err
+	}
+	endedByRecovery := func(seg *pb.Segment) bool { return seg.EndReason == api.RecoveryEndReason(s.clusterID) }
+	err := s.forEachTableFile(s.segmentDir(), func(tableID uint32, path string) error {
+		name, ok := strings.CutSuffix(filepath.Base(path), ".seg")
+		seg := st.Segment(tableID, name)
+		if !ok || seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && !endedByRecovery(seg) {
+			return nil
+		}
+		return s.discard(path, filepath.Base(path))
+	})
+	if err != nil {
+		return err
+	}
+	err = s.forEachTableFile(s.consumingDir(), func(tableID uint32, path string) error {
+		switch seg := st.Segment(tableID, filepath.Base(path)); {
+		case seg == nil:
+			return s.discard(path, filepath.Base(path))
+		case endedByRecovery(seg):
+			return s.rollBackWrites(st.Tables[tableID], seg)
+		}
+		return nil // rows of a stream do not depend on the log
+	})
+	if err != nil {
+		return err
+	}
+	s.log.Info("joining the recovered cluster", "cluster", st.ClusterID, "previous_cluster", s.clusterID)
+	return s.cfg.FS.SyncDir(s.cfg.DataDir)
+}
+
+// rollBackWrites removes the journal of a write segment that the recovery has ended. The segment is
+// then rebuilt from the blocks that the recovered state lists, which all replicas agree on.
+func (s *Server) rollBackWrites(t *clusterview.Table, seg *pb.Segment) error {
+	if t.Def == nil || locked(t) {
+		return nil // unreadable now; rebuilding the segment cuts the journal at the segment's end
+	}
+	_, cfg, _, err := newConsuming(t, seg)
+	if err != nil {
+		return err
+	}
+	dir := s.journalDir(seg.TableId, seg.Name)
+	j, live, _, err := journal.Open(s.cfg.FS, dir, cfg, "")
+	if err != nil {
+		return err
+	}
+	j.Close()
+	lost := int64(live.Rows()) - int64(seg.Rows)
+	if lost > 0 {
+		s.log.Warn("rows that were committed after the recovery point are lost", "table", t.Name, "segment", seg.Name, "rows", lost)
+	}
+	switch {
+	case !s.hasBlocks(t, seg):
+		if lost <= 0 {
+			return nil
+		}
+		// The journal may be the only copy of the earlier rows, so it stays and is cut.
+		if err := s.cfg.FS.MkdirAll(s.discardedDir()); err != nil {
+			return err
+		}
+		return vfs.WriteFile(s.cfg.FS, filepath.Join(s.discardedDir(), lostRowsName(seg, lost)), nil)
+	case lost > 0:
+		return s.discard(dir, lostRowsName(seg, lost))
+	}
+	return s.forgetRows(seg.TableId, seg.Name)
+}
+
+func lostRowsName(seg *pb.Segment, rows int64) string {
+	return fmt.Sprintf("%s.%d-rows-lost", seg.Name, rows)
+}
+
+// hasBlocks reports whether this server can rebuild a write segment without other servers.
+func (s *Server) hasBlocks(t *clusterview.Table, seg *pb.Segment) bool {
+	next, end := seg.FirstSeq, seg.FirstSeq+seg.Rows
+	for b := range t.Blocks(next) {
+		if next >= end || b.FirstSeq != next {
+			break
+		}
+		if len(b.Data) == 0 {
+			if _, err := s.blocks.Get(b.Id); err != nil {
+				return false
+			}
+		}
+		next += b.Rows
+	}
+	return next >= end || seg.Status == pb.SegmentStatus_SEGMENT_DURABLE
+}
+
+// forEachTableFile calls f for each entry of the per-table directories in root.
+func (s *Server) forEachTableFile(root string, f func(tableID uint32, path string) error) error {
+	tables, err := s.cfg.FS.List(root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, table := range tables {
+		id, err := strconv.ParseUint(table, 10, 32)
+		if err != nil {
+			continue
+		}
+		dir := filepath.Join(root, table)
+		names, err := s.cfg.FS.List(dir)
+		if err != nil {
+			return err
+		}
+		for _, name := range names {
+			if err := f(uint32(id), filepath.Join(dir, name)); err != nil {
+				return err
+			}
+		}
+		if err := s.cfg.FS.SyncDir(dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// discard moves a segment file or a journal to the directory of discarded files.
+func (s *Server) discard(path, name string) error {
+	to := filepath.Join(s.discardedDir(), name)
+	if err := errors.Join(s.cfg.FS.MkdirAll(s.discardedDir()), s.cfg.FS.RemoveAll(to)); err != nil {
+		return err
+	}
+	if err := s.cfg.FS.Rename(path, to); err != nil {
+		return err
+	}
+	s.log.Warn("discarded data that the recovered cluster does not know", "path", to)
+	return s.cfg.FS.SyncDir(s.discardedDir())
+}
+
+// reportDiscarded lists the discarded files in the server's health until an operator deletes them.
+// They stand for lost commits, and an erasure does not reach them.
+func (s *Server) reportDiscarded() {
+	if s.nothingDiscarded {
+		return
+	}
+	names, err := s.cfg.FS.List(s.discardedDir())
+	switch {
+	case len(names) > 0:
+		s.health.set(recoveryHealth, fmt.Sprintf("data from after the recovery point was discarded; review and delete %s (%d entries: %s)",
+			s.discardedDir(), len(names), strings.Join(names[:min(len(names), 10)], ", ")))
+	case err == nil || errors.Is(err, fs.ErrNotExist):
+		s.nothingDiscarded = true
+		s.health.drop(recoveryHealth)
+	}
+}

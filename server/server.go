@@ -123,9 +123,6 @@ func (c *Config) setDefaults() {
 	if c.DiskBytes == nil {
 		c.DiskBytes = resource.DiskBytes
 	}
-	if c.CheckDisk == nil {
-		c.CheckDisk = func() error { return nil }
-	}
 	if c.DecryptedBytes <= 0 {
 		c.DecryptedBytes = 2 * resource.Process().Caches
 	}
@@ -438,6 +435,14 @@ func (s *Server) Health() (components map[string]string, ready bool) {
 	return s.components(st, missing), st.Synced && missing == 0
 }
 
+// diskError returns why the data directory cannot be written, or nil if it can.
+func (s *Server) diskError() error {
+	if s.cfg.CheckDisk == nil {
+		return nil
+	}
+	return s.cfg.CheckDisk()
+}
+
 // components describes the state of the server's components by name.
 func (s *Server) components(st *clusterview.State, missing int) map[string]string {
 	h := s.health.copy()
@@ -455,7 +460,7 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 		}
 	}
 	s.cfg.Keys.Health(h)
-	if err := s.cfg.CheckDisk(); err != nil {
+	if err := s.diskError(); err != nil {
 		h["disk"] = err.Error()
 	}
 	if r := s.view.Refused(); r != "" {

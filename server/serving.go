@@ -53,7 +53,7 @@ func (s *Server) answers(seg *pb.Segment) (can, good bool) {
 // not report itself as serving before that, because a drain or a rebalance then drops the old one.
 func (s *Server) isOnDisk(seg *pb.Segment) bool {
 	h := s.set.get(seg.Name)
-	return h != nil && (h.hasFile() || h.remoteForm() != nil || h.saved.Load() && s.cfg.CheckDisk() == nil)
+	return h != nil && (h.hasFile() || h.remoteForm() != nil || h.saved.Load() && s.diskError() == nil)
 }
 
 // reportedState returns the state of a copy for heartbeats. Controllers and system tables count a

@@ -15,7 +15,7 @@ func TestReplicaWithFullDiskDoesNotCount(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		servers := startServers(t, 2, 1, func(c *cluster) { c.makeTable(1, 1000, "") })
 		servers[0].add(0, 0, 100)
-		consuming := func() *pb.Segment { return servers[0].segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0] }
+		consuming := func() *pb.Segment { return slices.Collect(servers[0].ctl.State().Segments())[0] }
 		eventually(t, "a segment consumes", func() bool { return len(servers[0].segments(pb.SegmentStatus_SEGMENT_CONSUMING)) == 1 })
 		if !slices.Contains(consuming().Replicas, servers[0].id) {
 			slices.Reverse(servers)

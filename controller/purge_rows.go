@@ -200,6 +200,7 @@ func (c *Controller) holdersOf(ctx context.Context, st *state.State, tab *pb.Tab
 	others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID)
 	if err != nil {
 		c.log.Warn("could not list the clusters in the deep store", "err", err)
+		return append(holders, "any other cluster in the deep store (could not be checked)")
 	}
 	for _, id := range others {
 		holders = append(holders, "cluster "+id)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
 )
@@ -79,7 +80,9 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 		waiting = append(waiting, "the files of deleted backups and tables")
 	}
 	if next.Done = next.Total - uint64(len(waiting)); len(waiting) == 0 {
-		next.Status = pb.JobStatus_JOB_DONE
+		if err := c.finishWipe(ctx, st, next); err != nil {
+			return nil, err
+		}
 	}
 	var err error
 	next.Progress, err = json.Marshal(wipeProgress{waiting})
@@ -87,6 +90,25 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 		return nil, err
 	}
 	return next, err
+}
+
+// finishWipe sets the outcome of a wipe that every instance has completed. The wipe fails if the deep
+// store has another cluster's state, because purges have then kept the files that it refers to.
+func (c *Controller) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
+	next.Status = pb.JobStatus_JOB_DONE
+	if c.cfg.DeepStore == nil {
+		return nil
+	}
+	others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID)
+	if err != nil {
+		return fmt.Errorf("could not list the clusters in the deep store: %w", err)
+	}
+	if len(others) > 0 {
+		next.Status = pb.JobStatus_JOB_FAILED
+		next.Error = fmt.Sprintf("purged rows may remain in files that are kept for other clusters in the deep store (%s): "+
+			"if those clusters no longer exist, delete their directories under state/, run OrphanDeletionTask and retry", strings.Join(others, ", "))
+	}
+	return nil
 }
 
 // deletesOwnerless tells whether files of deleted backups or tables, which no purge waits for, are still there.

@@ -1,10 +1,14 @@
 package controller
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -19,4 +23,33 @@ func testWipeNeedsWhoHasRun(t *testing.T) {
 	})
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.WithPrivileges})
 	n.ask(t, []asked{{"POST", "/v1/wipe", "", 503, "Broker_b_1 does not know wipes"}})
+}
+
+// A restored cluster keeps the files of the original, so an erasure must not report success.
+func TestWipeFailsInSharedDeepStore(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := one(t, func(c *Config) { c.DeepStore = deep })
+		wipe := func(want pb.JobStatus, wantError string) {
+			t.Helper()
+			begun, err := n.beginJob(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			testutil.EventuallyWithin(t, wipeSilence, func() error {
+				if job := n.State().Job(begun.Id); job.GetStatus() != want || !strings.Contains(job.GetError(), wantError) {
+					return fmt.Errorf("the job is %v, want status %v", job, want)
+				}
+				return nil
+			})
+		}
+		wipe(pb.JobStatus_JOB_DONE, "")
+		if err := deep.Put(t.Context(), "state/original/0000000000000001.snapshot", strings.NewReader("x"), 1); err != nil {
+			t.Fatal(err)
+		}
+		wipe(pb.JobStatus_JOB_FAILED, "original")
+	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -39,20 +40,22 @@ type Guard struct {
 	own      func() string
 	log      *slog.Logger
 
-	mu     sync.Mutex // guards the fields below
-	listed time.Time
-	others map[string]cachedState // by cluster ID
+	mu         sync.Mutex // guards the fields below
+	refreshed  time.Time
+	refreshErr error                  // cached, so that pending deletions do not each repeat a failing read
+	others     map[string]cachedState // by cluster ID
 }
 
 type cachedState struct {
-	st   *state.State
-	read time.Time
+	st    *state.State
+	index uint64 // of the archive's newest object
+	read  time.Time
 }
 
 // NewGuard wraps store. archives is the same store with decryption, if the cluster encrypts. own
 // returns the ID of this cluster, or "" while it is unknown.
 func NewGuard(store, archives objstore.Store, own func() string, log *slog.Logger) *Guard {
-	return &Guard{Store: store, archives: archives, own: own, log: log}
+	return &Guard{Store: store, archives: archives, own: own, log: log, others: map[string]cachedState{}}
 }
 
 // Delete implements objstore.Store. It succeeds without deleting an object that another cluster
@@ -80,8 +83,15 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if err := g.refresh(ctx, own); err != nil {
-		return "", err
+	if time.Since(g.refreshed) >= listingTTL {
+		err := g.refresh(ctx, own)
+		if err != nil && ctx.Err() != nil {
+			return "", err // says nothing about the next caller's attempt
+		}
+		g.refreshed, g.refreshErr = time.Now(), err
+	}
+	if g.refreshErr != nil {
+		return "", g.refreshErr
 	}
 	for id, other := range g.others {
 		if needs(other.st, key) {
@@ -91,26 +101,34 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 	return "", nil
 }
 
+// refresh updates the states of the other clusters. Reading one can take hundreds of requests, so
+// an archive is read again only if it has grown.
 func (g *Guard) refresh(ctx context.Context, own string) error {
-	if time.Since(g.listed) < listingTTL {
+	newest := map[string]uint64{}
+	err := g.archives.List(ctx, prefix, func(info objstore.Info) error {
+		id, _, inDir := strings.Cut(strings.TrimPrefix(info.Key, prefix), "/")
+		if o, ok := parseKey(info); ok && inDir && id != own {
+			newest[id] = max(newest[id], o.to)
+		}
 		return nil
-	}
-	ids, err := OtherClusters(ctx, g.archives, own)
+	})
 	if err != nil {
 		return err
 	}
-	others := make(map[string]cachedState, len(ids))
-	for _, id := range ids {
-		other := g.others[id]
-		if time.Since(other.read) >= stateTTL {
-			if other.st, err = Read(ctx, g.archives, id, ""); err != nil {
-				return fmt.Errorf("reading the state of cluster %s: %w", id, err)
-			}
-			other.read = time.Now()
+	maps.DeleteFunc(g.others, func(id string, _ cachedState) bool {
+		_, exists := newest[id]
+		return !exists
+	})
+	for id, index := range newest {
+		if cached, ok := g.others[id]; ok && (cached.index == index || time.Since(cached.read) < stateTTL) {
+			continue
 		}
-		others[id] = other
+		st, err := Read(ctx, g.archives, id, "")
+		if err != nil {
+			return fmt.Errorf("could not read the state of cluster %s: %w", id, err)
+		}
+		g.others[id] = cachedState{st: st, index: index, read: time.Now()}
 	}
-	g.others, g.listed = others, time.Now()
 	return nil
 }
 

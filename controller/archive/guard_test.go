@@ -1,14 +1,18 @@
 package archive
 
 import (
+	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
@@ -51,4 +55,58 @@ func TestGuardKeepsFilesOfOtherClusters(t *testing.T) {
 		check("original", key, false)
 	}
 	check("copy", "segments/t/own-00000001.seg", false)
+}
+
+// countingStore counts the objects that are read.
+type countingStore struct {
+	objstore.Store
+	reads int
+}
+
+func (s *countingStore) Get(ctx context.Context, key string) (io.ReadCloser, error) {
+	s.reads++
+	return s.Store.Get(ctx, key)
+}
+
+func TestGuardCachesStatesAndFailures(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		ctx := t.Context()
+		files, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer files.Close()
+		h := &history{st: state.New(), log: map[uint64][]byte{}}
+		h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "original"}}})
+		if err := NewWriter(files, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, h); err != nil {
+			t.Fatal(err)
+		}
+		store := &countingStore{Store: files}
+		guard := NewGuard(store, store, func() string { return "copy" }, slog.New(slog.DiscardHandler))
+		check := func(when string, wantDeleted bool, wantReads int) {
+			t.Helper()
+			time.Sleep(stateTTL)
+			store.reads = 0
+			for _, key := range []string{"segments/t/a-00000001.seg", "segments/t/b-00000001.seg"} {
+				err := errors.Join(files.Put(ctx, key, strings.NewReader("x"), 1), guard.Delete(ctx, key))
+				if _, headErr := files.Head(ctx, key); (err == nil) != wantDeleted || (headErr != nil) != wantDeleted {
+					t.Errorf("%s: Delete returns %v and Head %v, want deleted = %t", when, err, headErr, wantDeleted)
+				}
+			}
+			if store.reads != wantReads {
+				t.Errorf("%s: %d reads, want %d", when, store.reads, wantReads)
+			}
+		}
+		check("first use", true, 1)
+		check("unchanged archive", true, 0)
+		const unreadable = "state/original/0000000000000099.snapshot"
+		if err := files.Put(ctx, unreadable, strings.NewReader("garbage"), 7); err != nil {
+			t.Fatal(err)
+		}
+		check("unreadable archive", false, 1)
+		if err := files.Delete(ctx, unreadable); err != nil {
+			t.Fatal(err)
+		}
+		check("repaired archive", true, 0)
+	})
 }

@@ -88,6 +88,8 @@ type Config struct {
 	BlockMemoryBytes, BlockDiskBytes int64
 	// DiskBytes tells how full the disk of a folder is; nil means resource.DiskBytes.
 	DiskBytes func(dir string) (used, total uint64)
+	// CheckDisk returns an error while DataDir is not writable. It must not block, and may be nil.
+	CheckDisk func() error
 	// Memory is what the statements of this process share; nil has no end.
 	Memory *resource.Pool
 	// Spill takes what operators over rows of other servers cannot hold in memory; nil: they
@@ -252,7 +254,9 @@ type Server struct {
 	clusterID string
 	// emptyAtStart is true if the data directory was new when this process started.
 	emptyAtStart bool
-	swept        time.Time
+	// nothingDiscarded is true once the directory of discarded files was found empty (recovery.go).
+	nothingDiscarded bool
+	swept            time.Time
 	// wipedBefore is when the last wipe began: the state knows the segments of all files from before. It is
 	// reconcile's. wiped is the number of the last one that is done here.
 	wipedBefore time.Time
@@ -432,6 +436,14 @@ func (s *Server) Health() (components map[string]string, ready bool) {
 	return s.components(st, missing), st.Synced && missing == 0
 }
 
+// diskError returns why the data directory cannot be written, or nil if it can.
+func (s *Server) diskError() error {
+	if s.cfg.CheckDisk == nil {
+		return nil
+	}
+	return s.cfg.CheckDisk()
+}
+
 // components describes the state of the server's components by name.
 func (s *Server) components(st *clusterview.State, missing int) map[string]string {
 	h := s.health.copy()
@@ -449,6 +461,9 @@ func (s *Server) components(st *clusterview.State, missing int) map[string]strin
 		}
 	}
 	s.cfg.Keys.Health(h)
+	if err := s.diskError(); err != nil {
+		h["disk"] = err.Error()
+	}
 	if r := s.view.Refused(); r != "" {
 		h["cluster"] = r
 	}

@@ -385,7 +385,7 @@ func (p *applyPlan) prune(d *described) {
 	}
 	if d.any.settings {
 		for name, value := range st.Settings() {
-			if _, kept := d.settings[name]; !kept {
+			if _, kept := d.settings[name]; !kept && name != api.SettingRestoredFrom {
 				p.add(appliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []difference{{Path: name, From: encodeJSON(value)}}},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}

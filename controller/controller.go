@@ -89,10 +89,11 @@ type Controller struct {
 	removing sync.Mutex
 	// outside says why no leader talks to this controller, nil when one does.
 	outside atomic.Pointer[string]
-	// unarchived says why the deep store lacks the latest state, nil when it has it.
-	unarchived atomic.Pointer[string]
-	wiped      wipes
-	keys       keySurvey
+	// recovery is how far the leader has archived the cluster.
+	recovery     recoveryPoint
+	finalArchive sync.Once
+	wiped        wipes
+	keys         keySurvey
 	// recorder makes the entries of the audit trail; auditFaults are those of the leader's work on it.
 	recorder    *audit.Recorder
 	auditFaults auditFaults
@@ -198,6 +199,7 @@ func (c *Controller) Close() error {
 	c.wg.Wait()
 	var err error
 	if c.node != nil {
+		c.finalArchive.Do(c.archiveOnClose)
 		err = c.node.Close()
 	}
 	c.brokers.CloseIdleConnections()
@@ -234,8 +236,8 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	} else if !c.versionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}
-	if why := c.unarchived.Load(); why != nil && c.leads() {
-		h["state archive"] = *why
+	if _, _, problem := c.recovery.load(); problem != "" && c.leads() {
+		h["state archive"] = problem
 	}
 	c.auditFaults.addTo(h)
 	if text := c.doubts.Load().health(); text != "ok" {

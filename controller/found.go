@@ -6,8 +6,8 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"slices"
+	"time"
 
-	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
@@ -23,33 +23,13 @@ type Founding struct {
 	// Index.
 	Cluster, From string
 	Index         uint64
-	Tables        []FoundedTable
+	// Time is the recovery point: the state includes every commit that was acknowledged before it. It
+	// is zero if the deep store does not record it.
+	Time   time.Time
+	Tables []FoundedTable
 	// Users cannot log in before they get a new password. When no administrator can,
 	// the first controller makes the user admin with the password that it is given.
 	Users []string
-}
-
-// FoundedTable is what a new cluster has of a table.
-type FoundedTable struct {
-	Name string
-	// Segments and Rows are in the deep store.
-	Segments int
-	Rows     uint64
-	// Gone are segments whose copy the deep store does not have any more.
-	Gone []string
-	// Sealed tells that secrets of the stream are to be set again.
-	Sealed bool
-	// Owed is what is read from the stream, by partition.
-	Owed []Owed
-}
-
-// Owed is what a partition's stream has to give (again): all from an offset on.
-type Owed struct {
-	Partition uint32
-	From      string // as the source prints it
-	// Segments had been ended behind that, with Rows; their offsets stay.
-	Segments int
-	Rows     uint64
 }
 
 // Found puts the state of another cluster into an empty data folder, as that of a new
@@ -63,9 +43,16 @@ func Found(ctx context.Context, dataDir string, st *state.State, deep objstore.S
 	if err != nil {
 		return nil, err
 	}
+	if f.Time, err = archive.TimeOf(ctx, deep, st); err != nil {
+		return nil, err
+	}
 	for tab := range st.Tables() {
-		t := f.table(st, tab, deep, there)
-		if st, err = dropGone(st, tab, t.Gone); err != nil {
+		t, gone, err := inspectTable(ctx, st, tab, deep, there)
+		if err != nil {
+			return nil, err
+		}
+		f.Tables = append(f.Tables, t)
+		if st, err = dropGone(st, tab, gone); err != nil {
 			return nil, err
 		}
 	}
@@ -95,50 +82,6 @@ func keys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
 		there[info.Key] = true
 		return nil
 	})
-}
-
-func (f *Founding) table(st *state.State, tab *pb.Table, deep objstore.Store, there map[string]bool) FoundedTable {
-	t := FoundedTable{Name: tab.Name + "_" + tab.Type}
-	for _, v := range api.TableSecrets(tab) {
-		t.Sealed = t.Sealed || archive.Sealed(v)
-	}
-	owed := map[uint32]*Owed{}
-	for seg := range st.TableSegments(tab.Id) {
-		if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE {
-			if key, err := deep.Key(seg.Uri); err == nil && !there[key] {
-				t.Gone = append(t.Gone, seg.Name)
-				continue
-			}
-			t.Segments++
-			t.Rows += seg.Rows
-			continue
-		}
-		o := owed[seg.Partition]
-		if o == nil {
-			o = &Owed{Partition: seg.Partition, From: seg.StartOffsetText}
-			owed[seg.Partition] = o
-		}
-		if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			o.Segments++
-			o.Rows += seg.Rows
-		}
-	}
-	for _, o := range owed {
-		t.Owed = append(t.Owed, *o)
-	}
-	slices.SortFunc(t.Owed, func(a, b Owed) int { return cmp.Compare(a.Partition, b.Partition) })
-	f.Tables = append(f.Tables, t)
-	return t
-}
-
-// dropGone takes segments out of the state that nobody has: they had been deleted
-// when the state was written, or somebody deleted the object.
-func dropGone(st *state.State, tab *pb.Table, names []string) (*state.State, error) {
-	if len(names) == 0 {
-		return st, nil
-	}
-	return amended(st, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
-		TableId: tab.Id, Segments: names, Reason: "not in the deep store when the cluster was restored", Lost: tab.Type == "REALTIME" || tab.Temporal}}})
 }
 
 // amended returns a state after one more command.

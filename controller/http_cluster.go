@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/obs"
@@ -113,6 +114,7 @@ func (c *Controller) getSettings(*http.Request) (any, error) {
 	for k, v := range c.State().Settings() {
 		out[k] = v
 	}
+	delete(out, api.SettingRestoredFrom) // clients post this document back
 	return out, nil
 }
 

@@ -3,54 +3,191 @@ package controller
 import (
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
 )
 
-// archivePeriod is by how much the deep store's copy of the state may lag.
-const archivePeriod = 2 * time.Second
+const (
+	// archivePeriod is the pause between two rounds of archiving.
+	archivePeriod = 2 * time.Second
+	// relistPeriod is how often the leader lists the packs again, to find those that other processes
+	// wrote when they shut down. A leader that has changed no pack since the last listing skips it.
+	relistPeriod = 10 * time.Minute
+	// packDeletesPerRound keeps garbage collection from delaying the next round.
+	packDeletesPerRound = 256
+	// finalArchiveTimeout bounds the last round, which a controller runs when it shuts down.
+	finalArchiveTimeout = 10 * time.Second
+	// finalArchiveBackoff is the pause before the last round is retried.
+	finalArchiveBackoff = 250 * time.Millisecond
+)
 
-// keepArchive has the deep store keep the state, as long as this controller leads.
+// archiver copies the cluster state, and the committed blocks that it refers to, to the deep store.
+// It belongs to one goroutine.
+//
+// INVARIANT: a state is archived only after all of its blocks, and a pack is deleted only after a
+// state that does not need it. The latest archived state can therefore always be restored.
+type archiver struct {
+	c      *Controller
+	states *archive.Writer
+	blocks *blockarchive.Writer // nil if the packs have to be listed first
+	listed time.Time
+	// uploaded is the index of the last state whose blocks are all in packs, 0 after a listing.
+	uploaded uint64
+	fetcher  blockFetcher
+}
+
+func (c *Controller) newArchiver() *archiver {
+	return &archiver{
+		c: c, fetcher: blockFetcher{c: c},
+		states: archive.NewWriter(c.cfg.DeepStore, c.State().ClusterID, c.cfg.Secret, c.cfg.TempFS, c.uploadDir()),
+	}
+}
+
+// keepArchive archives the cluster as long as this controller leads.
 func (c *Controller) keepArchive(ctx context.Context) {
 	if c.cfg.DeepStore == nil {
 		return
 	}
-	w := archive.NewWriter(c.cfg.DeepStore, c.State().ClusterID, c.cfg.Secret, c.cfg.TempFS, c.uploadDir())
+	a := c.newArchiver()
+	c.recovery.reset(c.cfg.Now())
 	for sleep(ctx, ctx, archivePeriod) {
-		err := errors.New("this controller has no --cluster-key, and would write it in clear")
-		if !c.lacksKey() {
-			err = c.archive(ctx, w)
-		}
-		switch {
-		case ctx.Err() != nil:
+		err := a.runRound(ctx)
+		if ctx.Err() != nil {
 			return
-		case err == nil:
-			c.unarchived.Store(nil)
-			continue
 		}
-		why := fmt.Sprintf("the deep store has the state of index %d only: %v", w.Reached(), err)
-		if old := c.unarchived.Swap(&why); old == nil {
-			c.log.Warn("the deep store does not keep the cluster's state; this is tried again", "err", err)
-		}
+		c.recovery.report(c.log, c.cfg.Now(), err)
 	}
 }
 
-// archive brings the archive up to the state. For a wipe it keeps nothing older.
-func (c *Controller) archive(ctx context.Context, w *archive.Writer) error {
-	st := c.State()
-	job := api.WantedWipe(st.Jobs())
-	if job.GetNumber() <= c.wiped.archive.Load() {
-		return w.Write(ctx, st, archiveLog{c.node})
+// runRound advances the recovery point and collects garbage. During a wipe it also deletes
+// everything that is older than the current state.
+func (a *archiver) runRound(ctx context.Context) error {
+	c := a.c
+	wipe := api.WantedWipe(c.State().Jobs()).GetNumber()
+	wiping := wipe > c.wiped.archive.Load()
+	if wiping {
+		a.blocks = nil
 	}
-	if err := w.Wipe(ctx, st); err != nil {
+	started := c.cfg.Now()
+	st, err := a.uploadBlocks(ctx)
+	if err == nil && wiping {
+		err = a.states.Wipe(ctx, st, c.commandTime(st.Index))
+	} else if err == nil {
+		err = a.states.Write(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
+	}
+	if err != nil {
+		c.recovery.advance(a.states.Reached(), a.states.Time())
 		return err
 	}
-	c.wiped.archive.Store(job.Number)
+	c.recovery.advance(st.Index, started)
+
+	if wiping {
+		if err := a.deleteUnused(ctx, a.blocks.Unused()); err != nil {
+			return err
+		}
+		c.wiped.archive.Store(wipe)
+	} else if err := a.deleteUnused(ctx, packDeletesPerRound); err != nil && ctx.Err() == nil {
+		c.log.Warn("could not delete unused write packs from the deep store", "err", err)
+	}
 	return nil
+}
+
+// uploadBlocks returns the current state once all of its blocks are in the deep store.
+func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
+	c := a.c
+	if c.lacksKey() {
+		return nil, errors.New("the cluster is encrypted, but this controller has no --cluster-key")
+	}
+	st := c.State()
+	if err := a.states.Open(ctx, st.Index); err != nil {
+		return nil, err
+	}
+	if a.blocks == nil || a.blocks.Modified() && time.Since(a.listed) > relistPeriod {
+		var err error
+		if a.blocks, err = blockarchive.OpenWriter(ctx, c.cfg.DeepStore, st.ClusterID, st.Predecessors()); err != nil {
+			return nil, err
+		}
+		a.listed, a.uploaded = time.Now(), 0
+		st = c.State() // must be newer than the listing
+	}
+	if st.Index == a.uploaded {
+		return st, nil
+	}
+	tables := func(yield func([]*pb.WriteBlock) bool) {
+		for tab := range st.Tables() {
+			if !yield(slices.Collect(st.TableBlocks(tab.Id))) {
+				return
+			}
+		}
+	}
+	if err := a.blocks.Upload(ctx, tables, a.fetcher.source(st, a.states.Reached())); err != nil {
+		a.blocks = nil // a server that has shut down may have uploaded the missing block itself
+		return nil, err
+	}
+	a.uploaded = st.Index
+	return st, nil
+}
+
+// deleteUnused deletes up to limit packs that the archived state does not need.
+func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
+	if a.blocks.Unused() == 0 {
+		return nil
+	}
+	// A deposed leader must not delete packs that its successor relies on.
+	if _, err := a.c.node.LatestIndex(ctx); err != nil {
+		return err
+	}
+	return a.blocks.DeleteUnused(ctx, limit)
+}
+
+// archiveOnClose archives the commits of the last seconds. Followers do so too: when all
+// controllers are stopped, the leader can lose its quorum before its next round.
+func (c *Controller) archiveOnClose() {
+	if c.cfg.DeepStore == nil || c.State().ClusterID == "" || !c.caughtUp.Load() || c.node.Halted() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), finalArchiveTimeout)
+	defer cancel()
+	// This controller takes no requests any more, so it must not lead while it waits for the deep store.
+	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
+		if c.node.IsLeader() {
+			_ = c.node.StepAside() // the others elect a leader once this controller has closed
+		}
+	})
+	defer stepAside.Stop()
+	a := c.newArchiver()
+	st, err := a.uploadBlocks(ctx)
+	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
+	for errors.Is(err, errBlockUnavailable) && sleep(ctx, ctx, finalArchiveBackoff) {
+		st, err = a.uploadBlocks(ctx)
+	}
+	if err == nil {
+		err = a.states.Write(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
+	}
+	if err != nil && !errors.Is(err, archive.ErrOther) { // the leader is ahead of this follower
+		c.log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", c.State().Index, "err", err)
+	}
+}
+
+// commandTime returns the timestamp of the command at a log index, or the zero time if the log no
+// longer has it. A command is stamped before it is appended, so the state at that index includes
+// every commit that was acknowledged before this time.
+func (c *Controller) commandTime(index uint64) time.Time {
+	cmd := &pb.Command{}
+	err := c.node.Commands(index-1, index, func(_ uint64, raw []byte) error { return proto.Unmarshal(raw, cmd) })
+	if err != nil || cmd.TimeMicros == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(cmd.TimeMicros)
 }
 
 // archiveLog shows a node's log to the archive.

@@ -215,7 +215,8 @@ func (c *Controller) dropRetired(ctx context.Context) error {
 			}
 			oldest[seg.TableId] = c.cfg.Now().Add(-keep).UnixMicro()
 		}
-		if seg.RetiredMicros <= oldest[seg.TableId] {
+		// Until its retirement is archived, a restore needs the segment's file.
+		if seg.RetiredMicros <= oldest[seg.TableId] && c.isArchived(seg.RetiredIndex) {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}
 	}

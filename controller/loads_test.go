@@ -341,7 +341,9 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 		}
 	}
 	f(DefaultRetiredKeep-time.Second, true)
-	f(2*time.Second, false)
+	f(2*time.Second, true) // the archived state still needs it
+	l.awaitArchived(t)
+	f(0, false)
 	if l.visible() != 1 {
 		t.Error("the wrong segment was dropped")
 	}

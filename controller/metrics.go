@@ -46,7 +46,7 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 	}
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
 		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
-	reg.MustRegister(silence{c}, desired{c})
+	reg.MustRegister(silence{c}, desired{c}, recoveryPointCollector{c})
 	for name, f := range map[string]func() float64{
 		"is_leader":           func() float64 { return boolFloat(c.leads()) },
 		"state_index":         func() float64 { return float64(c.State().Index) },

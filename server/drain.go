@@ -40,6 +40,9 @@ func (s *Server) Drain(ctx context.Context) {
 	for _, c := range s.tables.allConsumers() {
 		c.cancel()
 	}
+	if err := s.archiveBlocks(ctx); err != nil {
+		s.log.Warn("could not upload committed rows to the deep store before shutting down", "err", err)
+	}
 	for (s.queries.running() > 0 || s.lastCopies()) && sleep(ctx, 20*time.Millisecond) {
 	}
 }

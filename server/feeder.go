@@ -58,7 +58,9 @@ func (rt *tableRuntime) keepFed() {
 			continue
 		}
 		begun := time.Now()
+		rt.srv.feeders.Add(1)
 		err := safego.Call(func() error { return rt.feed(def) })
+		rt.srv.feeders.Add(-1)
 		if rt.ctx.Err() != nil || errors.Is(err, errFeedsNoMore) {
 			continue
 		}

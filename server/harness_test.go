@@ -249,7 +249,7 @@ func newCluster(t *testing.T, partitions, rows int, more string) *cluster {
 }
 
 // newController returns a cluster without a server and without a table.
-func newController(t testing.TB, partitions int) *cluster {
+func newController(t testing.TB, partitions int, options ...func(*cluster, *controller.Config)) *cluster {
 	t.Helper()
 	c := &cluster{t: t, diskUsed: new(atomic.Uint64), dir: t.TempDir(), stream: servertest.NewStream(partitions), id: "Server_test_1"}
 	c.data, c.disk = filepath.Join(c.dir, "server"), &mortalDisk{FS: vfs.OS}
@@ -258,8 +258,17 @@ func newController(t testing.TB, partitions int) *cluster {
 		ls[i] = memnet.Listen()
 		t.Cleanup(func() { ls[i].Close() })
 	}
-	ctl, err := controller.New(controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
-		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8}) // so that most tests of the past read runs
+	store, err := objstore.Open(context.Background(), "file://"+filepath.Join(c.dir, "deep"), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.deep = &flakyStore{Store: store}
+	cfg := controller.Config{ID: "Controller_test_1", HTTPListener: ls[0], GRPCListener: ls[1], RaftListener: ls[2],
+		Dial: memnet.Dial, AdminPassword: "x", Secret: testSecret, Logger: quiet(), WholeCommits: 8} // so that most tests of the past read runs
+	for _, set := range options {
+		set(c, &cfg)
+	}
+	ctl, err := controller.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -273,11 +282,6 @@ func newController(t testing.TB, partitions int) *cluster {
 		ctl.Close()
 	})
 	c.ctl, c.link, c.grpc = ctl, &link{Controller: ctl}, ls[1]
-	store, err := objstore.Open(context.Background(), "file://"+filepath.Join(c.dir, "deep"), objstore.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.deep = &flakyStore{Store: store}
 	return c
 }
 

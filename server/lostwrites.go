@@ -10,13 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/server/blocks"
 )
 
 // Committed rows whose files are gone at all servers that had them stop the write partition of their table: they were
 // acknowledged, so that nobody but an operator may say that it goes on without them. A server that does not answer may
 // still have them. So they count as lost only when each server that had them says that it has not, or was removed
-// from the cluster.
+// from the cluster, and the deep store has no copy either (archived_blocks.go).
 
 // errBlockLost is returned for a block that is in no file of any server any more.
 var errBlockLost = errors.New("no server has the rows any more")
@@ -57,6 +58,10 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 			break
 		}
 		if _, err := r.w.srv.block(ctx, b.Id, blockSources(t, b), b.Crc); !errors.Is(err, errBlockLost) {
+			break
+		}
+		// The lookup of first has just listed the packs.
+		if _, err := r.archive.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
 			break
 		}
 		to += b.Rows

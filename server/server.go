@@ -222,6 +222,7 @@ type Server struct {
 	feedLook, feedPatience, feedAgain time.Duration
 	// draining tells that no segment is to be consumed any more.
 	draining atomic.Bool
+	feeders  atomic.Int32 // running feeder sessions
 
 	ctx    context.Context
 	cancel context.CancelFunc

@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
@@ -88,6 +89,7 @@ type writeReader struct {
 	next    uint64
 	changed <-chan struct{}
 	cancel  func()
+	archive *blockarchive.Reader // nil until a block has to be read from the deep store
 }
 
 // Fetch implements ingest.Reader.
@@ -103,6 +105,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if t.Written() > r.next {
 			return nil, r.lost(t.Written())
 		}
+		r.archive = nil // releases its cached pack
 		select {
 		case <-r.changed:
 		case <-ctx.Done():
@@ -164,7 +167,7 @@ func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
 // exception is the only replica that serves the segment, since queries have no other choice.
 func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
 	s := r.w.srv
-	data, err := s.block(ctx, b.Id, blockSources(t, b), b.Crc)
+	data, err := r.committedBlock(ctx, t, b)
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,12 +18,12 @@ import (
 // another one.
 func foundFlags(cmd *cobra.Command, cfg *node.Config, dry *bool) {
 	fs := cmd.Flags()
-	fs.StringVar(&cfg.DataDir, "data-dir", "data", "empty data folder of the new cluster's first controller, or standalone")
-	fs.StringVar(&cfg.DeepStore, "deep-store", "", "file:///dir or s3://bucket/prefix of the old cluster")
-	fs.StringVar(&cfg.S3Endpoint, "s3-endpoint", "", "S3 endpoint other than AWS's")
+	fs.StringVar(&cfg.DataDir, "data-dir", "data", "empty data directory for the new cluster's first controller or standalone process")
+	fs.StringVar(&cfg.DeepStore, "deep-store", "", "deep store of the old cluster: file:///dir or s3://bucket/prefix")
+	fs.StringVar(&cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible store, if not AWS")
 	keyFlags(cmd, &cfg.Encryption)
 	acceptClearFlag(cmd, &cfg.Encryption)
-	fs.BoolVar(dry, "dry-run", false, "only say what there is")
+	fs.BoolVar(dry, "dry-run", false, "verify and report what would be restored, without writing anything")
 }
 
 func newRestore() *cobra.Command {
@@ -30,27 +31,35 @@ func newRestore() *cobra.Command {
 	var cluster string
 	var dry bool
 	cmd := &cobra.Command{
-		Use: "restore --deep-store URI", Short: "Make a new cluster from what the deep store has of a lost one", Args: cobra.NoArgs,
-		Long: `Make a new cluster from what the deep store has of a lost one.
+		Use: "restore --deep-store URI", Short: "Restore a lost cluster from its deep store", Args: cobra.NoArgs,
+		Long: `Restore a lost cluster from its deep store.
 
-The controllers keep the cluster's state in the deep store, at most seconds old. This writes it into an empty data
-folder; a controller or standalone that is started with that folder, the same --deep-store and the same cluster secret
-leads the new cluster. Its servers load the segments from the deep store and read from the streams what is behind them,
-from where the segments end: no row is lost that a stream still has, and none comes twice.
+The command writes the latest archived cluster state to an empty data directory and prints its recovery point. The
+state is transactionally consistent and includes every commit before that time. The recovery point is normally less
+than 10 seconds before the cluster was lost, and a clean shutdown loses no commits.
 
-The old cluster must be gone for good: both would change the same objects.`,
+Start a controller or a standalone process with that directory, the same --deep-store and the same cluster secret.
+Servers then load the sealed segments and the unsealed SQL writes from the deep store, and resume each stream after its
+last sealed offset.
+
+Stop the old cluster permanently first. Otherwise both clusters modify the same files.
+
+Exit status:
+  0  every row committed before the recovery point is in the deep store
+  1  the restore failed
+  2  committed rows are missing; the data directory is still written, unless --dry-run is set`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			f, err := node.Restore(cmd.Context(), cfg, cluster, dry)
 			if err != nil {
 				return err
 			}
 			printFounding(cmd.OutOrStdout(), f, cfg.DataDir, dry)
-			return nil
+			return checkComplete(cmd.ErrOrStderr(), f)
 		},
 	}
 	foundFlags(cmd, &cfg, &dry)
-	settings.SecretVar(cmd.Flags(), &cfg.Secret, "cluster-secret", "the old cluster's secret, which opens the secrets of its streams")
-	cmd.Flags().StringVar(&cluster, "cluster", "", "id of the lost cluster, where the deep store has several")
+	settings.SecretVar(cmd.Flags(), &cfg.Secret, "cluster-secret", "secret of the old cluster, which decrypts its stream credentials and user passwords")
+	cmd.Flags().StringVar(&cluster, "cluster", "", "ID of the cluster to restore, if the deep store holds several")
 	return cmd
 }
 
@@ -70,7 +79,7 @@ func newImport() *cobra.Command {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			printFounding(cmd.OutOrStdout(), f, cfg.DataDir, dry)
-			return nil
+			return checkComplete(cmd.ErrOrStderr(), f)
 		},
 	}
 	foundFlags(cmd, &cfg, &dry)
@@ -91,29 +100,69 @@ func newExport() *cobra.Command {
 	return cmd
 }
 
+// exitRowsMissing is the exit status of a restore that succeeded but lacks committed rows.
+const exitRowsMissing = 2
+
+// checkComplete fails with exitRowsMissing if committed rows are not in the deep store.
+func checkComplete(stderr io.Writer, f *controller.Founding) error {
+	rows := f.MissingRows()
+	if rows == 0 {
+		return nil
+	}
+	fmt.Fprintf(stderr, "alluvium: restore is incomplete: the deep store lacks %s\n", countOf(rows, "committed row"))
+	return &exitError{exitRowsMissing}
+}
+
 func printFounding(out io.Writer, f *controller.Founding, dir string, dry bool) {
-	fmt.Fprintf(out, "State of cluster %s as of entry %d of its log.\n", f.From, f.Index)
+	point := "unknown"
+	if !f.Time.IsZero() {
+		point = f.Time.UTC().Format(time.RFC3339)
+	}
+	fmt.Fprintf(out, "Recovery point: %s (cluster %s, log index %d)\n", point, f.From, f.Index)
 	for _, t := range f.Tables {
-		fmt.Fprintf(out, "%s: %d segments with %s rows in the deep store\n", t.Name, t.Segments, grouped(int64(t.Rows)))
-		if len(t.Gone) > 0 {
-			fmt.Fprintf(out, "  %d segments are not there any more and are left out: %s\n", len(t.Gone), strings.Join(t.Gone[:min(len(t.Gone), 5)], ", "))
-		}
-		for _, o := range t.Owed {
-			again := ""
-			if o.Segments > 0 {
-				again = fmt.Sprintf(", among it %s rows of %d ended segments", grouped(int64(o.Rows)), o.Segments)
-			}
-			fmt.Fprintf(out, "  partition %d: the stream owes all from offset %s on%s\n", o.Partition, o.From, again)
-		}
-		if t.Sealed {
-			fmt.Fprintln(out, "  the secrets of its stream need the old cluster secret, or are to be set again in the table's config")
-		}
+		printFoundedTable(out, t)
 	}
 	if len(f.Users) > 0 {
 		fmt.Fprintf(out, "These users need a new password: %s\n", strings.Join(f.Users, ", "))
-		fmt.Fprintln(out, "  if no administrator is left, start the first controller with --admin-password-file: that is the password of admin")
+		fmt.Fprintln(out, "  If no administrator can log in, start the first controller with --admin-password-file to set the password of admin.")
 	}
-	if !dry {
-		fmt.Fprintf(out, "%s holds the new cluster %s: start its first controller, or a standalone, with it.\n", dir, f.Cluster)
+	if dry {
+		fmt.Fprintln(out, "Dry run: nothing was written.")
+	} else {
+		fmt.Fprintf(out, "Wrote the new cluster %s to %s. Start a controller or a standalone process with this data directory.\n", f.Cluster, dir)
 	}
+}
+
+func printFoundedTable(out io.Writer, t controller.FoundedTable) {
+	fmt.Fprintf(out, "%s: %s in %s", t.Name, countOf(t.Rows, "row"), countOf(uint64(t.Segments), "sealed segment"))
+	if t.UnsealedRows > 0 {
+		fmt.Fprintf(out, ", %s", countOf(t.UnsealedRows, "unsealed row"))
+	}
+	fmt.Fprintln(out)
+	if names := t.MissingSegments; len(names) > 0 {
+		const maxNames = 5
+		if len(names) > maxNames {
+			names = append(names[:maxNames:maxNames], "...")
+		}
+		fmt.Fprintf(out, "  MISSING: %s in %s, which the new cluster omits: %s\n",
+			countOf(t.MissingSegmentRows, "row"), countOf(uint64(len(t.MissingSegments)), "sealed segment"), strings.Join(names, ", "))
+	}
+	if t.MissingUnsealedRows > 0 {
+		fmt.Fprintf(out, "  MISSING: %s. Queries on this table fail until you accept the loss; their error message explains how.\n",
+			countOf(t.MissingUnsealedRows, "unsealed row"))
+	}
+	for _, r := range t.Resume {
+		fmt.Fprintf(out, "  Partition %d resumes from stream offset %s.\n", r.Partition, r.Offset)
+	}
+	if t.Sealed {
+		fmt.Fprintln(out, "  The stream credentials could not be decrypted. Restore with the old cluster secret, or set them again in the table config.")
+	}
+}
+
+// countOf formats a number followed by a noun in the singular or the plural.
+func countOf(n uint64, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return grouped(int64(n)) + " " + noun
 }

@@ -6,8 +6,11 @@
 // Below state/<cluster>/ an object is named by the index of the state that it leads
 // to:
 //
-//	<index>.snapshot        the state
-//	<index>-<after>.journal the commands behind the state of an earlier index
+//	<index>@<time>.snapshot        the state
+//	<index>-<after>@<time>.journal the commands behind the state of an earlier index
+//
+// The time is the recovery point of that state in Unix microseconds. Older releases omit it, and
+// ignore it when they parse a key.
 //
 // All writers write what the same log says, so that it does not matter who wrote an
 // object, or whether two did. Secrets of streams and what checks passwords are sealed
@@ -23,7 +26,9 @@ import (
 	"io"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -46,22 +51,34 @@ var ErrOther = errors.New("the deep store has a later state of this cluster than
 // object is one file of the archive.
 type object struct {
 	key       string
-	after, to uint64 // after is 0 for a snapshot
+	after, to uint64    // after is 0 for a snapshot
+	time      time.Time // zero if unknown
 	snapshot  bool
 	bytes     int64
 }
 
-func snapshotKey(cluster string, index uint64) string {
-	return fmt.Sprintf("%s%s/%016x%s", prefix, cluster, index, snapshotSuffix)
+func snapshotKey(cluster string, index uint64, at time.Time) string {
+	return fmt.Sprintf("%s%s/%016x%s%s", prefix, cluster, index, timeSuffix(at), snapshotSuffix)
 }
 
-func journalKey(cluster string, after, to uint64) string {
-	return fmt.Sprintf("%s%s/%016x-%016x%s", prefix, cluster, to, after, journalSuffix)
+func journalKey(cluster string, after, to uint64, at time.Time) string {
+	return fmt.Sprintf("%s%s/%016x-%016x%s%s", prefix, cluster, to, after, timeSuffix(at), journalSuffix)
+}
+
+func timeSuffix(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return "@" + strconv.FormatInt(at.UnixMicro(), 10)
 }
 
 func parseKey(info objstore.Info) (o object, ok bool) {
 	o = object{key: info.Key, bytes: info.Bytes}
 	name := path.Base(info.Key)
+	_, suffix, _ := strings.Cut(strings.TrimSuffix(name, path.Ext(name)), "@")
+	if micros, err := strconv.ParseInt(suffix, 10, 64); err == nil {
+		o.time = time.UnixMicro(micros)
+	}
 	if text, is := strings.CutSuffix(name, snapshotSuffix); is {
 		o.snapshot = true
 		n, err := fmt.Sscanf(text, "%016x", &o.to)

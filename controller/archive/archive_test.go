@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -39,6 +40,9 @@ func (h *history) Commands(after, to uint64, f func(uint64, []byte) error) error
 	}
 	return nil
 }
+
+// time is the recovery point of the current state.
+func (h *history) time() time.Time { return time.Unix(int64(h.st.Index), 0) }
 
 func (h *history) apply(t *testing.T, cmd *pb.Command) {
 	t.Helper()
@@ -117,7 +121,7 @@ func TestArchiveLeadsToTheState(t *testing.T) {
 			case 2:
 				writers[w].count = maxJournals
 			}
-			if err := writers[w].Write(ctx, h.st, h); err != nil {
+			if err := writers[w].Write(ctx, h.st, h.time(), h); err != nil {
 				if !errors.Is(err, down) {
 					t.Fatal(err)
 				}
@@ -130,11 +134,14 @@ func TestArchiveLeadsToTheState(t *testing.T) {
 			if text(t, got) != text(t, h.st) {
 				t.Fatalf("seed %d: the archive leads to another state than that of index %d", seed, h.st.Index)
 			}
+			if at, err := TimeOf(ctx, inner, got); err != nil || !at.Equal(h.time()) {
+				t.Fatalf("seed %d: recovery point %v, %v; want %v", seed, at, err, h.time())
+			}
 		}
 		checkSealed(t, inner)
 		older := &history{st: state.New(), log: map[uint64][]byte{}}
 		older.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "c1"}}})
-		if err := NewWriter(inner, "c1", "k", vfs.OS, t.TempDir()).Write(ctx, older.st, older); !errors.Is(err, ErrOther) {
+		if err := NewWriter(inner, "c1", "k", vfs.OS, t.TempDir()).Write(ctx, older.st, older.time(), older); !errors.Is(err, ErrOther) {
 			t.Errorf("an older state: %v", err)
 		}
 	}
@@ -174,7 +181,7 @@ func TestWipe(t *testing.T) {
 	for round := range 3 {
 		for range 4 {
 			h.random(t, rng)
-			if err := w.Write(ctx, h.st, h); err != nil {
+			if err := w.Write(ctx, h.st, h.time(), h); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -184,11 +191,18 @@ func TestWipe(t *testing.T) {
 		if round == 1 { // else the archive has that state already
 			h.random(t, rng)
 		}
-		if err := w.Wipe(ctx, h.st); err != nil {
+		if err := w.Wipe(ctx, h.st, h.time()); err != nil {
 			t.Fatal(err)
 		}
-		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || left[0].key != snapshotKey("c1", h.st.Index) {
+		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || left[0].key != snapshotKey("c1", h.st.Index, h.time()) {
 			t.Fatalf("left are %v: %v", left, err)
 		}
+	}
+}
+
+func TestParseKeyWithoutTime(t *testing.T) {
+	o, ok := parseKey(objstore.Info{Key: "state/c1/000000000000001f-0000000000000010.journal"})
+	if !ok || o.to != 31 || o.after != 16 || !o.time.IsZero() {
+		t.Errorf("key of an older release: got %+v, %t", o, ok)
 	}
 }

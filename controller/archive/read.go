@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -70,4 +71,21 @@ func Read(ctx context.Context, store objstore.Store, cluster, clusterSecret stri
 		}
 	}
 	return st, nil
+}
+
+// TimeOf returns the recovery point of an archived state: the state includes every commit that was
+// acknowledged before that time. It returns the zero time if the archive does not record it.
+func TimeOf(ctx context.Context, store objstore.Store, st *state.State) (time.Time, error) {
+	objects, err := list(ctx, store, st.ClusterID)
+	return timeAt(objects, st.Index), err
+}
+
+// timeAt returns the latest time of the objects that lead to an index or to an earlier one.
+func timeAt(objects []object, index uint64) (at time.Time) {
+	for _, o := range objects {
+		if o.to <= index && o.time.After(at) {
+			at = o.time
+		}
+	}
+	return at
 }

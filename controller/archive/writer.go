@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -44,9 +45,10 @@ type Writer struct {
 	dir     string // for temporary files
 
 	begun                   bool
-	reached                 uint64 // the state that the archive leads to
-	snapshotBytes, journals int64  // bytes of the last snapshot, and of what continues it
-	count                   int    // journals behind it
+	reached                 uint64    // the state that the archive leads to
+	time                    time.Time // its recovery point
+	snapshotBytes, journals int64     // bytes of the last snapshot, and of what continues it
+	count                   int       // journals behind it
 }
 
 // NewWriter returns the writer of a cluster's archive.
@@ -58,32 +60,49 @@ func NewWriter(store objstore.Store, cluster, clusterSecret string, fs vfs.FS, d
 // Reached returns the index of the state that the archive leads to.
 func (w *Writer) Reached() uint64 { return w.reached }
 
-// Write brings the archive up to a state. After an error it can be called again.
-func (w *Writer) Write(ctx context.Context, st *state.State, log Log) error {
-	if !w.begun {
-		if err := w.begin(ctx, st.Index); err != nil {
-			return err
-		}
+// Time returns the recovery point of the state that the archive leads to, zero if it is unknown.
+func (w *Writer) Time() time.Time { return w.time }
+
+// Open finds out how far the archive is, unless the Writer knows that already. It fails with
+// ErrOther if the archive is ahead of index.
+func (w *Writer) Open(ctx context.Context, index uint64) error {
+	if w.begun {
+		return nil
+	}
+	return w.begin(ctx, index)
+}
+
+// Write brings the archive up to a state whose recovery point is at, or unknown if at is zero.
+// After an error it can be called again.
+func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log Log) error {
+	if err := w.Open(ctx, st.Index); err != nil {
+		return err
+	}
+	if at.Before(w.time) {
+		at = w.time
 	}
 	switch {
 	case st.Index <= w.reached:
 		return nil
 	case w.snapshotBytes == 0, w.count >= maxJournals, w.journals > max(w.snapshotBytes, minJournals):
-		return w.snapshot(ctx, st, keptSnapshots)
+		return w.snapshot(ctx, st, at, keptSnapshots)
 	}
-	err := w.journal(ctx, st, log)
+	err := w.journal(ctx, st, at, log)
 	if errors.Is(err, ErrGone) {
-		return w.snapshot(ctx, st, keptSnapshots)
+		return w.snapshot(ctx, st, at, keptSnapshots)
 	}
 	return err
 }
 
 // Wipe puts a snapshot of a state in the place of all that the archive has of earlier ones.
-func (w *Writer) Wipe(ctx context.Context, st *state.State) error {
+func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time) error {
 	if err := w.begin(ctx, st.Index); err != nil {
 		return err
 	}
-	return w.snapshot(ctx, st, 1)
+	if at.Before(w.time) {
+		at = w.time
+	}
+	return w.snapshot(ctx, st, at, 1)
 }
 
 // begin looks how far the archive is.
@@ -97,6 +116,7 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 	}
 	links, reached := chain(objects)
 	w.reached, w.snapshotBytes, w.journals, w.count = reached, 0, 0, 0
+	w.time = timeAt(objects, reached)
 	for _, o := range links {
 		if o.snapshot {
 			w.snapshotBytes = max(o.bytes, 1)
@@ -114,8 +134,8 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 	return nil
 }
 
-func (w *Writer) journal(ctx context.Context, st *state.State, log Log) error {
-	size, err := w.put(ctx, journalKey(w.cluster, w.reached, st.Index), func(out io.Writer) error {
+func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log Log) error {
+	size, err := w.put(ctx, journalKey(w.cluster, w.reached, st.Index, at), func(out io.Writer) error {
 		j := state.NewJournalWriter(out, w.cluster, w.reached, st.Index)
 		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
@@ -130,14 +150,14 @@ func (w *Writer) journal(ctx context.Context, st *state.State, log Log) error {
 	if err != nil {
 		return err
 	}
-	w.reached = st.Index
+	w.reached, w.time = st.Index, at
 	w.journals += size
 	w.count++
 	return nil
 }
 
-func (w *Writer) snapshot(ctx context.Context, st *state.State, kept int) error {
-	size, err := w.put(ctx, snapshotKey(w.cluster, st.Index), func(out io.Writer) error {
+func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, kept int) error {
+	size, err := w.put(ctx, snapshotKey(w.cluster, st.Index, at), func(out io.Writer) error {
 		_, err := st.WithSecrets(w.seal).WriteTo(out)
 		return err
 	})
@@ -145,6 +165,7 @@ func (w *Writer) snapshot(ctx context.Context, st *state.State, kept int) error 
 		return err
 	}
 	w.reached, w.snapshotBytes, w.journals, w.count = st.Index, size, 0, 0
+	w.time = at
 	return w.tidy(ctx, kept)
 }
 

@@ -146,7 +146,8 @@ func (s *State) WithSecrets(f func(string) string) *State {
 // known, so that no segment has a place.
 func (s *State) Founded(clusterID string) *State {
 	t := newTx(s, s.Index, &pb.Command{})
-	t.ClusterID, t.instances = clusterID, table[*pb.Instance]{}
+	t.succeed(clusterID)
+	t.instances = table[*pb.Instance]{}
 	for seg := range s.Segments() {
 		if len(seg.Replicas) == 0 && len(seg.Serving) == 0 && seg.ShownRows == 0 {
 			continue

@@ -45,6 +45,11 @@ groups:
         for: 30m
         annotations:
           summary: "{{ $labels.instance }}: sealed segments wait for the deep store"
+      - alert: AlluviumRecoveryPointOld
+        expr: timestamp(alluvium_controller_recovery_point_timestamp_seconds) - alluvium_controller_recovery_point_timestamp_seconds > 30
+        for: 2m
+        annotations:
+          summary: "{{ $labels.instance }}: recent commits are not in the deep store, so a restore would lose them; see state archive in /health"
       - alert: AlluviumSegmentQuarantined
         expr: increase(alluvium_server_segments_quarantined_total[1h]) > 0
         annotations:

@@ -57,6 +57,7 @@ var rules = []rule{
 	{"internal/keyring/keyfake", nil},
 	{"internal/keyring", []string{"internal/vfs", "internal/awsconf"}},
 	{"internal/crypt", []string{"internal/keyring", "internal/objstore", "internal/vfs", "segment"}},
+	{"internal/blockarchive", []string{"api/pb", "internal/objstore", "segment"}},
 	{"internal/treemap", nil},
 	{"internal/audit", []string{"api/pb", "internal/auth", "internal/schema", "internal/resource"}},
 	{"internal/audit/sink", []string{"internal/audit", "internal/objstore"}},

@@ -12,13 +12,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
+const maxDryRunRetries = 2
+
 // Restore makes the data folder of a new cluster's first controller from what the
 // deep store keeps. cluster is the id of the lost one, "" for the only one that there
 // is. With dry nothing is written.
 func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*controller.Founding, error) {
-	return found(ctx, cfg, dry, func(deep objstore.Store) (*state.State, error) {
-		return archive.Read(ctx, deep, cluster, cfg.Secret)
-	})
+	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
+	f, err := found(ctx, cfg, dry, read)
+	// A dry run may inspect a running cluster, which deletes files as soon as it has archived a state
+	// that does not need them. Rows are missing only if they are also missing from that later state.
+	for retries := 0; dry && err == nil && f.MissingRows() > 0 && retries < maxDryRunRetries; retries++ {
+		index := f.Index
+		if f, err = found(ctx, cfg, dry, read); err == nil && f.Index == index {
+			break
+		}
+	}
+	return f, err
 }
 
 // Import is Restore from what a running cluster has exported.

@@ -1,0 +1,10 @@
+package api
+
+import "strings"
+
+// SettingRestoredFrom is an internal cluster setting: the IDs of the clusters that this cluster was
+// restored from, directly or indirectly, oldest first and separated by spaces.
+const SettingRestoredFrom = "alluvium.restored.from"
+
+// Predecessors returns the cluster IDs in a value of SettingRestoredFrom.
+func Predecessors(setting string) []string { return strings.Fields(setting) }

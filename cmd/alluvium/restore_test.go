@@ -1,0 +1,31 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller"
+)
+
+func TestRestoreReport(t *testing.T) {
+	for name, table := range map[string]controller.FoundedTable{
+		"complete":         {Rows: 5, Segments: 1, UnsealedRows: 2},
+		"missing segments": {MissingSegments: []string{"s"}, MissingSegmentRows: 5},
+		"missing blocks":   {MissingUnsealedRows: 2},
+	} {
+		f := &controller.Founding{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []controller.FoundedTable{table}}
+		var out strings.Builder
+		printFounding(&out, f, "data", false)
+		incomplete := name != "complete"
+		if got := out.String(); !strings.Contains(got, "2026-03-01T12:00:05Z") || strings.Contains(got, "MISSING") != incomplete {
+			t.Errorf("%s: got output %q", name, got)
+		}
+		var exit *exitError
+		if err := checkComplete(io.Discard, f); errors.As(err, &exit) != incomplete {
+			t.Errorf("%s: got error %v", name, err)
+		}
+	}
+}

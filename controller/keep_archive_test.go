@@ -1,0 +1,161 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+// observedStore is a deep store that counts requests and can be made to fail them.
+type observedStore struct {
+	objstore.Store
+	requests atomic.Int32
+	down     atomic.Bool
+}
+
+func newObservedStore(t *testing.T) *observedStore {
+	inner, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := &observedStore{}
+	s.Store = objstore.WithHooks(inner, objstore.Hooks{Before: func(context.Context, objstore.Op, string) error {
+		if s.requests.Add(1); s.down.Load() {
+			return errors.New("deep store is down")
+		}
+		return nil
+	}})
+	return s
+}
+
+func (n *testNode) awaitArchived(t *testing.T) {
+	t.Helper()
+	index := n.State().Index
+	eventually(t, "the state is archived", func() bool { return n.isArchived(index) })
+}
+
+func (n *testNode) setGrace(t *testing.T, value string) {
+	t.Helper()
+	if _, err := n.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: value}}}); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// recoveryPointMetric returns the value of the metric as a time.
+func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
+	t.Helper()
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(recoveryPointCollector{n.Controller})
+	families, err := registry.Gather()
+	if err != nil || len(families) != 1 {
+		t.Fatalf("got metrics %v, %v", families, err)
+	}
+	return time.UnixMilli(int64(families[0].Metric[0].Gauge.GetValue() * 1000))
+}
+
+func TestRecoveryPoint(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		store := newObservedStore(t)
+		n := one(t, func(c *Config) { c.DeepStore = store })
+		n.awaitArchived(t)
+
+		requests, idleSince := store.requests.Load(), time.Now()
+		eventually(t, "the recovery point of an idle cluster advances", func() bool {
+			return n.recoveryPointMetric(t).Sub(idleSince) > 3*archivePeriod
+		})
+		if got := store.requests.Load() - requests; got != 0 {
+			t.Errorf("an idle cluster made %d requests", got)
+		}
+
+		store.down.Store(true)
+		outage := time.Now()
+		n.setGrace(t, "1m")
+		stalled := func() bool {
+			health, _ := n.Health()
+			return health["state archive"] != ""
+		}
+		eventually(t, "the health reports the stall", stalled)
+		if at := n.recoveryPointMetric(t); at.After(outage) {
+			t.Errorf("the recovery point advanced to %v, after the outage began at %v", at, outage)
+		}
+
+		store.down.Store(false)
+		eventually(t, "the stall ends", func() bool { return !stalled() && n.recoveryPointMetric(t).After(outage) })
+		st, err := archive.Read(t.Context(), store, "", "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		f, err := Found(t.Context(), "", st, store, nil)
+		if err != nil || f.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settingGrace) != "1m" {
+			t.Errorf("got %+v, %v; want the change at %v", f, err, outage)
+		}
+	})
+}
+
+// When the followers are stopped first, the leader loses its quorum before its next round.
+func TestShutdownArchivesWithoutQuorum(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		store := newObservedStore(t)
+		nodes := three(t, func(c *Config) { c.DeepStore = store })
+		l := leader(t, nodes)
+		l.awaitArchived(t)
+		l.setGrace(t, "1m")
+		for _, n := range nodes {
+			if n != l {
+				n.stop()
+			}
+		}
+		eventually(t, "the leader steps down", func() bool { return !l.leads() })
+		l.stop()
+		if st, err := archive.Read(t.Context(), store, "", ""); err != nil || st.Setting(settingGrace) != "1m" {
+			t.Errorf("the archive lacks the last change (error: %v)", err)
+		}
+	})
+}
+
+// A restore counts only the segments that queries see, both as recovered and as missing.
+func TestFoundCountsVisibleSegments(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		l := newLoader(t)
+		for _, name := range []string{"replaced", "current"} {
+			load := l.begin(name, "replace")
+			l.stage(load.ID, name, 1, 2)
+			l.serve("ONLINE", name)
+			l.commit(load.ID, 1, 200, nil)
+		}
+		l.stage(l.begin("open", "append").ID, "staged", 3)
+		st := l.State()
+		check := func(rows, missing uint64) {
+			t.Helper()
+			f, err := Found(t.Context(), "", st, l.store, nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if f.Tables[0].Rows != rows || f.MissingRows() != missing {
+				t.Errorf("got %+v, want %d rows and %d missing", f.Tables[0], rows, missing)
+			}
+		}
+		remove := func(name string) {
+			t.Helper()
+			key, err := l.store.Key(st.Segment(name).GetUri())
+			if err = errors.Join(err, l.store.Delete(t.Context(), key)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		check(2, 0)
+		remove("replaced")
+		remove("staged")
+		check(2, 0)
+		remove("current")
+		check(0, 2)
+	})
+}

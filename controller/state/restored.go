@@ -1,0 +1,41 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Predecessors returns the IDs of the clusters that this cluster was restored from. Their archives
+// in the deep store hold the blocks that this cluster started with.
+func (s *State) Predecessors() []string { return api.Predecessors(s.Setting(api.SettingRestoredFrom)) }
+
+// succeed makes the state that of a new cluster whose servers start with empty disks.
+func (t *tx) succeed(clusterID string) {
+	if t.ClusterID != clusterID {
+		t.settings.set(api.SettingRestoredFrom, strings.Join(append(t.Predecessors(), t.ClusterID), " "))
+	}
+	t.ClusterID = clusterID
+	// A new server can have the ID of an old one, and must not be credited with its block files.
+	for tab := range t.Tables() {
+		if p := t.Partition(tab.Id, api.WritePartition); len(p.GetKept()) > 0 {
+			p = clone(p)
+			p.Kept = nil
+			t.setPartition(p)
+		}
+	}
+}
+
+// BlockServers returns the registered servers that may have a committed block: the servers that
+// staged it, followed by the other replicas of its partition.
+func (s *State) BlockServers(b *pb.WriteBlock) []string {
+	var servers []string
+	for _, id := range slices.Concat(b.Servers, s.writeSegment(b.TableId).GetReplicas()) {
+		if s.Instance(id).GetGrpcAddr() != "" && !slices.Contains(servers, id) {
+			servers = append(servers, id)
+		}
+	}
+	return servers
+}

@@ -1,0 +1,135 @@
+package server
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// archivedCluster has one server, a table "w", and a controller that archives to the deep store.
+type archivedCluster struct {
+	*cluster
+	steps *writeSteps
+	conn  *pgx.Conn
+}
+
+func newArchivedCluster(t *testing.T) *archivedCluster {
+	c := &archivedCluster{cluster: newController(t, 1, func(c *cluster, cfg *controller.Config) { cfg.DeepStore = c.deep })}
+	c.fs = vfs.NewMem()
+	c.start()
+	c.makeWritten("w")
+	c.steps = &writeSteps{Controller: c.ctl, c: c.cluster}
+	c.conn = connectBroker(t, c.steps)
+	c.awaitRestorable(0)
+	return c
+}
+
+// write commits a staged block and an inline block, and returns the number of their rows.
+func (c *archivedCluster) write() uint64 {
+	c.t.Helper()
+	if _, err := c.conn.PgConn().CopyFrom(c.t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY w FROM STDIN"); err != nil {
+		c.t.Fatal(err)
+	}
+	if _, err := c.conn.Exec(c.t.Context(), "INSERT INTO w VALUES (0, 0)"); err != nil {
+		c.t.Fatal(err)
+	}
+	return rowsPerCopy + 1
+}
+
+// checkRestorable returns an error unless a restore would recover want rows. It fails the test if
+// the archived state refers to rows that the deep store lacks.
+func (c *archivedCluster) checkRestorable(want uint64) error {
+	st, err := archive.Read(c.t.Context(), c.deep.Store, "", testSecret)
+	if err != nil {
+		return err
+	}
+	f, err := controller.Found(c.t.Context(), "", st, c.deep.Store, nil)
+	if err != nil {
+		return err
+	}
+	if f.MissingRows() > 0 {
+		c.t.Fatalf("the archived state lacks rows: %+v", f.Tables)
+	}
+	if len(f.Tables) != 1 || f.Tables[0].Rows+f.Tables[0].UnsealedRows != want {
+		return fmt.Errorf("a restore recovers %+v, want %d rows", f.Tables, want)
+	}
+	return nil
+}
+
+func (c *archivedCluster) awaitRestorable(want uint64) {
+	c.t.Helper()
+	testutil.EventuallyWithin(c.t, 10*time.Second, func() error { return c.checkRestorable(want) })
+}
+
+func TestLostDiskIsRefilledFromDeepStore(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		rows := c.write()
+		c.awaitRestorable(rows)
+		c.steps.mu.Lock()
+		c.srv.Close()
+		c.fs = vfs.NewMem()
+		c.start()
+		c.steps.mu.Unlock()
+		testutil.Eventually(t, func() error {
+			var got uint64
+			if err := c.conn.QueryRow(t.Context(), "SELECT count(*) FROM w").Scan(&got); err != nil || got != rows {
+				return fmt.Errorf("got %d rows, want %d: %w", got, rows, err)
+			}
+			return nil
+		})
+
+		if code := c.status("POST", "/tables/w/forceCommit", nil); code != 200 {
+			t.Fatalf("forceCommit: status %d", code)
+		}
+		testutil.Eventually(t, func() error {
+			return c.deep.Store.List(t.Context(), "writes/", func(i objstore.Info) error { return fmt.Errorf("%s outlives its segment", i.Key) })
+		})
+		c.awaitRestorable(rows)
+	})
+}
+
+func TestCleanShutdownArchivesAllCommits(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		rows := c.write()
+		c.disconnect() // a process closes its listeners first
+		c.srv.Drain(t.Context())
+		c.srv.Close()
+		if err := c.ctl.Close(); err != nil {
+			t.Fatal(err)
+		}
+		if err := c.checkRestorable(rows); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// The state is not archived ahead of its rows.
+func TestUnreachableBlockStallsRecoveryPoint(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newArchivedCluster(t)
+		c.disconnect()
+		rows := c.write()
+		eventually(t, "the controller reports the stall", func() bool {
+			health, _ := c.ctl.Health()
+			return health["state archive"] != ""
+		})
+		if err := c.checkRestorable(0); err != nil {
+			t.Error(err)
+		}
+		c.steps.mu.Lock()
+		c.restart()
+		c.steps.mu.Unlock()
+		c.awaitRestorable(rows)
+	})
+}

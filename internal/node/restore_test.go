@@ -19,7 +19,7 @@ func TestRestoreUnsealedWrites(t *testing.T) {
 	testutil.Slow(t)
 	t.Parallel()
 	deep, keys := t.TempDir(), t.TempDir()
-	if err := os.WriteFile(filepath.Join(keys, "k"), bytes.Repeat([]byte("k"), 64), 0o600); err != nil {
+	if err := os.WriteFile(filepath.Join(keys, "k"), bytes.Repeat([]byte("a"), 64), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	cfg := testConfig(t)

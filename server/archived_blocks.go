@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
 )
 
 // The leading controller copies committed blocks to the deep store (internal/blockarchive). A server
@@ -19,6 +20,8 @@ import (
 // shuts down, because the leader cannot fetch its blocks afterwards.
 
 const (
+	// archiveLookupTimeout bounds the listing and the download that it takes to read one block.
+	archiveLookupTimeout = 2 * time.Minute
 	// finalCatchUpTimeout is how long a server that shuts down waits to learn of the latest commits.
 	finalCatchUpTimeout = time.Second
 	// finalArchiveTimeout is how long it may take to upload their blocks.
@@ -30,14 +33,43 @@ func predecessors(st *clusterview.State) []string {
 	return api.Predecessors(st.Settings[api.SettingRestoredFrom])
 }
 
-// committedBlock returns the data of a committed block from a server, or else from the deep store.
-// It returns errBlockLost only if all of them have confirmed that they do not have the block.
+// archiveReader reads the archived blocks of a table for one writeReader.
+//
+// A consumer interrupts Fetch about once a second, which can be too short to download a pack. A
+// lookup therefore runs in the background, and the next call for the same block picks it up.
+type archiveReader struct {
+	packs   *blockarchive.Reader // nil before the first listing, and while pending owns it
+	pending *archiveLookup
+	// preferred is true if the previous block came from the deep store. The next one is then likely to
+	// be in the cached pack, and the servers are unlikely to have it.
+	preferred bool
+}
+
+type archiveLookup struct {
+	blockID string
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when the fields below are set
+	packs   *blockarchive.Reader
+	data    []byte
+	err     error
+}
+
+// committedBlock returns the data of a committed block from a server or from the deep store. It
+// returns errBlockLost only if all of them have confirmed that they do not have the block.
 func (r *writeReader) committedBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
-	data, err := r.w.srv.block(ctx, b.Id, blockSources(t, b), b.Crc)
+	s, a := r.w.srv, &r.archive
+	if a.preferred {
+		if data, err := a.read(ctx, s, b); err == nil || ctx.Err() != nil {
+			return data, err
+		}
+	}
+	data, err := s.block(ctx, b.Id, blockSources(t, b), b.Crc)
 	if err == nil {
+		a.reset()
 		return data, nil
 	}
-	data, archiveErr := r.archivedBlock(ctx, b)
+	data, archiveErr := a.read(ctx, s, b)
+	a.preferred = archiveErr == nil
 	switch {
 	case archiveErr == nil:
 		return data, nil
@@ -49,19 +81,56 @@ func (r *writeReader) committedBlock(ctx context.Context, t *clusterview.Table, 
 	return nil, errors.Join(err, archiveErr)
 }
 
-// archivedBlock reads a block from the deep store. It reuses the previous listing until that misses.
-func (r *writeReader) archivedBlock(ctx context.Context, b *pb.WriteBlock) (data []byte, err error) {
-	if r.archive != nil {
-		if data, err = r.archive.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
-			return data, err
+// read returns a block from the deep store, or the error of ctx if the lookup is still running.
+func (a *archiveReader) read(ctx context.Context, s *Server, b *pb.WriteBlock) ([]byte, error) {
+	if a.pending != nil && a.pending.blockID != b.Id {
+		a.reset()
+	}
+	if a.pending == nil {
+		lookupCtx, cancel := context.WithTimeout(s.ctx, archiveLookupTimeout)
+		l := &archiveLookup{blockID: b.Id, cancel: cancel, done: make(chan struct{}), packs: a.packs}
+		a.pending, a.packs = l, nil
+		safego.Go(nil, func() error { return l.run(lookupCtx, s, b) }, func(err error) {
+			cancel()
+			l.err = err
+			close(l.done)
+		})
+	}
+	l := a.pending
+	select {
+	case <-l.done:
+	case <-ctx.Done():
+		select {
+		case <-l.done: // a server that does not respond may have used up ctx
+		default:
+			return nil, ctx.Err()
 		}
 	}
-	s := r.w.srv
-	st := s.view.State()
-	if r.archive, err = blockarchive.OpenReader(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st), r.w.table); err != nil {
-		return nil, err
+	a.pending, a.packs = nil, l.packs
+	return l.data, l.err
+}
+
+// run reuses the previous listing of the packs until that misses.
+func (l *archiveLookup) run(ctx context.Context, s *Server, b *pb.WriteBlock) (err error) {
+	if l.packs != nil {
+		if l.data, err = l.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
+			return err
+		}
 	}
-	return r.archive.Read(ctx, b)
+	st := s.view.State()
+	if l.packs, err = blockarchive.OpenReader(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st), b.TableId); err != nil {
+		return err
+	}
+	l.data, err = l.packs.Read(ctx, b)
+	return err
+}
+
+// reset cancels a running lookup and releases the cached pack.
+func (a *archiveReader) reset() {
+	if a.pending != nil {
+		a.pending.cancel()
+	}
+	*a = archiveReader{}
 }
 
 // archiveBlocks uploads the committed blocks of this server's tables that the leader has not

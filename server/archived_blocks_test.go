@@ -1,7 +1,9 @@
 package server
 
 import (
+	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -70,6 +72,16 @@ func (c *archivedCluster) awaitRestorable(want uint64) {
 	testutil.EventuallyWithin(c.t, 10*time.Second, func() error { return c.checkRestorable(want) })
 }
 
+// slowReads is a deep store whose downloads take longer than a consumer waits for a batch.
+type slowReads struct{ objstore.Store }
+
+func (s slowReads) Get(ctx context.Context, key string) (io.ReadCloser, error) {
+	if strings.HasPrefix(key, "writes/") && !sleep(ctx, 3*time.Second) {
+		return nil, ctx.Err()
+	}
+	return s.Store.Get(ctx, key)
+}
+
 func TestLostDiskIsRefilledFromDeepStore(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newArchivedCluster(t)
@@ -78,6 +90,7 @@ func TestLostDiskIsRefilledFromDeepStore(t *testing.T) {
 		c.steps.mu.Lock()
 		c.srv.Close()
 		c.fs = vfs.NewMem()
+		c.deep = &flakyStore{Store: slowReads{c.deep.Store}}
 		c.start()
 		c.steps.mu.Unlock()
 		testutil.Eventually(t, func() error {

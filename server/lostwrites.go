@@ -61,7 +61,7 @@ func (r *writeReader) gone(ctx context.Context, first *pb.WriteBlock) error {
 			break
 		}
 		// The lookup of first has just listed the packs.
-		if _, err := r.archive.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
+		if _, err := r.archive.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
 			break
 		}
 		to += b.Rows

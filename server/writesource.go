@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/ingest"
-	"github.com/alluviumdb/alluvium/internal/blockarchive"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/rowblock"
@@ -89,7 +88,7 @@ type writeReader struct {
 	next    uint64
 	changed <-chan struct{}
 	cancel  func()
-	archive *blockarchive.Reader // nil until a block has to be read from the deep store
+	archive archiveReader
 }
 
 // Fetch implements ingest.Reader.
@@ -105,7 +104,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if t.Written() > r.next {
 			return nil, r.lost(t.Written())
 		}
-		r.archive = nil // releases its cached pack
+		r.archive.reset()
 		select {
 		case <-r.changed:
 		case <-ctx.Done():
@@ -181,6 +180,7 @@ func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *p
 // Close implements ingest.Reader.
 func (r *writeReader) Close() error {
 	r.cancel()
+	r.archive.reset()
 	return nil
 }
 

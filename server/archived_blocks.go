@@ -145,9 +145,12 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 		return nil
 	}
 	st := s.view.State()
-	// If the controllers do not archive to this deep store, nothing would ever delete the packs.
-	if archived, err := hasObjects(ctx, s.cfg.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
-		return err
+	// If the controllers do not archive to this deep store, nothing would ever delete the packs. A
+	// standalone or restored cluster is known to, even before its first state has been archived.
+	if !s.cfg.Standalone && len(predecessors(st)) == 0 {
+		if archived, err := hasObjects(ctx, s.cfg.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
+			return err
+		}
 	}
 	w, err := blockarchive.OpenWriter(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st))
 	if err != nil {

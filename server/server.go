@@ -51,6 +51,8 @@ type Config struct {
 	FS         vfs.FS // nil means the operating system's
 	Controller api.Controller
 	DeepStore  objstore.Store
+	// Standalone is true if the controller runs in this process, and so has the same deep store.
+	Standalone bool
 	OpenSource OpenSource
 	// LeaveStream gives back what was registered for a table to read a stream, unless one of the others
 	// needs it; nil does nothing.

@@ -291,7 +291,7 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	n.report(meter, ctl.Propose)
 	s, err := server.New(server.Config{
 		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.tls.Dialer(),
-		OpenSource: n.references().Open, LeaveStream: n.references().Leave,
+		OpenSource: n.references().Open, LeaveStream: n.references().Leave, Standalone: n.standalone,
 		StreamUsage: stream.Usage, ScrubInterval: n.cfg.ScrubInterval, ScrubBytes: n.cfg.ScrubBytes,
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,

@@ -240,7 +240,8 @@ func folderInfo(key string, st fs.FileInfo) Info {
 
 func (f *folder) List(ctx context.Context, prefix string, each func(Info) error) error {
 	var infos []Info
-	err := filepath.WalkDir(f.root, func(path string, d fs.DirEntry, err error) error {
+	// The trailing separator makes WalkDir follow a root that is a symbolic link.
+	err := filepath.WalkDir(f.root+string(filepath.Separator), func(path string, d fs.DirEntry, err error) error {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil // deleted meanwhile
@@ -268,6 +269,11 @@ func (f *folder) List(ctx context.Context, prefix string, each func(Info) error)
 	})
 	if err != nil {
 		return err
+	}
+	// An empty listing tells callers that objects are lost, so a root that was removed or unmounted
+	// must be an error. Checking the root is not enough: a mount point remains, and Put recreates it.
+	if _, err := os.Stat(f.tempDir()); err != nil {
+		return fmt.Errorf("directory %s was removed or is not mounted: %w", f.root, err)
 	}
 	slices.SortFunc(infos, func(a, b Info) int { return strings.Compare(a.Key, b.Key) })
 	for _, i := range infos {

@@ -3,6 +3,8 @@ package objstore
 import (
 	"context"
 	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -57,5 +59,48 @@ func TestStoresSharingDirectory(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestListFailsWithoutRoot(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "deep")
+	store, err := openFolder(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ignore := func(Info) error { return nil }
+	if err := os.RemoveAll(root); err != nil {
+		t.Fatal(err)
+	}
+	if err := store.List(t.Context(), "", ignore); err == nil {
+		t.Error("listing a removed directory succeeded")
+	}
+	if err := os.Mkdir(root, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := store.List(t.Context(), "", ignore); err == nil {
+		t.Error("listing an empty mount point succeeded")
+	}
+}
+
+func TestListFollowsLinkedRoot(t *testing.T) {
+	root := filepath.Join(t.TempDir(), "deep")
+	if err := os.Symlink(t.TempDir(), root); err != nil {
+		t.Fatal(err)
+	}
+	store, err := openFolder(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := store.Put(t.Context(), "writes/a", strings.NewReader("x"), 1); err != nil {
+		t.Fatal(err)
+	}
+	var keys []string
+	err = store.List(t.Context(), "", func(i Info) error {
+		keys = append(keys, i.Key)
+		return nil
+	})
+	if err != nil || len(keys) != 1 || keys[0] != "writes/a" {
+		t.Errorf("got keys %q, %v; want writes/a", keys, err)
 	}
 }

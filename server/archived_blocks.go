@@ -26,7 +26,9 @@ const (
 	finalCatchUpTimeout = time.Second
 	// finalArchiveTimeout is how long it may take to upload their blocks.
 	finalArchiveTimeout = 10 * time.Second
-	feederPollInterval  = 20 * time.Millisecond
+	// feederStopTimeout is how long it waits for its feeders to stop committing blocks.
+	feederStopTimeout  = 3 * time.Second
+	feederPollInterval = 20 * time.Millisecond
 )
 
 func predecessors(st *clusterview.State) []string {
@@ -138,8 +140,10 @@ func (a *archiveReader) reset() {
 func (s *Server) archiveBlocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
 	defer cancel()
-	// A feeder goes on committing blocks until it notices the drain.
-	for s.feeders.Load() > 0 && sleep(ctx, feederPollInterval) {
+	// A feeder goes on committing blocks until it notices the drain. One that is stuck, for example on
+	// an unreachable stream, must not use up the time for the upload.
+	deadline := time.Now().Add(feederStopTimeout)
+	for s.feeders.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
 	}
 	if s.blocks.Len() == 0 {
 		return nil

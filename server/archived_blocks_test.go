@@ -115,6 +115,8 @@ func TestCleanShutdownArchivesAllCommits(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		c := newArchivedCluster(t)
 		rows := c.write()
+		// A feeder that never stops must not prevent the upload.
+		c.srv.feeders.Add(1)
 		c.disconnect() // a process closes its listeners first
 		c.srv.Drain(t.Context())
 		c.srv.Close()

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -114,7 +115,7 @@ func (c *Controller) getSettings(*http.Request) (any, error) {
 	for k, v := range c.State().Settings() {
 		out[k] = v
 	}
-	delete(out, api.SettingRecoveredFrom) // clients post this document back
+	maps.DeleteFunc(out, func(name, _ string) bool { return api.InternalSetting(name) }) // clients post this document back
 	return out, nil
 }
 

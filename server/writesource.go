@@ -88,6 +88,7 @@ type writeReader struct {
 	next    uint64
 	changed <-chan struct{}
 	cancel  func()
+	archive archiveReader
 }
 
 // Fetch implements ingest.Reader.
@@ -103,6 +104,7 @@ func (r *writeReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		if t.Written() > r.next {
 			return nil, r.lost(t.Written())
 		}
+		r.archive.reset()
 		select {
 		case <-r.changed:
 		case <-ctx.Done():
@@ -164,7 +166,7 @@ func blockSources(t *clusterview.Table, b *pb.WriteBlock) []string {
 // exception is the only replica that serves the segment, since queries have no other choice.
 func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
 	s := r.w.srv
-	data, err := s.block(ctx, b.Id, blockSources(t, b), b.Crc)
+	data, err := r.committedBlock(ctx, t, b)
 	if err != nil {
 		return nil, err
 	}
@@ -178,6 +180,7 @@ func (r *writeReader) fetchBlock(ctx context.Context, t *clusterview.Table, b *p
 // Close implements ingest.Reader.
 func (r *writeReader) Close() error {
 	r.cancel()
+	r.archive.reset()
 	return nil
 }
 

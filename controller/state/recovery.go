@@ -17,7 +17,7 @@ import (
 // never stands for two different sequences of rows.
 func (s *State) Recovered(clusterID string, now time.Time) *State {
 	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
-	t.ClusterID = clusterID
+	t.renameCluster(clusterID)
 	t.settings.set(api.SettingRecoveredFrom, strings.TrimPrefix(s.Setting(api.SettingRecoveredFrom)+","+s.ClusterID, ","))
 	for in := range s.Instances() {
 		if in.Role == pb.Role_ROLE_CONTROLLER {

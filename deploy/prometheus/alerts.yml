@@ -46,6 +46,11 @@ groups:
         for: 30m
         annotations:
           summary: "{{ $labels.instance }} has {{ $value }} sealed segments that are not in the deep store."
+      - alert: AlluviumRecoveryPointOld
+        expr: timestamp(alluvium_controller_recovery_point_timestamp_seconds) - alluvium_controller_recovery_point_timestamp_seconds > 30
+        for: 2m
+        annotations:
+          summary: "Recent commits are not in the deep store, so a restore would lose them. See /health on {{ $labels.instance }}."
       - alert: AlluviumSegmentQuarantined
         expr: increase(alluvium_server_segments_quarantined_total[1h]) > 0
         annotations:

@@ -146,7 +146,7 @@ func TestEachFinishedFileOnce(t *testing.T) {
 	w.Put("in", "p/readme", "words")
 	f.expect("!s3://in/p/readme: the rest of the file was skipped: not supported: cannot infer the format from the file name")
 	w.Put("in", "p/c.csv", "n,m\nc1,0\nlacks\nc3,0\n")
-	f.expect("c1", "!s3://in/p/c.csv: 1 fields", "c3")
+	f.expect("c1", "!s3://in/p/c.csv: found 1 fields", "c3")
 
 	// Who begins at any offset gets the rest, and then only what is new.
 	w.put("p/last.json", "last")

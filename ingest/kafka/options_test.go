@@ -40,7 +40,7 @@ func TestOptionsRefuse(t *testing.T) {
 	f("isolation.level", "isolation.level", "serializable")
 	f("max.partition.fetch.bytes", "max.partition.fetch.bytes", "0")
 	f("security.protocol", "security.protocol", "TLS")
-	f("sasl.mechanism requires", "sasl.mechanism", "PLAIN")
+	f("sasl.mechanism needs", "sasl.mechanism", "PLAIN")
 	f("sasl.jaas.config needs", "sasl.jaas.config", scramJaas, "security.protocol", "SSL")
 	f("ssl.truststore.location needs", "ssl.truststore.location", "/ca.pem")
 	f(`sasl.mechanism ""`, "security.protocol", "SASL_SSL")

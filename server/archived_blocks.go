@@ -1,0 +1,199 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/safego"
+)
+
+// The leading controller copies committed blocks to the deep store (internal/blockarchive). A server
+// reads these copies when no server has a block, as after a restore. It writes them only when it
+// shuts down, because the leader cannot fetch its blocks afterwards.
+
+const (
+	// archiveLookupTimeout bounds the listing and the download that it takes to read one block.
+	archiveLookupTimeout = 2 * time.Minute
+	// finalCatchUpTimeout is how long a server that shuts down waits to learn of the latest commits.
+	finalCatchUpTimeout = time.Second
+	// finalArchiveTimeout is how long it may take to upload their blocks.
+	finalArchiveTimeout = 10 * time.Second
+	// feederStopTimeout is how long it waits for its feeders to stop committing blocks.
+	feederStopTimeout  = 3 * time.Second
+	feederPollInterval = 20 * time.Millisecond
+)
+
+func predecessors(st *clusterview.State) []string {
+	return api.Predecessors(st.Settings[api.SettingRestoredFrom])
+}
+
+// archiveReader reads the archived blocks of a table for one writeReader.
+//
+// A consumer interrupts Fetch about once a second, which can be too short to download a pack. A
+// lookup therefore runs in the background, and the next call for the same block picks it up.
+type archiveReader struct {
+	packs   *blockarchive.Reader // nil before the first listing, and while pending owns it
+	pending *archiveLookup
+	// preferred is true if the previous block came from the deep store. The next one is then likely to
+	// be in the cached pack, and the servers are unlikely to have it.
+	preferred bool
+}
+
+type archiveLookup struct {
+	blockID string
+	cancel  context.CancelFunc
+	done    chan struct{} // closed when the fields below are set
+	packs   *blockarchive.Reader
+	data    []byte
+	err     error
+}
+
+// committedBlock returns the data of a committed block from a server or from the deep store. It
+// returns errBlockLost only if all of them have confirmed that they do not have the block.
+func (r *writeReader) committedBlock(ctx context.Context, t *clusterview.Table, b *pb.WriteBlock) ([]byte, error) {
+	s, a := r.w.srv, &r.archive
+	if a.preferred {
+		if data, err := a.read(ctx, s, b); err == nil || ctx.Err() != nil {
+			return data, err
+		}
+	}
+	data, err := s.block(ctx, b.Id, blockSources(t, b), b.Crc)
+	if err == nil {
+		a.reset()
+		return data, nil
+	}
+	data, archiveErr := a.read(ctx, s, b)
+	a.preferred = archiveErr == nil
+	switch {
+	case archiveErr == nil:
+		return data, nil
+	case errors.Is(archiveErr, blockarchive.ErrNotArchived):
+		return nil, err
+	case errors.Is(err, errBlockLost):
+		return nil, archiveErr
+	}
+	return nil, errors.Join(err, archiveErr)
+}
+
+// read returns a block from the deep store, or the error of ctx if the lookup is still running.
+func (a *archiveReader) read(ctx context.Context, s *Server, b *pb.WriteBlock) ([]byte, error) {
+	if a.pending != nil && a.pending.blockID != b.Id {
+		a.reset()
+	}
+	if a.pending == nil {
+		lookupCtx, cancel := context.WithTimeout(s.ctx, archiveLookupTimeout)
+		l := &archiveLookup{blockID: b.Id, cancel: cancel, done: make(chan struct{}), packs: a.packs}
+		a.pending, a.packs = l, nil
+		safego.Go(nil, func() error { return l.run(lookupCtx, s, b) }, func(err error) {
+			cancel()
+			l.err = err
+			close(l.done)
+		})
+	}
+	l := a.pending
+	select {
+	case <-l.done:
+	case <-ctx.Done():
+		select {
+		case <-l.done: // a server that does not respond may have used up ctx
+		default:
+			return nil, ctx.Err()
+		}
+	}
+	a.pending, a.packs = nil, l.packs
+	return l.data, l.err
+}
+
+// run reuses the previous listing of the packs until that misses.
+func (l *archiveLookup) run(ctx context.Context, s *Server, b *pb.WriteBlock) (err error) {
+	if l.packs != nil {
+		if l.data, err = l.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
+			return err
+		}
+	}
+	st := s.view.State()
+	if l.packs, err = blockarchive.OpenReader(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st), b.TableId); err != nil {
+		return err
+	}
+	l.data, err = l.packs.Read(ctx, b)
+	return err
+}
+
+// reset cancels a running lookup and releases the cached pack.
+func (a *archiveReader) reset() {
+	if a.pending != nil {
+		a.pending.cancel()
+	}
+	*a = archiveReader{}
+}
+
+// archiveBlocks uploads the committed blocks of this server's tables that the leader has not
+// archived yet. It has its own timeout, since running queries may have used up that of the drain.
+func (s *Server) archiveBlocks(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
+	defer cancel()
+	// A feeder goes on committing blocks until it notices the drain. One that is stuck, for example on
+	// an unreachable stream, must not use up the time for the upload.
+	deadline := time.Now().Add(feederStopTimeout)
+	for s.feeders.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
+	}
+	if s.blocks.Len() == 0 {
+		return nil
+	}
+	st := s.view.State()
+	// If the controllers do not archive to this deep store, nothing would ever delete the packs. A
+	// standalone or restored cluster is known to, even before its first state has been archived.
+	if !s.cfg.Standalone && len(predecessors(st)) == 0 {
+		if archived, err := hasObjects(ctx, s.cfg.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
+			return err
+		}
+	}
+	w, err := blockarchive.OpenWriter(ctx, s.cfg.DeepStore, st.ClusterID, predecessors(st))
+	if err != nil {
+		return err
+	}
+	st = s.latestState(ctx)
+	tables := func(yield func([]*pb.WriteBlock) bool) {
+		for _, t := range st.Tables {
+			if !yield(slices.Collect(t.Blocks(0))) {
+				return
+			}
+		}
+	}
+	return w.Upload(ctx, tables, func(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
+		return s.block(ctx, b.Id, blockSources(st.Tables[b.TableId], b), b.Crc)
+	})
+}
+
+// latestState returns a state with every commit so far or, if the controllers do not respond, the
+// latest state that this server has seen.
+func (s *Server) latestState(ctx context.Context) *clusterview.State {
+	ctx, cancel := context.WithTimeout(ctx, finalCatchUpTimeout)
+	defer cancel()
+	if index, err := s.cfg.Controller.LatestIndex(ctx); err == nil {
+		if st, err := s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index }); err == nil {
+			return st
+		}
+	}
+	return s.view.State()
+}
+
+func hasObjects(ctx context.Context, store objstore.Store, prefix string) (bool, error) {
+	found := false
+	err := store.List(ctx, prefix, func(objstore.Info) error {
+		found = true
+		return io.EOF // ends the listing
+	})
+	if found {
+		return true, nil
+	}
+	return false, err
+}

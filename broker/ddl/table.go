@@ -364,7 +364,7 @@ func (t *Table) stored(column string, typ schema.Type, loc int) (schema.Type, er
 		if p <= schema.MaxPrecision {
 			return typ, nil
 		}
-		return typ, sqlerr.Unsupported("a numeric column with a precision greater than 38").At(loc).WithHint("Use numeric without a precision instead.")
+		return typ, sqlerr.Unsupported("a numeric column with a precision greater than 38").At(loc).WithHint("Use a precision of at most 38, or double precision.")
 	case schema.TypeChar:
 		if typ.Length > 0 {
 			return typ, nil

@@ -46,7 +46,7 @@ func TestDeadRows(t *testing.T) {
 	m.must(deleteRows(tab, "one", 0, 1, 2))
 	seen := api.DeadIndex(m.st.Segment("one"))
 	m.refused(api.ErrConflict, "concurrent", deleteRows(tab, "one", 0, 2, 3)) // chosen while 2 was alive
-	m.must(deleteRows(tab, "one", 0, 3))                                     // others' rows are no conflict
+	m.must(deleteRows(tab, "one", 0, 3))                                      // others' rows are no conflict
 	m.refused(api.ErrConflict, "concurrent", deleteRows(tab, "one", seen, 3))
 	m.refused(api.ErrInvalid, "has no row", deleteRows(tab, "one", seen, 1<<30))
 	m.refused(api.ErrConflict, "concurrent", deleteRows(tab, "gone", 0, 0))

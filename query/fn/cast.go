@@ -193,6 +193,8 @@ func scalarConversion(from, to schema.Type) (converter, error) {
 		return oidConversion(from, to), nil
 	case from.ID == schema.TypeInet && to.ID == schema.TypeCIDR:
 		return castToNetwork, nil
+	case from.ID == schema.TypeMacaddr8 && to.ID == schema.TypeMacaddr:
+		return castToShortMAC, nil
 	case from.ID == schema.TypeMoney && to.ID == schema.TypeNumeric:
 		return castMoneyToNumeric, nil
 	case from.IsBits() && to.IsInteger() || from.IsInteger() && to.IsBits():

@@ -112,6 +112,19 @@ func parseMAC(s string, t schema.Type) ([]byte, error) {
 	return b, nil
 }
 
+// castToShortMAC converts a macaddr8 to a macaddr by removing the ff:fe that parseMAC inserts.
+func castToShortMAC(c *castArgs) error {
+	return c.each(func(i int) error {
+		b := c.v.Bytes(i)
+		if b[3] != 0xff || b[4] != 0xfe {
+			return sqlerr.New(sqlerr.NumericOutOfRange, "macaddr8 value %s is out of range for type macaddr", formatMAC(nil, b)).
+				WithHint("The fourth and fifth bytes must be ff and fe.")
+		}
+		c.out.AppendBytes([]byte{b[0], b[1], b[2], b[5], b[6], b[7]})
+		return nil
+	})
+}
+
 func formatMAC(dst, b []byte) []byte {
 	for i := range b {
 		if i > 0 {

@@ -41,10 +41,7 @@ func withTimeDef(id ID, name string, sign int) definition {
 	d := argDef(id, name, sign)
 	d.rowArgs = 2
 	d.params = typeParam
-	d.bind = func(args []schema.Type, dialect fn.Dialect) ([]schema.Type, bool) {
-		castTo, ok := bindArg(args, dialect)
-		return castTo, ok && dialect == fn.Pinot
-	}
+	d.pinotOnly = true
 	return d
 }
 

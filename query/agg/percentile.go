@@ -17,7 +17,8 @@ var (
 	percentileDef100  = definition{
 		id:         idPercentile,
 		names:      []string{"percentile"},
-		bind:       bindPinotPercentile,
+		pinotOnly:  true,
+		bind:       bindPercentileCont,
 		rowArgs:    1,
 		paramTypes: []schema.Type{schema.Float64},
 		params:     percentParam,
@@ -86,10 +87,6 @@ func numberTypes(args []schema.Type) []schema.Type {
 // bindFloats takes numbers as floats.
 func bindFloats(args []schema.Type, _ fn.Dialect) ([]schema.Type, bool) {
 	return []schema.Type{schema.Float64}, len(args) == 1 && args[0].IsNumeric()
-}
-
-func bindPinotPercentile(args []schema.Type, d fn.Dialect) ([]schema.Type, bool) {
-	return numberTypes(args), d == fn.Pinot && len(args) == 1 && args[0].IsNumeric()
 }
 
 func percentParam(s *Spec, params []column.Value) ([]column.Value, error) {

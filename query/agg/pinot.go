@@ -52,7 +52,7 @@ func init() {
 // underscores do not count; "" if there is none.
 func InPinot(name string) string {
 	name = fn.PinotName(name)
-	if slices.Contains(distinctCounts, name) {
+	if name == Median || slices.Contains(distinctCounts, name) {
 		return name
 	}
 	return pinotNames()[name]

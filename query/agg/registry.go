@@ -172,6 +172,10 @@ var definitions = []*definition{
 // all of them.
 var distinctCounts = []string{"distinctcount", "distinctcountbitmap", "segmentpartitioneddistinctcount"}
 
+// Median is the name of percentile_cont with the fraction 0.5. The caller of Resolve supplies that
+// parameter. Fragments contain percentile_cont, so servers of earlier releases can run them.
+const Median = "median"
+
 // unsupported are aggregations of Pinot that PostgreSQL's dialect refuses by name.
 var unsupported = []string{
 	"distinctcountrawhll", "distinctcounthllplus", "distinctcountrawhllplus", "distinctcountrawthetasketch",
@@ -203,12 +207,12 @@ func byID(id ID) *definition {
 func Exists(name string) bool {
 	name = strings.ToLower(name)
 	def := byName(name)
-	return slices.Contains(distinctCounts, name) || slices.Contains(unsupported, name) || def != nil && !def.pinotOnly
+	return name == Median || slices.Contains(distinctCounts, name) || slices.Contains(unsupported, name) || def != nil && !def.pinotOnly
 }
 
 // Names returns the names of all aggregations, sorted.
 func Names() []string {
-	out := slices.Clone(distinctCounts)
+	out := append([]string{Median}, distinctCounts...)
 	for _, d := range definitions {
 		if !d.pinotOnly {
 			out = append(out, d.names...)
@@ -229,6 +233,9 @@ func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec
 	if slices.Contains(distinctCounts, low) {
 		low, distinct = "count", true
 	}
+	if low == Median {
+		low = percentileContDef.names[0]
+	}
 	def := byName(low)
 	if def == nil || def.pinotOnly && d != fn.Pinot {
 		if err := fn.UnsupportedName(low); err != nil && !fn.Exists(low, d) {
@@ -238,7 +245,7 @@ func Resolve(name string, args []schema.Type, distinct bool, d fn.Dialect) (spec
 	}
 	castTo, ok := def.bind(args, d)
 	if !ok {
-		if err := fn.UnsupportedOverload(low, args); err != nil && d == fn.Postgres {
+		if err := fn.UnsupportedOverload(strings.ToLower(name), args); err != nil && d == fn.Postgres {
 			return nil, nil, err
 		}
 		return nil, nil, undefined(name, args)

@@ -253,6 +253,9 @@ func (x *exprBinder) aggArgs(f *pg.FuncCall, name string) (args, params []Expr, 
 	if params, err = x.constArgs(f.Args[perRow:], name); err != nil {
 		return nil, nil, nil, err
 	}
+	if name == agg.Median {
+		params = []Expr{&Const{Value: column.FloatValue(schema.Float64, 0.5)}}
+	}
 	if len(args) > 0 {
 		args = rowArgs(args, name, f)
 	}

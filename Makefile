@@ -48,7 +48,7 @@ FAST_GC := GOGC=500 GOMEMLIMIT=1500MiB
 GO_TEST = $(FAST_GC) $(GO) test -exec 'env -u GOGC -u GOMEMLIMIT' -p $$(($$(getconf _NPROCESSORS_ONLN) + 1)) -vet=off $(TESTFLAGS)
 
 .PHONY: build run modules stdlib bench-tools ui ui-test ui-shots test test-all race lint fuzz-short fuzz bench integration sqllogic \
-	chaos vulncheck nightly docs release-ui release image deploy-check cluster-up cluster-down generate clean
+	chaos vulncheck nightly docs reference release-ui release image deploy-check cluster-up cluster-down generate clean
 
 # Part of the standard library compiles while the Go modules and the console's packages download.
 build:
@@ -146,6 +146,10 @@ nightly: bench-tools
 # Builds the documentation site in dist/docs and fails on broken links. Requires Python 3.11.
 docs:
 	scripts/docs.sh
+
+# Regenerates docs/reference from the registries and from the descriptions in internal/reference/data.
+reference:
+	$(GO_TEST) -run '^Test(Reference.*|ErrorsPage|PinotOperations)$$' ./cmd/alluvium ./controller ./internal/sqlerr -rewrite
 
 release-ui: ui
 	$(if $(NODE_PROBLEM),$(error A release includes the web console: $(NODE_PROBLEM)))

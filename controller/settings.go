@@ -2,6 +2,7 @@ package controller
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,26 +33,49 @@ var settings = map[string]func(value string) error{
 	settingDoubtful:    checkDoubtful,
 }
 
+// SettingNames returns the sorted names of the cluster settings. NAME stands for a name that the
+// user chooses, and TYPE for a type of task. Each setting needs a description in
+// internal/reference/data/cluster-settings.txt.
+func SettingNames() []string {
+	names := []string{stoppedTasks("TYPE")}
+	for name := range settings {
+		if !strings.HasPrefix(name, stoppedTasks("")) {
+			names = append(names, name)
+		}
+	}
+	for prefix := range prefixedSettings {
+		names = append(names, prefix+"NAME")
+	}
+	slices.Sort(names)
+	return names
+}
+
+// prefixedSettings holds the checks of the settings whose names end in a name that the user chooses.
+var prefixedSettings = map[string]func(name, value string) error{
+	resource.BlockPrefix: checkRule,
+	resource.LanePrefix:  checkRule,
+	resource.QuotaPrefix: func(name, value string) error {
+		_, err := resource.ParseQuota(name, value)
+		return err
+	},
+	scale.PolicyPrefix:   scale.Check,
+	scale.SchedulePrefix: scale.Check,
+	audit.SendPrefix:     func(_, value string) error { return checkReceiver(value) },
+}
+
+func checkRule(name, value string) error {
+	_, err := resource.ParseRule(name, value)
+	return err
+}
+
 // settingCheck returns the check of a cluster setting, nil if there is none of that
 // name. Rules about statements have names of their own.
 func settingCheck(name string) func(value string) error {
-	if strings.HasPrefix(name, resource.BlockPrefix) || strings.HasPrefix(name, resource.LanePrefix) {
-		return func(v string) error {
-			_, err := resource.ParseRule(name, v)
-			return err
+	for prefix, check := range prefixedSettings {
+		// The other checks reject an empty name themselves.
+		if strings.HasPrefix(name, prefix) && name != audit.SendPrefix {
+			return func(value string) error { return check(name, value) }
 		}
-	}
-	if strings.HasPrefix(name, resource.QuotaPrefix) {
-		return func(v string) error {
-			_, err := resource.ParseQuota(name, v)
-			return err
-		}
-	}
-	if strings.HasPrefix(name, scale.PolicyPrefix) || strings.HasPrefix(name, scale.SchedulePrefix) {
-		return func(v string) error { return scale.Check(name, v) }
-	}
-	if strings.HasPrefix(name, audit.SendPrefix) && name != audit.SendPrefix {
-		return checkReceiver
 	}
 	return settings[name]
 }

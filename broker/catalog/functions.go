@@ -70,11 +70,10 @@ func (c *Catalog) FunctionText(oid uint32, part fn.FunctionPart) (string, bool) 
 	if o := s.objects[ObjectID(oid)]; o != nil && o.Kind == KindFunction && tableOID(o.Id) == oid {
 		return s.functionText(o, part), true
 	}
-	i, ok := slices.BinarySearchFunc(procs().sorted, oid, func(p *proc, oid uint32) int { return int(int64(p.oid) - int64(oid)) })
-	if !ok {
-		return "", false
+	if p := procs().find(oid); p != nil {
+		return p.text(part)
 	}
-	return procs().sorted[i].text(part)
+	return "", false
 }
 
 // text describes a function that is built in, which has no definition in SQL.
@@ -84,6 +83,9 @@ func (p *proc) text(part fn.FunctionPart) (string, bool) {
 		return "", false
 	case fn.FunctionResult:
 		if p.ret.ID == schema.TypeInvalid {
+			if p.ret.List {
+				return "anyarray", true
+			}
 			return "anyelement", true
 		}
 		if p.set {

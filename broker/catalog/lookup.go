@@ -240,7 +240,17 @@ func (c *Catalog) Description(oid uint32, sub int32) (string, bool) {
 		text, ok := s.comments[commentKey{o.Id, 0}]
 		return text, ok
 	}
+	if d := c.defs[oid]; d != nil {
+		text := d.description(int(sub))
+		return text, text != ""
+	}
 	e := s.byOID[oid]
+	if e == nil && sub == 0 {
+		if p := procs().find(oid); p != nil {
+			text := p.description()
+			return text, text != ""
+		}
+	}
 	if e == nil || oid != e.oid || sub < 0 || int(sub) > len(e.table.Schema.Fields) {
 		return "", false
 	}

@@ -287,6 +287,9 @@ func descriptionRows(_ *Catalog, s *snapshot, d *relDef) *column.Batch {
 			}
 		}
 	}
+	for _, v := range s.defs {
+		addBuiltinDescriptions(r, v)
+	}
 	if s.comments[commentKey{}] == "" {
 		r.add(oidPublic, oidPgNamespace, 0, "standard public schema")
 	}

@@ -9,10 +9,12 @@ import (
 	"sync"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/window"
 )
 
 const (
@@ -27,7 +29,7 @@ const (
 type proc struct {
 	oid      uint32
 	name     string
-	kind     string // f or a
+	kind     string // f, a or w
 	args     []schema.Type
 	ret      schema.Type
 	set      bool
@@ -64,7 +66,10 @@ var procs = sync.OnceValue(func() *procTable {
 		}
 	}
 	for _, name := range append(agg.Names(), plan.ComposedAggregates()...) {
-		p.add(proc{oid: p.idOf(name, nil), name: name, kind: "a", volatile: "i"})
+		p.addDocumented(name, "a")
+	}
+	for _, name := range window.Names() {
+		p.addDocumented(name, "w")
 	}
 	for i := range p.list {
 		p.sorted = append(p.sorted, &p.list[i])
@@ -72,6 +77,40 @@ var procs = sync.OnceValue(func() *procTable {
 	slices.SortFunc(p.sorted, func(a, b *proc) int { return cmp.Compare(a.oid, b.oid) })
 	return p
 })
+
+// addDocumented adds the signatures that the reference lists for an aggregate or window function.
+// Those functions check their arguments in code, so their registries have no signatures.
+func (p *procTable) addDocumented(name, kind string) {
+	e := reference.Function(name)
+	if e == nil {
+		return // TestReferenceIsComplete reports the missing entry.
+	}
+	for _, sig := range e.Signatures("signature") {
+		var args []schema.Type
+		for _, arg := range sig.Args {
+			args = append(args, signatureType(arg))
+		}
+		p.add(proc{oid: p.idOf(name, args), name: name, kind: kind, args: args, ret: signatureType(sig.Result), volatile: "i"})
+	}
+}
+
+// signatureType parses a type name of the reference. "any" becomes the invalid type, which stands
+// for any type in the function registry as well.
+func signatureType(name string) schema.Type {
+	element, isArray := strings.CutSuffix(name, "[]")
+	t, _ := fn.ParseTypeName(element)
+	t.List = isArray
+	return t
+}
+
+// find returns the built-in function with an object ID, or nil.
+func (p *procTable) find(oid uint32) *proc {
+	i, ok := slices.BinarySearchFunc(p.sorted, oid, func(x *proc, oid uint32) int { return cmp.Compare(x.oid, oid) })
+	if !ok {
+		return nil
+	}
+	return p.sorted[i]
+}
 
 // idOf makes the object id of a function of what it is called and takes, so that it is the
 // same in every release.

@@ -15,43 +15,38 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// option is one of WITH (…) and SET (…).
-type option struct {
-	doc string
-	set func(t *Table, value string) error
-}
-
-// options are those that have a meaning here, by name.
-var options = map[string]option{
-	"time_column":        {"the column by which segments are pruned and rows expire", (*Table).setTimeColumn},
-	"time_format":        {"how a time column of whole numbers or texts is written, such as EPOCH|SECONDS|1", (*Table).setTimeFormat},
-	"retention":          {"how long rows are kept, such as '30 days'; '' for ever", (*Table).setRetention},
-	"snapshot_retention": {"how long the past of the table can be read, such as '15 min'; '' for as long as the cluster says", (*Table).setSnapshotRetention},
-	"tiers":              {"where segments are kept from some age on, such as '7 days: s3, 90 days: s3 GLACIER_IR'", (*Table).setTiers},
-	"replication": {"on how many servers each row is", func(t *Table, v string) error {
+// options holds the setter of each option of WITH (…) and SET (…). Each option needs a description
+// in internal/reference/data/table-options.txt.
+var options = map[string]func(t *Table, value string) error{
+	"time_column":        (*Table).setTimeColumn,
+	"time_format":        (*Table).setTimeFormat,
+	"retention":          (*Table).setRetention,
+	"snapshot_retention": (*Table).setSnapshotRetention,
+	"tiers":              (*Table).setTiers,
+	"replication": func(t *Table, v string) error {
 		n, err := strconv.Atoi(v)
 		if err != nil || n < 1 {
 			return badOption("replication", v, "a whole number from 1 on")
 		}
 		t.section("segmentsConfig")["replication"] = strconv.Itoa(n)
 		return nil
-	}},
-	"tenant": {"the tenant whose servers and brokers have the table", func(t *Table, v string) error {
+	},
+	"tenant": func(t *Table, v string) error {
 		t.section("tenants")["server"], t.section("tenants")["broker"] = v, v
 		return nil
-	}},
-	"server_tenant": {"the tenant whose servers have the table", func(t *Table, v string) error { t.section("tenants")["server"] = v; return nil }},
-	"broker_tenant": {"the tenant whose brokers answer for the table", func(t *Table, v string) error { t.section("tenants")["broker"] = v; return nil }},
-	"sorted_by": {"the column by which rows of a sealed segment are ordered", func(t *Table, v string) error {
+	},
+	"server_tenant": func(t *Table, v string) error { t.section("tenants")["server"] = v; return nil },
+	"broker_tenant": func(t *Table, v string) error { t.section("tenants")["broker"] = v; return nil },
+	"sorted_by": func(t *Table, v string) error {
 		return t.names("tableIndexConfig", "sortedColumn", v)
-	}},
-	"inverted":      {"columns with an inverted index", listOption("invertedIndexColumns")},
-	"range":         {"columns with a range index", listOption("rangeIndexColumns")},
-	"bloom":         {"columns with a Bloom filter", listOption("bloomFilterColumns")},
-	"json_index":    {"columns of JSON with an index of their paths", listOption("jsonIndexColumns")},
-	"text_index":    {"columns with an index of words", listOption("textIndexColumns")},
-	"no_dictionary": {"columns whose values are stored as they are", listOption("noDictionaryColumns")},
-	"metrics": {"columns that roll-ups add up", func(t *Table, v string) error {
+	},
+	"inverted":      listOption("invertedIndexColumns"),
+	"range":         listOption("rangeIndexColumns"),
+	"bloom":         listOption("bloomFilterColumns"),
+	"json_index":    listOption("jsonIndexColumns"),
+	"text_index":    listOption("textIndexColumns"),
+	"no_dictionary": listOption("noDictionaryColumns"),
+	"metrics": func(t *Table, v string) error {
 		for _, name := range split(v) {
 			i, err := t.Find(name)
 			if err != nil {
@@ -60,35 +55,36 @@ var options = map[string]option{
 			t.Schema.Fields[i].Role = schema.Metric
 		}
 		return nil
-	}},
-	"stream":         {"kafka, kinesis or s3: rows come from a stream, which stream.topic, stream.brokers, stream.start, … describe", (*Table).setStream},
-	"paths":          {"where records have the values of columns, as column = path, …; a path with [*] gives a row for each element of an array", (*Table).setPaths},
-	"mode":           {"upsert, partial_upsert or dedup: what becomes of rows of a stream whose PRIMARY KEY was there before; '' for nothing", (*Table).setMode},
-	"compare_by":     {"the column that tells which of two rows with one key is newer; without it the time column does, or for Debezium the order of the stream", keyOption("compare_by", "comparisonColumn")},
-	"deleted_by":     {"a BOOLEAN column that is true for rows which take their key away", keyOption("deleted_by", "deleteRecordColumn")},
-	"encryption":     {"sse-s3 or sse-kms: how S3 encrypts the segments; '' for as the deep store does", (*Table).setEncryption},
-	"encryption_key": {"the key by which the cluster encrypts the table's files: aws-kms:…, vault:… or file:…; '' for that of the cluster", (*Table).setKey},
-	"kms_key": {"the id, ARN or alias of the KMS key by which S3 encrypts the segments", func(t *Table, v string) error {
+	},
+	"stream":         (*Table).setStream,
+	"paths":          (*Table).setPaths,
+	"mode":           (*Table).setMode,
+	"compare_by":     keyOption("compare_by", "comparisonColumn"),
+	"deleted_by":     keyOption("deleted_by", "deleteRecordColumn"),
+	"encryption":     (*Table).setEncryption,
+	"encryption_key": (*Table).setKey,
+	"kms_key": func(t *Table, v string) error {
 		t.section("encryptionConfig")["kmsKeyId"] = v
 		return nil
-	}},
-	"config": {"any other part of a table config, as JSON that is merged into it", func(t *Table, v string) error {
+	},
+	"config": func(t *Table, v string) error {
 		var patch map[string]any
 		if err := json.Unmarshal([]byte(v), &patch); err != nil {
 			return badOption("config", v, "a JSON object")
 		}
 		merge(t.config, patch)
 		return nil
-	}},
+	},
 }
 
-// Options describes the options of tables, by name.
-func Options() map[string]string {
-	out := map[string]string{}
-	for name, o := range options {
-		out[name] = o.doc
+// OptionNames returns the sorted names of the table options, including the short stream options.
+func OptionNames() []string {
+	names := slices.Collect(maps.Keys(options))
+	for name := range streamOptions {
+		names = append(names, "stream."+name)
 	}
-	return out
+	slices.Sort(names)
+	return names
 }
 
 // streamOptions are short names of keys of streamConfigs; KIND is that of the stream.
@@ -252,8 +248,8 @@ func (t *Table) Set(list []*pg.Node) error {
 }
 
 func (t *Table) setOption(name, value string) error {
-	if o, ok := options[name]; ok {
-		return o.set(t, value)
+	if set, ok := options[name]; ok {
+		return set(t, value)
 	}
 	if key, ok := strings.CutPrefix(name, "stream."); ok {
 		return t.setStreamKey(key, value)

@@ -361,7 +361,7 @@ var builtInExtensions = []string{"plpgsql", "uuid-ossp"}
 func createExtension(r *Result, n *pg.CreateExtensionStmt) error {
 	if !slices.Contains(builtInExtensions, n.Extname) {
 		return sqlerr.New(sqlerr.FeatureNotSupported, "extension %q is not available", n.Extname).
-			WithHint("gen_random_uuid, sha256 and many other functions of extensions are there without them: see docs/reference/sql.md.")
+			WithHint("gen_random_uuid, sha256 and many other functions of extensions are there without them: see docs/reference/functions.md.")
 	}
 	r.notice("NOTICE", sqlerr.DuplicateObject, fmt.Sprintf("extension %q already exists, skipping", n.Extname))
 	return nil

@@ -23,7 +23,7 @@ func foreignSettings() []setting {
 		if len(f) != 8 || line[0] == '#' {
 			continue
 		}
-		d := setting{name: f[0], context: f[1], kind: foreignKinds[f[2]], def: f[7], foreign: true, doc: "Shown to clients that ask."}
+		d := setting{name: f[0], context: f[1], kind: foreignKinds[f[2]], def: f[7], foreign: true, doc: "Reported for compatibility with PostgreSQL."}
 		if f[3] != "-" {
 			d.unit = f[3]
 		}
@@ -33,10 +33,10 @@ func foreignSettings() []setting {
 			d.enum = strings.Split(f[6], ",")
 		}
 		if d.settable() {
-			d.doc = "Kept for clients; has no effect here."
+			d.doc = "Accepted for compatibility and has no effect."
 		}
 		if d.only = onlyValues[d.name]; d.only != nil {
-			d.doc = "Other values would change answers, and are refused."
+			d.doc = "Accepted for compatibility. Values that would change behavior are rejected."
 		}
 		d.def = d.shown(d.def)
 		out = append(out, d)

@@ -212,6 +212,8 @@ type SettingInfo struct {
 	Unit, Least, Most string
 	// Base returns a value in the form of pg_settings: a number of units.
 	Base func(shown string) string
+	// CompatibilityOnly marks a PostgreSQL setting that has no effect.
+	CompatibilityOnly bool
 }
 
 // Settings lists all settings with their values.
@@ -224,7 +226,7 @@ func (s *Session) Settings() []SettingInfo {
 		if x, ok := s.settings.source[strings.ToLower(d.name)]; ok {
 			src = x
 		}
-		info := SettingInfo{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base}
+		info := SettingInfo{Name: d.name, Value: v, Default: d.def, Source: src, Doc: d.doc, Type: d.kind.String(), Context: d.contextName(), Enum: d.enum, Base: d.base, CompatibilityOnly: d.foreign}
 		info.limits(d)
 		out = append(out, info)
 	}

@@ -30,6 +30,7 @@ var rules = []rule{
 	{"internal/fulltext", nil},
 	{"internal/geo", nil},
 	{"internal/h3", nil},
+	{"internal/reference", nil},
 	{"internal/sketch", []string{"internal/schema", "internal/column"}},
 	{"internal/privacy", []string{"internal/schema", "internal/column"}},
 	{"internal/timetext", nil},

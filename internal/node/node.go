@@ -326,6 +326,11 @@ func (n *Node) serveGRPC(l net.Listener, ends bool, register func(*grpc.Server))
 	}()
 }
 
+// Registries returns the registries that together hold the metrics of the process.
+func (n *Node) Registries() []*prometheus.Registry {
+	return []*prometheus.Registry{n.registry, n.ofBroker}
+}
+
 // registerer returns the metrics registry.
 func (n *Node) registerer() prometheus.Registerer { return n.registry }
 

@@ -13,6 +13,7 @@ validation:
   anchors: warn
 not_in_nav: |
   /repository/
+  /reference/*/
   /nightly*.md
 
 theme:

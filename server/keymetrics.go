@@ -22,7 +22,11 @@ func newKeyMetrics(s *Server) *keyMetrics {
 }
 
 // Describe implements prometheus.Collector.
-func (m *keyMetrics) Describe(ch chan<- *prometheus.Desc) { prometheus.DescribeByCollect(m, ch) }
+func (m *keyMetrics) Describe(ch chan<- *prometheus.Desc) {
+	ch <- m.keys
+	ch <- m.bytes
+	ch <- m.total
+}
 
 // Collect implements prometheus.Collector.
 func (m *keyMetrics) Collect(ch chan<- prometheus.Metric) {

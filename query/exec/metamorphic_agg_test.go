@@ -32,7 +32,8 @@ var constantArgs = [][]column.Value{
 // anyAggregation returns a random call of any aggregation whose result is the
 // same for any order of the rows.
 func (g *gen) anyAggregation() plan.AggCall {
-	names := agg.Names()
+	// Names omits the aggregates that exist only in the Pinot dialect.
+	names := append(agg.Names(), "percentile", "firstwithtime", "lastwithtime")
 	for {
 		name := names[g.r.IntN(len(names))]
 		if slices.Contains(orderDependent, name) {

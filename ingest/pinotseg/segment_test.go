@@ -131,7 +131,7 @@ func TestWrongArchives(t *testing.T) {
 		}
 	}
 	few := archive(t, "few")
-	f(nil, ErrCorrupt, "no metadata.properties")
+	f(nil, ErrCorrupt, "metadata.properties is missing")
 	f([]byte("a,b\n1,2\n"), ErrCorrupt, "not a tar archive")
 	f(few[:bytes.Index(few, []byte("segment.total.docs"))], ErrCorrupt, "unexpected end")
 	end := (len(bytes.TrimRight(few, "\x00")) + 511) / 512 * 512

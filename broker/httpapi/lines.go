@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"unicode/utf8"
 
@@ -14,13 +15,14 @@ import (
 // linesType is the form for programs that show rows while they come. Its first line
 // describes the columns:
 //
-//	{"requestId":"7-1","dataSchema":{"columnNames":["id"],"columnDataTypes":["LONG"]}}
+//	{"requestId":"7-1","sqlTypes":["bigint"],"dataSchema":{"columnNames":["id"],"columnDataTypes":["LONG"]}}
 //
 // each further one is the array of a row's values, and the last is Pinot's response without
 // its table. An error after the first rows stands there, among the exceptions. With the
 // parameter rows=n no more rows come, and "moreRows" says that there were others; with
 // statement=hidden errors do not quote the statement. "writes" says that the request may have
-// changed something, so the client must not repeat it automatically.
+// changed something, so the client must not repeat it automatically. "warnings" includes the
+// notices of all statements in the request.
 const linesType = "application/vnd.alluvium.rows"
 
 // rowLines writes the rows of such an answer.
@@ -35,6 +37,12 @@ type rowLines struct {
 func (l *rowLines) begin(res *session.Result) error {
 	l.buf = appendString(append(l.buf, `{"requestId":`...), res.QueryID())
 	if cols := res.Columns(); cols != nil {
+		// Pinot's type names do not distinguish timestamps with and without a time zone.
+		sqlTypes := make([]string, len(cols))
+		for i, c := range cols {
+			sqlTypes[i] = c.Type.String()
+		}
+		l.buf = appendStrings(append(l.buf, `,"sqlTypes":`...), sqlTypes)
 		d := describe(cols)
 		l.buf = d.appendTo(append(l.buf, `,"dataSchema":`...))
 	}
@@ -93,6 +101,12 @@ func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql 
 	resp := newResponse(res.QueryID())
 	resp.Writes = writes
 	resp.addStats(res.Stats())
+	for _, n := range res.Notices() {
+		// addStats has already reported the notices that are derived from the statistics.
+		if !slices.Contains(resp.Warnings, n.Message) && n.Code != sqlerr.PartialResult {
+			a.addNotice(n)
+		}
+	}
 	if err != nil {
 		f := failed(withCaret(err, sql))
 		resp.Exceptions = append(f.Exceptions, resp.Exceptions...)
@@ -106,6 +120,9 @@ func (h *Handler) sendLines(out *streamed, res *session.Result, a *applied, sql 
 	l.buf = append(resp.appendTo(append(l.buf, '{')), '\n')
 	return l.flush()
 }
+
+// addNotice reports a statement's notice to the client as a warning.
+func (a *applied) addNotice(n session.Notice) { a.warn("%s: %s", n.Severity, n.Message) }
 
 // mostRows reads the parameter rows of the media type.
 func mostRows(params map[string]string) int64 {

@@ -287,6 +287,9 @@ func (h *Handler) streamRows(ctx context.Context, r *http.Request, req request, 
 		switch {
 		case i < len(stmts)-1:
 			err = drain(res)
+			for _, n := range res.Notices() {
+				a.addNotice(n)
+			}
 		case f.mediaType == linesType:
 			err = h.sendLines(out, res, &a, f.quotes(req.SQL), f.most, !plan.StatementsReadOnly(stmts), commit)
 		default:

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,6 +35,23 @@ func TestEventIsWhatTheSchemaSays(t *testing.T) {
 		if e.Price < 10 || e.Price > 150 || e.UserID == "" || e.CreationTimestamp != "2026-01-02 03:04:05" {
 			t.Fatalf("%+v", e)
 		}
+	}
+}
+
+func TestDemandVariesOverTime(t *testing.T) {
+	g := NewGenerator(1)
+	lowest, highest := 1000, 0
+	for second := int64(0); second < 60; second += 5 {
+		orders := 0
+		for range 1000 {
+			if strings.Contains(string(g.AppendEvent(nil, time.Unix(second, 0))), `"Home"`) {
+				orders++
+			}
+		}
+		lowest, highest = min(lowest, orders), max(highest, orders)
+	}
+	if 2*highest < 3*lowest {
+		t.Errorf("a department had between %d and %d of 1,000 orders; want a factor of 1.5", lowest, highest)
 	}
 }
 

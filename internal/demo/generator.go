@@ -11,7 +11,7 @@ import (
 )
 
 // Generator makes shop events with the skew of real ones: few users and
-// products cause most of them. The same seed gives the same events. It is used
+// products cause most of them. The same seed and times give the same events. It is used
 // by one goroutine.
 type Generator struct {
 	rng      uint64
@@ -19,16 +19,35 @@ type Generator struct {
 	products zipf
 	second   int64  // since 1970, of clock
 	clock    []byte // formatted, as most events share it with the one before
+	// demand is the probability, during the current second, that an order of each department is kept.
+	demand [len(departments)]float64
 }
 
-type product struct{ name, department, kind string }
+type product struct {
+	name, kind string
+	department int // index in departments
+}
+
+// departments gives each department its own price range and demand cycle, so that charts of the
+// events vary over time although the event rate is constant.
+var departments = [...]struct {
+	name               string
+	minPrice, maxPrice int
+	cycleSeconds       int64
+}{
+	{"Home", 30, 120, 47}, {"Clothing", 15, 70, 29}, {"Computers", 90, 150, 71},
+	{"Sports", 40, 140, 19}, {"Toys", 10, 50, 37}, {"Beauty", 10, 35, 101},
+}
 
 var (
 	adjectives = []string{"Rustic", "Sleek", "Ergonomic", "Handmade", "Refined", "Practical", "Fantastic", "Intelligent"}
-	kinds      = []struct{ kind, department string }{
-		{"Chair", "Home"}, {"Table", "Home"}, {"Lamp", "Home"}, {"Shirt", "Clothing"}, {"Shoes", "Clothing"},
-		{"Hat", "Clothing"}, {"Keyboard", "Computers"}, {"Mouse", "Computers"}, {"Monitor", "Computers"},
-		{"Ball", "Sports"}, {"Bike", "Sports"}, {"Car", "Toys"}, {"Puzzle", "Toys"}, {"Soap", "Beauty"}, {"Towels", "Beauty"},
+	kinds      = []struct {
+		kind       string
+		department int
+	}{
+		{"Chair", 0}, {"Table", 0}, {"Lamp", 0}, {"Shirt", 1}, {"Shoes", 1},
+		{"Hat", 1}, {"Keyboard", 2}, {"Mouse", 2}, {"Monitor", 2},
+		{"Ball", 3}, {"Bike", 3}, {"Car", 4}, {"Puzzle", 4}, {"Soap", 5}, {"Towels", 5},
 	}
 	colors    = []string{"red", "blue", "green", "black", "white", "silver", "gold", "violet", "orange", "teal"}
 	campaigns = []string{"NONE", "NONE", "NONE", "NONE", "NONE", "NONE", "BlackFriday", "BlackFriday", "10Percent"}
@@ -39,7 +58,7 @@ func makeProducts() []product {
 	var out []product
 	for _, a := range adjectives {
 		for _, k := range kinds {
-			out = append(out, product{a + " " + k.kind, k.department, k.kind})
+			out = append(out, product{a + " " + k.kind, k.kind, k.department})
 		}
 	}
 	return out
@@ -72,7 +91,12 @@ func (g *Generator) fraction() float64 { return float64(g.next()>>11) / (1 << 53
 // AppendEvent appends one event as JSON. The timestamp is a 12-hour clock
 // without AM or PM, as the feed that the example follows writes it.
 func (g *Generator) AppendEvent(dst []byte, now time.Time) []byte {
+	g.advance(now)
 	p := &products[g.products.pick(g.fraction())]
+	for g.fraction() > g.demand[p.department] {
+		p = &products[g.products.pick(g.fraction())]
+	}
+	d := &departments[p.department]
 	dst = append(dst, `{"userID":"`...)
 	dst = strconv.AppendInt(dst, int64(g.users.pick(g.fraction())+1), 10)
 	dst = append(dst, `","productName":"`...)
@@ -80,24 +104,28 @@ func (g *Generator) AppendEvent(dst []byte, now time.Time) []byte {
 	dst = append(dst, `","color":"`...)
 	dst = append(dst, colors[g.below(len(colors))]...)
 	dst = append(dst, `","department":"`...)
-	dst = append(dst, p.department...)
+	dst = append(dst, d.name...)
 	dst = append(dst, `","product":"`...)
 	dst = append(dst, p.kind...)
 	dst = append(dst, `","campaign":"`...)
 	dst = append(dst, campaigns[g.below(len(campaigns))]...)
 	dst = append(dst, `","price":`...)
-	dst = strconv.AppendInt(dst, int64(10+g.below(141)), 10)
+	dst = strconv.AppendInt(dst, int64(d.minPrice+g.below(d.maxPrice-d.minPrice+1)), 10)
 	dst = append(dst, `,"creationTimestamp":"`...)
-	dst = append(dst, g.format(now)...)
+	dst = append(dst, g.clock...)
 	return append(dst, `"}`...)
 }
 
-func (g *Generator) format(now time.Time) []byte {
+// advance updates the state that changes once per second.
+func (g *Generator) advance(now time.Time) {
 	if sec := now.Unix(); sec != g.second || len(g.clock) == 0 {
 		g.second = sec
 		g.clock = now.UTC().AppendFormat(g.clock[:0], "2006-01-02 03:04:05")
+		for i, d := range departments {
+			phase := float64(sec%d.cycleSeconds) / float64(d.cycleSeconds)
+			g.demand[i] = 0.65 + 0.35*math.Sin(2*math.Pi*phase)
+		}
 	}
-	return g.clock
 }
 
 // zipf picks ranks with a probability that falls with rank^-s, by a table of

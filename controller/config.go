@@ -112,6 +112,9 @@ type Config struct {
 	// CheckTable refuses table configs for reasons that only the query engine
 	// knows, such as aggregations that do not exist; nil checks nothing more.
 	CheckTable func(*schema.Table) error
+	// PreviewRecord returns the rows that a record yields, or why it is rejected. If it is nil,
+	// records cannot be previewed.
+	PreviewRecord func(t *schema.Table, record []byte) (rows []map[string]string, rejection string, err error)
 	// CheckCondition refuses what is no condition about the rows of a table; nil checks
 	// nothing before the rows are looked for.
 	CheckCondition func(t *schema.Table, where string) error

@@ -15,11 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// filterValues are what a viewer chose; filters that are not named have their own value.
-type filterValues struct {
-	Filters map[string]string `json:"filters"`
-}
-
 // runPanel runs a panel's query with the privileges that both the caller and its author have.
 func (c *Controller) runPanel(w http.ResponseWriter, r *http.Request) {
 	o, d, err := c.dashboardOf(r)
@@ -40,7 +35,7 @@ func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d 
 	if err != nil || n < 0 || n >= len(d.Panels) {
 		return notFound("the dashboard has no panel %q", r.PathValue("panel"))
 	}
-	var chosen filterValues
+	var chosen dashboard.Selection
 	if body, err := readBody(r); err != nil {
 		return err
 	} else if err := dashboard.Decode(body, &chosen); err != nil {
@@ -50,7 +45,7 @@ func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d 
 	if err != nil {
 		return invalid("%v", err)
 	}
-	values, err := d.Values(names, chosen.Filters)
+	values, err := d.Values(names, chosen, c.cfg.Now())
 	if err != nil {
 		return invalid("%v", err)
 	}
@@ -164,6 +159,7 @@ func (c *Controller) readLink(r *http.Request) (grant, error) {
 type sharedDashboard struct {
 	Title          string             `json:"title"`
 	RefreshSeconds int                `json:"refreshSeconds"`
+	TimeRange      string             `json:"timeRange,omitempty"`
 	Filters        []dashboard.Filter `json:"filters"`
 	Panels         []sharedPanel      `json:"panels"`
 	Until          time.Time          `json:"until"`
@@ -173,6 +169,7 @@ type sharedPanel struct {
 	Title string `json:"title"`
 	View  string `json:"view"`
 	Wide  bool   `json:"wide"`
+	dashboard.Display
 }
 
 func (c *Controller) getShared(r *http.Request) (any, error) {
@@ -180,9 +177,9 @@ func (c *Controller) getShared(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := sharedDashboard{d.Title, d.RefreshSeconds, d.Filters, []sharedPanel{}, g.until.UTC()}
+	out := sharedDashboard{d.Title, d.RefreshSeconds, d.TimeRange, d.Filters, []sharedPanel{}, g.until.UTC()}
 	for _, p := range d.Panels {
-		out.Panels = append(out.Panels, sharedPanel{p.Title, p.View, p.Wide})
+		out.Panels = append(out.Panels, sharedPanel{p.Title, p.View, p.Wide, p.Display})
 	}
 	return out, nil
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -36,6 +37,8 @@ type streamToSuggest struct {
 
 func (c *Controller) suggestRoutes() []route {
 	return []route{
+		{method: "POST", path: "/v1/tables/{table}/preview", summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
+			asks: true, needs: access.Monitor, in: recordToPreview{}, out: recordPreview{}, handle: c.previewRecord},
 		{method: "POST", path: "/v1/suggest", summary: "Propose schema, time column and indexes for the rows of a file, or the beginning of one", file: true, out: Suggestion{}, handle: c.suggest,
 			params: [][2]string{{"table", "name of the table"}, {"file", "name of the file, whose end tells its format: .json, .csv, .parquet, .avro; text files may be compressed, as in .csv.gz"},
 				{"uri", "s3:// address of a file or folder, in the place of a file that is sent"}}},

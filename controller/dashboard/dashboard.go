@@ -12,6 +12,7 @@ import (
 	"io"
 	"regexp"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/jsontext"
@@ -21,9 +22,13 @@ import (
 type Dashboard struct {
 	Title string `json:"title"`
 	// RefreshSeconds is how often all queries run again; 0: when somebody asks.
-	RefreshSeconds int      `json:"refreshSeconds,omitempty"`
-	Filters        []Filter `json:"filters"`
-	Panels         []Panel  `json:"panels"`
+	RefreshSeconds int `json:"refreshSeconds,omitempty"`
+	// TimeRange is the default time range: a duration that ends now, such as "15m", "6h" or "7d", or
+	// two RFC 3339 timestamps separated by a slash. If it is set, queries can use the parameters
+	// {from}, {to} and {interval}.
+	TimeRange string   `json:"timeRange,omitempty"`
+	Filters   []Filter `json:"filters"`
+	Panels    []Panel  `json:"panels"`
 }
 
 // Filter is a value that the viewer chooses. Queries have it as {name}.
@@ -41,8 +46,49 @@ type Panel struct {
 	SQL   string `json:"sql"`
 	// View is "" for what suits the answer.
 	View string `json:"view,omitempty" enum:",table,number,line,area,bar,scatter,pie"`
-	Wide bool   `json:"wide,omitempty"`
+	// Wide is equivalent to a Width of 12. It applies only if Width is 0.
+	Wide bool `json:"wide,omitempty"`
+	Display
 }
+
+// Display holds the options that control how a panel is drawn. Zero values select the defaults.
+type Display struct {
+	// Width is the number of grid columns that the panel spans, out of 12. The default is 6.
+	Width int `json:"width,omitempty"`
+	// Height is the height of the chart in pixels.
+	Height int `json:"height,omitempty"`
+	// Unit is shown with each value. The units "bytes", "ms" and "s" are scaled automatically.
+	Unit string `json:"unit,omitempty"`
+	// X names the result column for the x axis, and Y names the columns to plot.
+	X string   `json:"x,omitempty"`
+	Y []string `json:"y,omitempty"`
+	// Series names the result column whose values split the rows into series.
+	Series  string `json:"series,omitempty"`
+	Stacked bool   `json:"stacked,omitempty"`
+}
+
+func (d *Display) check() error {
+	switch {
+	case d.Width < 0 || d.Width > gridColumns:
+		return fmt.Errorf("width must be between 1 and %d, not %d", gridColumns, d.Width)
+	case d.Height != 0 && (d.Height < minHeight || d.Height > maxHeight):
+		return fmt.Errorf("height must be between %d and %d, not %d", minHeight, maxHeight, d.Height)
+	case len(d.Y) > maxOptions:
+		return fmt.Errorf("y can name at most %d columns", maxOptions)
+	}
+	for _, name := range append([]string{d.X, d.Series}, d.Y...) {
+		if err := checkText("column name", name); err != nil {
+			return err
+		}
+	}
+	return checkText("unit", d.Unit)
+}
+
+// Bounds of a panel's size.
+const (
+	gridColumns          = 12
+	minHeight, maxHeight = 100, 1000
+)
 
 // Bounds of what is kept: the state of the cluster holds all dashboards in memory.
 const (
@@ -96,6 +142,13 @@ func (d *Dashboard) check() error {
 	if err := checkText("title", d.Title); err != nil {
 		return err
 	}
+	var parameters []string
+	if d.TimeRange != "" {
+		if _, _, err := parseTimeRange(d.TimeRange, time.Time{}); err != nil {
+			return err
+		}
+		parameters = slices.Clone(timeParameters)
+	}
 	seen := map[string]bool{}
 	for _, f := range d.Filters {
 		if err := f.check(); err != nil {
@@ -104,10 +157,14 @@ func (d *Dashboard) check() error {
 		if seen[f.Name] {
 			return fmt.Errorf("two filters are called %q", f.Name)
 		}
+		if slices.Contains(parameters, f.Name) {
+			return fmt.Errorf("filter name %q is reserved for the time range", f.Name)
+		}
 		seen[f.Name] = true
+		parameters = append(parameters, f.Name)
 	}
 	for i := range d.Panels {
-		if err := d.Panels[i].checkAmong(d.Filters); err != nil {
+		if err := d.Panels[i].checkAmong(parameters); err != nil {
 			return fmt.Errorf("panel %d (%s): %w", i+1, d.Panels[i].Title, err)
 		}
 	}
@@ -137,17 +194,20 @@ func (p *Panel) Check() error {
 	case !slices.Contains(views, p.View):
 		return fmt.Errorf("view must be one of %q, not %q", views[1:], p.View)
 	}
+	if err := p.check(); err != nil {
+		return err
+	}
 	return checkText("title", p.Title)
 }
 
-// checkAmong looks at a panel of a dashboard, whose filters its query may use.
-func (p *Panel) checkAmong(filters []Filter) error {
+// checkAmong looks at a panel of a dashboard, whose parameters its query may use.
+func (p *Panel) checkAmong(parameters []string) error {
 	if err := p.Check(); err != nil {
 		return err
 	}
 	_, names, err := Bind(p.SQL)
 	for _, n := range names {
-		if err == nil && !slices.ContainsFunc(filters, func(f Filter) bool { return f.Name == n }) {
+		if err == nil && !slices.Contains(parameters, n) {
 			err = fmt.Errorf("sql uses {%s}, and there is no such filter", n)
 		}
 	}
@@ -163,20 +223,28 @@ func checkText(what, text string) error {
 
 // Values returns what a query gets for the filters that it names: what was chosen, or else
 // what counts until then. An unknown choice and one beside the options is refused.
-func (d *Dashboard) Values(names []string, chosen map[string]string) ([]*string, error) {
-	for name := range chosen {
+func (d *Dashboard) Values(names []string, chosen Selection, now time.Time) ([]*string, error) {
+	times, err := d.timeValues(chosen.TimeRange, now)
+	if err != nil {
+		return nil, err
+	}
+	for name := range chosen.Filters {
 		if !slices.ContainsFunc(d.Filters, func(f Filter) bool { return f.Name == name }) {
 			return nil, fmt.Errorf("the dashboard has no filter %q", name)
 		}
 	}
 	out := make([]*string, len(names))
 	for i, name := range names {
+		if v, ok := times[name]; ok {
+			out[i] = &v
+			continue
+		}
 		at := slices.IndexFunc(d.Filters, func(f Filter) bool { return f.Name == name })
 		if at < 0 {
 			return nil, fmt.Errorf("the dashboard has no filter %q", name)
 		}
 		f := &d.Filters[at]
-		v, given := chosen[name]
+		v, given := chosen.Filters[name]
 		switch {
 		case !given:
 			v = f.Value

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestBind(t *testing.T) {
@@ -80,7 +81,7 @@ func TestValues(t *testing.T) {
 	d := &Dashboard{Filters: []Filter{{Name: "a", Value: "1"}, {Name: "b", Options: []string{"x", "y"}}}}
 	f := func(chosen map[string]string, want string) {
 		t.Helper()
-		values, err := d.Values([]string{"b", "a"}, chosen)
+		values, err := d.Values([]string{"b", "a"}, Selection{Filters: chosen}, time.Time{})
 		got := ""
 		for _, v := range values {
 			if v == nil {

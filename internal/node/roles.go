@@ -92,7 +92,8 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 		AdvertiseHTTP: n.advertise(httpL), AdvertiseGRPC: n.advertise(grpcL), AdvertiseRaft: raftAddr,
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
 		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
-		CheckTable: n.checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
+		PreviewRecord: transform.Preview,
+		CheckTable:    n.checkTable, CheckCondition: match.Check, TableNames: plan.TableNames, ReadsOnly: plan.ReadsOnly, BuildFile: n.buildFile, OpenFile: n.openFile, FindFiles: n.findFiles, FindPartitions: findPartitions, Suggest: n.suggest,
 		RenameColumns: plan.RenameColumns, QueryOffset: sql.QueryOffset, WithDefaultLimit: sql.WithDefaultLimit,
 		Logger: n.log.With("role", "controller"), Registerer: n.registerer(), ForgetAfter: n.cfg.ForgetAfter,
 	})

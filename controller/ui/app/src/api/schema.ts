@@ -316,6 +316,7 @@ export interface Dashboard {
   "filters": Filter[];
   "panels": Panel[];
   "refreshSeconds"?: number;
+  "timeRange"?: string;
   "title": string;
 }
 
@@ -405,10 +406,6 @@ export interface Filter {
   "name": string;
   "options"?: string[];
   "value"?: string;
-}
-
-export interface FilterValues {
-  "filters": Record<string, string>;
 }
 
 export interface ForceCommit {
@@ -550,6 +547,7 @@ export interface KeptDashboard {
   "owner": string;
   "panels": Panel[];
   "refreshSeconds"?: number;
+  "timeRange"?: string;
   "title": string;
   "version": number;
 }
@@ -744,10 +742,17 @@ export interface Overview {
 }
 
 export interface Panel {
+  "height"?: number;
+  "series"?: string;
   "sql": string;
+  "stacked"?: boolean;
   "title": string;
+  "unit"?: string;
   "view"?: "" | "table" | "number" | "line" | "area" | "bar" | "scatter" | "pie";
   "wide"?: boolean;
+  "width"?: number;
+  "x"?: string;
+  "y"?: string[];
 }
 
 export interface Partition {
@@ -917,6 +922,15 @@ export interface Reason {
   "text": string;
 }
 
+export interface RecordPreview {
+  "rejection"?: string;
+  "rows": (Record<string, string>)[];
+}
+
+export interface RecordToPreview {
+  "record": string;
+}
+
 export interface ReloadNeed {
   "needReload": boolean;
   "serverToSegmentsCheckReloadList"?: Record<string, ServerNeed>;
@@ -1000,14 +1014,21 @@ export interface RoleStatus {
 }
 
 export interface SavedQuery {
+  "height"?: number;
   "mine": boolean;
   "name": string;
   "owner": string;
+  "series"?: string;
   "sql": string;
+  "stacked"?: boolean;
   "title": string;
+  "unit"?: string;
   "version": number;
   "view"?: "" | "table" | "number" | "line" | "area" | "bar" | "scatter" | "pie";
   "wide"?: boolean;
+  "width"?: number;
+  "x"?: string;
+  "y"?: string[];
 }
 
 export interface ScaleAdvice {
@@ -1110,6 +1131,11 @@ export interface SegmentTiers {
   "tableName": string;
 }
 
+export interface Selection {
+  "filters": Record<string, string>;
+  "timeRange"?: string;
+}
+
 export interface ServerNeed {
   "instanceId": string;
   "needReload": boolean;
@@ -1146,14 +1172,22 @@ export interface SharedDashboard {
   "filters": Filter[];
   "panels": SharedPanel[];
   "refreshSeconds": number;
+  "timeRange"?: string;
   "title": string;
   "until": string;
 }
 
 export interface SharedPanel {
+  "height"?: number;
+  "series"?: string;
+  "stacked"?: boolean;
   "title": string;
+  "unit"?: string;
   "view": string;
   "wide": boolean;
+  "width"?: number;
+  "x"?: string;
+  "y"?: string[];
 }
 
 export interface ShownUser {
@@ -1964,7 +1998,7 @@ export interface Operations {
   /** Make a link by which everybody sees a dashboard without a login until it expires, and can do nothing else */
   "POST /v1/dashboards/{dashboard}/links": { path: "dashboard"; query: never; in: LinkRequest; out: DashboardLink };
   /** Run the query of a panel, the first is 0, with values for its filters; the answer is that of POST /sql, in the form that Accept names */
-  "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: FilterValues; out: string };
+  "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: Selection; out: string };
   /** What happened in the cluster and who wanted it, the newest first */
   "GET /v1/events": { path: never; query: "table" | "limit"; in: undefined; out: EventList };
   /** Records lost by the stream's retention */
@@ -2028,7 +2062,7 @@ export interface Operations {
   /** What a link shows */
   "GET /v1/shared/{token}": { path: "token"; query: never; in: undefined; out: SharedDashboard };
   /** Run the query of a panel that a link shows */
-  "POST /v1/shared/{token}/panels/{panel}": { path: "token" | "panel"; query: never; in: FilterValues; out: string };
+  "POST /v1/shared/{token}/panels/{panel}": { path: "token" | "panel"; query: never; in: Selection; out: string };
   /** The state of the cluster: a record per line, as JSON */
   "POST /v1/state/export": { path: never; query: "secrets"; in: undefined; out: string };
   /** How the cluster is: what is up, how much it holds, and what is wrong */
@@ -2073,6 +2107,8 @@ export interface Operations {
   "PUT /v1/tables/{table}/loads/{load}/segments/{segment}": { path: "table" | "load" | "segment"; query: "crc"; in: undefined; out: StagedSegment };
   /** Let partitions go on at other offsets: what lies ahead is skipped, what lies behind read again and replaced */
   "POST /v1/tables/{table}/offsets": { path: "table"; query: "dryRun"; in: MoveRequest; out: MovePlan };
+  /** Run a JSON record through the table's decoder, transforms and filter without storing it */
+  "POST /v1/tables/{table}/preview": { path: "table"; query: never; in: RecordToPreview; out: RecordPreview };
   /** Delete the rows that fulfil a condition for good, from all files */
   "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeAnswer };
   /** What a rebalance would move, and whether anything is in its way */

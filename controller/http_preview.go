@@ -1,0 +1,51 @@
+package controller
+
+import (
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/dashboard"
+)
+
+type recordToPreview struct {
+	// Record is the value of the record, as the producer sent it.
+	Record string `json:"record"`
+}
+
+// recordPreview describes what ingestion does with a record. A record that the table's filter
+// drops has no rows and no rejection.
+type recordPreview struct {
+	// Rows holds the values that identify each resulting row, in PostgreSQL's text format.
+	Rows      []map[string]string `json:"rows"`
+	Rejection string              `json:"rejection,omitempty"`
+}
+
+func (c *Controller) previewRecord(r *http.Request) (any, error) {
+	tables, err := c.tables(r)
+	if err != nil {
+		return nil, err
+	}
+	body, err := readBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var req recordToPreview
+	if err := dashboard.Decode(body, &req); err != nil {
+		return nil, invalid("%v", err)
+	}
+	for _, tab := range tables {
+		def, err := api.DecodeTable(tab)
+		if err != nil {
+			return nil, err
+		}
+		if !def.Config.Consumes() || c.cfg.PreviewRecord == nil {
+			continue
+		}
+		rows, rejection, err := c.cfg.PreviewRecord(def, []byte(req.Record))
+		if err != nil {
+			return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
+		}
+		return recordPreview{append([]map[string]string{}, rows...), rejection}, nil
+	}
+	return nil, api.Errorf(http.StatusUnprocessableEntity, "table %q does not ingest from a stream", r.PathValue("table"))
+}

@@ -34,7 +34,7 @@ test("while the controller is away nothing is said to be well, and the page reco
   await page.route("**/v1/**", (r) => r.abort());
   await page.waitForSelector("[role=alert]:has-text('cannot be reached')");
   await page.waitForSelector(".page-head .age.stale");
-  await page.waitForSelector("[data-figure=queries] >> text=not known now");
+  await page.waitForSelector("[data-figure=queries] >> text=unknown");
   assert.equal(await page.$("[data-health=good]"), null);
   await ui.check("overview-stale");
   await page.unroute("**/v1/**");

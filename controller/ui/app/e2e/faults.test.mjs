@@ -32,8 +32,8 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     const csv = "shop,amount,at\nnorth,5,2024-05-01T08:00:00Z\nsouth,7,2024-05-01T09:00:00Z\n";
     assert.ok((await fetch(`${cluster.s3}/alluvium/sales/one.csv`, { method: "PUT", body: csv })).ok);
     await page.goto(`${base}/ui/new-table`);
-    await page.click("button:has-text('A bucket')");
-    await page.getByLabel("Address").fill("s3://alluvium/sales/");
+    await page.click("button:has-text('Amazon S3')");
+    await page.getByLabel("S3 URI").fill("s3://alluvium/sales/");
     await page.click("button[type=submit]");
     await page.click("#create");
     await page.waitForSelector("[data-figure=rows] b:text-is('2')");
@@ -48,8 +48,8 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     assert.ok((await holders()).includes(instance));
     await page.goto(`${base}/ui/cluster/instances/${instance}`);
     await page.click("text=Drain…");
-    await ui.dialog("p:has-text('A drain loses nothing')").waitFor();
-    await ui.dialog("li:has-text('Queries of sales would fail')").waitFor();
+    await ui.dialog("p:has-text('can be drained safely')").waitFor();
+    await ui.dialog("li:has-text('Queries on sales would fail')").waitFor();
     await ui.check("drain");
     await ui.agree("Drain");
     await row("jobs", "drain").locator(".state:text-is('done')").waitFor();
@@ -57,12 +57,12 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
 
     await ui.api("POST", "/cluster/configs", { data: { "alluvium.rebalance": "off" } });
     await page.goto(`${base}/ui/cluster/instances/${instance}`);
-    await page.click("text=Put back to work…");
-    await ui.agree("Put back");
+    await page.click("text=Undrain…");
+    await ui.agree("Undrain");
     await page.goto(`${base}/ui/cluster/jobs`);
-    await page.click("text=Rebalance a table");
+    await page.click("text=Rebalance table");
     await ui.dialog("button:has-text('Preview')").click();
-    await ui.dialog("p:has-text('2 segments with')").waitFor();
+    await ui.dialog("p:has-text('2 segments (')").waitFor();
     await ui.agree("Rebalance");
     await row("jobs", "rebalance").locator(".state:text-is('done')").waitFor();
     assert.ok((await holders()).includes(instance));
@@ -77,7 +77,7 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     await ui.api("PUT", "/tables/sales", { data: { ...OFFLINE, task: { taskTypeConfigsMap: { MergeRollupTask } } } });
     await page.goto(`${base}/ui/cluster/jobs`);
     await frozen(of("minion")[0], async () => {
-      await page.click("text=Run a task…");
+      await page.click("text=Run task…");
       await ui.dialog("select[name=type]").selectOption("MergeRollupTask");
       await ui.agree("Run");
       await press("Pause");
@@ -85,11 +85,11 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
       await ui.check("jobs");
       await press("Resume");
       await comes("running");
-      await press("Give up…");
-      await ui.agree("Give up");
+      await press("Cancel…");
+      await ui.agree("Cancel job");
       await comes("cancelled");
     });
-    await press("Try again…");
+    await press("Retry…");
     await ui.agree("Run");
     await comes("done");
     assert.deepEqual(await ui.sql("SELECT count(*) FROM sales"), [[17]]);
@@ -97,9 +97,9 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
 
   test("tags make a tenant", async () => {
     await page.goto(`${base}/ui/cluster/instances/${of("broker")[1].instance}`);
-    await page.click("text=Change tags…");
+    await page.click("text=Edit tags…");
     await ui.dialog("input[name=tags]").fill("DefaultTenant_BROKER, shop_BROKER");
-    await ui.agree("Change");
+    await ui.agree("Save");
     await page.click("nav.tabs >> text=Tenants");
     await row("tenants", "shop").waitFor();
   });
@@ -108,7 +108,7 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
     const server = of("server")[1];
     await page.goto(`${base}/`);
     await frozen(server, async () => {
-      await page.waitForSelector(`[data-health=bad] li:has-text("${server.instance} has not been heard of")`);
+      await page.waitForSelector(`[data-health=bad] li a:text-is("${server.instance}")`);
       assert.equal(await page.textContent("[data-figure=servers] b"), "2 of 3");
       await ui.check("overview-trouble");
     });
@@ -118,8 +118,8 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
   test("a change that meets the death of the leader is made, once", async () => {
     const { leader } = await ui.api("GET", "/v1/status");
     const follower = of("controller").find((p) => p.instance !== leader);
-    await ui.visit(`http://${follower.addresses.http}/ui/cluster/users`); // its session is known there, too
-    await page.click("text=Add a user");
+    await ui.visit(`http://${follower.addresses.http}/ui/security/users`); // its session is known there, too
+    await page.click("text=Add user");
     await ui.dialog("input[name=username]").fill("<script>ann");
     await ui.dialog("input[name=password]").fill("correct horse");
     const { pid } = of("controller").find((p) => p.instance === leader);
@@ -135,6 +135,6 @@ describe("a cluster", { skip: !process.env.UI_CLUSTER && "no UI_CLUSTER" }, () =
   test("what servers have reported of their usage outlives that leader", async () => {
     await page.click("nav >> text=Cluster");
     await page.click("nav.tabs >> text=Usage");
-    await until("reads of the deep store are shown", async () => Number(await row("usage", "sales").locator("td").last().textContent()) > 0);
+    await until("reads of the deep store are shown", async () => Number(await row("tables", "sales").locator("td").last().textContent()) > 0);
   });
 });

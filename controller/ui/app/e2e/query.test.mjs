@@ -7,7 +7,7 @@ import { base, open, until } from "./browser.mjs";
 
 let ui, page;
 before(async () => {
-  ui = await open({ acceptDownloads: true });
+  ui = await open({ acceptDownloads: true, timezoneId: "Asia/Tokyo" });
   page = ui.page;
 });
 after(() => ui?.close());
@@ -50,6 +50,20 @@ test("markup in names and values is shown as text", async () => {
   assert.match(await page.title(), /Alluvium/);
 });
 
+test("notices, time zones and omitted series are shown", async () => {
+  await ui.type("DROP TABLE IF EXISTS e2e_missing");
+  await page.click("#run");
+  await page.waitForSelector(".note:has-text('NOTICE'):has-text('e2e_missing')");
+  await ui.type("SELECT timestamptz '2026-01-01 09:00+09' + d * interval '1 hour' AS at, 'shop' || k AS shop, k + d AS n FROM generate_series(0, 5) d, generate_series(1, 20) k");
+  await page.click("#run");
+  await page.waitForSelector(`${rows} >> text=2026-01-01 00:00:00.0 UTC`);
+  await page.waitForSelector(".note:has-text('12 of 20 series')");
+  await page.hover(".u-over", { position: { x: 2, y: 20 } });
+  await page.waitForSelector(".u-legend >> text=2026-01-01 00:00:00 UTC"); // not the browser's zone
+  await page.click("[aria-label=Chart] >> text=Bar");
+  await ui.check("query-series");
+});
+
 test("names are completed: tables, and columns of the tables in the statement", async () => {
   await ui.type("SELECT  FROM web_transactions t WHERE t.pri");
   await page.keyboard.press("End");
@@ -65,7 +79,7 @@ test("a hundred thousand rows are scrolled, and more are offered as a file", asy
   await page.click("#run");
   await page.waitForSelector("#stats", { timeout: 30_000 });
   assert.match(await page.textContent("#stats"), /100,000 rows/);
-  assert.match(await page.textContent("[aria-label=Answer]"), /A file has all/);
+  assert.match(await page.textContent("[aria-label=Answer]"), /Download the result to get all rows/);
   await page.evaluate(() => {
     const box = document.querySelector('.table-box[aria-label="rows"]');
     box.scrollTop = box.scrollHeight;
@@ -92,12 +106,12 @@ test("a snapshot is read again, and the way back is shown", async () => {
   };
   await ui.type("SELECT count(*) FROM web_transactions");
   const before = await count();
-  await page.click("text=Time…");
+  await page.click("text=Time travel…");
   await page.click("dialog button[type=submit]");
   await page.waitForSelector(".travel");
   await until("more rows come", async () => (await ui.sql("SELECT count(*) FROM web_transactions"))[0][0] > Number(before));
   assert.equal(await count(), before);
-  await page.click("text=Back to now");
+  await page.click("text=Return to present");
   assert.ok(Number(await count()) > Number(before));
 });
 
@@ -109,15 +123,15 @@ test("an answer is refreshed by itself", async () => {
 });
 
 test("a query is found in the history, saved, and opened by its link without being run", async () => {
-  await page.click("[aria-label='Beside the editor'] >> text=History");
-  await page.click("[aria-label=History] >> text=GROUP BY department");
+  await page.click("[aria-label='Sidebar'] >> text=History");
+  await page.click("[aria-label='Query history'] >> text=GROUP BY department");
   await page.click("text=Save…");
   await ui.dialog("input[name=name]").fill("By department");
   await ui.agree("Save");
   await ui.type("SELECT 1");
   await page.goto(`${base}/ui/query?saved=By%20department`);
   await page.waitForSelector(".cm-line:has-text('GROUP BY department')");
-  await page.waitForSelector("text=Nothing was asked yet");
+  await page.waitForSelector("text=No results yet");
   await ui.api("DELETE", "/v1/savedQueries/By%20department");
 });
 
@@ -146,16 +160,16 @@ test("a dashboard is made of queries, filtered, and shared with people who have 
   await page.fill("dialog input[name=title]", "E2E sales");
   await page.click("dialog button[type=submit]");
   await page.waitForURL("**/dashboards/e2e-sales/edit");
-  await page.click("text=Add a filter");
+  await page.click("text=Add filter");
   await page.fill("input[name=name]", "department");
   await page.fill("input[name=options]", "Home, Toys");
   const where = "FROM web_transactions WHERE {department} IS NULL OR department = {department}";
   for (const [i, [title, sql]] of [["Orders", `SELECT count(*) AS orders ${where}`], ["Revenue", `SELECT department, sum(price) AS revenue ${where} GROUP BY department`]].entries()) {
-    await page.click("text=Add a panel");
+    await page.click("text=Add panel");
     await page.fill(`.card:has(h2:text-is("Panel ${i + 1}")) input[name=title]`, title);
     await ui.type(sql, i);
   }
-  await page.click('.card:has(h2:text-is("Panel 2")) button:text-is("Try")');
+  await page.click('.card:has(h2:text-is("Panel 2")) button:text-is("Preview")');
   await page.waitForSelector('.card:has(h2:text-is("Panel 2")) canvas');
   await ui.check("dashboard-edit");
   await page.click("text=Save");
@@ -174,6 +188,42 @@ test("a dashboard is made of queries, filtered, and shared with people who have 
   await shown.waitForSelector("[data-panel=Orders] .big-number");
   assert.equal(await shown.$("nav"), null);
   await guest.close();
+});
+
+test("the demo dashboard fills the first screen, and follows its time range", async () => {
+  await page.goto(`${base}/ui/dashboards/web-transactions`);
+  await page.waitForSelector("[data-panel]:first-child .stacked canvas");
+  await page.waitForSelector("[data-panel=Revenue] .big-number:has-text('$')");
+  await page.waitForSelector(".pie path");
+  assert.equal(await page.locator(".board :is(.fault, .note)").count(), 0);
+  await ui.check("dashboard-demo");
+  await page.selectOption("select[name=range]", "custom");
+  await page.getByLabel("From (UTC)").fill("2001-01-01T00:00");
+  await page.getByLabel("To (UTC)").fill("2001-01-02T00:00");
+  await ui.check("dashboard-range");
+  await page.click("button:text-is('Apply')");
+  await page.waitForSelector("[data-panel=Orders] .big-number b:text-is('0')");
+});
+
+test("panel options are edited, and reach a shared link", async () => {
+  const sql = "SELECT 'r' || g % 3 AS region, g % 2 AS kind, g AS a, 99.96 AS b FROM generate_series(1, 6) g";
+  await ui.api("PUT", "/v1/dashboards/e2e-options", { data: { title: "Options", panels: [{ title: "Bars", sql, view: "bar", wide: true }, { title: "Uptime", sql: "SELECT 99.96::float8" }] } });
+  await page.goto(`${base}/ui/dashboards/e2e-options/edit`);
+  const field = (panel, name) => page.locator(`.card:has(h2:text-is("Panel ${panel}")) [name=${name}]`);
+  assert.equal(await field(1, "width").inputValue(), "12");
+  await field(1, "width").selectOption("8");
+  await field(1, "series").fill("kind");
+  await field(1, "y").fill("a");
+  await field(1, "stacked").check();
+  await field(2, "width").selectOption("4");
+  await field(2, "unit").fill("%");
+  await page.click("text=Save");
+  await page.waitForURL("**/e2e-options");
+  await page.goto(base + (await ui.api("POST", "/v1/dashboards/e2e-options/links", { data: { hours: 1 } })).path);
+  await page.waitForSelector("[data-panel=Bars] .stacked canvas");
+  await page.waitForSelector("[data-panel=Uptime] b:text-is('99.96%')");
+  await ui.check("dashboard-shared");
+  await ui.api("DELETE", "/v1/dashboards/e2e-options");
 });
 
 test("a temporal table shows its commits, what changed, and both times of a key", async () => {

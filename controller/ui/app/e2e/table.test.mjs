@@ -32,10 +32,10 @@ test("a file becomes a table", async () => {
 
 test("a stream becomes a table, proposed by its own records", async () => {
   await page.goto(`${base}/ui/new-table`);
-  await page.click("button:has-text('A stream')");
+  await page.click("button:has-text('Kafka or Kinesis')");
   await page.getByLabel("Topic or stream name").fill("pinot-stream");
   await page.getByLabel("Brokers or region").fill(await brokers());
-  await page.getByLabel("Name of the table").fill(`${tableName}_stream`);
+  await page.getByLabel("Table name").fill(`${tableName}_stream`);
   await page.click("button[type=submit]");
   await page.waitForSelector("#create");
   await page.click("button:text-is('Back')");
@@ -56,15 +56,15 @@ test("its rows are charted and put on a dashboard without a word of SQL", async 
   await dialog("select[name=measure]").selectOption("sum");
   await dialog("select[name=of]").selectOption("price");
   await dialog("select[name=per]").selectOption("second");
-  await agree("Show");
+  await agree("Run");
   await page.waitForSelector(".chart canvas");
   assert.equal(await page.textContent("[aria-label=Chart] [aria-pressed=true]"), "Line");
   await ui.check("chart");
-  await page.click("[aria-label=Chart] >> text=Points");
+  await page.click("[aria-label=Chart] >> text=Scatter");
   await page.waitForSelector(".chart canvas");
-  await page.click("text=To dashboard…");
+  await page.click("text=Add to dashboard…");
   await dialog("input[name=title]").fill("Revenue");
-  await dialog("select").selectOption({ label: "A new one" });
+  await dialog("select").selectOption({ label: "New dashboard" });
   await dialog("input[name=name]").fill("E2E first");
   await agree("Add");
   await page.goto(`${base}/ui/dashboards/e2e-first`);
@@ -81,9 +81,9 @@ test("segments are sealed at once, and records that are skipped are shown as a g
   await page.click("button:has-text('Pause')");
   await agree("Pause");
   await until("records wait", async () => (await ui.api("POST", `/v1/tables/${table}/offsets?dryRun=true`, { data: { to: "largest" } })).moves.some((m) => m.records > 100));
-  await page.click("text=Move offsets");
+  await page.click("text=Reset offsets");
   await dialog("select[name=to]").selectOption("largest");
-  await agree("Move");
+  await agree("Reset offsets");
   await page.click("button:has-text('Resume')");
   await agree("Resume");
   await page.waitForSelector("table[aria-label=gaps] tbody tr");
@@ -93,19 +93,19 @@ test("segments are sealed at once, and records that are skipped are shown as a g
 
 test("an index is added with a preview, and dropped", async () => {
   await page.goto(`${base}/ui/tables/${tableName}/columns`);
-  await page.locator("tr", { hasText: "price" }).locator("text=Add an index").click();
+  await page.locator("tr", { hasText: "price" }).locator("text=Add index").click();
   await dialog("select").selectOption("bloom_filter");
   await dialog("button:has-text('Preview')").click();
   await dialog("ins").first().waitFor();
   assert.match(await dialog(".diff").textContent(), /bloomFilterColumns/);
   await ui.check("index-preview");
   await agree("Add");
-  await page.waitForSelector("button[aria-label='Drop the bloom index of price']");
+  await page.waitForSelector("button[aria-label='Drop the bloom index on price']");
   await ui.check("columns");
-  await page.click("button[aria-label='Drop the bloom index of price']");
+  await page.click("button[aria-label='Drop the bloom index on price']");
   await agree("Drop");
-  await page.waitForSelector("button[aria-label='Drop the bloom index of price']", { state: "detached" });
-  await page.locator("tr", { hasText: "price" }).locator("text=Add an index").click(); // for a version that differs from the first
+  await page.waitForSelector("button[aria-label='Drop the bloom index on price']", { state: "detached" });
+  await page.locator("tr", { hasText: "price" }).locator("text=Add index").click(); // for a version that differs from the first
   await agree("Add");
 });
 
@@ -128,18 +128,49 @@ test("a draft outlives a reload, a fault is named, a version comes back", async 
   assert.match(await page.textContent("[role=alert]"), /replication/);
   await ui.check("config-refused");
   await page.click("text=Discard");
-  await page.locator("tr", { hasText: "created" }).locator("text=Go back to this").click();
+  await page.locator("tr", { hasText: "created" }).locator("text=Roll back").click();
   await dialog("del, ins").first().waitFor();
-  await agree("Go back");
+  await agree("Roll back");
   await page.waitForFunction(() => /rollback/.test(document.querySelector("table[aria-label=versions]")?.textContent ?? ""));
   await ui.check("versions");
+});
+
+test("retention and columns are edited in forms", async () => {
+  await page.click("text=Edit retention…");
+  await dialog("input[name=period]").fill("36500");
+  await agree("Apply");
+  await page.waitForSelector("[data-retention] >> text=36,500 days");
+  await ui.check("settings");
+  await page.click("text=Edit retention…");
+  await dialog("input[name=expire]").uncheck();
+  await agree("Apply");
+  await page.waitForSelector("[data-retention] >> text=kept indefinitely");
+
+  await page.click("nav.tabs >> text=Columns");
+  const column = (name) => page.locator("table[aria-label=columns] tr", { hasText: name });
+  await page.click("text=Add column…");
+  await dialog("input[name=columnName]").fill("shipping");
+  await dialog("select").selectOption("integer");
+  await dialog("input[name=columnDefault]").fill("3");
+  await ui.check("add-column");
+  await agree("Add column");
+  await column("shipping").locator("text=Edit…").click();
+  await dialog("input[name=columnName]").fill("Freight");
+  await dialog("select").selectOption("bigint");
+  await agree("Apply");
+  await column("Freight").locator("text=bigint").waitFor();
+  assert.deepEqual(await ui.sql(`SELECT sum("Freight") FROM ${tableName}`), [[150]]);
+  await column("Freight").locator("text=Drop…").click();
+  await agree("Drop column");
+  await column("Freight").waitFor({ state: "detached" });
+  await page.click("nav.tabs >> text=Settings");
 });
 
 test("a table is deleted only by somebody who typed its name", async () => {
   await page.click("button:has-text('Delete…')");
   assert.ok(await dialog("button[type=submit]").isDisabled());
   await dialog("input").fill(tableName);
-  await agree("Delete the table");
+  await agree("Delete table");
   await page.waitForURL("**/ui/tables");
 });
 
@@ -153,7 +184,7 @@ test("consumption is paused and goes on, and offsets are moved with a preview", 
   await page.click("button:has-text('Resume')");
   await agree("Resume");
   await page.waitForSelector("button:has-text('Pause')");
-  await page.click("button:has-text('Move offsets')");
+  await page.click("button:has-text('Reset offsets')");
   await dialog("button:has-text('Preview')").click();
   await dialog("table[aria-label=moves] tbody tr").first().waitFor();
   await ui.check("offsets");
@@ -164,11 +195,11 @@ test("segments, rejected records and events are shown", async () => {
   await page.goto(`${demo}/segments`);
   await page.waitForSelector("table[aria-label=segments] tbody tr");
   await page.locator("table[aria-label=segments] tbody button").first().click();
-  await dialog("table[aria-label=copies] tbody tr").first().waitFor();
+  await dialog("table[aria-label=replicas] tbody tr").first().waitFor();
   await page.keyboard.press("Escape");
   await ui.check("segments");
   await page.click("text=Rejected records");
-  await page.waitForSelector("text=Every record became a row");
+  await page.waitForSelector("text=No rejected records");
   await page.click("nav[aria-label=web_transactions] >> text=Events");
   await page.waitForSelector("text=created");
   await ui.check();
@@ -176,13 +207,13 @@ test("segments, rejected records and events are shown", async () => {
 
 test("a row that is there is found, and one that is not has a reason", async () => {
   await page.goto(`${demo}/find`);
-  await page.fill("textarea", '{"userID": "17"}');
-  await page.click("text=Look for it");
-  await page.waitForSelector("text=It is here");
+  await page.fill("textarea", "userID = 17");
+  await page.click("main button[type=submit]");
+  await page.waitForSelector(".list >> text=matching on userID");
   await ui.check("find");
   await page.fill("textarea", "userID = nobody, price = 30");
-  await page.click("text=Look for it");
-  await page.waitForSelector("text=No row at all has userID = nobody");
+  await page.click("main button[type=submit]");
+  await page.waitForSelector("text=No row has userID = nobody");
 });
 
 test("a record is told to be rejected, superseded or expired", async () => {
@@ -193,7 +224,7 @@ test("a record is told to be rejected, superseded or expired", async () => {
   const look = async (table, record, ...findings) => {
     await page.goto(`${base}/ui/tables/${table}/find`);
     await page.fill("textarea", record);
-    await page.click("text=Look for it");
+    await page.click("main button[type=submit]");
     for (const f of findings) await page.waitForSelector(`.list >> text=${f}`);
   };
   await until("records are read", async () => (await ui.sql("SELECT count(*) > 20 AND (SELECT count(DISTINCT campaign) FROM e2e_latest) = 3 FROM system.ingestion_errors"))[0][0]);
@@ -203,7 +234,10 @@ test("a record is told to be rejected, superseded or expired", async () => {
   assert.match(await dialog("pre").textContent(), /"department"/);
   await page.keyboard.press("Escape");
   await ui.check("rejected");
-  await look("e2e_wrong", "campaign = NONE", "It was read and rejected");
-  await look("e2e_latest", '{"campaign": "NONE", "price": 1, "creationTimestamp": "2001-01-01 00:00:00"}', "It was superseded", "It has expired");
+  await look("e2e_wrong", "campaign = NONE", "A record with these values was rejected");
+  await look("e2e_wrong", '{"campaign": "NONE", "color": "mauve"}', "Ingestion rejects this record");
+  await look("e2e_latest", '{"campaign": "NONE", "creationTimestamp": "01/01/2026 10:05"}', "Ingestion rejects this record");
+  await look("e2e_latest", "campaign = NONE, creationTimestamp = soon", "Inconclusive");
+  await look("e2e_latest", '{"campaign": "NONE", "price": 1, "creationTimestamp": "2001-01-01 00:00:00"}', "may have been superseded", "may have expired");
   await ui.sql("DROP TABLE e2e_wrong, e2e_latest");
 });

@@ -27,14 +27,14 @@ function Shown() {
         setError(undefined);
         redraw((n) => n + 1);
       },
-      () => setError(new Error("This page could not be loaded. The controller may have been upgraded meanwhile: load it anew.")),
+      () => setError(new Error("Could not load this page. The controller may have been upgraded; reload the page.")),
     );
   }, [route]);
   if (!found) {
     return (
-      <Page title="No such page">
-        <Empty title={`There is nothing at ${location.pathname}`}>
-          <a href={url()}>Go to the overview</a>
+      <Page title="Page not found">
+        <Empty title={`${location.pathname} does not exist`}>
+          <a href={url()}>Go to Overview</a>
         </Empty>
       </Page>
     );
@@ -56,7 +56,7 @@ class Boundary extends Component {
   }
   render() {
     const { error } = this.state;
-    if (error) return <Fault error={error} what="This page has a fault." retry={() => this.setState({ error: undefined })} />;
+    if (error) return <Fault error={error} what="This page failed to render." retry={() => this.setState({ error: undefined })} />;
     return this.props.children;
   }
 }

@@ -109,9 +109,9 @@ async function once(method: string, path: string, o: Options & { headers?: Recor
   try {
     return await fetch(path, init);
   } catch (e) {
-    if (o.signal?.reason?.name === "TimeoutError") throw new ApiError(0, "The controller does not answer.");
+    if (o.signal?.reason?.name === "TimeoutError") throw new ApiError(0, "The request to the controller timed out.");
     if (o.signal?.aborted) throw e;
-    throw new ApiError(0, method === "GET" ? "The controller cannot be reached." : "The controller cannot be reached. Whether it has done this is not known.");
+    throw new ApiError(0, method === "GET" ? "The controller cannot be reached." : "The controller cannot be reached. The change may or may not have been applied.");
   }
 }
 
@@ -129,13 +129,13 @@ export function errorText(status: number, body: string): string {
 /** What somebody can do about an error, by its kind. */
 export function advice(error: unknown): string {
   const status = error instanceof ApiError ? error.status : -1;
-  if (status === 0) return "See whether the controller's process runs and your network reaches it. What you typed is kept, and figures are fetched again by themselves.";
-  if (status === 401) return "Log in again; nothing that you typed is lost.";
-  if (status === 403) return "Ask an administrator to do this, or log in as one.";
-  if (status === 404) return "It may have been deleted or renamed. Look it up in the list.";
-  if (status === 409) return "Something else is in the way. Resolve that first, or look again at what changed meanwhile.";
-  if (status === 400 || status === 422) return "Correct what is named above; what you typed is still there.";
-  if (status === 502 || status === 503 || status === 504) return "A part of the cluster does not answer now. The Cluster page tells which; this usually passes by itself.";
-  if (status >= 500) return "This is a fault of the controller. Its log says more; the same request may work at another controller.";
+  if (status === 0) return "Check that the controller is running and reachable. Your input is preserved, and data refreshes automatically once the connection is restored.";
+  if (status === 401) return "Log in again. Your input is preserved.";
+  if (status === 403) return "You do not have permission to do this. Contact an administrator.";
+  if (status === 404) return "The object may have been deleted or renamed.";
+  if (status === 409) return "The request conflicts with the current state. Resolve the conflict or reload, then retry.";
+  if (status === 400 || status === 422) return "Correct the error above and retry.";
+  if (status === 502 || status === 503 || status === 504) return "Part of the cluster is unavailable. This is usually temporary; see the Cluster page for details.";
+  if (status >= 500) return "The controller had an internal error. Check its log, or retry on another controller.";
   return "";
 }

@@ -26,12 +26,14 @@ export interface Rows {
   names: string[];
   /** As Pinot names them. */
   types: string[];
+  /** PostgreSQL type names. Older brokers do not send them. */
+  sqlTypes?: string[] | undefined;
   rows: unknown[][];
   /** Missing while rows come. */
   end?: QueryEnd;
 }
 
-type Head = { dataSchema?: { columnNames: string[]; columnDataTypes: string[] } };
+type Head = { sqlTypes?: string[]; dataSchema?: { columnNames: string[]; columnDataTypes: string[] } };
 
 /** A number that JavaScript would round becomes text: the ids of people are not to change. */
 function exact(text: string): string {
@@ -68,6 +70,7 @@ export class Collector {
       const schema = (line as Head).dataSchema;
       this.out.names = schema?.columnNames ?? [];
       this.out.types = schema?.columnDataTypes ?? [];
+      this.out.sqlTypes = (line as Head).sqlTypes;
       this.begun = true;
     }
   }
@@ -107,7 +110,7 @@ export async function query(path: string, ask: Ask): Promise<Rows> {
     ask.show({ ...all.out, rows: all.out.rows.slice() });
   }
   const { out } = all;
-  if (!out.end) throw new ApiError(502, "The answer broke off. The broker that gave it may have been lost.");
+  if (!out.end) throw new ApiError(502, "The result is incomplete because the connection to the broker was lost.");
   return checked(out);
 }
 
@@ -127,6 +130,6 @@ function checked(r: Rows): Rows {
 export async function download(body: unknown, mediaType: string, signal?: AbortSignal): Promise<Blob> {
   const res = await send("POST", "/sql", { body, headers: { Accept: mediaType, ...readOnlyHeader }, signal });
   const type = res.headers.get("Content-Type") ?? "";
-  if (type.startsWith("application/json")) throw new ApiError(500, "This broker cannot write the file yet: upgrade it.");
+  if (type.startsWith("application/json")) throw new ApiError(500, "This broker does not support file downloads. Upgrade it.");
   return res.blob();
 }

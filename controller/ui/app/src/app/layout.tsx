@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { useCall } from "../lib/data";
+import { docsUrl } from "../lib/docs";
 import { url, usePlace } from "../lib/router";
 import { Dialogs } from "../ui/dialog";
 import { Icon } from "../ui/icon";
@@ -18,7 +19,7 @@ export function Layout(p: { children: ComponentChildren }) {
   useEffect(() => setOpen(false), [place.parts.join("/")]);
   return (
     <div class={open ? "layout open" : "layout"}>
-      <a class="skip" href="#main">Skip to the page</a>
+      <a class="skip" href="#main">Skip to main content</a>
       <header class="bar">
         <button type="button" class="plain" aria-label="Menu" aria-expanded={open} onClick={() => setOpen(!open)}>
           <Icon name={open ? "close" : "menu"} />
@@ -40,6 +41,10 @@ export function Layout(p: { children: ComponentChildren }) {
               {m.text}
             </a>
           ))}
+          <a href={docsUrl("index")} target="_blank" rel="noreferrer">
+            <Icon name="docs" />
+            Documentation
+          </a>
         </nav>
         <Foot />
       </aside>
@@ -72,10 +77,10 @@ function Foot() {
   const user = session.data;
   return (
     <div class="foot">
-      <span class="who" title={user?.admin ? "May change everything" : "May do what its roles allow"}>
+      <span class="who" title={user?.admin ? "Administrator" : "Access is determined by your roles"}>
         <Icon name="users" /> {user?.user ?? ""}
       </span>
-      <button type="button" class="plain" aria-label={dark ? "Light colours" : "Dark colours"} title={dark ? "Light colours" : "Dark colours"}
+      <button type="button" class="plain" aria-label={dark ? "Light theme" : "Dark theme"} title={dark ? "Light theme" : "Dark theme"}
         onClick={() => {
           chooseTheme(dark ? "light" : "dark");
           setDark(!dark);

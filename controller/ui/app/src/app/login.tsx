@@ -41,7 +41,7 @@ function Login(p: { done: () => void }) {
       p.done();
       refreshAll();
     } catch (e) {
-      setError((e as ApiError).status === 401 ? "The user name or the password is wrong." : (e as Error).message);
+      setError((e as ApiError).status === 401 ? "Incorrect user name or password." : (e as Error).message);
     } finally {
       setBusy(false);
     }
@@ -53,7 +53,7 @@ function Login(p: { done: () => void }) {
         <Fault error={error} />
         <div class="actions">
           {ways.data?.oidc && <button type="button" onClick={toProvider}>Single sign-on</button>}
-          <button type="submit" class="primary" disabled={busy}>{busy ? "Working…" : "Log in"}</button>
+          <button type="submit" class="primary" disabled={busy}>{busy ? "Logging in…" : "Log in"}</button>
         </div>
       </form>
     </Dialog>

@@ -73,13 +73,13 @@ function Palette(p: { close: () => void }) {
   return (
     <Dialog title="Go to" close={p.close}>
       <div class="palette">
-        <input type="text" autofocus placeholder="A page, table, dashboard or instance" aria-label="Go to" role="combobox" aria-expanded="true" aria-controls="palette-list"
+        <input type="text" autofocus placeholder="Search pages, tables, dashboards and instances" aria-label="Go to" role="combobox" aria-expanded="true" aria-controls="palette-list"
           aria-activedescendant={hits[at] ? `palette-${at}` : undefined} value={typed} onKeyDown={keys}
           onInput={(e) => {
             setTyped(e.currentTarget.value);
             setAt(0);
           }} />
-        <ul id="palette-list" role="listbox" aria-label="Found" ref={list}>
+        <ul id="palette-list" role="listbox" aria-label="Results" ref={list}>
           {hits.map((t, i) => (
             <li key={t.href + t.kind} id={`palette-${i}`} role="option" aria-selected={i === at} onClick={() => go(t)} onPointerMove={() => setAt(i)}>
               <Icon name={t.icon} />
@@ -88,7 +88,7 @@ function Palette(p: { close: () => void }) {
             </li>
           ))}
         </ul>
-        {hits.length === 0 && <p class="muted">Nothing is called “{typed}”.</p>}
+        {hits.length === 0 && <p class="muted">No results for “{typed}”.</p>}
       </div>
     </Dialog>
   );

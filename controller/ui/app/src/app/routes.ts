@@ -25,7 +25,7 @@ export const routes: Route[] = [
   { path: "tables", load: () => import("../pages/tables") },
   { path: "tables/:table/:tab?", load: () => import("../pages/table") },
   { path: "new-table", load: () => import("../pages/newtable") },
-  { path: "audit", load: () => import("../pages/audit") },
+  { path: "security/:tab?", load: () => import("../pages/security") },
   { path: "cluster/:tab?/:id?", load: () => import("../pages/cluster") },
 ];
 
@@ -34,11 +34,11 @@ export const menu: { text: string; icon: IconName; path: string; keys?: string }
   { text: "Overview", icon: "overview", path: "", keys: "home status health events" },
   { text: "Query", icon: "query", path: "query", keys: "sql select" },
   { text: "Dashboards", icon: "dashboard", path: "dashboards", keys: "charts panels" },
-  { text: "History", icon: "activity", path: "history", keys: "temporal bitemporal commits versions tags diff" },
+  { text: "Time travel", icon: "activity", path: "history", keys: "history temporal bitemporal commits versions tags diff" },
   { text: "Tables", icon: "tables", path: "tables", keys: "schema segments consuming" },
   { text: "New table", icon: "plus", path: "new-table", keys: "create import file topic stream csv json parquet" },
-  { text: "Audit", icon: "search", path: "audit", keys: "trail log who logins refusals compliance" },
-  { text: "Cluster", icon: "cluster", path: "cluster", keys: "instances servers brokers tenants jobs tasks rebalance users roles grants policies masks settings autoscaling usage cost quotas keys encryption" },
+  { text: "Cluster", icon: "cluster", path: "cluster", keys: "instances servers brokers tenants jobs tasks rebalance metrics running queries settings autoscaling usage cost quotas" },
+  { text: "Security", icon: "security", path: "security", keys: "users roles grants privileges policies masks encryption keys audit log" },
 ];
 
 /** Finds the page of an address, with the named parts. */

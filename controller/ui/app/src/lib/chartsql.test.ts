@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { chartSql, timeExpression } from "./chartsql";
-import { exactly } from "./format";
+import { exactly, percentage, tick, withUnit } from "./format";
 import { settingsOf } from "./newtable";
 
 test("times are found in the forms that schemas have", () => {
@@ -16,11 +16,17 @@ test("names in the query of a chart are quoted", () => {
     .toBe('SELECT "x; DROP", sum("a""b") AS "sum_a""b"\nFROM shop.Orders\nGROUP BY 1 ORDER BY 2 DESC LIMIT 20');
 });
 
-test("a count that stands alone has all of its digits", () => {
-  expect([46_012, 1234.5678, 0.12345, 3e12].map(exactly)).toEqual(["46,012", "1,234.57", "0.123", "3,000 G"]);
+test("a single value is not rounded", () => {
+  expect([46_012, 99.96, 1234.5678, 0.1 + 0.2, 3e12, "-9007199254740993.50"].map(exactly)).toEqual(["46,012", "99.96", "1,234.5678", "0.3", "3,000,000,000,000", "-9,007,199,254,740,993.50"]);
+  expect([99.95, 99.96, 1_500_000].map(tick)).toEqual(["99.95", "99.96", "1.5M"]);
+  expect([0.9996, 1, 0.0001].map(percentage)).toEqual([">99.9%", "100.0%", "<0.1%"]);
+});
+
+test("values are shown with their unit", () => {
+  expect([withUnit(99.96, "%"), withUnit(-1200, "$"), withUnit(2500, "bytes"), withUnit(-2, "s"), withUnit(3, "req/s")]).toEqual(["99.96%", "-$1,200", "2.50 kB", "-2.0 s", "3 req/s"]);
 });
 
 test("settings are read as in a properties file, and a fault does not repeat a password", () => {
   expect(settingsOf('# x\n a.b = c="d=e"; \n\n')).toEqual({ "a.b": 'c="d=e";' });
-  expect(() => settingsOf("a=1\nsecret")).toThrow(/^Further settings: number 2 is no name = value\.$/);
+  expect(() => settingsOf("a=1\nsecret")).toThrow(/^Additional settings: entry 2 must have the form name = value\.$/);
 });

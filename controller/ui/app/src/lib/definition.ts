@@ -1,6 +1,7 @@
 // Schema and configs of a table as one document, and changes of it.
 import { call } from "../api/client";
 import type { Combined, FieldDoc, SchemaDoc, VersionDiff } from "../api/schema";
+import { plural } from "./format";
 
 /** Reads the definition as it was written; of a hybrid table with both configs. */
 export async function definitionOf(table: string): Promise<Combined> {
@@ -32,11 +33,11 @@ type Config = { tableIndexConfig?: Record<string, unknown>; fieldConfigList?: { 
 
 /** Kinds of indexes that can be added to a column of a live table: where the config lists them, and what they are for. */
 export const indexKinds = {
-  inverted_index: { list: "invertedIndexColumns", text: "inverted", use: "finds rows by equality and IN" },
-  range_index: { list: "rangeIndexColumns", text: "range", use: "finds numbers and times between two values" },
-  bloom_filter: { list: "bloomFilterColumns", text: "bloom", use: "skips segments that lack a value" },
-  text_index: { list: "textIndexColumns", text: "text", use: "finds words and phrases" },
-  json_index: { list: "jsonIndexColumns", text: "JSON", use: "finds values inside of JSON documents" },
+  inverted_index: { list: "invertedIndexColumns", text: "inverted", use: "equality and IN predicates" },
+  range_index: { list: "rangeIndexColumns", text: "range", use: "range predicates on numbers and timestamps" },
+  bloom_filter: { list: "bloomFilterColumns", text: "bloom", use: "segment pruning for equality predicates" },
+  text_index: { list: "textIndexColumns", text: "text", use: "full-text search" },
+  json_index: { list: "jsonIndexColumns", text: "JSON", use: "predicates on JSON fields" },
 } as const;
 
 export type IndexKind = keyof typeof indexKinds;
@@ -63,4 +64,53 @@ export function wantedIndexes(doc: Combined): Record<string, IndexKind[]> {
     }
   }
   return out;
+}
+
+/** SQL names of the types in Pinot schemas. */
+export const sqlTypes: Record<string, string> = { STRING: "text", INT: "integer", LONG: "bigint", FLOAT: "real", DOUBLE: "double precision", BIG_DECIMAL: "numeric", BOOLEAN: "boolean", TIMESTAMP: "timestamp", JSON: "json", BYTES: "bytea" };
+
+export function sqlTypeOf(field: FieldDoc): string {
+  return (sqlTypes[field.dataType] ?? field.dataType.toLowerCase()) + (field.singleValueField === false ? "[]" : "");
+}
+
+export type TableType = "realtime" | "offline";
+
+interface TableConfig {
+  segmentsConfig?: Record<string, string | undefined>;
+}
+
+export interface Retention {
+  value: string;
+  /** As in Pinot, such as DAYS. */
+  unit: string;
+}
+
+/** Returns the table's config, or both configs of a hybrid table. */
+export function configsOf(doc: Combined): [TableType, TableConfig][] {
+  return (["realtime", "offline"] as const).filter((type) => doc[type]).map((type) => [type, doc[type] as TableConfig]);
+}
+
+export function timeColumnOf(config: TableConfig): string | undefined {
+  return config.segmentsConfig?.["timeColumnName"];
+}
+
+export function retentionOf(config: TableConfig): Retention | undefined {
+  const { retentionTimeValue: value, retentionTimeUnit: unit } = config.segmentsConfig ?? {};
+  return unit && Number(value) > 0 ? { value: String(value), unit: unit.toUpperCase() } : undefined;
+}
+
+export function retentionText(r: Retention): string {
+  return plural(Number(r.value), r.unit.toLowerCase().replace(/s$/, ""));
+}
+
+const unitMillis: Record<string, number> = { DAYS: 86_400_000, HOURS: 3_600_000, MINUTES: 60_000, SECONDS: 1000, MILLISECONDS: 1 };
+
+export function retentionMillis(r: Retention): number {
+  return Number(r.value) * (unitMillis[r.unit] ?? NaN);
+}
+
+/** Returns the definition with a new retention period, or with none if `retention` is undefined. */
+export function withRetention(doc: Combined, type: TableType, retention: Retention | undefined): Combined {
+  const config = doc[type] as TableConfig;
+  return { ...doc, [type]: { ...config, segmentsConfig: { ...config.segmentsConfig, retentionTimeValue: retention?.value, retentionTimeUnit: retention?.unit } } };
 }

@@ -1,10 +1,12 @@
-// "Why is my row not here?": looks for a record everywhere that it can be, or
-// could have been lost.
-import { call } from "../api/client";
+// "Where is my row?": searches for a record in every place where it can be stored or lost. A
+// finding is stated as a fact only if the evidence proves it, and as a possibility otherwise.
+import { ApiError, call } from "../api/client";
 import type { Combined, ConsumingList, SchemaDoc } from "../api/schema";
-import { count, duration } from "./format";
+import { columnsOf, configsOf, retentionMillis, retentionOf, retentionText, timeColumnOf } from "./definition";
+import { plural } from "./format";
+import { secondsOf } from "./graph";
 import { recordText } from "./records";
-import { identifier, literal, type Row, rowsOf } from "./sql";
+import { identifier, literal, type Row, rowsOf, tableIdentifier } from "./sql";
 
 export interface Finding {
   /** good: the row is there; bad: this is why it is not; plain: this is not the reason. */
@@ -13,109 +15,179 @@ export interface Finding {
   rows?: Row[];
 }
 
-/** Reads a record as JSON, or as column = value, one a line or divided by commas. */
+type Report = (f: Finding) => void;
+type Pair = [column: string, value: unknown];
+
+const maxRows = 20;
+const maxRejected = 1000;
+
+const isJson = (text: string) => text.trim().startsWith("{");
+
+/** Parses JSON. Integers that a double would round are returned as strings. */
+function parseJson(text: string): unknown {
+  return JSON.parse(text.replace(/"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g, (m) => (/^-?\d+$/.test(m) && !Number.isSafeInteger(Number(m)) ? `"${m}"` : m)));
+}
+
+/** Parses a JSON record, or column = value pairs separated by commas or newlines. */
 export function parseRecord(text: string): Record<string, unknown> {
-  const trimmed = text.trim();
-  if (trimmed.startsWith("{")) {
-    const doc = JSON.parse(trimmed) as unknown;
-    return doc as Record<string, unknown>;
-  }
+  if (isJson(text)) return parseJson(text) as Record<string, unknown>;
   const out: Record<string, unknown> = {};
-  for (const part of trimmed.split(/[\n,;]+/).filter((p) => p.trim())) {
+  for (const part of (text.match(/(?:'[^']*'|"[^"]*"|[^\n,;])+/g) ?? []).filter((p) => p.trim())) {
     const at = part.search(/[=:]/);
-    if (at < 1) throw new Error(`“${part.trim()}” is no column = value.`);
-    const value = part.slice(at + 1).trim().replace(/^(['"])(.*)\1$/, "$2");
-    out[part.slice(0, at).trim()] = value;
+    if (at < 1) throw new Error(`“${part.trim()}” must have the form column = value.`);
+    out[part.slice(0, at).trim()] = part.slice(at + 1).trim().replace(/^(['"])(.*)\1$/, "$2");
   }
   return out;
 }
 
-export interface Wanted {
-  /** Column and value of the record that rows can be compared by. */
-  all: [string, unknown][];
-  /** Those of the primary key, if the record has all of it. */
-  key: [string, unknown][] | undefined;
-  /** What the record has and the table does not. */
-  unknown: string[];
+/** Matches fields to columns by name. Fields that are nested or have no column are ignored. */
+export function matchColumns(record: Record<string, unknown>, schema: SchemaDoc): { pairs: Pair[]; ignored: string[] } {
+  const columns = columnsOf(schema).filter((c) => c.field.singleValueField !== false).map((c) => c.field.name);
+  const out = { pairs: [] as Pair[], ignored: [] as string[] };
+  for (const [field, value] of Object.entries(record)) {
+    const column = columns.find((c) => c === field) ?? columns.find((c) => c.toLowerCase() === field.toLowerCase());
+    if (column && (typeof value !== "object" || value === null)) out.pairs.push([column, value]);
+    else out.ignored.push(field);
+  }
+  return out;
 }
 
-/** What of a record can be looked for: no nested values, and no times, whose form is another one in the table. */
-export function wantedOf(record: Record<string, unknown>, schema: SchemaDoc): Wanted {
-  const plain = new Set([...(schema.dimensionFieldSpecs ?? []), ...(schema.metricFieldSpecs ?? [])].filter((f) => f.singleValueField !== false).map((f) => f.name));
-  const times = new Set((schema.dateTimeFieldSpecs ?? []).map((f) => f.name));
-  const all = Object.entries(record).filter(([k, v]) => plain.has(k) && (typeof v !== "object" || v === null));
-  const key = schema.primaryKeyColumns?.map((k) => [k, record[k]] as [string, unknown]);
-  return {
-    all,
-    key: key?.length && key.every(([, v]) => v !== undefined) ? key : undefined,
-    unknown: Object.keys(record).filter((k) => !plain.has(k) && !times.has(k)),
-  };
+/** Builds a predicate. Values are untyped literals, so each one is read as its column's type. */
+export function condition(pairs: Pair[]): string {
+  return pairs.map(([k, v]) => (v === null ? `${identifier(k)} IS NULL` : `${identifier(k)} = ${literal(String(v))}`)).join(" AND ");
 }
 
-export function condition(pairs: [string, unknown][]): string {
-  return pairs.map(([k, v]) => (v === null ? `${identifier(k)} IS NULL` : `${identifier(k)} = ${literal(v)}`)).join(" AND ");
+function contains(stored: unknown, wanted: unknown): boolean {
+  if (typeof wanted !== "object" || wanted === null) return String(stored) === String(wanted);
+  if (typeof stored !== "object" || stored === null) return false;
+  const fields = Object.entries(stored);
+  return Object.entries(wanted).every(([name, value]) => fields.some(([n, v]) => n.toLowerCase() === name.toLowerCase() && contains(v, value)));
 }
 
-/** Looks at one place after the other, and tells each finding at once. */
-export async function lookFor(table: string, record: Record<string, unknown>, doc: Combined, tell: (f: Finding) => void) {
-  const wanted = wantedOf(record, doc.schema as SchemaDoc);
-  if (wanted.all.length === 0) throw new Error("None of these is a column of the table that rows can be compared by.");
-  const select = (pairs: [string, unknown][], limit: number) => rowsOf(`SELECT * FROM ${identifier(table)} WHERE ${condition(pairs)} LIMIT ${limit}`);
-  const rows = await select(wanted.all, 20);
-  if (rows.length > 0) {
-    tell({ tone: "good", text: rows.length === 20 ? "It is here: 20 rows and more have these values." : `It is here: ${rows.length} ${rows.length === 1 ? "row has" : "rows have"} these values.`, rows });
+/** Compares a logged record with the input. "partial" means that it has further fields. */
+export function compareRecord(logged: string, record: Record<string, unknown>): "exact" | "partial" | undefined {
+  let stored: unknown;
+  try {
+    stored = parseJson(logged);
+  } catch {
+    // The record is truncated or in another format, so only its text can be searched.
+    return Object.values(record).every((v) => logged.includes(String(v))) ? "partial" : undefined;
+  }
+  if (!contains(stored, record)) return undefined;
+  return contains(record, stored) ? "exact" : "partial";
+}
+
+/** Searches for the record in `input`, and reports each finding as soon as it is known. */
+export async function lookFor(table: string, input: string, doc: Combined, report: Report) {
+  const record = parseRecord(input);
+  if (Object.keys(record).length === 0) throw new Error("Enter at least one field.");
+  const preview = isJson(input) && doc.realtime ? await previewRecord(table, input, report) : undefined;
+  const rejected = await searchRejected(table, record, report);
+  if (preview?.rejection) {
+    if (!rejected) report({ tone: "bad", text: `Ingestion rejects this record: ${preview.rejection}` });
+    if (!rejected) report({ tone: "plain", text: "If you entered only some of the record's fields, use column = value pairs instead of JSON." });
     return;
   }
-  tell({ tone: "plain", text: "No row has all of these values." });
-  if (wanted.key) {
-    const others = await select(wanted.key, 5);
-    if (others.length > 0) tell({ tone: "bad", text: "It was superseded: a later record of the same key took its place.", rows: others });
-  }
-  await rejected(table, record, tell);
-  await singleValues(table, wanted, tell);
-  const streams = doc.realtime !== undefined;
-  if (streams) notYet(await call("GET /v1/tables/{table}/consuming", { table }), tell);
-  const gaps = (await call("GET /v1/gaps", {})).gaps.filter((g) => g.table === table);
-  if (gaps.length > 0) tell({ tone: "bad", text: `It may be among the records that had left the stream before they were read: there are ${gaps.length} gaps, the latest of partition ${gaps.at(-1)!.partition}.` });
-  expired(record, doc, tell);
-  if (wanted.unknown.length > 0) tell({ tone: "plain", text: `The table has no column for ${wanted.unknown.join(", ")}.` });
+  if (preview?.rows.length === 0) return report({ tone: "bad", text: "This record produces no row. It is dropped by the table's ingestion filter or transforms." });
+
+  const schema = doc.schema as SchemaDoc;
+  const byName = matchColumns(record, schema);
+  const candidates = preview ? preview.rows.map((row): Pair[] => Object.entries(row)) : [byName.pairs];
+  if (candidates.length > 1) report({ tone: "plain", text: `This record produces ${plural(candidates.length, "row")}. Only the first one was searched for.` });
+  if (!preview && byName.ignored.length > 0) report({ tone: "plain", text: `Not compared, because they are nested or match no column: ${byName.ignored.join(", ")}.` });
+  const pairs = candidates[0]!;
+  if (pairs.length === 0) return report({ tone: "plain", text: "The table was not searched, because no field matches a column that can be compared." });
+  if ((await searchTable(table, pairs, schema, report)) || rejected) return;
+
+  if (doc.realtime) await checkStream(table, report);
+  checkRetention(pairs, doc, report);
 }
 
-async function rejected(table: string, record: Record<string, unknown>, tell: (f: Finding) => void) {
-  const list = await rowsOf(`SELECT occurred_at, reason, record FROM system.ingestion_errors WHERE table_name = ${literal(table)} ORDER BY occurred_at DESC LIMIT 1000`);
-  const values = Object.values(record).filter((v) => typeof v === "string" || typeof v === "number").map(String);
-  const hits = list.map((r) => ({ ...r, record: recordText(r["record"]) })).filter((r) => values.every((v) => r.record.includes(v)));
-  if (hits.length > 0) tell({ tone: "bad", text: `It was read and rejected: ${String((hits[0] as Row)["reason"])}`, rows: hits.slice(0, 5) });
-  else tell({ tone: "plain", text: "It is not among the latest 1,000 rejected records." });
-}
-
-/** Names values that no row has: often one was transformed, or is written otherwise. */
-async function singleValues(table: string, wanted: Wanted, tell: (f: Finding) => void) {
-  if (wanted.all.length < 2) return;
-  for (const pair of wanted.all.slice(0, 8)) {
-    const found = await rowsOf(`SELECT 1 AS one FROM ${identifier(table)} WHERE ${condition([pair])} LIMIT 1`);
-    if (found.length === 0) tell({ tone: "plain", text: `No row at all has ${pair[0]} = ${String(pair[1])}.` });
+/** Asks the cluster how it would ingest the record. Returns undefined if it cannot say. */
+async function previewRecord(table: string, record: string, report: Report) {
+  try {
+    return await call("POST /v1/tables/{table}/preview", { table }, { body: { record } });
+  } catch (e) {
+    if (!(e instanceof ApiError) || ![403, 404, 422].includes(e.status)) throw e;
+    report({ tone: "plain", text: `Fields were compared with columns by name, without applying transforms or filters (${e.message}).` });
+    return undefined;
   }
 }
 
-function notYet(c: ConsumingList, tell: (f: Finding) => void) {
-  if (c.problem) tell({ tone: "bad", text: `It may not have been read yet: ${c.problem}` });
-  const behind = c.partitions.filter((p) => p.lagRecords !== 0);
-  const most = behind.reduce((a, p) => Math.max(a, p.lagRecords), 0);
-  if (most > 0) tell({ tone: "bad", text: `It may not have been read yet: ${behind.length} of ${c.partitions.length} partitions are behind, by up to ${count(most)} records.` });
-  else if (behind.length > 0) tell({ tone: "bad", text: `It may not have been read yet: of ${behind.length} partitions nobody knows how far they are.` });
-  else if (!c.problem) tell({ tone: "plain", text: "The stream was read to its end." });
+/** Searches the rejected records, and returns whether exactly this record is among them. */
+async function searchRejected(table: string, record: Record<string, unknown>, report: Report): Promise<boolean> {
+  const logged = await rowsOf(`SELECT occurred_at, reason, record FROM system.ingestion_errors WHERE table_name = ${literal(table)} ORDER BY occurred_at DESC LIMIT ${maxRejected}`);
+  const rows = logged.map((r) => ({ "time (UTC)": r["occurred_at"], reason: String(r["reason"]), record: recordText(r["record"]) }));
+  const [exact = [], partial = []] = ["exact", "partial"].map((kind) => rows.filter((r) => compareRecord(r.record, record) === kind));
+  if (exact.length > 0) report({ tone: "bad", text: `This record was rejected: ${exact[0]!.reason}`, rows: exact.slice(0, 5) });
+  else if (partial.length > 0) report({ tone: "bad", text: `A record with these values was rejected: ${partial[0]!.reason}`, rows: partial.slice(0, 5) });
+  else report({ tone: "plain", text: "The record is not among the most recently rejected records." });
+  return exact.length > 0;
 }
 
-const units: Record<string, number> = { DAYS: 86_400_000, HOURS: 3_600_000, MINUTES: 60_000 };
+/** Searches the table, and returns whether a row matches every pair. */
+async function searchTable(table: string, pairs: Pair[], schema: SchemaDoc, report: Report): Promise<boolean> {
+  const select = (where: Pair[], limit: number) => rowsOf(`SELECT * FROM ${tableIdentifier(table)} WHERE ${condition(where)} LIMIT ${limit}`, "dialect=postgres");
+  // Probing each column finds invalid values and types without equality, which would fail the search.
+  const comparable: Pair[] = [];
+  const absent: Pair[] = [];
+  let invalid = false;
+  for (const pair of pairs) {
+    try {
+      if ((await select([pair], 1)).length === 0) absent.push(pair);
+      comparable.push(pair);
+    } catch (e) {
+      const { message } = e as Error;
+      const state = /SQLSTATE: (22...|42883)/.exec(message)?.[1];
+      if (!state) throw e;
+      invalid ||= state !== "42883";
+      report({ tone: "plain", text: `Column ${pair[0]} was not compared: ${message.split("\n")[0]}` });
+    }
+  }
+  if (comparable.length === 0) return false;
+  const rows = absent.length > 0 ? [] : await select(comparable, maxRows);
+  if (rows.length > 0) {
+    const matches = `${rows.length === maxRows ? "at least " : ""}${plural(rows.length, "row")} matching on ${comparable.map(([column]) => column).join(", ")}`;
+    report(invalid ? { tone: "plain", text: `Inconclusive: ${matches}, but other values could not be compared.`, rows } : { tone: "good", text: `Found ${matches}.`, rows });
+    return !invalid;
+  }
+  report({ tone: "bad", text: "Not found: no row that you can see has all of these values." });
+  if (comparable.length > 1) for (const [column, value] of absent) report({ tone: "plain", text: `No row has ${column} = ${String(value)}.` });
 
-function expired(record: Record<string, unknown>, doc: Combined, tell: (f: Finding) => void) {
-  const config = (doc.realtime ?? doc.offline) as { segmentsConfig?: Record<string, string> } | undefined;
-  const s = config?.segmentsConfig ?? {};
-  const keep = Number(s["retentionTimeValue"]) * (units[s["retentionTimeUnit"] ?? ""] ?? NaN);
-  if (!(keep > 0)) return;
-  const value = record[s["timeColumnName"] ?? ""];
-  const at = typeof value === "number" ? value : Date.parse(String(value));
-  if (Number.isFinite(at) && Date.now() - at > keep) tell({ tone: "bad", text: `It has expired: rows are kept for ${duration(keep)}, and this one is older.` });
-  else tell({ tone: "plain", text: `Rows are kept for ${duration(keep)}.` });
+  const keyColumns = schema.primaryKeyColumns ?? [];
+  const key = comparable.filter(([column]) => keyColumns.includes(column));
+  const others = key.length > 0 && key.length === keyColumns.length ? await select(key, 5) : [];
+  if (others.length > 0) report({ tone: "bad", text: "Another row has the same primary key. If the record was ingested, it may have been superseded, merged or discarded as a duplicate.", rows: others });
+  return false;
+}
+
+async function checkStream(table: string, report: Report) {
+  try {
+    const [consuming, { gaps }] = await Promise.all([call("GET /v1/tables/{table}/consuming", { table }), call("GET /v1/gaps", {})]);
+    checkLag(consuming, report);
+    const own = gaps.filter((g) => g.table === table);
+    if (own.length > 0) report({ tone: "bad", text: `The record may have been skipped: the table has ${plural(own.length, "gap")}. See the Ingestion tab.` });
+  } catch (e) {
+    report({ tone: "plain", text: `Consumer lag and gaps could not be checked: ${(e as Error).message}` });
+  }
+}
+
+function checkLag(c: ConsumingList, report: Report) {
+  const unread = (why: string) => report({ tone: "bad", text: `The record may not have been ingested yet: ${why}` });
+  const lag = Math.max(0, ...c.partitions.map((p) => p.lagRecords));
+  if (c.problem) unread(c.problem);
+  if (lag > 0) unread(`consumer lag is up to ${plural(lag, "record")}.`);
+  else if (c.partitions.length === 0 || c.partitions.some((p) => p.lagRecords < 0)) unread("consumer lag is unknown.");
+  else if (!c.problem) report({ tone: "plain", text: "Ingestion is caught up with the stream." });
+}
+
+function checkRetention(pairs: Pair[], doc: Combined, report: Report) {
+  for (const [, config] of configsOf(doc)) {
+    const retention = retentionOf(config);
+    if (!retention) continue;
+    // The unit of a numeric time column varies, so only timestamps in text form are evaluated.
+    const time = secondsOf(String(pairs.find(([column]) => column === timeColumnOf(config))?.[1])) * 1000;
+    if (Date.now() - time > retentionMillis(retention)) report({ tone: "bad", text: `The record may have expired: it is older than the retention period of ${retentionText(retention)}.` });
+    else report({ tone: "plain", text: `The retention period is ${retentionText(retention)}.` });
+  }
 }

@@ -7,15 +7,46 @@ export function count(n: number): string {
 /** A number of any size, short: 1.2 k, 3.4 M. */
 export function number(n: number): string {
   const size = Math.abs(n);
-  for (const [unit, name] of [[1e9, "G"], [1e6, "M"], [1e4, "k"]] as const) {
+  for (const [unit, name] of [[1e9, "B"], [1e6, "M"], [1e4, "k"]] as const) {
     if (size >= unit) return `${trimmed(n / (name === "k" ? 1e3 : unit))} ${name}`;
   }
   return trimmed(n);
 }
 
-/** A number that stands alone: a count shows each row that comes, as long as it fits. */
-export function exactly(n: number): string {
-  return Math.abs(n) < 100 || Math.abs(n) >= 1e12 ? number(n) : n.toLocaleString("en-US", { maximumFractionDigits: 2 });
+/** Formats a number or a decimal string with thousands separators, without rounding it. */
+export function exactly(n: number | string): string {
+  // Fifteen digits drop only the noise of binary fractions, as in 0.30000000000000004.
+  const text = String(typeof n === "number" && !Number.isInteger(n) ? Number(n.toPrecision(15)) : n);
+  return text.replace(/^-?\d+/, (digits) => digits.replace(/\B(?=(\d{3})+$)/g, ","));
+}
+
+/** Formats an axis tick. It keeps enough digits to distinguish neighboring ticks. */
+export function tick(n: number): string {
+  return n.toLocaleString("en-US", { notation: "compact", maximumSignificantDigits: 12 });
+}
+
+/** Formats a value with a panel's unit. Sizes and durations are scaled; other units use `format`. */
+export function withUnit<T extends number | string>(value: T, unit: string | undefined, format: (v: T) => string = exactly): string {
+  const n = Number(value);
+  if (!unit || !Number.isFinite(n)) return format(value);
+  const sign = n < 0 ? "-" : "";
+  if (unit === "bytes") return sign + bytes(Math.abs(n));
+  if (unit === "ms" || unit === "s") {
+    const ms = Math.abs(n) * (unit === "s" ? 1000 : 1);
+    return sign + (ms < 1000 ? `${exactly(ms)} ms` : duration(ms));
+  }
+  if (/^[$€£¥]$/.test(unit)) return sign + unit + format(value).replace("-", "");
+  return unit === "%" ? `${format(value)}%` : `${format(value)} ${unit}`;
+}
+
+/** Formats a fraction as a percentage. Only exactly 0 and 1 are shown as 0% and 100%. */
+export function percentage(fraction: number): string {
+  if (fraction > 0 && fraction < 0.001) return "<0.1%";
+  return fraction > 0.999 && fraction < 1 ? ">99.9%" : `${(100 * fraction).toFixed(1)}%`;
+}
+
+export function plural(n: number, noun: string): string {
+  return `${count(n)} ${noun}${n === 1 ? "" : "s"}`;
 }
 
 function trimmed(n: number): string {
@@ -53,7 +84,7 @@ export function micros(us: number): string {
 }
 
 export function millis(ms: number): string {
-  return new Date(ms).toISOString().replace("T", " ").slice(0, 19);
+  return `${micros(ms * 1000)} UTC`;
 }
 
 export function cell(v: unknown): string {
@@ -73,7 +104,7 @@ export function ago(ms: number, now = Date.now()): string {
   if (s < 60) return `${s} s ago`;
   if (s < 3600) return `${Math.floor(s / 60)} min ago`;
   if (s < 86_400) return `${Math.floor(s / 3600)} h ago`;
-  return new Date(ms).toLocaleDateString();
+  return `${plural(Math.floor(s / 86_400), "day")} ago`;
 }
 
 /** A value of a time column: µs since 1970 as a time, another unit as the number that it is. */

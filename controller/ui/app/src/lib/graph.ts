@@ -1,5 +1,7 @@
 // Decides what of an answer can be drawn, and how it is read best.
+import type { Panel } from "../api/schema";
 import type { ChartData, Line } from "../ui/chart";
+import { count, plural } from "./format";
 
 export type View = "table" | "number" | "line" | "area" | "bar" | "scatter" | "pie";
 
@@ -9,12 +11,26 @@ export interface Slice {
   value: number;
 }
 
-export type Drawing = { view: "pie"; slices: Slice[] } | { view: "number"; value: unknown; name: string } | { view: "line" | "area" | "bar" | "scatter"; chart: ChartData };
+/** A result prepared for display. The notes describe any data that the view omits. */
+export type Drawing = { notes: string[] } & (
+  | { view: "table" }
+  | { view: "pie"; slices: Slice[] }
+  | { view: "number"; column: number }
+  | { view: "line" | "area" | "bar" | "scatter"; chart: ChartData }
+);
+
+/** The display options of a dashboard panel. Columns that are not named are chosen by type. */
+export type ChartOptions = Pick<Panel, "x" | "y" | "series" | "stacked" | "unit" | "height">;
 
 interface Given {
   names: string[];
   types: string[];
+  sqlTypes?: string[] | undefined;
   rows: unknown[][];
+}
+
+export function hasTimeZone(g: Given, column: number): boolean {
+  return g.sqlTypes?.[column] === "timestamp with time zone";
 }
 
 type Kind = "time" | "number" | "text";
@@ -22,7 +38,8 @@ type Kind = "time" | "number" | "text";
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 const maxBars = 80;
 const maxPoints = 20_000;
-const maxLines = 8;
+/** The number of chart colors in the style sheet. */
+const maxLines = 12;
 const maxSlices = 9;
 
 export function numberOf(v: unknown): number | null {
@@ -31,12 +48,14 @@ export function numberOf(v: unknown): number | null {
   return Number.isFinite(n) ? n : null;
 }
 
-/** Epoch seconds of a time as brokers write it, always UTC; NaN for other texts. Numbers are epoch ms, as Pinot's functions give them. */
+/** Epoch seconds of a time in UTC, unless it has an offset; NaN for other texts. Numbers are epoch ms, as Pinot's functions give them. */
 export function secondsOf(v: unknown): number {
   if (typeof v === "number") return v / 1000;
   const text = String(v);
   if (!/^\d{4}-\d\d-\d\d/.test(text)) return NaN;
-  return Date.parse(text.length === 10 ? `${text}T00:00Z` : `${text.replace(" ", "T").replace(/[+-]\d\d(:?\d\d)?$|Z$/, "")}Z`) / 1000;
+  if (text.length === 10) return Date.parse(`${text}T00:00Z`) / 1000;
+  const iso = text.replace(" ", "T").replace(/[+-]\d\d$/, "$&:00");
+  return Date.parse(/([+-]\d\d:?\d\d|Z)$/.test(iso) ? iso : `${iso}Z`) / 1000;
 }
 
 /** Whether numbers are epoch ms of this century: whole seconds, or named so. */
@@ -64,7 +83,7 @@ export function viewsOf(g: Given): View[] {
   if (count("time") === 1 && count("text") <= 1) return distinct(g, kinds.indexOf("time")) || count("text") === 1 ? ["line", "area", "bar", "scatter", "table"] : ["scatter", "table"];
   if (count("text") === 1 && count("time") === 0) {
     if (g.rows.length > maxBars) return ["table"];
-    return slicesOf(g, kinds) ? ["bar", "pie", "table"] : ["bar", "table"];
+    return slicesOf(g, kinds.indexOf("text"), kinds.indexOf("number")) ? ["bar", "pie", "table"] : ["bar", "table"];
   }
   if (count("number") >= 2 && count("text") + count("time") === 0) return distinct(g, 0) ? ["line", "scatter", "bar", "table"] : ["scatter", "table"];
   return ["table"];
@@ -74,57 +93,97 @@ function distinct(g: Given, column: number): boolean {
   return new Set(g.rows.map((r) => String(r[column]))).size === g.rows.length;
 }
 
-/** Draws an answer in a view; undefined where that makes no sense. */
-export function draw(g: Given, view: View): Drawing | undefined {
+/** Prepares a result for a view, and falls back to a table if the view cannot show it. */
+export function draw(g: Given, view: View, o: ChartOptions = {}): Drawing {
+  const table = (...notes: string[]): Drawing => ({ view: "table", notes });
+  if (view === "table" || g.rows.length === 0) return table();
+  const missing = [o.x, o.series, ...(o.y ?? [])].filter((name) => name && !g.names.includes(name));
+  if (missing.length > 0) return table(`The chart uses columns that are not in the result: ${missing.join(", ")}.`);
+
   const kinds = kindsOf(g);
-  if (view === "table" || g.rows.length === 0) return undefined;
+  const named = (name: string | undefined) => (name ? g.names.indexOf(name) : undefined);
+  const chosenYs = (o.y ?? []).map((name) => g.names.indexOf(name));
+  const free = (kind: Kind, ...taken: (number | undefined)[]) => kinds.flatMap((k, i) => (k === kind && !taken.includes(i) && !chosenYs.includes(i) ? [i] : []));
+  const notes: string[] = [];
+  // Columns that the author left out by choosing others are not worth a note.
+  const noteUnused = (...used: (number | undefined)[]) => {
+    const unused = (chosenYs.length > 0 ? chosenYs : [...g.names.keys()]).filter((i) => !used.includes(i));
+    if (unused.length > 0) notes.push(`Columns not shown: ${unused.map((i) => g.names[i]).join(", ")}.`);
+  };
+
   if (view === "number") {
-    const at = Math.max(0, kinds.indexOf("number"));
-    return { view, value: g.rows[0]![at], name: g.names[at]! };
+    const column = chosenYs[0] ?? free("number")[0] ?? 0;
+    if (g.rows.length > 1) notes.push(`Showing the first of ${plural(g.rows.length, "row")}.`);
+    noteUnused(column);
+    return { view, column, notes };
   }
+  const [time, text] = [free("time", named(o.series))[0], free("text", named(o.series))[0]];
+  const x = named(o.x) ?? (view === "pie" ? (text ?? time) : (time ?? text)) ?? 0;
+  const series = view === "pie" ? undefined : (named(o.series) ?? (kinds[x] === "number" ? undefined : free("text", x)[0]));
+  const ys = chosenYs.length > 0 ? chosenYs : free("number", x, series);
+  if (ys.length === 0 || ys.some((y) => kinds[y] !== "number")) return table("A chart needs numeric columns for its values.");
   if (view === "pie") {
-    const slices = slicesOf(g, kinds);
-    return slices && { view, slices };
+    const slices = slicesOf(g, x, ys[0]!);
+    noteUnused(x, ys[0]);
+    return slices ? { view, slices, notes } : table("A pie chart needs values that are not negative and not all zero.");
   }
-  const time = kinds.indexOf("time");
-  const text = kinds.indexOf("text");
-  const x = time >= 0 ? time : text >= 0 ? text : 0;
-  const ys = kinds.flatMap((k, i) => (k === "number" && i !== x ? [i] : []));
-  if (ys.length === 0) return undefined;
-  if (time < 0 && text >= 0) {
-    const labels = g.rows.map((r) => (r[x] === null ? "NULL" : String(r[x])));
-    const lines = ys.slice(0, maxLines).map((i) => ({ name: g.names[i]!, values: g.rows.map((r) => numberOf(r[i])) }));
-    return { view, chart: { kind: "bar", x: labels.map((_, i) => i), labels, lines } };
-  }
-  const at = g.rows.map((r) => (time >= 0 ? secondsOf(r[x]) : (numberOf(r[x]) ?? NaN)));
-  const [axis, lines] = time >= 0 && text >= 0 ? pivoted(g, at, text, ys[0]!) : plain(g, at, ys);
-  if (axis.length < 2) return undefined;
-  return { view, chart: { kind: view, ...(time >= 0 ? { time: true } : {}), x: axis, lines: view === "bar" ? lines : shared(lines) } };
+  noteUnused(x, series, ...(series === undefined ? ys : [ys[0]]));
+
+  const isTime = kinds[x] === "time";
+  const names = kinds[x] === "text" ? g.rows.map((r) => labelOf(r[x])) : undefined;
+  const labels = names && series !== undefined ? [...new Set(names)] : names;
+  const position = new Map(labels?.map((label, i) => [label, i]));
+  const at = g.rows.map((r, i) => (names ? (series === undefined ? i : position.get(names[i]!)!) : isTime ? secondsOf(r[x]) : (numberOf(r[x]) ?? NaN)));
+  const unplaced = at.filter((v) => !Number.isFinite(v)).length;
+  if (unplaced > 0) notes.push(`Not shown: ${plural(unplaced, "row")} where ${g.names[x]} is NULL or not finite.`);
+  const [axis, all] = series === undefined ? plain(g, at, ys) : pivoted(g, at, series, ys[0]!, notes);
+  if (axis.length < 2) return table();
+  if (all.length > maxLines) notes.push(`Showing the first ${maxLines} of ${count(all.length)} series.`);
+
+  let lines = all.slice(0, maxLines);
+  const stackable = view !== "scatter" && lines.every((l) => l.values.every((v) => (v ?? 0) >= 0));
+  if (o.stacked && !stackable) notes.push("The series are not stacked. Stacking needs a line, area or bar chart without negative values.");
+  const stacked = !!o.stacked && stackable;
+  if (stacked || o.unit) lines = lines.map((l) => ({ ...l, unit: "" }));
+  else if (view !== "bar" && !labels) lines = shared(lines);
+  const utc = isTime && (hasTimeZone(g, x) || g.types[x] === "LONG");
+  return { view, notes, chart: { kind: labels ? "bar" : view, time: isTime, utc, stacked, x: axis, lines, ...(labels ? { labels } : {}) } };
 }
 
-/** Lines of one measure for each value of a text, such as the orders of every region. The largest are drawn. */
-function pivoted(g: Given, at: number[], text: number, y: number): [number[], Line[]] {
+function labelOf(v: unknown): string {
+  return v === null ? "NULL" : String(v);
+}
+
+/** Returns one line for each value of the series column, up to maxLines. */
+function pivoted(g: Given, at: number[], series: number, y: number, notes: string[]): [number[], Line[]] {
   const x = [...new Set(at.filter(Number.isFinite))].sort((a, b) => a - b);
   const place = new Map(x.map((v, i) => [v, i]));
-  const groups = new Map<string, { sum: number; values: (number | null)[] }>();
+  const groups = new Map<string, { sum: number; values: Map<number, number> }>();
+  let duplicates = 0;
   g.rows.forEach((r, i) => {
     const to = place.get(at[i]!);
     const v = numberOf(r[y]);
     if (to === undefined || v === null) return;
-    const name = r[text] === null ? "NULL" : String(r[text]);
+    const name = labelOf(r[series]);
     let group = groups.get(name);
-    if (!group) groups.set(name, (group = { sum: 0, values: new Array<number | null>(x.length).fill(null) }));
+    if (!group) groups.set(name, (group = { sum: 0, values: new Map() }));
+    if (group.values.has(to)) return void duplicates++;
     group.sum += Math.abs(v);
-    group.values[to] = v;
+    group.values.set(to, v);
   });
-  const largest = [...groups].sort((a, b) => b[1].sum - a[1].sum).slice(0, maxLines);
-  return [x, largest.map(([name, v]) => ({ name, values: v.values, unit: g.names[y]! }))];
+  if (duplicates > 0) notes.push(`Not shown: ${plural(duplicates, "row")} with the same x value and series as an earlier row. Aggregate them with GROUP BY.`);
+  const bySize = [...groups].sort((a, b) => b[1].sum - a[1].sum);
+  // Ordering the drawn series by name keeps their colors stable when the data is refreshed.
+  const drawn = bySize.slice(0, maxLines).sort((a, b) => a[0].localeCompare(b[0], "en", { numeric: true }));
+  const lines = drawn.map(([name, group]) => ({ name, values: x.map((_, i) => group.values.get(i) ?? null), unit: g.names[y]! }));
+  if (groups.size > maxLines) notes.push(`Showing the largest ${maxLines} of ${count(groups.size)} series.`);
+  return [x, lines];
 }
 
 function plain(g: Given, at: number[], ys: number[]): [number[], Line[]] {
   const order = at.map((_, i) => i).filter((i) => Number.isFinite(at[i]!));
   order.sort((a, b) => at[a]! - at[b]!);
-  const lines = ys.slice(0, maxLines).map((y) => ({ name: g.names[y]!, values: order.map((i) => numberOf(g.rows[i]![y])) }));
+  const lines = ys.map((y) => ({ name: g.names[y]!, values: order.map((i) => numberOf(g.rows[i]![y])) }));
   return [order.map((i) => at[i]!), lines];
 }
 
@@ -140,11 +199,9 @@ export function shared(lines: Line[]): Line[] {
   });
 }
 
-function slicesOf(g: Given, kinds: Kind[]): Slice[] | undefined {
-  const text = kinds.indexOf("text");
-  const y = kinds.indexOf("number");
-  const slices = g.rows.map((r) => ({ name: r[text] === null ? "NULL" : String(r[text]), value: numberOf(r[y]) ?? 0 }));
-  if (text < 0 || y < 0 || slices.some((s) => s.value < 0) || !slices.some((s) => s.value > 0)) return undefined;
+function slicesOf(g: Given, text: number, y: number): Slice[] | undefined {
+  const slices = g.rows.map((r) => ({ name: labelOf(r[text]), value: numberOf(r[y]) ?? 0 }));
+  if (slices.some((s) => s.value < 0) || !slices.some((s) => s.value > 0)) return undefined;
   slices.sort((a, b) => b.value - a.value);
   if (slices.length <= maxSlices) return slices;
   const rest = slices.slice(maxSlices - 1);

@@ -2,7 +2,7 @@ import type { InstanceInfo } from "../api/schema";
 
 /** What is wrong with an instance, "" if nothing is known to be. One that is not heard of is never well. */
 export function faultOf(i: InstanceInfo): string {
-  if (i.state === "SILENT") return i.lastHeartbeatMillis < 0 ? "has not been heard of since the controller leads" : "does not answer";
+  if (i.state === "SILENT") return i.lastHeartbeatMillis < 0 ? "no heartbeat since the last leader election" : "not responding";
   const faults = Object.entries(i.health).filter(([part, v]) => v !== "ok" && !/^(instance|table) /.test(part)); // others have their own lines
   return faults.map(([part, v]) => `${part}: ${v}`).join("; ");
 }

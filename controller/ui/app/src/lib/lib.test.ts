@@ -7,6 +7,7 @@ import { filtered, sorted, widths, windowOf } from "../ui/rows";
 import { isStale, nextPause, Source } from "./data";
 import { bytes, duration, number } from "./format";
 import { place, url } from "./router";
+import { rangeLabel, timeParameters } from "./timerange";
 
 test("addresses hold any name, and are read back", () => {
   const at = url("tables", "a/b <c>?", "segments");
@@ -47,6 +48,7 @@ test("rows are sorted with those without a value last", () => {
   const rows = [{ n: 2 }, { n: null }, { n: 10 }, { n: 1 }];
   expect(sorted(rows, (r) => r.n, false).map((r) => r.n)).toEqual([1, 2, 10, null]);
   expect(sorted(rows, (r) => r.n, true).map((r) => r.n)).toEqual([10, 2, 1, null]);
+  expect(sorted(["1.5", "-2", "1.25", "-10"], (r) => r, false)).toEqual(["-10", "-2", "1.25", "1.5"]);
   expect(sorted(["s10", "s9"], (r) => r, false)).toEqual(["s9", "s10"]);
 });
 
@@ -110,4 +112,18 @@ test("numbers are readable", () => {
   expect(number(1234)).toBe("1,234");
   expect(number(0.12345)).toBe("0.123");
   expect(number(12_345_678)).toBe("12.3 M");
+});
+
+test("time ranges become query parameters", () => {
+  expect(timeParameters("7d", Date.UTC(2026, 0, 8))).toEqual({ from: "2026-01-01 00:00:00.000+00", to: "2026-01-08 00:00:00.000+00", interval: "3600 seconds" });
+  expect(timeParameters("soon")).toEqual({});
+  expect(rangeLabel("2026-01-01T09:00:00+09:00/2026-01-02T00:00:00Z")).toBe("2026-01-01 00:00 to 2026-01-02 00:00 UTC");
+});
+
+test("links to the documentation name existing pages", () => {
+  const pages = Object.keys(import.meta.glob("../../../../../docs/*/*.md")).map((path) => path.split("/docs/").at(-1));
+  const sources = Object.values(import.meta.glob<string>("../pages/**/*.tsx", { query: "?raw", import: "default", eager: true }));
+  const linked = sources.flatMap((text) => text.split("\n")).filter((line) => /\bdocs[=:]/.test(line)).flatMap((line) => [...line.matchAll(/"([a-z-]+\/[a-z0-9-]+)"/g)].map((m) => `${m[1]}.md`));
+  expect(linked.length).toBeGreaterThan(20);
+  expect(linked.filter((page) => !pages.includes(page))).toEqual([]);
 });

@@ -27,7 +27,7 @@ export function settingsOf(text: string): Record<string, string> {
   const lines = text.split("\n").map((l) => l.trim()).filter((l) => l && !l.startsWith("#"));
   return Object.fromEntries(lines.map((line, i) => {
     const at = line.indexOf("=");
-    if (at < 1) throw new Error(`Further settings: number ${i + 1} is no name = value.`);
+    if (at < 1) throw new Error(`Additional settings: entry ${i + 1} must have the form name = value.`);
     return [line.slice(0, at).trim(), line.slice(at + 1).trim()];
   }));
 }

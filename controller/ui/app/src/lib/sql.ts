@@ -17,6 +17,11 @@ export function identifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`;
 }
 
+/** Quotes a table name, which may be qualified with a schema. */
+export function tableIdentifier(name: string): string {
+  return name.split(".").map(identifier).join(".");
+}
+
 /** Runs a query and returns its rows by the names of their columns. Options are Pinot's: name=value;… */
 export async function rowsOf(text: string, queryOptions = "enableNullHandling=true"): Promise<Row[]> {
   const a = await sql(text, { queryOptions });

@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
+import type { Combined } from "../api/schema";
 import { scheduleText } from "../pages/cluster/scaling";
 import { tenantsOf } from "../pages/cluster/tenants";
-import { withIndex, wantedIndexes } from "./definition";
-import { condition, parseRecord, wantedOf } from "./find";
+import { configsOf, retentionOf, retentionText, wantedIndexes, withIndex, withRetention } from "./definition";
+import { compareRecord, condition, matchColumns, parseRecord } from "./find";
 import { documentOf, nameOf, sampleOf, streamConfigs } from "./newtable";
 import { recordText } from "./records";
 import { identifier, literal } from "./sql";
@@ -10,23 +11,37 @@ import { identifier, literal } from "./sql";
 test("SQL quotes whatever is in a value", () => {
   expect(literal("it's")).toBe("'it''s'");
   expect(identifier('a"b')).toBe('"a""b"');
-  expect(condition([["a", 1], ["b", null], ["c", "x' OR 1=1 --"]])).toBe(`"a" = 1 AND "b" IS NULL AND "c" = 'x'' OR 1=1 --'`);
+  expect(condition([["a", 1], ["b", null], ["c", "x' OR 1=1 --"]])).toBe(`"a" = '1' AND "b" IS NULL AND "c" = 'x'' OR 1=1 --'`);
 });
 
 test("records are read as JSON and as pairs", () => {
   expect(parseRecord('{"a": 1}')).toEqual({ a: 1 });
-  expect(parseRecord("a = 1, b: 'x y'\nc=")).toEqual({ a: "1", b: "x y", c: "" });
+  expect(parseRecord("a = 1, b: 'x, y'\nc=")).toEqual({ a: "1", b: "x, y", c: "" });
   expect(() => parseRecord("only words")).toThrow("column = value");
 });
 
-test("times and nested values are not compared", () => {
+test("fields are matched to columns, including time columns", () => {
   const schema = {
-    schemaName: "t", primaryKeyColumns: ["id"],
-    dimensionFieldSpecs: [{ name: "id", dataType: "STRING" }, { name: "doc", dataType: "JSON" }, { name: "list", dataType: "STRING", singleValueField: false }],
+    schemaName: "t",
+    dimensionFieldSpecs: [{ name: "userid", dataType: "STRING" }, { name: "doc", dataType: "JSON" }, { name: "list", dataType: "STRING", singleValueField: false }],
     dateTimeFieldSpecs: [{ name: "at", dataType: "TIMESTAMP" }],
   };
-  const w = wantedOf({ id: "7", doc: { x: 1 }, list: ["a"], at: "2026", other: 1 }, schema);
-  expect(w).toEqual({ all: [["id", "7"]], key: [["id", "7"]], unknown: ["list", "other"] });
+  expect(matchColumns({ userId: "7", doc: { x: 1 }, list: ["a"], at: "2026", other: 1 }, schema)).toEqual({ pairs: [["userid", "7"], ["at", "2026"]], ignored: ["doc", "list", "other"] });
+});
+
+test("rejected records are compared by field, not by substring", () => {
+  expect(compareRecord('{"b": "x", "a": 20}', { a: 20, b: "x" })).toBe("exact");
+  expect(compareRecord('{"a": 20, "b": "x"}', { a: "20" })).toBe("partial");
+  expect(compareRecord('{"a": 1, "at": "2026"}', { a: 20 })).toBeUndefined();
+  expect(compareRecord('{"id": 9007199254740992}', parseRecord('{"id": 9007199254740993}'))).toBeUndefined();
+});
+
+test("retention is changed in one config of a hybrid table", () => {
+  const config = { segmentsConfig: { timeColumnName: "at", retentionTimeValue: "1", retentionTimeUnit: "DAYS" } };
+  const doc = { tableName: "t", schema: {}, realtime: config, offline: config };
+  const periods = (d: Combined) => configsOf(d).map(([, c]) => retentionOf(c)).map((r) => r && retentionText(r));
+  expect(periods(withRetention(doc, "offline", { value: "6", unit: "HOURS" }))).toEqual(["1 day", "6 hours"]);
+  expect(periods(withRetention(doc, "realtime", undefined))).toEqual([undefined, "1 day"]);
 });
 
 test("an index is added to both halves, once, and taken away", () => {

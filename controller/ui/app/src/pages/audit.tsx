@@ -5,13 +5,13 @@ import { bytes, count } from "../lib/format";
 import { literal, queryLink, type Row, rowsOf } from "../lib/sql";
 import { Choice } from "../query/answer";
 import { act, Dialog, openDialog } from "../ui/dialog";
-import { Fault } from "../ui/fault";
-import { Card, Empty, Facts, Figure, Grid, Loading, Page, State, type Tone } from "../ui/page";
+import { Age, Fault, FetchFault } from "../ui/fault";
+import { Card, Empty, Facts, Figure, Grid, Loading, State, type Tone } from "../ui/page";
 import { Table } from "../ui/table";
 
 const shown = 500;
 
-const views: [string, string][] = [["all", "All"], ["changes", "Changes"], ["refused", "Refusals"], ["login", "Logins"], ["query", "Queries"]];
+const views: [string, string][] = [["all", "All"], ["changes", "Changes"], ["refused", "Denied"], ["login", "Logins"], ["query", "Queries"]];
 const conditions: Record<string, string> = {
   all: "kind <> 'trail'",
   changes: "kind IN ('rights', 'ddl', 'admin', 'erasure')",
@@ -29,35 +29,42 @@ WHERE at > now() - interval ${literal(within)} AND ${conditions[view]} LIMIT ${s
 }
 
 /** Who did what. */
-export default function AuditPage() {
+export function AuditLog() {
   const of = useCall("GET /v1/audit", {}, 5000);
   const s = of.data;
   return (
-    <Page title="Audit" of={of} actions={s && <button type="button" onClick={() => configure(s.events.join(", "), s.mode)}>What is recorded…</button>}>
+    <>
+      <div class="table-tools result-tools">
+        <div class="actions">
+          <Age of={of} />
+          {s && <button type="button" onClick={() => configure(s.events.join(", "), s.mode)}>Configure…</button>}
+        </div>
+      </div>
+      <FetchFault of={of} />
       {!s && !of.error && <Loading />}
       {s && (
         <>
-          <Fault error={s.fault} what="The trail is not moved to the deep store" />
+          <Fault error={s.fault} what="The audit log could not be archived to the deep store." />
           <Grid small>
-            <Figure id="recorded" name="Recorded" value={s.events.length > 0 ? s.mode : "nothing"} note={s.events.join(", ")} />
-            <Figure name="Entries" value={count(s.first > 0 ? s.last - s.first + 1 : 0)} note={s.last > 0 && `the last hash begins with ${s.hash.slice(0, 12)}`} />
-            <Figure name="Size" value={bytes(s.heldBytes + s.storedBytes)} note={`kept for ${Math.round(s.retentionDays)} days, ${bytes(s.maxBytes)} at most`} />
+            <Figure id="recorded" name="Mode" value={s.events.length > 0 ? s.mode : "off"} note={s.events.join(", ")} />
+            <Figure name="Entries" value={count(s.first > 0 ? s.last - s.first + 1 : 0)} note={s.last > 0 && `latest hash: ${s.hash.slice(0, 12)}…`} />
+            <Figure name="Size" value={bytes(s.heldBytes + s.storedBytes)} note={`retention: ${Math.round(s.retentionDays)} days, up to ${bytes(s.maxBytes)}`} />
           </Grid>
-          {s.last > 0 ? <Entries /> : <Empty icon="search" title="Nothing was recorded yet">The trail tells who logged in, who was refused, who changed what, and who got which answer.</Empty>}
+          {s.last > 0 ? <Entries /> : <Empty icon="search" title="No audit entries">The audit log can record logins, denied requests, changes and queries. Choose Configure to select the events.</Empty>}
           {s.receivers.length > 0 && (
             <Card title="Receivers">
-              <Table label="receivers" rows={s.receivers} rowKey={(r) => r.name} empty={<Empty title="The trail is not sent on" />}
+              <Table label="receivers" rows={s.receivers} rowKey={(r) => r.name} empty={<Empty title="No receivers" />}
                 columns={[
                   { id: "name", head: "Name", value: (r) => r.name },
                   { id: "address", head: "Address", value: (r) => r.address },
-                  { id: "behind", head: "Entries behind", right: true, value: (r) => s.last - r.sent },
+                  { id: "behind", head: "Lag (entries)", right: true, value: (r) => s.last - r.sent },
                   { id: "state", head: "State", value: (r) => r.fault ?? "", cell: (r) => r.fault ?? <State value="ok" /> },
                 ]} />
             </Card>
           )}
         </>
       )}
-    </Page>
+    </>
   );
 }
 
@@ -72,17 +79,17 @@ function Entries() {
   const what = (r: Row) => String(r["statement"] ?? r["detail"] ?? "");
   const actions = (
     <>
-      <Choice label="Entries of" of={views} at={view} change={setView} />
-      <Choice label="Within the last" of={times} at={within} change={setWithin} />
-      <button type="button" onClick={() => setAsked(asked + 1)}>Read again</button>
-      <a href={queryLink(sql)}>Query</a>
+      <Choice label="Event type" of={views} at={view} change={setView} />
+      <Choice label="Time range" of={times} at={within} change={setWithin} />
+      <button type="button" onClick={() => setAsked(asked + 1)}>Refresh</button>
+      <a href={queryLink(sql)}>View SQL</a>
     </>
   );
   return (
-    <Card title="Entries" hint={`The latest ${shown}, from system.audit`} of={of} actions={actions}>
+    <Card title="Entries" hint={`Latest ${shown} entries in system.audit`} of={of} actions={actions}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
-        <Table label="entries" rows={of.data} rowKey={text("seq")} sort="-seq" empty={<Empty title="There is no such entry in that time" />}
+        <Table label="entries" rows={of.data} rowKey={text("seq")} sort="-seq" empty={<Empty title="No matching entries in this time range" />}
           columns={[
             { id: "seq", head: "Entry", right: true, value: (r) => Number(r["seq"]), cell: (r) => <button type="button" class="small" onClick={() => show(r)}>{text("seq")(r)}</button> },
             { id: "time", head: "Time (UTC)", value: text("time") },
@@ -103,20 +110,20 @@ function show(r: Row) {
   openDialog((close) => (
     <Dialog title={`Entry ${String(r["seq"])}`} close={close} wide>
       <Facts items={Object.entries(entry).map(([name, v]) => [name, <code key={name}>{typeof v === "object" ? JSON.stringify(v) : String(v)}</code>])} />
-      {entry["context"] !== undefined && entry["snapshot"] !== undefined && <p><a href={queryLink(repeat)} onClick={close}>Repeat this answer</a></p>}
+      {entry["context"] !== undefined && entry["snapshot"] !== undefined && <p><a href={queryLink(repeat)} onClick={close}>Reproduce this result</a></p>}
     </Dialog>
   ));
 }
 
 function configure(events: string, mode: string) {
   act({
-    title: "What the audit trail records",
-    text: "While it records anything, it records all refusals too.",
+    title: "Configure audit log",
+    text: "Denied requests are always recorded while the audit log is enabled.",
     fields: [
-      { name: "events", label: "Events", initial: events || "changes", required: true, hint: "none, all, changes, or a list of login, rights, ddl, admin, erasure, write and query" },
-      { name: "mode", label: "Mode", kind: "select", initial: mode, options: [["strict", "strict: no answer before its entry is safe"], ["buffered", "buffered: logins, writes and queries do not wait"]] },
+      { name: "events", label: "Events", initial: events || "changes", required: true, hint: "none, all, changes, or a comma-separated list of login, rights, ddl, admin, erasure, write and query" },
+      { name: "mode", label: "Mode", kind: "select", initial: mode, options: [["strict", "Strict: respond only after the entry is durable"], ["buffered", "Buffered: logins, writes and queries do not wait for the entry"]] },
     ],
-    verb: "Change",
+    verb: "Save",
     run: async (v) => (await call("POST /cluster/configs", {}, { body: { "alluvium.audit.events": v["events"], "alluvium.audit.mode": v["mode"] } })).status,
   });
 }

@@ -1,6 +1,6 @@
 import type { EventInfo } from "../api/schema";
 import { useCall } from "../lib/data";
-import { ago } from "../lib/format";
+import { ago, millis } from "../lib/format";
 import { url } from "../lib/router";
 import { Icon, type IconName } from "../ui/icon";
 import { Card, Empty } from "../ui/page";
@@ -17,7 +17,7 @@ export function Events(p: { table?: string; limit: number }) {
   const of = useCall("GET /v1/events", { table: p.table, limit: p.limit }, 10000);
   return (
     <Card title="Events" of={of}>
-      {of.data?.events.length === 0 && <Empty title="Nothing happened yet" />}
+      {of.data?.events.length === 0 && <Empty title="No events yet" />}
       <ul class="list">
         {(of.data?.events ?? []).map((e, i) => (
           <li key={i}>
@@ -29,7 +29,7 @@ export function Events(p: { table?: string; limit: number }) {
               {e.text}
               {e.user && <span class="muted"> by {e.user}</span>}
             </span>
-            <time title={new Date(e.timeMillis).toLocaleString()}>{ago(e.timeMillis)}</time>
+            <time title={millis(e.timeMillis)}>{ago(e.timeMillis)}</time>
           </li>
         ))}
       </ul>

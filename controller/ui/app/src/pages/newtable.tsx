@@ -25,9 +25,9 @@ interface Proposal {
 }
 
 const sources = {
-  file: { title: "A file", text: "JSON, CSV, Parquet or Avro from this computer, also compressed", view: FromFile },
-  stream: { title: "A stream", text: "a Kafka topic or a Kinesis stream; rows arrive by themselves", view: FromStream },
-  bucket: { title: "A bucket", text: "a file or a folder in Amazon S3, or what speaks like it", view: FromBucket },
+  file: { title: "Upload a file", text: "JSON, CSV, Parquet or Avro, optionally compressed", view: FromFile },
+  stream: { title: "Kafka or Kinesis", text: "Ingest continuously from a topic or stream", view: FromStream },
+  bucket: { title: "Amazon S3", text: "Load a file or prefix from S3 or compatible storage", view: FromBucket },
 };
 
 /** Rows first: they propose the table, somebody looks at it, and then it is made. */
@@ -48,8 +48,8 @@ function Source(p: { done: (x: Proposal) => void }) {
   const [from, setFrom] = useState<keyof typeof sources>("file");
   const From = sources[from].view;
   return (
-    <Page title="New table" above={{ text: "Tables", href: url("tables") }}>
-      <div class="choice" role="group" aria-label="Where rows come from">
+    <Page title="New table" docs={{ file: "ingestion/files", stream: "ingestion/kafka", bucket: "ingestion/s3" }[from]} above={{ text: "Tables", href: url("tables") }}>
+      <div class="choice" role="group" aria-label="Data source">
         {(Object.keys(sources) as (keyof typeof sources)[]).map((k) => (
           <button key={k} type="button" aria-pressed={from === k} onClick={() => setFrom(k)}>
             <b>{sources[k].title}</b>
@@ -94,15 +94,15 @@ function FromFile(p: { done: (x: Proposal) => void }) {
           void take(e.dataTransfer?.files[0]);
         }}>
         <Icon name="plus" />
-        <b>{busy ? `Looking into ${busy}…` : "Drop a file here, or choose one"}</b>
-        <span class="muted">Its rows propose columns, types, a time column and indexes. Nothing is made before you agree.</span>
+        <b>{busy ? `Analyzing ${busy}…` : "Drop a file here or choose one"}</b>
+        <span class="muted">Columns, types, the time column and indexes are inferred from the file. You can review them before the table is created.</span>
         <input type="file" accept=".json,.jsonl,.ndjson,.csv,.tsv,.parquet,.avro,.gz,.zst,.bz2,.lz4"
           onChange={(e) => {
             void take(e.currentTarget.files?.[0]);
             e.currentTarget.value = ""; // the same file may be chosen again
           }} />
       </label>
-      <Fault error={error} what="No table can be proposed for this file." />
+      <Fault error={error} what="Could not infer a schema from this file." />
     </Card>
   );
 }
@@ -119,17 +119,17 @@ function FromStream(p: { done: (x: Proposal) => void }) {
   return (
     <Card>
       <Form
-        submit="Propose a table"
+        submit="Infer schema"
         run={run}
         fields={[
-          { name: "kind", label: "Stream", kind: "select", options: [["kafka", "Kafka"], ["kinesis", "Kinesis"]] },
+          { name: "kind", label: "Source type", kind: "select", options: [["kafka", "Kafka"], ["kinesis", "Kinesis"]] },
           { name: "topic", label: "Topic or stream name", required: true, placeholder: "orders" },
-          { name: "where", label: "Brokers or region", required: true, placeholder: "kafka-1:9092,kafka-2:9092 or eu-central-1", hint: "As the servers of this cluster reach them" },
-          { name: "from", label: "Begin", kind: "select", options: [["smallest", "with the oldest record that is there"], ["largest", "with new records"]] },
-          { name: "table", label: "Name of the table", placeholder: "that of the topic" },
-          { name: "secured", label: "It needs a login, or other settings", kind: "switch" },
-          { name: "more", label: "Further settings", kind: "area", when: (v) => v["secured"] === "true", placeholder: "security.protocol = SASL_SSL\nsasl.mechanism = SCRAM-SHA-512\nsasl.jaas.config = …", hint: "One a line, as Kafka's clients and Pinot's streamConfigs have them. Passwords are kept apart from the config and are not shown again" },
-          { name: "sample", label: "Some records", kind: "area", placeholder: '{"id": 1, "price": 9.5, "at": "2026-01-31T08:00:00Z"}', hint: "Leave this empty to have a server read the first ones. Or give some as JSON, one after the other" },
+          { name: "where", label: "Brokers or region", required: true, placeholder: "kafka-1:9092,kafka-2:9092 or eu-central-1", hint: "Kafka bootstrap servers, or the AWS region for Kinesis. The cluster's servers must be able to reach them." },
+          { name: "from", label: "Start from", kind: "select", options: [["smallest", "Earliest offset"], ["largest", "Latest offset"]] },
+          { name: "table", label: "Table name", placeholder: "Defaults to the topic name" },
+          { name: "secured", label: "Configure authentication or other settings", kind: "switch" },
+          { name: "more", label: "Additional settings", kind: "area", when: (v) => v["secured"] === "true", placeholder: "security.protocol = SASL_SSL\nsasl.mechanism = SCRAM-SHA-512\nsasl.jaas.config = …", hint: "One Kafka client or Pinot streamConfigs property per line. Passwords are stored separately from the table config and are not displayed again." },
+          { name: "sample", label: "Sample records (optional)", kind: "area", placeholder: '{"id": 1, "price": 9.5, "at": "2026-01-31T08:00:00Z"}', hint: "One JSON record per line. Leave empty to sample the stream." },
         ]}
       />
     </Card>
@@ -146,11 +146,11 @@ function FromBucket(p: { done: (x: Proposal) => void }) {
   return (
     <Card>
       <Form
-        submit="Propose a table"
+        submit="Infer schema"
         run={run}
         fields={[
-          { name: "uri", label: "Address", required: true, placeholder: "s3://bucket/folder/ or s3://bucket/orders.parquet", hint: "Read with the rights of this controller's environment" },
-          { name: "table", label: "Name of the table", placeholder: "that of the file or folder" },
+          { name: "uri", label: "S3 URI", required: true, placeholder: "s3://bucket/prefix/ or s3://bucket/orders.parquet", hint: "Accessed with the controller's AWS credentials." },
+          { name: "table", label: "Table name", placeholder: "Defaults to the file or prefix name" },
         ]}
       />
     </Card>
@@ -179,10 +179,10 @@ function Review(p: { proposal: Proposal; back: () => void }) {
         setBusy(`Loading ${uri}…`);
         await call("POST /ingestFromURI", { tableNameWithType: `${made}_OFFLINE`, sourceURIStr: uri });
       }
-      toast(what ? `${what} is in the table ${made}.` : `${made} was created. Its first rows arrive in a moment.`);
+      toast(what ? `Loaded ${what} into ${made}.` : `Created ${made}. Ingestion is starting.`);
     } catch (e) {
       if (!made) setError(e as Error);
-      else toast(`${made} was created, but nothing was loaded: ${(e as Error).message}`, true);
+      else toast(`Created ${made}, but the load failed: ${(e as Error).message}`, true);
     } finally {
       setBusy("");
     }
@@ -192,26 +192,26 @@ function Review(p: { proposal: Proposal; back: () => void }) {
   };
 
   return (
-    <Page title={`New table ${p.proposal.table}`} above={{ text: "Tables", href: url("tables") }}
+    <Page title={`New table: ${p.proposal.table}`} above={{ text: "Tables", href: url("tables") }}
       actions={
         <>
           <button type="button" onClick={p.back}>Back</button>
           <button type="button" class="primary" id="create" disabled={busy !== ""} onClick={() => void create()}>{busy || (what ? "Create and load" : "Create")}</button>
         </>
       }>
-      <Fault error={error} what="The table was not created." />
+      <Fault error={error} what="Could not create the table." />
       {notes.length > 0 && (
-        <Card title="What was guessed, and why">
+        <Card title="Schema inference notes">
           <ul class="notes">{notes.map((n) => <li key={n}>{n}</li>)}</ul>
         </Card>
       )}
       <Proposed text={text} change={setText} />
       {sample.length > 0 && (
-        <Card title="The first records">
+        <Card title="Sample records">
           <pre tabIndex={0} data-sample>{sample.join("\n")}</pre>
         </Card>
       )}
-      <Card title="Schema and config" hint="The same as a document, in which everything can be changed">
+      <Card title="Schema and config" hint="Edit the JSON to change any setting">
         <Editor label="Schema and config" language="json" value={text} change={setText} />
       </Card>
     </Page>

@@ -15,9 +15,9 @@ export default function OverviewPage() {
   const load = useCall("GET /v1/activity", {}, 5000);
   const now = useNow();
   const s = status.data;
-  if (!s) return <Page title="Overview" of={status}>{!status.error && <Loading />}</Page>;
+  if (!s) return <Page title="Overview" docs="operations/monitoring" of={status}>{!status.error && <Loading />}</Page>;
   return (
-    <Page title="Overview" of={status}>
+    <Page title="Overview" docs="operations/monitoring" of={status}>
       <Health status={s} known={!status.error && !isStale(status, now)} />
       <Grid small>
         {s.roles.map((r) => (
@@ -54,13 +54,13 @@ function Work(p: { status: ClusterStatus; latest: ActivitySample | undefined }) 
   const l = p.latest;
   return (
     <Grid small>
-      <Figure id="rows" name="Rows" value={`${sums.uncounted ? "≥ " : ""}${count(sums.rows)}`} note={`${number(l?.rowsPerSecond ?? sums.rowsPerSecond)} each second`} />
-      <Figure id="storage" name="Storage" value={bytes(sums.bytes)} note={diskTotal ? `disks are ${Math.round((100 * diskUsed) / diskTotal)} % full` : "disks are unknown"} />
-      <Figure id="freshness" name="Freshness" value={sums.consuming ? duration(sums.freshnessMillis) : "–"} note="of the slowest partition" />
-      <Figure id="lag" name="Lag" value={sums.consuming ? duration(sums.lagMillis) : "–"} note="of the slowest partition" />
-      <Figure id="queries" name="Queries" value={l ? unknownOr(l.queriesPerSecond, (n) => `${number(n)} /s`) : "–"} note={!l || l.failedPerSecond < 0 ? "not known now" : l.failedPerSecond > 0 ? `${number(l.failedPerSecond)} /s fail` : "none fail"}
+      <Figure id="rows" name="Rows" value={`${sums.uncounted ? "≥ " : ""}${count(sums.rows)}`} note={`${number(l?.rowsPerSecond ?? sums.rowsPerSecond)} rows/s`} />
+      <Figure id="storage" name="Storage" value={bytes(sums.bytes)} note={diskTotal ? `disk ${Math.round((100 * diskUsed) / diskTotal)}% used` : "disk usage unknown"} />
+      <Figure id="freshness" name="Freshness lag" value={sums.consuming ? duration(sums.freshnessMillis) : "–"} note="max across partitions" />
+      <Figure id="lag" name="Consumer lag" value={sums.consuming ? duration(sums.lagMillis) : "–"} note="max across partitions" />
+      <Figure id="queries" name="Query rate" value={l ? unknownOr(l.queriesPerSecond, (n) => `${number(n)}/s`) : "–"} note={!l || l.failedPerSecond < 0 ? "unknown" : l.failedPerSecond > 0 ? `${number(l.failedPerSecond)} errors/s` : "no errors"}
         tone={l && l.failedPerSecond > 0 ? "warn" : "plain"} href={url("cluster", "queries")} />
-      <Figure id="latency" name="Latency" value={l ? (l.p99Millis < 0 ? "–" : duration(l.p99Millis)) : "–"} note="99 of 100 are faster" />
+      <Figure id="latency" name="Query latency" value={l ? (l.p99Millis < 0 ? "–" : duration(l.p99Millis)) : "–"} note="p99" />
     </Grid>
   );
 }
@@ -78,7 +78,7 @@ function Health(p: { status: ClusterStatus; known: boolean }) {
     return (
       <Card>
         <p class="warn with-icon" data-health="unknown">
-          <Icon name="warning" /> <span>It is not known how the cluster is now. All was well when it last answered.</span>
+          <Icon name="warning" /> <span>Cluster status is unknown. The cluster was healthy at the last successful check.</span>
         </p>
       </Card>
     );
@@ -87,13 +87,13 @@ function Health(p: { status: ClusterStatus; known: boolean }) {
     return (
       <Card>
         <p class="good with-icon" data-health="good">
-          <Icon name="good" /> <span>All is well: every instance answers, and no table has a problem.</span>
+          <Icon name="good" /> <span>Cluster is healthy. All instances are up and no table reports a problem.</span>
         </p>
       </Card>
     );
   }
   return (
-    <Card title={problemCount === 1 ? "One thing needs you" : `${count(problemCount)} things need you`}>
+    <Card title={problemCount === 1 ? "1 problem needs attention" : `${count(problemCount)} problems need attention`}>
       <ul class="list" data-health="bad">
         {problems.map((x) => (
           <li key={x.subject + x.text}>
@@ -107,7 +107,7 @@ function Health(p: { status: ClusterStatus; known: boolean }) {
           </li>
         ))}
       </ul>
-      {problemCount > problems.length && <p class="muted">The gravest {problems.length} are shown.</p>}
+      {problemCount > problems.length && <p class="muted">Showing the {problems.length} most severe.</p>}
     </Card>
   );
 }

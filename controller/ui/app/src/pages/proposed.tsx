@@ -1,10 +1,7 @@
 import type { Combined, SchemaDoc } from "../api/schema";
-import { type Column, columnsOf, indexKinds, wantedIndexes } from "../lib/definition";
+import { type Column, columnsOf, indexKinds, sqlTypes, wantedIndexes } from "../lib/definition";
 import { Card } from "../ui/page";
 import { Table } from "../ui/table";
-
-/** Types as Pinot's schemas name them, and as SQL does. */
-const types: Record<string, string> = { STRING: "text", INT: "integer", LONG: "bigint", FLOAT: "real", DOUBLE: "double", BIG_DECIMAL: "numeric", BOOLEAN: "boolean", TIMESTAMP: "timestamp", JSON: "json", BYTES: "bytea" };
 
 type Config = { segmentsConfig?: { timeColumnName?: string }; tableIndexConfig?: { sortedColumn?: string[] } };
 
@@ -30,8 +27,8 @@ export function Proposed(p: { text: string; change: (text: string) => void }) {
       <Table label="columns" rows={columns} rowKey={(_, i) => i} empty={null}
         columns={[
           { id: "name", head: "Column", value: (c) => c.field.name },
-          { id: "type", head: "Type", value: (c) => c.field.dataType, cell: (c) => (c.kind === "time" ? (types[c.field.dataType] ?? c.field.dataType) : <Type of={c} change={retype} />) },
-          { id: "use", head: "Read as", value: use },
+          { id: "type", head: "Type", value: (c) => c.field.dataType, cell: (c) => (c.kind === "time" ? (sqlTypes[c.field.dataType] ?? c.field.dataType) : <Type of={c} change={retype} />) },
+          { id: "use", head: "Notes", value: use },
           { id: "indexes", head: "Indexes", value: (c) => indexesOf(c.field.name) },
         ]} />
     </Card>
@@ -42,7 +39,7 @@ function Type(p: { of: Column; change: (c: Column, type: string) => void }) {
   const { name, dataType } = p.of.field;
   return (
     <select class="small" aria-label={`Type of ${name}`} value={dataType} onChange={(e) => p.change(p.of, e.currentTarget.value)}>
-      {Object.entries({ [dataType]: dataType, ...types }).map(([value, text]) => <option key={value} value={value}>{text}</option>)}
+      {Object.entries({ [dataType]: dataType, ...sqlTypes }).map(([value, text]) => <option key={value} value={value}>{text}</option>)}
     </select>
   );
 }

@@ -9,7 +9,7 @@ import { forgetPast, keepText, keptText, past, remember } from "../lib/kept";
 import { explaining, type Plan, readPlan } from "../lib/plan";
 import { navigate, url } from "../lib/router";
 import { isToRun, queryLink } from "../lib/sql";
-import { Answer, Told } from "../query/answer";
+import { Answer, Notices, Told } from "../query/answer";
 import { SqlFault } from "../query/fault";
 import { addToDashboard, saveQuery } from "../query/keep";
 import { PlanView } from "../query/planview";
@@ -17,8 +17,7 @@ import { mostRows, type Shown, useRuns } from "../query/runs";
 import { copyLink, Side } from "../query/side";
 import { type Handle, type Mark, placeIn, SqlEditor } from "../query/sqleditor";
 import { askTravel, optionsOf, type Travel, TravelBar } from "../query/travel";
-import { Icon } from "../ui/icon";
-import { Card, Empty, Loading, Page } from "../ui/page";
+import { Card, Empty, Loading, Note, Page } from "../ui/page";
 import { toast } from "../ui/toast";
 
 const example = `SELECT table_name, table_type
@@ -77,7 +76,7 @@ export default function QueryPage(p: PageProps) {
     try {
       const answer = await query("/sql", { body: { sql: prefix + sql, queryOptions: { ...written, ...optionsOf(travel) } }, most: 10 });
       const json = String(answer.rows[0]?.[0]);
-      if (!json.startsWith("[")) throw new ApiError(400, "Only one statement can be explained at a time: select it.");
+      if (!json.startsWith("[")) throw new ApiError(400, "Select a single statement to explain.");
       setPlan({ plan: readPlan(json) });
     } catch (e) {
       setPlan({ error: withoutPrefix(e as Error, prefix) });
@@ -93,7 +92,7 @@ export default function QueryPage(p: PageProps) {
 
   const latest = shown?.rows?.end?.snapshot ? { snapshot: shown.rows.end.snapshot, at: shown.at } : undefined;
   return (
-    <Page title="Query">
+    <Page title="Query" docs="reference/sql">
       <div class="console">
         <Side insert={(t) => (editor.current ? editor.current.insert(t) : change(`${text} ${t}`))} open={change} past={history} forget={() => setHistory(forgetPast())} />
         <div class="console-main">
@@ -108,20 +107,20 @@ export default function QueryPage(p: PageProps) {
               ) : (
                 <button type="button" class="primary" id="run" title="Ctrl+Enter" onClick={() => void run()}>{selecting ? "Run selection" : "Run"}</button>
               )}
-              <button type="button" id="explain" title="How the statement is carried out, and where its time goes" onClick={() => void explain()}>Explain</button>
-              <button type="button" title="Read a snapshot, or what was known earlier" onClick={() => askTravel(travel, latest, setTravel)}>Time…</button>
+              <button type="button" id="explain" title="Show the query plan and execution times" onClick={() => void explain()}>Explain</button>
+              <button type="button" title="Query a snapshot or an earlier version" onClick={() => askTravel(travel, latest, setTravel)}>Time travel…</button>
               {running > 0 && <Running since={running} />}
               <div class="actions">
                 <button type="button" onClick={() => saveQuery(text)}>Save…</button>
-                <button type="button" title="Copy a link that opens this text" onClick={() => void copyLink(new URL(queryLink(text), location.href).href)}>Link</button>
+                <button type="button" title="Copy a link to this query" onClick={() => void copyLink(new URL(queryLink(text), location.href).href)}>Copy link</button>
               </div>
             </div>
           </Card>
           {plan && (plan.error ? <SqlFault error={plan.error} /> : plan.plan ? <PlanView plan={plan.plan} /> : <Loading />)}
           {shown && <Result of={shown} every={every} refresh={setEvery} options={optionsOf(travel)} />}
           {!shown && !plan && !running && (
-            <Empty icon="query" title="Nothing was asked yet">
-              <kbd>Ctrl Enter</kbd> runs the statement, or the selected part of it.
+            <Empty icon="query" title="No results yet">
+              Press <kbd>Ctrl Enter</kbd> to run the query or the selected text.
             </Empty>
           )}
         </div>
@@ -150,7 +149,7 @@ function useLinked(at: URLSearchParams, open: (sql: string) => void) {
       ({ queries }) => {
         const one = queries.find((q) => q.name === name);
         if (one) open(one.sql);
-        else toast(`No query is saved as ${name}`, true);
+        else toast(`Saved query “${name}” not found`, true);
         navigate(url("query"), { replace: true });
       },
       (e: Error) => toast(e.message, true),
@@ -165,8 +164,6 @@ function Running(p: { since: number }) {
 
 function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; options: Record<string, string> }) {
   const { of } = p;
-  const warnings = of.rows?.end?.warnings ?? [];
-  const missing = of.rows?.end?.partialResult ? of.rows.end.exceptions.map((e) => e.message) : [];
   const answer = useMemo(() => of.rows && of.rows.names.length > 0 && <Answer of={of.rows} />, [of.rows]);
   if (of.error) return <SqlFault error={of.error} />;
   if (!of.rows) return null;
@@ -178,29 +175,20 @@ function Result(p: { of: Shown; every: number; refresh: (ms: number) => void; op
         {!of.rows.end?.writes && (
           <div class="actions">
             <label>
-              Refresh{" "}
+              Auto-refresh{" "}
               <select value={p.every} onChange={(e) => p.refresh(Number(e.currentTarget.value))}>
-                {[[0, "off"], [1000, "1 s"], [5000, "5 s"], [30_000, "30 s"]].map(([ms, name]) => <option key={ms} value={ms}>{name}</option>)}
+                {[[0, "Off"], [1000, "1 s"], [5000, "5 s"], [30_000, "30 s"]].map(([ms, name]) => <option key={ms} value={ms}>{name}</option>)}
               </select>
             </label>
             <SaveAs sql={of.sql} options={p.options} />
-            <button type="button" onClick={() => addToDashboard(of.sql)}>To dashboard…</button>
+            <button type="button" onClick={() => addToDashboard(of.sql)}>Add to dashboard…</button>
           </div>
         )}
       </div>
-      {missing.length > 0 && <Note bad text={`A part of the answer is missing: ${missing.join("; ")}`} />}
-      {warnings.map((w) => <Note key={w} text={w} />)}
-      {of.rows.end?.moreRows && <Note text={`These are the first ${count(mostRows)} rows.${of.rows.end.writes ? "" : " A file has all of them."}`} />}
+      <Notices of={of.rows} />
+      {of.rows.end?.moreRows && <Note text={`Showing the first ${count(mostRows)} rows.${of.rows.end.writes ? "" : " Download the result to get all rows."}`} />}
       {answer}
     </section>
-  );
-}
-
-function Note(p: { text: string; bad?: boolean }) {
-  return (
-    <p class={p.bad ? "note bad" : "note"}>
-      <Icon name={p.bad ? "warning" : "info"} /> <span>{p.text}</span>
-    </p>
   );
 }
 
@@ -224,7 +212,7 @@ function SaveAs(p: { sql: string; options: Record<string, string> }) {
       a.click();
       setTimeout(() => URL.revokeObjectURL(a.href), 60_000);
     } catch (e) {
-      toast(`The file could not be made: ${(e as Error).message.split("\n")[0]}`, true);
+      toast(`Download failed: ${(e as Error).message.split("\n")[0]}`, true);
     } finally {
       setBusy(false);
     }
@@ -232,7 +220,7 @@ function SaveAs(p: { sql: string; options: Record<string, string> }) {
   return (
     <>
       {(["csv", "parquet"] as const).map((kind) => (
-        <button key={kind} type="button" disabled={busy} title="All rows as a file" onClick={() => void save(kind)}>
+        <button key={kind} type="button" disabled={busy} title="Run the query again and download all rows" onClick={() => void save(kind)}>
           {kind === "csv" ? "CSV" : "Parquet"}
         </button>
       ))}

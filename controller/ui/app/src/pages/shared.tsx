@@ -1,6 +1,7 @@
 import { address } from "../api/client";
 import type { PageProps } from "../app/routes";
 import { useCall } from "../lib/data";
+import { millis } from "../lib/format";
 import { Board } from "../query/board";
 import { Empty, Loading, Page } from "../ui/page";
 
@@ -13,7 +14,7 @@ export default function SharedPage(p: PageProps) {
   return (
     <Page title={d.title || "Dashboard"}>
       <Board of={d} path={(panel) => address("/v1/shared/{token}/panels/{panel}", { token, panel })} />
-      <p class="muted">This link works until {new Date(d.until).toLocaleString()}.</p>
+      <p class="muted">This link expires at {millis(Date.parse(d.until))}.</p>
     </Page>
   );
 }

@@ -8,7 +8,7 @@ export default function TablesPage() {
   const { of, remote, more } = usePaged("GET /v1/tables", {}, 3000, "name");
   const create = <a class="button primary" href={url("new-table")}>New table</a>;
   return (
-    <Page title="Tables" of={of} actions={create}>
+    <Page title="Tables" docs="concepts/tables-and-segments" of={of} actions={create}>
       {of.data ? (
         <Table
           label="tables"
@@ -18,7 +18,7 @@ export default function TablesPage() {
           total={of.data.total}
           more={more}
           height={700}
-          empty={<Empty icon="tables" title="No tables yet">Point at a file or a topic and let its rows propose one. {create}</Empty>}
+          empty={<Empty icon="tables" title="No tables yet">Create a table from a file, a stream or an S3 bucket. {create}</Empty>}
           columns={[
             { id: "name", head: "Table", value: (t) => t.name, cell: (t) => <a href={url("tables", t.name)}>{t.name}</a> },
             { id: "type", head: "Type", value: (t) => t.type.toLowerCase() },
@@ -26,7 +26,7 @@ export default function TablesPage() {
             { id: "bytes", head: "Size", right: true, value: (t) => t.bytes, cell: (t) => bytes(t.bytes) },
             { id: "segments", head: "Segments", right: true, value: (t) => t.segments, cell: (t) => count(t.segments) },
             { id: "rate", head: "Rows/s", right: true, unsorted: true, value: (t) => t.rowsPerSecond, cell: (t) => (t.consuming ? count(t.rowsPerSecond) : "") },
-            { id: "lag", head: "Lag", right: true, hint: "How far the partition is behind its stream that is farthest", value: (t) => t.lagMillis, cell: (t) => (t.consuming ? duration(t.lagMillis) : "") },
+            { id: "lag", head: "Consumer lag", right: true, hint: "Maximum across partitions", value: (t) => t.lagMillis, cell: (t) => (t.consuming ? duration(t.lagMillis) : "") },
             { id: "problem", head: "Problem", unsorted: true, value: (t) => t.problem, cell: (t) => t.problem && <span class="bad" title={t.problem}>{t.problem}</span> },
           ]}
         />

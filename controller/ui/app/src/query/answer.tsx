@@ -1,46 +1,78 @@
 // Answers of queries: as rows, and as a picture where one makes sense.
 import { useMemo, useState } from "preact/hooks";
 import type { Rows } from "../api/rows";
-import { cell, count, exactly } from "../lib/format";
-import { draw, type View, viewsOf } from "../lib/graph";
+import { cell, count, plural, tick, withUnit } from "../lib/format";
+import { type ChartOptions, draw, hasTimeZone, type View, viewsOf } from "../lib/graph";
 import { Chart } from "../ui/chart";
-import { Card, Empty } from "../ui/page";
+import { Card, Empty, Note } from "../ui/page";
 import { Pie } from "../ui/pie";
 import { type Column, Table } from "../ui/table";
 
 const numeric = new Set(["INT", "LONG", "FLOAT", "DOUBLE", "BIG_DECIMAL"]);
 
+/** Formats a value of a result. Brokers send timestamps with a time zone in UTC, without an offset. */
+function cellText(of: Rows, column: number, value: unknown): string {
+  return hasTimeZone(of, column) && /^\d/.test(String(value)) ? `${cell(value)} UTC` : cell(value);
+}
+
 /** The rows of an answer, whatever they are. */
 export function RowsTable(p: { of: Rows; height?: number; plain?: boolean }) {
-  const { names, types, rows } = p.of;
+  const { names, types, sqlTypes, rows } = p.of;
   const columns: Column<unknown[]>[] = names.map((n, i) => ({
     id: String(i),
     head: n,
-    hint: (types[i] ?? "").toLowerCase(),
+    hint: sqlTypes?.[i] ?? (types[i] ?? "").toLowerCase(),
     right: numeric.has(types[i] ?? ""),
-    value: (r) => (typeof r[i] === "object" && r[i] !== null ? JSON.stringify(r[i]) : (r[i] as string | number | null)),
-    cell: (r) => (r[i] === null ? <span class="muted">NULL</span> : <span title={String(r[i]).length > 40 ? cell(r[i]) : undefined}>{cell(r[i])}</span>),
+    value: (r) => (r[i] === null || typeof r[i] === "number" ? (r[i] as number | null) : cellText(p.of, i, r[i])),
+    cell: (r) => (r[i] === null ? <span class="muted">NULL</span> : <span title={String(r[i]).length > 40 ? cell(r[i]) : undefined}>{cellText(p.of, i, r[i])}</span>),
   }));
   return (
-    <Table label="rows" rows={rows} columns={columns} rowKey={(_, i) => i} empty={<Empty title={p.of.end ? "The query found no rows" : "No rows yet"} />}
+    <Table label="rows" rows={rows} columns={columns} rowKey={(_, i) => i} empty={<Empty title={p.of.end ? "The query returned no rows" : "No rows yet"} />}
       plain={p.plain ?? false} {...(p.height ? { height: p.height } : {})} />
   );
 }
 
-/** An answer in one view; a table where it cannot be drawn so. */
-export function Drawn(p: { of: Rows; view: View; label: string; height?: number }) {
-  const drawing = useMemo(() => draw(p.of, p.view), [p.of, p.view]);
-  if (!drawing) return <RowsTable of={p.of} plain height={p.height ?? 320} />;
-  if (drawing.view === "pie") return <Pie slices={drawing.slices} label={p.label} />;
-  if (drawing.view === "number") {
-    return (
-      <p class="big-number">
-        <b title={cell(drawing.value)}>{typeof drawing.value === "number" ? exactly(drawing.value) : cell(drawing.value)}</b>
-        <span class="muted">{drawing.name}</span>
-      </p>
-    );
-  }
-  return <Chart key={drawing.view} data={drawing.chart} label={p.label} height={p.height ?? 220} />;
+/** Shows a result in one view, with a note for anything that the view omits. Falls back to a table. */
+export function Drawn(p: { of: Rows; view: View; label: string; options?: ChartOptions }) {
+  const options = p.options ?? {};
+  const drawing = useMemo(() => draw(p.of, p.view, options), [p.of, p.view, JSON.stringify(options)]);
+  const { unit, height } = options;
+  return (
+    <>
+      {drawing.view === "table" ? (
+        <RowsTable of={p.of} plain height={height || 320} />
+      ) : drawing.view === "pie" ? (
+        <Pie slices={drawing.slices} label={p.label} size={height || 200} format={(n) => withUnit(n, unit)} />
+      ) : drawing.view === "number" ? (
+        <BigNumber of={p.of} column={drawing.column} unit={unit} label={p.label} />
+      ) : (
+        <Chart key={`${drawing.view} ${unit} ${height}`} data={drawing.chart} label={p.label} height={height || 220} write={(n) => withUnit(n, unit)} writeTick={(n) => withUnit(n, unit, tick)} />
+      )}
+      {drawing.notes.map((n) => <Note key={n} text={n} />)}
+    </>
+  );
+}
+
+function BigNumber(p: { of: Rows; column: number; unit: string | undefined; label: string }) {
+  const value = p.of.rows[0]![p.column];
+  const isNumber = numeric.has(p.of.types[p.column]!) && (typeof value === "number" || typeof value === "string");
+  return (
+    <p class="big-number">
+      <b title={`${p.of.names[p.column]}: ${cell(value)}`}>{isNumber ? withUnit(value, p.unit) : cellText(p.of, p.column, value)}</b>
+      {!p.label && <span class="muted">{p.of.names[p.column]}</span>}
+    </p>
+  );
+}
+
+/** Shows the warnings and notices of a statement, and whether its result is incomplete. */
+export function Notices(p: { of: Rows }) {
+  const { end } = p.of;
+  return (
+    <>
+      {end?.partialResult && <Note bad text={`The result is incomplete: ${end.exceptions.map((e) => e.message).join("; ")}`} />}
+      {end?.warnings?.map((w, i) => <Note key={i} text={w} />)}
+    </>
+  );
 }
 
 /** Chooses one of a few things that belong together. */
@@ -56,7 +88,7 @@ export function Choice<T extends string>(p: { label: string; of: [T, string][]; 
   );
 }
 
-const viewNames: Record<View, string> = { table: "No chart", number: "Number", line: "Line", area: "Area", bar: "Bars", scatter: "Points", pie: "Pie" };
+const viewNames: Record<View, string> = { table: "No chart", number: "Number", line: "Line", area: "Area", bar: "Bar", scatter: "Scatter", pie: "Pie" };
 
 /** An answer in the console: the picture that suits it best above its rows. */
 export function Answer(p: { of: Rows }) {
@@ -83,8 +115,8 @@ export function Told(p: { of: Rows }) {
   return (
     <span id="stats" role="status">
       <b>{p.of.names.length === 0 ? (end.command ?? "Done") : `${count(rows.length)} ${rows.length === 1 ? "row" : "rows"}`}</b> in {count(end.timeUsedMs)} ms
-      {end.totalDocs > 0 && `, ${end.numDocsScanned < end.totalDocs ? `${count(end.numDocsScanned)} of ` : ""}${count(end.totalDocs)} rows read`}
-      {left > 0 && `, ${count(left)} segments left out`}
+      {end.totalDocs > 0 && `, ${end.numDocsScanned < end.totalDocs ? `${count(end.numDocsScanned)} of ` : ""}${count(end.totalDocs)} rows scanned`}
+      {left > 0 && `, ${plural(left, "segment")} pruned`}
     </span>
   );
 }

@@ -1,23 +1,26 @@
 // A dashboard as it is looked at: filters above panels that are fetched together.
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Filter } from "../api/schema";
+import type { Filter, Panel, Selection } from "../api/schema";
 import { query, type Rows } from "../api/rows";
 import { filled } from "../lib/catalog";
 import { useNow } from "../lib/data";
-import { age, duration } from "../lib/format";
+import { age, count, duration } from "../lib/format";
 import { type View, viewsOf } from "../lib/graph";
 import { setQuery, usePlace } from "../lib/router";
 import { queryLink } from "../lib/sql";
+import { timeParameters } from "../lib/timerange";
 import { Icon } from "../ui/icon";
-import { Loading } from "../ui/page";
-import { Drawn } from "./answer";
+import { Loading, Note } from "../ui/page";
+import { Drawn, Notices } from "./answer";
 import { SqlFault } from "./fault";
+import { TimePicker } from "./timepicker";
 
 export interface Shape {
   title: string;
   refreshSeconds?: number;
+  timeRange?: string;
   filters: Filter[];
-  panels: { title: string; view?: string; wide?: boolean; sql?: string }[];
+  panels: (Omit<Panel, "view" | "sql"> & { view?: string; sql?: string })[];
 }
 
 /** More than people read of a panel; a chart has no more points either. */
@@ -33,6 +36,7 @@ export function chosenIn(at: URLSearchParams, filters: Filter[]): Record<string,
 export function Board(p: { of: Shape; path: (panel: number) => string }) {
   const { query: at } = usePlace();
   const chosen = chosenIn(at, p.of.filters);
+  const range = p.of.timeRange && (at.get("range") ?? p.of.timeRange);
   const [turn, setTurn] = useState({ n: 0, at: Date.now() });
   const next = () => setTurn((t) => ({ n: t.n + 1, at: Date.now() }));
   const every = (p.of.refreshSeconds ?? 0) * 1000;
@@ -44,6 +48,7 @@ export function Board(p: { of: Shape; path: (panel: number) => string }) {
   return (
     <>
       <div class="table-tools board-tools">
+        {range && <TimePicker range={range} change={(r) => setQuery("range", r)} />}
         {p.of.filters.map((f) => (
           <Choose key={f.name} filter={f} value={chosen[f.name] ?? f.value ?? ""} change={(v) => setQuery(prefix + f.name, v)} />
         ))}
@@ -51,9 +56,10 @@ export function Board(p: { of: Shape; path: (panel: number) => string }) {
           <Refreshed at={turn.at} every={every} next={next} />
         </div>
       </div>
-      <div class="grid board">
+      <div class="board">
         {p.of.panels.map((panel, i) => (
-          <PanelCard key={`${i} ${panel.title}`} panel={panel} path={p.path(i)} filters={chosen} values={{ ...Object.fromEntries(p.of.filters.map((f) => [f.name, f.value ?? ""])), ...chosen }} turn={turn.n} />
+          <PanelCard key={`${i} ${panel.title}`} panel={panel} path={p.path(i)} selection={{ filters: chosen, ...(range ? { timeRange: range } : {}) }}
+            values={{ ...timeParameters(range), ...Object.fromEntries(p.of.filters.map((f) => [f.name, f.value ?? ""])), ...chosen }} turn={turn.n} />
         ))}
       </div>
     </>
@@ -63,7 +69,7 @@ export function Board(p: { of: Shape; path: (panel: number) => string }) {
 function Refreshed(p: { at: number; every: number; next: () => void }) {
   const old = Math.max(0, useNow() - p.at);
   return (
-    <button type="button" class="age" title={p.every ? `Again every ${duration(p.every)}` : "Ask again"} onClick={p.next}>
+    <button type="button" class="age" title={p.every ? `Refreshes every ${duration(p.every)}` : "Refresh"} onClick={p.next}>
       <Icon name="refresh" /> {age(old)}
     </button>
   );
@@ -79,7 +85,7 @@ function Choose(p: { filter: Filter; value: string; change: (v: string) => void 
       <label>
         {label}{" "}
         <select value={p.value} onChange={(e) => p.change(e.currentTarget.value)}>
-          {!f.value && <option value="">all</option>}
+          {!f.value && <option value="">All</option>}
           {[...new Set([...(f.value ? [f.value] : []), ...f.options])].map((o) => <option key={o} value={o}>{o}</option>)}
         </select>
       </label>
@@ -100,34 +106,50 @@ function Choose(p: { filter: Filter; value: string; change: (v: string) => void 
 }
 
 /** One query with its answer. While the next one is fetched the old is shown, faded; it never stands below an error. */
-function PanelCard(p: { panel: Shape["panels"][number]; path: string; filters: Record<string, string>; values: Record<string, string>; turn: number }) {
+function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection: Selection; values: Record<string, string>; turn: number }) {
   const [state, setState] = useState<{ rows?: Rows; error?: Error; busy: boolean }>({ busy: true });
-  const filters = JSON.stringify(p.filters);
-  const last = useRef(filters);
+  const running = useRef<AbortController>(undefined);
+  const load = () => {
+    // A refresh must not restart a running query, or one slower than the interval would never finish.
+    if (running.current) return;
+    const abort = (running.current = new AbortController());
+    const finish = (outcome: { rows: Rows } | { error: Error }) => {
+      if (abort.signal.aborted) return;
+      running.current = undefined;
+      setState({ ...outcome, busy: false });
+    };
+    setState((s) => ({ ...s, busy: true }));
+    query(p.path, { body: p.selection, most: mostRows, signal: abort.signal }).then((rows) => finish({ rows }), (error: Error) => finish({ error }));
+  };
   useEffect(() => {
-    const abort = new AbortController();
-    const same = last.current === filters;
-    last.current = filters;
-    setState((s) => (same ? { ...s, busy: true } : { busy: true }));
-    query(p.path, { body: { filters: p.filters }, most: mostRows, signal: abort.signal }).then(
-      (rows) => abort.signal.aborted || setState({ rows, busy: false }),
-      (error: Error) => abort.signal.aborted || setState({ error, busy: false }),
-    );
-    return () => abort.abort();
-  }, [p.path, filters, p.turn]);
+    setState({ busy: true });
+    load();
+    return () => {
+      running.current?.abort();
+      running.current = undefined;
+    };
+  }, [p.path, JSON.stringify(p.selection)]);
+  useEffect(load, [p.turn]);
   const { rows, error, busy } = state;
+  const { panel } = p;
   return (
-    <section class={p.panel.wide ? "card wide" : "card"} aria-busy={busy} data-panel={p.panel.title}>
+    <section class="card" style={{ gridColumn: `span ${widthOf(panel)}` }} aria-busy={busy} data-panel={panel.title}>
       <header>
-        <h2>{p.panel.title}</h2>
-        {rows?.end?.partialResult && <span class="bad">a part of the data is missing</span>}
-        {p.panel.sql && (
+        <h2>{panel.title}</h2>
+        {panel.sql && (
           <div class="actions">
-            <a class="open-query" href={queryLink(filled(p.panel.sql, p.values))}>Query</a>
+            <a class="open-query" href={queryLink(filled(panel.sql, p.values))} title="Open in the query editor">SQL</a>
           </div>
         )}
       </header>
-      {error ? <SqlFault error={error} /> : rows ? <Drawn of={rows} view={(p.panel.view as View) || viewsOf(rows)[0]!} label={p.panel.title} height={240} /> : <Loading />}
+      {error ? <SqlFault error={error} /> : rows ? <Drawn of={rows} view={(panel.view as View) || viewsOf(rows)[0]!} label={panel.title} options={panel} /> : <Loading />}
+      {rows && <Notices of={rows} />}
+      {rows?.end?.moreRows && <Note text={`Showing only the first ${count(mostRows)} rows.`} />}
     </section>
   );
+}
+
+/** Returns how many of the grid's 12 columns a panel spans. */
+export function widthOf(panel: Pick<Panel, "width" | "wide">): number {
+  return panel.width || (panel.wide ? 12 : 6);
 }

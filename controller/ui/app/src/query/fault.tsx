@@ -34,7 +34,7 @@ export function SqlFault(p: { error: Error }) {
       <div>
         <b class="fault-text">{text}</b>
         {caret && (
-          <pre class="caret" tabIndex={0} aria-label="Place of the error">
+          <pre class="caret" tabIndex={0} aria-label="Error location">
             {line}
             {"\n"}
             <span class="bad">{caret}</span>

@@ -1,15 +1,14 @@
 // Keeps queries in the cluster, for all who use it.
 import { call } from "../api/client";
 import type { Dashboard, Panel } from "../api/schema";
-import { url } from "../lib/router";
 import { act } from "../ui/dialog";
 import { toast } from "../ui/toast";
 
 export function saveQuery(sql: string) {
   act({
-    title: "Save this query",
-    text: "All users of the cluster find it beside the editor. One of yours with the same name is replaced.",
-    fields: [{ name: "name", label: "Name", required: true, hint: "Letters, digits, spaces, - and _" }],
+    title: "Save query",
+    text: "Saved queries are listed next to the editor and shared with other users who have access. If you already have a query with this name, it is replaced.",
+    fields: [{ name: "name", label: "Name", required: true, hint: "Letters, digits, spaces, hyphens and underscores" }],
     verb: "Save",
     run: async (v) => {
       const name = v["name"]!.trim();
@@ -35,11 +34,11 @@ export async function addToDashboard(sql: string) {
     return;
   }
   act({
-    title: "Show this on a dashboard",
+    title: "Add to dashboard",
     fields: [
-      { name: "title", label: "Title of the panel", required: true },
-      { name: "dashboard", label: "Dashboard", kind: "select", options: [...mine.map((d): [string, string] => [d.name, d.title || d.name]), [another, "A new one"]] },
-      { name: "name", label: "Title of the new dashboard", when: (v) => v["dashboard"] === another },
+      { name: "title", label: "Panel title", required: true },
+      { name: "dashboard", label: "Dashboard", kind: "select", options: [...mine.map((d): [string, string] => [d.name, d.title || d.name]), [another, "New dashboard"]] },
+      { name: "name", label: "Dashboard title", when: (v) => v["dashboard"] === another },
     ],
     verb: "Add",
     run: async (v) => {
@@ -49,8 +48,9 @@ export async function addToDashboard(sql: string) {
       const { version, ...old } = fresh ? { version: 0, title, filters: [], panels: [] as Panel[] } : await call("GET /v1/dashboards/{dashboard}", { dashboard: name });
       const body: Dashboard = { title: old.title, filters: old.filters, panels: [...old.panels, { title: v["title"]!.trim(), sql }] };
       if ("refreshSeconds" in old && old.refreshSeconds) body.refreshSeconds = old.refreshSeconds;
+      if ("timeRange" in old && old.timeRange) body.timeRange = old.timeRange;
       await call("PUT /v1/dashboards/{dashboard}", { dashboard: name, version }, { body });
-      toast(`It is at ${url("dashboards", name)}`);
+      toast(`Added the panel to ${old.title || name}`);
     },
   });
 }

@@ -11,7 +11,7 @@ export function PlanView(p: { plan: Plan }) {
   const most = Math.max(...plan.steps.map((s) => s.time), 0.001);
   return (
     <>
-      <Card title={plan.ran ? `Plan, run in ${ms(plan.total)}` : "Plan, not run"} hint={plan.ran ? "Time is that of each operator without those below it" : "Rows are expected ones"}>
+      <Card title={plan.ran ? `Query plan (executed in ${ms(plan.total)})` : "Query plan (not executed)"} hint={plan.ran ? "Operator times exclude child operators" : "Row counts are estimates"}>
         <ol class="plan">
           {plan.steps.map((s, i) => (
             <Operator key={i} step={s} share={s.time / most} ran={plan.ran} />
@@ -35,7 +35,7 @@ function Operator(p: { step: Step; share: number; ran: boolean }) {
         <span class="muted rows">{number(s.rows)} rows</span>
         {p.ran && (
           <>
-            <meter min={0} max={1} value={p.share} aria-label={`Share of time of ${s.name}`} />
+            <meter min={0} max={1} value={p.share} aria-label={`Relative time spent in ${s.name}`} />
             <span class="time">{ms(s.time)}</span>
           </>
         )}
@@ -58,15 +58,15 @@ function Servers(p: { of: ServerWork[]; segments: SegmentWork[] }) {
   const time = (s: ServerWork) => p.segments.reduce((sum, g) => sum + (g.server === s.server ? g.time : 0), 0);
   return (
     <Card title="Servers">
-      <Table label="servers" rows={p.of} rowKey={(_, i) => i} empty={<Empty title="No server was asked" />}
+      <Table label="servers" rows={p.of} rowKey={(_, i) => i} empty={<Empty title="No servers were queried" />}
         columns={[
           { id: "server", head: "Server", value: (s) => s.server },
-          { id: "time", head: "Time", right: true, value: time, cell: (s) => ms(time(s)), hint: "In all of its segments together; several are read at once" },
+          { id: "time", head: "Time", right: true, value: time, cell: (s) => ms(time(s)), hint: "Total across segments, which are scanned in parallel" },
           { id: "segments", head: "Segments", right: true, value: (s) => s.segments },
-          { id: "pruned", head: "Left out", right: true, value: (s) => s.pruned, hint: "Segments that cannot have a row of the answer" },
-          { id: "matched", head: "With rows", right: true, value: (s) => s.matched },
-          { id: "scanned", head: "Rows read", right: true, value: (s) => s.scanned, cell: (s) => `${count(s.scanned)} of ${count(s.rows)}` },
-          { id: "note", head: "More", wrap: true, value: (s) => s.note },
+          { id: "pruned", head: "Pruned", right: true, value: (s) => s.pruned, hint: "Segments skipped because they cannot contain matching rows" },
+          { id: "matched", head: "Matched", right: true, value: (s) => s.matched },
+          { id: "scanned", head: "Rows scanned", right: true, value: (s) => s.scanned, cell: (s) => `${count(s.scanned)} of ${count(s.rows)}` },
+          { id: "note", head: "Details", wrap: true, value: (s) => s.note },
         ]} />
     </Card>
   );
@@ -76,13 +76,13 @@ function Segments(p: { of: SegmentWork[] }) {
   const several = new Set(p.of.map((s) => s.server)).size > 1;
   return (
     <Card title="Segments">
-      <Table label="segments" rows={p.of} rowKey={(_, i) => i} sort="-time" empty={<Empty title="No segment was read" />}
+      <Table label="segments" rows={p.of} rowKey={(_, i) => i} sort="-time" empty={<Empty title="No segments were scanned" />}
         columns={[
           { id: "segment", head: "Segment", value: (s) => s.segment },
           ...(several ? [{ id: "server", head: "Server", value: (s: SegmentWork) => s.server, facet: true }] : []),
           { id: "time", head: "Time", right: true, value: (s) => s.time, cell: (s) => (s.matched < 0 ? "" : ms(s.time)) },
-          { id: "matched", head: "Rows matched", right: true, value: (s) => Math.max(0, s.matched), cell: (s) => (s.matched < 0 ? "left out" : `${count(s.matched)} of ${count(s.rows)}`) },
-          { id: "how", head: "How", value: (s) => s.how },
+          { id: "matched", head: "Rows matched", right: true, value: (s) => Math.max(0, s.matched), cell: (s) => (s.matched < 0 ? "pruned" : `${count(s.matched)} of ${count(s.rows)}`) },
+          { id: "how", head: "Access method", value: (s) => s.how },
         ]} />
     </Card>
   );

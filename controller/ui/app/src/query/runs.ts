@@ -44,7 +44,7 @@ export function useRuns(): Runs {
   useEffect(() => end, []);
   const cancel = () => {
     end();
-    show({ sql: "", began: running, at: Date.now(), error: new ApiError(400, "The query was cancelled.") });
+    show({ sql: "", began: running, at: Date.now(), error: new ApiError(400, "The query was canceled.") });
   };
 
   const run = async (sql: string, options: Record<string, string>, quiet = false) => {

@@ -4,7 +4,7 @@ import { call } from "../api/client";
 import type { SavedQuery } from "../api/schema";
 import { type ColumnName, loadColumns, loadTables, quoted, type TableName, written } from "../lib/catalog";
 import { useCall, useData } from "../lib/data";
-import { count, duration } from "../lib/format";
+import { ago, count, duration } from "../lib/format";
 import type { Past } from "../lib/kept";
 import { url } from "../lib/router";
 import { act } from "../ui/dialog";
@@ -30,10 +30,10 @@ export function Side(p: SideProps) {
   return (
     <section class={open ? "console-side open" : "console-side"} aria-label="Tables and queries">
       <button type="button" class="console-side-toggle" aria-expanded={open} onClick={() => setOpen(!open)}>
-        <Icon name={open ? "down" : "next"} /> Tables, saved queries, history
+        <Icon name={open ? "down" : "next"} /> Tables, saved queries and history
       </button>
       <div>
-        <Choice<Part> label="Beside the editor" at={part} change={setPart} of={[["tables", "Tables"], ["saved", "Saved"], ["history", "History"]]} />
+        <Choice<Part> label="Sidebar" at={part} change={setPart} of={[["tables", "Tables"], ["saved", "Saved"], ["history", "History"]]} />
         {part === "tables" ? <Tree {...p} /> : part === "saved" ? <Saved {...p} /> : <History {...p} />}
       </div>
     </section>
@@ -48,20 +48,30 @@ function Tree(p: SideProps) {
   const [text, setText] = useState("");
   const wanted = text.toLowerCase();
   const all = tables.data ?? [];
-  const found = all.filter((t) => `${t.schema}.${t.name}`.toLowerCase().includes(wanted));
+  const matching = all.filter((t) => `${t.schema}.${t.name}`.toLowerCase().includes(wanted));
+  const found = matching.filter((t) => t.schema !== "system");
+  const system = matching.filter((t) => t.schema === "system");
   return (
     <>
-      {all.length > 7 && <input type="search" placeholder={`Find one of ${count(all.length)}`} aria-label="Find a table" value={text} onInput={(e) => setText(e.currentTarget.value)} />}
+      {all.length > 7 && <input type="search" placeholder={"Filter tables"} aria-label="Filter tables" value={text} onInput={(e) => setText(e.currentTarget.value)} />}
       <FetchFault of={tables} />
       {tables.data && all.every((t) => t.schema === "system") && (
-        <p class="muted">There is no table yet. <a href={url("new-table")}>Make one</a></p>
+        <p class="muted">No tables yet. <a href={url("new-table")}>Create a table</a></p>
       )}
       <ul class="tree" aria-label="Tables">
         {found.slice(0, listed).map((t) => (
           <TableNode key={written(t)} table={t} {...p} />
         ))}
+        {found.length > listed && <li class="muted">{count(found.length - listed)} more. Use the filter to find them.</li>}
+        {system.length > 0 && (
+          <li>
+            <details open={text !== ""}>
+              <summary class="muted">System tables ({system.length})</summary>
+              <ul class="system-tables">{system.map((t) => <TableNode key={written(t)} table={t} {...p} />)}</ul>
+            </details>
+          </li>
+        )}
       </ul>
-      {found.length > listed && <p class="muted">{count(found.length - listed)} more: type a part of the name.</p>}
     </>
   );
 }
@@ -82,11 +92,11 @@ function TableNode(p: { table: TableName } & SideProps) {
         <button type="button" class="plain" aria-expanded={open} aria-label={`Columns of ${t.name}`} onClick={() => setOpen(!open)}>
           <Icon name={open ? "down" : "next"} />
         </button>
-        <button type="button" class="tree-name" title="Insert the name" onClick={() => p.insert(written(t))}>
+        <button type="button" class="tree-name" title="Insert name" onClick={() => p.insert(written(t))}>
           {t.schema !== "public" && <span class="muted">{t.schema}.</span>}
           {t.name}
         </button>
-        <button type="button" class="plain tree-more" title="Look at some rows" aria-label={`Look at some rows of ${t.name}`} onClick={() => p.open(`SELECT *\nFROM ${written(t)}\nLIMIT 100`)}>
+        <button type="button" class="plain tree-more" title="Preview rows" aria-label={`Preview rows of ${t.name}`} onClick={() => p.open(`SELECT *\nFROM ${written(t)}\nLIMIT 100`)}>
           <Icon name="search" />
         </button>
       </div>
@@ -95,7 +105,7 @@ function TableNode(p: { table: TableName } & SideProps) {
         <ul>
           {columns.map((c) => (
             <li key={c.name}>
-              <button type="button" class="tree-name" title="Insert the name" onClick={() => p.insert(quoted(c.name))}>
+              <button type="button" class="tree-name" title="Insert name" onClick={() => p.insert(quoted(c.name))}>
                 {c.name} <span class="muted">{c.type}</span>
               </button>
             </li>
@@ -110,7 +120,7 @@ function Saved(p: SideProps) {
   const saved = useCall("GET /v1/savedQueries", {});
   const remove = (q: SavedQuery) =>
     act({
-      title: `Delete ${q.name}`, text: "It is gone for everybody. Dashboards that have its text keep it.", verb: "Delete", danger: true,
+      title: `Delete ${q.name}`, text: "The query is deleted for all users. Dashboards that contain a copy of it are not affected.", verb: "Delete", danger: true,
       run: async () => {
         await call("DELETE /v1/savedQueries/{name}", { name: q.name });
         return `Deleted ${q.name}`;
@@ -119,14 +129,14 @@ function Saved(p: SideProps) {
   return (
     <>
       <FetchFault of={saved} />
-      {saved.data?.queries.length === 0 && <Empty title="No query is saved">Save one below the editor: all users of the cluster find it here.</Empty>}
+      {saved.data?.queries.length === 0 && <Empty title="No saved queries">Choose Save below the editor to add one.</Empty>}
       <ul class="tree" aria-label="Saved queries">
         {saved.data?.queries.map((q) => (
           <li key={q.name} class="tree-row">
             <button type="button" class="tree-name" title={q.sql} onClick={() => p.open(q.sql)}>
               {q.name} <span class="muted">{q.owner}</span>
             </button>
-            <button type="button" class="plain tree-more" title="Copy a link" aria-label={`Copy a link to ${q.name}`} onClick={() => void copyLink(new URL(`${url("query")}?saved=${encodeURIComponent(q.name)}`, location.href).href)}>
+            <button type="button" class="plain tree-more" title="Copy link" aria-label={`Copy link to ${q.name}`} onClick={() => void copyLink(new URL(`${url("query")}?saved=${encodeURIComponent(q.name)}`, location.href).href)}>
               <Icon name="scale" />
             </button>
             {q.mine && (
@@ -143,22 +153,22 @@ function Saved(p: SideProps) {
 
 function History(p: SideProps) {
   const now = Date.now();
-  if (p.past.length === 0) return <Empty title="Nothing ran yet">What you run is listed here, in this browser alone.</Empty>;
+  if (p.past.length === 0) return <Empty title="No query history">Queries that you run in this browser appear here.</Empty>;
   return (
     <>
-      <ul class="tree" aria-label="History">
+      <ul class="tree" aria-label="Query history">
         {p.past.map((q) => (
           <li key={q.at}>
             <button type="button" class="tree-name past" title={q.sql} onClick={() => p.open(q.sql)}>
               <code>{q.sql.replace(/\s+/g, " ").slice(0, 120)}</code>
               <span class={q.rows < 0 ? "bad" : "muted"}>
-                {q.rows < 0 ? "failed" : `${count(q.rows)} rows in ${duration(q.ms)}`}, {duration(Math.floor((now - q.at) / 60_000) * 60_000).replace("0 ms", "just now").replace(/ 0 s$/, "")}
+                {q.rows < 0 ? "failed" : `${count(q.rows)} rows in ${duration(q.ms)}`}, {ago(q.at, now)}
               </span>
             </button>
           </li>
         ))}
       </ul>
-      <button type="button" class="small" onClick={p.forget}>Forget all</button>
+      <button type="button" class="small" onClick={p.forget}>Clear history</button>
     </>
   );
 }
@@ -167,7 +177,7 @@ function History(p: SideProps) {
 export async function copyLink(link: string) {
   try {
     await navigator.clipboard.writeText(link);
-    toast("The link is in the clipboard");
+    toast("Link copied to clipboard");
   } catch {
     act({ title: "Copy this link", fields: [{ name: "link", label: "Link", initial: link }], verb: "Done", run: async () => {} });
   }

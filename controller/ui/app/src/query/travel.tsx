@@ -1,4 +1,5 @@
-// Reads the past: a snapshot that an answer came from, or what temporal tables knew.
+// Time travel: a snapshot that an answer came from, or what temporal tables knew.
+import { millis } from "../lib/format";
 import { act } from "../ui/dialog";
 import { Icon } from "../ui/icon";
 
@@ -24,12 +25,12 @@ export function TravelBar(p: { travel: Travel; change: (t: Travel) => void }) {
     <p class="travel" role="status">
       <Icon name="activity" />
       <span>
-        Reads the past:{" "}
-        {[snapshot && `tables as they were at ${at ? new Date(at).toLocaleTimeString() : snapshot}`, system_time && `what was known as of ${system_time}`, valid_time && `what is true at ${valid_time}`]
+        Time travel:{" "}
+        {[snapshot && `snapshot ${at ? `from ${millis(at)}` : snapshot}`, system_time && `system time ${system_time}`, valid_time && `valid time ${valid_time}`]
           .filter(Boolean)
           .join("; ")}
       </span>
-      <button type="button" class="small" onClick={() => p.change({})}>Back to now</button>
+      <button type="button" class="small" onClick={() => p.change({})}>Return to present</button>
     </p>
   );
 }
@@ -37,13 +38,13 @@ export function TravelBar(p: { travel: Travel; change: (t: Travel) => void }) {
 /** Asks for the time to read. */
 export function askTravel(now: Travel, latest: { snapshot: string; at: number } | undefined, change: (t: Travel) => void) {
   act({
-    title: "Read the past",
-    text: "All statements of this page read the time below, until you go back to now. Empty fields mean the present.",
-    verb: "Read it",
+    title: "Time travel",
+    text: "Queries on this page read data as of the time below until you return to the present. Leave a field empty to use the current time.",
+    verb: "Apply",
     fields: [
-      { name: "snapshot", label: "Snapshot", initial: now.snapshot ?? latest?.snapshot ?? "", hint: "Each answer names its snapshot. It is kept for a quarter of an hour, so that several statements see the same rows." },
-      { name: "system_time", label: "System time", initial: now.system_time ?? "", placeholder: "VERSION 3, or 2026-01-31 12:00", hint: "What temporal tables knew then." },
-      { name: "valid_time", label: "Valid time", initial: now.valid_time ?? "", placeholder: "2026-01-31", hint: "The day for which temporal tables are read." },
+      { name: "snapshot", label: "Snapshot", initial: now.snapshot ?? latest?.snapshot ?? "", hint: "Every result has a snapshot ID that is valid for 15 minutes. Use it to run several queries on the same data." },
+      { name: "system_time", label: "System time", initial: now.system_time ?? "", placeholder: "VERSION 3, or 2026-01-31 12:00", hint: "Read bitemporal tables as they were recorded at this version or time." },
+      { name: "valid_time", label: "Valid time", initial: now.valid_time ?? "", placeholder: "2026-01-31", hint: "Read the rows of bitemporal tables that are valid at this date or time." },
     ],
     run: async (v) => {
       const snapshot = v["snapshot"]?.trim() ?? "";

@@ -13,6 +13,9 @@ export interface ChartData {
   /** Epoch seconds where time is true, positions where labels are, else numbers. */
   x: number[];
   time?: boolean;
+  /** Whether the times are known to be UTC. Timestamps without a time zone are drawn as stored. */
+  utc?: boolean;
+  stacked?: boolean;
   labels?: string[];
   lines: Line[];
 }
@@ -30,7 +33,7 @@ export function byUnit(lines: Line[]): Line[][] {
   return [...groups.values()];
 }
 
-export function Chart(p: { data: ChartData; label: string; height?: number; write?: Writes }) {
+export function Chart(p: { data: ChartData; label: string; height?: number; write?: Writes; writeTick?: Writes }) {
   const box = useRef<HTMLDivElement>(null);
   const [error, setError] = useState("");
   const draw = useRef<(d: ChartData) => void>(undefined);
@@ -40,12 +43,12 @@ export function Chart(p: { data: ChartData; label: string; height?: number; writ
     import("./plot").then(
       ({ plot }) => {
         if (gone) return;
-        const made = plot(box.current!, { height: p.height ?? 200, ...(p.write ? { write: p.write } : {}) });
+        const made = plot(box.current!, { height: p.height ?? 200, write: p.write, writeTick: p.writeTick });
         draw.current = made.draw;
         end = made.end;
         made.draw(latest.current);
       },
-      () => setError("The charts could not be loaded. Load the page again."),
+      () => setError("Could not load the chart. Reload the page."),
     );
     return () => {
       gone = true;

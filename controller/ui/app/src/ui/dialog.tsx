@@ -87,7 +87,7 @@ export function act(a: Action) {
 
 function ActionDialog(p: { a: Action; close: () => void }) {
   const { a } = p;
-  const fields = a.sure ? [...(a.fields ?? []), { name: "sure", label: `Type ${a.sure} to go on` }] : (a.fields ?? []);
+  const fields = a.sure ? [...(a.fields ?? []), { name: "sure", label: `Type ${a.sure} to confirm` }] : (a.fields ?? []);
   const [values, setValues] = useState(() => initialValues(fields));
   const [plan, setPlan] = useState<ComponentChildren>();
   const [error, setError] = useState<Error>();

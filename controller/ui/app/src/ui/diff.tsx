@@ -8,7 +8,7 @@ function shown(v: unknown): string {
 export function Diff(p: { differences: Difference[]; warnings?: string[] }) {
   return (
     <div class="diff">
-      {p.differences.length === 0 && <p>Nothing changes.</p>}
+      {p.differences.length === 0 && <p>No changes.</p>}
       {p.differences.map((d) => (
         <div key={d.path}>
           <div class="path">{d.path}</div>

@@ -1,6 +1,6 @@
 import { advice } from "../api/client";
 import { type Fetched, isStale, useNow } from "../lib/data";
-import { age, duration } from "../lib/format";
+import { age, duration, millis } from "../lib/format";
 import { Icon } from "./icon";
 
 /** Says what happened and what to do about it. */
@@ -18,7 +18,7 @@ export function Fault(p: { error: Error | string | undefined; what?: string; ret
       </div>
       {p.retry && (
         <button type="button" onClick={() => void p.retry!()}>
-          Try again
+          Retry
         </button>
       )}
     </div>
@@ -32,7 +32,7 @@ export function Age(p: { of: Fetched<unknown> }) {
   const stale = isStale(p.of, now);
   const old = Math.max(0, now - p.of.at);
   return (
-    <button type="button" class={stale ? "age stale" : "age"} title="Fetch again" onClick={() => void p.of.refresh()}>
+    <button type="button" class={stale ? "age stale" : "age"} title="Refresh" onClick={() => void p.of.refresh()}>
       {stale && <Icon name="warning" />}
       {stale ? `stale: ${duration(old)} old` : age(old)}
     </button>
@@ -46,6 +46,6 @@ export function Age(p: { of: Fetched<unknown> }) {
 export function FetchFault(p: { of: Fetched<unknown>; what?: string }) {
   const { of } = p;
   if (!of.error) return null;
-  const what = p.what ?? (of.at > 0 ? `This could not be brought up to date. What is shown is from ${new Date(of.at).toLocaleTimeString()}.` : "This could not be fetched.");
+  const what = p.what ?? (of.at > 0 ? `Refresh failed. Showing data from ${millis(of.at)}.` : "Could not load data.");
   return <Fault error={of.error} what={what} retry={of.refresh} />;
 }

@@ -2,6 +2,7 @@
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import type { Fetched } from "../lib/data";
+import { docsUrl } from "../lib/docs";
 import { Age, FetchFault } from "./fault";
 import { Icon, type IconName } from "./icon";
 
@@ -11,7 +12,7 @@ export interface Crumb {
 }
 
 /** A page: its title, what can be done with the whole, and the age of its data. */
-export function Page(p: { title: string; above?: Crumb; note?: ComponentChildren; of?: Fetched<unknown>; actions?: ComponentChildren; children?: ComponentChildren }) {
+export function Page(p: { title: string; above?: Crumb; docs?: string | undefined; note?: ComponentChildren; of?: Fetched<unknown>; actions?: ComponentChildren; children?: ComponentChildren }) {
   useEffect(() => {
     document.title = `${p.title} · Alluvium`;
   }, [p.title]);
@@ -30,6 +31,7 @@ export function Page(p: { title: string; above?: Crumb; note?: ComponentChildren
         </div>
         <div class="actions">
           {p.of && <Age of={p.of} />}
+          {p.docs && <a class="docs-link" href={docsUrl(p.docs)} target="_blank" rel="noreferrer"><Icon name="docs" /> Docs</a>}
           {p.actions}
         </div>
       </header>
@@ -149,8 +151,17 @@ export function Progress(p: { done: number; total: number; label: string }) {
   return (
     <span class="progress">
       <progress value={share} max={1} aria-label={p.label} />
-      <span>{p.total > 0 ? `${Math.floor(share * 100)} %` : ""}</span>
+      <span>{p.total > 0 ? `${Math.floor(share * 100)}%` : ""}</span>
     </span>
+  );
+}
+
+/** A remark about a result, such as a notice or data that is not shown. */
+export function Note(p: { text: string; bad?: boolean }) {
+  return (
+    <p class={p.bad ? "note bad" : "note"}>
+      <Icon name={p.bad ? "warning" : "info"} /> <span>{p.text}</span>
+    </p>
   );
 }
 

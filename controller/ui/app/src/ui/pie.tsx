@@ -1,33 +1,33 @@
-import { count, number } from "../lib/format";
+import { percentage } from "../lib/format";
 import type { Slice } from "../lib/graph";
 
 const radius = 80;
 
 /** Shares of a whole, with a legend that tells their values. */
-export function Pie(p: { slices: Slice[]; label: string }) {
+export function Pie(p: { slices: Slice[]; label: string; size: number; format: (n: number) => string }) {
   const total = p.slices.reduce((n, s) => n + s.value, 0);
   let at = 0;
   const arcs = p.slices.map((s, i) => {
     const from = at;
     at += s.value / total;
-    return { ...s, d: arc(from, at), colour: `var(--chart-${(i % 6) + 1})`, pale: i >= 6 };
+    return { ...s, d: arc(from, at), colour: `var(--chart-${i + 1})` };
   });
   return (
     <div class="pie">
-      <svg viewBox={`${-radius - 2} ${-radius - 2} ${2 * radius + 4} ${2 * radius + 4}`} role="img" aria-label={p.label}>
+      <svg viewBox={`${-radius - 2} ${-radius - 2} ${2 * radius + 4} ${2 * radius + 4}`} width={p.size} height={p.size} role="img" aria-label={p.label}>
         {arcs.map((a, i) => (
-          <path key={i} d={a.d} fill={a.colour} opacity={a.pale ? 0.55 : 1}>
-            <title>{`${a.name}: ${count(a.value)}`}</title>
+          <path key={i} d={a.d} fill={a.colour}>
+            <title>{`${a.name}: ${p.format(a.value)}`}</title>
           </path>
         ))}
       </svg>
       <ul>
         {arcs.map((a, i) => (
           <li key={i}>
-            <i style={{ background: a.colour, opacity: a.pale ? 0.55 : 1 }} />
+            <i style={{ background: a.colour }} />
             <span>{a.name}</span>
-            <b>{number(a.value)}</b>
-            <span class="muted">{((100 * a.value) / total).toFixed(1)} %</span>
+            <b>{p.format(a.value)}</b>
+            <span class="muted">{percentage(a.value / total)}</span>
           </li>
         ))}
       </ul>

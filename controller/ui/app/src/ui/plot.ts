@@ -2,12 +2,19 @@
 // share a scale, with one cursor over all.
 import uPlot from "uplot";
 import "uplot/dist/uPlot.min.css";
-import { number } from "../lib/format";
+import { exactly, micros, tick } from "../lib/format";
 import { byUnit, type ChartData, type Line, type Writes } from "./chart";
 
-const colours = ["--chart-1", "--chart-2", "--chart-3", "--chart-4", "--chart-5", "--chart-6"];
+const colours = Array.from({ length: 12 }, (_, i) => `--chart-${i + 1}`);
 
-export function plot(box: HTMLElement, o: { height: number; write?: Writes }) {
+interface PlotOptions {
+  height: number;
+  /** Formats the values in the legend, and the ticks unless writeTick is set. */
+  write?: Writes | undefined;
+  writeTick?: Writes | undefined;
+}
+
+export function plot(box: HTMLElement, o: PlotOptions) {
   let plots: uPlot[] = [];
   let shape = "";
   let data: ChartData | undefined;
@@ -20,7 +27,7 @@ export function plot(box: HTMLElement, o: { height: number; write?: Writes }) {
   const draw = (d: ChartData) => {
     data = d;
     const groups = byUnit(d.lines);
-    const now = JSON.stringify([d.kind, d.time, d.labels, d.lines.map((l) => [l.name, l.unit]), box.clientWidth, getComputedStyle(box).color]);
+    const now = JSON.stringify([d.kind, d.time, d.utc, d.stacked, d.labels, d.lines.map((l) => [l.name, l.unit]), box.clientWidth, getComputedStyle(box).color]);
     if (now === shape) {
       plots.forEach((u, i) => u.setData(aligned(d, groups[i]!)));
       return;
@@ -28,8 +35,8 @@ export function plot(box: HTMLElement, o: { height: number; write?: Writes }) {
     shape = now;
     clear();
     let first = 0;
-    plots = groups.map((lines) => {
-      const u = new uPlot(options(d, lines, first, box, o, sync.key), aligned(d, lines), box);
+    plots = groups.map((lines, group) => {
+      const u = new uPlot(options(d, lines, first, box, o, sync.key, (i) => byUnit(data!.lines)[group]![i]!), aligned(d, lines), box);
       if (groups.length > 1 && lines.length === 1) name(u, lines[0]!.name); // the others have a legend
       first += lines.length;
       return u;
@@ -58,10 +65,12 @@ function name(u: uPlot, text: string) {
 }
 
 function aligned(d: ChartData, lines: Line[]): uPlot.AlignedData {
-  return [d.x, ...lines.map((l) => l.values)] as uPlot.AlignedData;
+  if (!d.stacked) return [d.x, ...lines.map((l) => l.values)] as uPlot.AlignedData;
+  let total = d.x.map(() => 0);
+  return [d.x, ...lines.map((l) => (total = total.map((sum, i) => sum + (l.values[i] ?? 0))))] as uPlot.AlignedData;
 }
 
-function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o: { height: number; write?: Writes }, sync: string): uPlot.Options {
+function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o: PlotOptions, sync: string, latest: (line: number) => Line): uPlot.Options {
   const style = getComputedStyle(box);
   const colour = (name: string) => {
     const probe = document.createElement("i"); // light-dark() has a value only where it is used
@@ -71,25 +80,35 @@ function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o
     probe.remove();
     return value;
   };
-  const write = o.write ?? number;
+  const write = o.write ?? exactly;
   const grid = { stroke: colour("--line"), width: 1 };
   const axis = { stroke: colour("--muted"), grid, ticks: grid, font: `11px ${style.fontFamily}` };
   const labels = d.labels;
+  const zone = d.utc ? " UTC" : "";
   return {
     width: Math.max(200, box.clientWidth),
     height: o.height,
     cursor: { sync: { key: sync }, y: false },
-    class: lines.length === 1 ? "one" : "many",
-    scales: { x: { time: !!d.time, ...(labels ? { range: [-0.5, d.x.length - 0.5] as [number, number] } : {}) }, y: { range: (_, min, max) => scale(min, max, d.kind) } },
+    class: lines.length === 1 ? "one" : d.stacked ? "many stacked" : "many",
+    tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC"),
+    bands: d.stacked ? lines.slice(1).map((_, i) => ({ series: [i + 2, i + 1] as [number, number] })) : [],
+    scales: { x: { time: !!d.time, ...(d.kind === "bar" ? { range: barRange } : {}) }, y: { range: (_, min, max) => scale(min, max, d.kind) } },
     axes: [
       labels
         ? { ...axis, size: 28, grid: { show: false }, splits: () => d.x, values: (u, at) => shortened(at.map((t) => labels[t] ?? ""), (u.width - 70) / Math.max(1, at.length)) }
-        : { ...axis, size: 28, space: 70, ...(d.time ? { values: (_: uPlot, at: number[]) => timeTexts(at) } : {}) },
-      { ...axis, size: (_, texts) => 16 + 7 * Math.max(3, ...(texts ?? []).map((t) => t.length)), values: (_, at) => at.map(write) },
+        : { ...axis, size: 28, space: 90, ...(d.time ? { values: (_: uPlot, at: number[]) => timeTexts(at).map((t, i) => (i === 0 ? t + zone : t)) } : {}) },
+      { ...axis, size: (_, texts) => 16 + 7 * Math.max(3, ...(texts ?? []).map((t) => t.length)), values: (_, at) => at.map((v) => (o.writeTick ?? o.write ?? tick)(v)) },
     ],
     series: [
-      labels ? { label: "", value: (_, v) => (v === null ? "" : (labels[v] ?? "")) } : d.time ? { label: "", value: (_, v) => (v === null ? "" : `${timeTexts([v, v + 1])[0]}`) } : { label: "" },
-      ...lines.map((l, i) => lineOf(l, d.kind, colour(colours[(first + i) % colours.length]!), write)),
+      labels ? { label: "", value: (_, v) => (v === null ? "" : (labels[v] ?? "")) } : d.time ? { label: "", value: (_, v) => (v === null ? "" : micros(v * 1e6) + zone) } : { label: "" },
+      ...lines.map((l, i): uPlot.Series => ({
+        ...lineOf(l, d, colour(colours[(first + i) % colours.length]!), d.stacked ? [0, 1] : [i, lines.length]),
+        // A stacked plot holds running totals, so the legend reads the original values.
+        value: (_u, _v, _series, at) => {
+          const v = at === null ? null : latest(i).values[at];
+          return v === null || v === undefined ? "" : write(v);
+        },
+      })),
     ],
   };
 }
@@ -100,10 +119,10 @@ export function timeTexts(at: number[]): string[] {
   return at.map((t) => {
     const d = new Date(t * 1000);
     const two = (n: number) => String(n).padStart(2, "0");
-    const day = `${d.getFullYear()}-${two(d.getMonth() + 1)}-${two(d.getDate())}`;
+    const day = `${d.getUTCFullYear()}-${two(d.getUTCMonth() + 1)}-${two(d.getUTCDate())}`;
     if (step >= 86_400) return day;
-    const time = `${two(d.getHours())}:${two(d.getMinutes())}`;
-    if (step < 60) return `${time}:${two(d.getSeconds())}`;
+    const time = `${two(d.getUTCHours())}:${two(d.getUTCMinutes())}`;
+    if (step < 60) return `${time}:${two(d.getUTCSeconds())}`;
     return step >= 21_600 ? `${day.slice(5)} ${time}` : time;
   });
 }
@@ -130,10 +149,33 @@ function alone(u: uPlot, series: number): number[] {
   return [...v.keys()].filter((i) => !none(i) && none(i - 1) && none(i + 1));
 }
 
-function lineOf(l: Line, kind: ChartData["kind"], colour: string, write: Writes): uPlot.Series {
-  const base: uPlot.Series = { label: l.name, stroke: colour, width: 1.5, value: (_, v) => (v === null || v === undefined ? "" : write(v)) };
-  const pale = colour.replace("rgb(", "rgba(").replace(")", ", 0.15)");
-  if (kind === "bar") return { ...base, fill: colour, width: 0, paths: uPlot.paths.bars!({ size: [0.7, 48], radius: 0.08 }), points: { show: false } };
-  if (kind === "scatter") return { ...base, paths: () => null, points: { show: true, size: 5, fill: colour } };
-  return { ...base, points: { show: true, size: 4, fill: colour, filter: alone }, ...(kind === "area" ? { fill: pale } : {}) };
+/** Returns the smallest distance between two x values. */
+function barSpacing(u: uPlot): number {
+  const x = u.data[0];
+  let least = Infinity;
+  for (let i = 1; i < x.length; i++) least = Math.min(least, x[i]! - x[i - 1]! || Infinity);
+  return Number.isFinite(least) ? least : 1;
+}
+
+function barRange(u: uPlot, min: number, max: number): [number, number] {
+  return [min - barSpacing(u) / 2, max + barSpacing(u) / 2];
+}
+
+/** Draws bars in one of several slots around each x value, so that series do not hide each other. */
+function bars(slot: number, slots: number): uPlot.Series.PathBuilder {
+  const width = (u: uPlot) => (0.7 * barSpacing(u)) / slots;
+  const starts = (u: uPlot) => {
+    const offset = (slot - slots / 2) * width(u);
+    return Array.from(u.data[0], (x) => x + offset);
+  };
+  const inScaleUnits = 1;
+  return uPlot.paths.bars!({ disp: { x0: { unit: inScaleUnits, values: starts }, size: { unit: inScaleUnits, values: (u) => [width(u)] } } });
+}
+
+function lineOf(l: Line, d: ChartData, colour: string, [slot, slots]: [number, number]): uPlot.Series {
+  const base: uPlot.Series = { label: l.name, stroke: colour, width: 1.5 };
+  const pale = colour.replace("rgb(", "rgba(").replace(")", d.stacked ? ", 0.45)" : ", 0.15)");
+  if (d.kind === "bar") return { ...base, fill: colour, width: 0, paths: bars(slot, slots), points: { show: false } };
+  if (d.kind === "scatter") return { ...base, paths: () => null, points: { show: true, size: 5, fill: colour } };
+  return { ...base, points: { show: true, size: 4, fill: colour, filter: alone }, ...(d.kind === "area" ? { fill: pale } : {}) };
 }

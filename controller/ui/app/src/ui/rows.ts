@@ -17,11 +17,15 @@ const collator = new Intl.Collator("en", { numeric: true, sensitivity: "base" })
 
 /** Sorts by a value; rows without one come last in either direction. */
 export function sorted<T>(rows: T[], value: (row: T) => Scalar, down: boolean): T[] {
-  const keyed = rows.map((row, i) => ({ row, i, v: value(row) ?? null }));
+  const keyed = rows.map((row, i) => {
+    const v = value(row) ?? null;
+    // Decimals and large integers arrive as strings, and must still be ordered as numbers.
+    return { row, i, v, n: typeof v === "number" || (typeof v === "string" && /^-?\d+(\.\d+)?$/.test(v)) ? Number(v) : NaN };
+  });
   const sign = down ? -1 : 1;
   keyed.sort((a, b) => {
     if (a.v === null || b.v === null) return (a.v === null ? 1 : 0) - (b.v === null ? 1 : 0) || a.i - b.i;
-    const c = typeof a.v === "number" && typeof b.v === "number" ? a.v - b.v : collator.compare(String(a.v), String(b.v));
+    const c = a.n - b.n || collator.compare(String(a.v), String(b.v));
     return sign * c || a.i - b.i;
   });
   return keyed.map((k) => k.row);

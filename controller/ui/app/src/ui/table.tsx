@@ -107,10 +107,10 @@ export function Table<T>(p: Props<T>) {
         </div>
       )}
       <Body {...p} rows={rows} order={order} sortBy={sortBy} />
-      {rows.length === 0 && <p class="muted none">No {p.label} match. Change the filter above.</p>}
+      {rows.length === 0 && <p class="muted none">No {p.label} match the filter.</p>}
       {p.more && p.total !== undefined && p.rows.length < p.total && (
         <button type="button" class="more" onClick={p.more}>
-          Show more: {count(p.rows.length)} of {count(p.total)} were fetched
+          Load more ({count(p.rows.length)} of {count(p.total)} loaded)
         </button>
       )}
     </div>
@@ -201,7 +201,7 @@ function Head<T>(p: { column: Column<T>; order: { column: string; down: boolean 
   return (
     <th scope="col" class={c.right ? "right" : undefined} aria-sort={mine ? (p.order!.down ? "descending" : "ascending") : undefined}>
       {c.head === "" ? (
-        <span class="hidden">What can be done</span>
+        <span class="hidden">Actions</span>
       ) : c.unsorted ? (
         <span title={c.hint}>{c.head}</span>
       ) : (

@@ -1,7 +1,7 @@
 import { call } from "../../api/client";
 import type { DrainPreview, InstanceInfo } from "../../api/schema";
 import type { Fetched } from "../../lib/data";
-import { bytes, count, duration } from "../../lib/format";
+import { bytes, count, duration, plural } from "../../lib/format";
 import { faultOf } from "../../lib/instances";
 import { navigate, url } from "../../lib/router";
 import { act } from "../../ui/dialog";
@@ -11,17 +11,17 @@ import { Card, Facts, State } from "../../ui/page";
 export function Instance(p: { id: string; info: InstanceInfo | undefined; of: Fetched<unknown> }) {
   const i = p.info;
   const all = <a href={url("cluster", "instances")}>All instances</a>;
-  if (!i) return <Card title={p.id} actions={all}><Fault error="No instance has this name. It may have been removed." /></Card>;
+  if (!i) return <Card title={p.id} actions={all}><Fault error="Instance not found. It may have been removed." /></Card>;
   return (
     <Card title={i.id} of={p.of} actions={all}>
-      <Fault error={faultOf(i) || undefined} what="Something is wrong with this instance." />
+      <Fault error={faultOf(i) || undefined} what="This instance is unhealthy." />
       <Facts
         items={[
           ["State", <InstanceState of={i} />],
-          ["Role", `${i.role.toLowerCase()}${i.leader ? ", leads the cluster" : ""}`],
+          ["Component", `${i.role.toLowerCase()}${i.leader ? " (leader)" : ""}`],
           ["Address", `${i.host}:${i.port}`],
           ["Version", i.build || "unknown"],
-          ["Last heard of", i.lastHeartbeatMillis < 0 ? "never" : `${duration(i.lastHeartbeatMillis)} ago`],
+          ["Last heartbeat", i.lastHeartbeatMillis < 0 ? "never" : `${duration(i.lastHeartbeatMillis)} ago`],
           ["Memory", i.alive && i.residentBytes ? bytes(i.residentBytes) : "unknown"],
           ["Disk", i.diskTotalBytes ? `${bytes(i.diskUsedBytes)} of ${bytes(i.diskTotalBytes)}` : "unknown"],
           ["Tags", i.tags.join(", ") || "none"],
@@ -29,8 +29,8 @@ export function Instance(p: { id: string; info: InstanceInfo | undefined; of: Fe
         ]}
       />
       <div class="buttons">
-        <button type="button" onClick={() => retag(i)}>Change tags…</button>
-        {i.role === "SERVER" && (i.drained ? <button type="button" onClick={() => undrain(i.id)}>Put back to work…</button> : <button type="button" onClick={() => drain(i.id)}>Drain…</button>)}
+        <button type="button" onClick={() => retag(i)}>Edit tags…</button>
+        {i.role === "SERVER" && (i.drained ? <button type="button" onClick={() => undrain(i.id)}>Undrain…</button> : <button type="button" onClick={() => drain(i.id)}>Drain…</button>)}
         <button type="button" onClick={() => remove(i.id)}>Remove…</button>
       </div>
     </Card>
@@ -38,20 +38,20 @@ export function Instance(p: { id: string; info: InstanceInfo | undefined; of: Fe
 }
 
 export function InstanceState(p: { of: InstanceInfo }) {
-  return <><State value={p.of.state} /> {p.of.drained && <State value="drained" tone="warn" title="It gets no segments until it is put back to work" />}</>;
+  return <><State value={p.of.state} /> {p.of.drained && <State value="drained" tone="warn" title="No segments are assigned to this server until it is undrained" />}</>;
 }
 
 function retag(i: InstanceInfo) {
   const tags = (v: Record<string, string>) => (v["tags"] ?? "").split(",").map((t) => t.trim()).filter(Boolean);
   act({
-    title: `Tags of ${i.id}`,
-    text: "A tag says whose tables an instance serves. Segments that no longer belong here move by themselves.",
-    fields: [{ name: "tags", label: "Tags", initial: i.tags.join(", "), hint: "Divided by commas, such as DefaultTenant_REALTIME" }],
+    title: `Edit tags of ${i.id}`,
+    text: "Tags assign an instance to tenants. Segments are moved automatically to match the new tags.",
+    fields: [{ name: "tags", label: "Tags", initial: i.tags.join(", "), hint: "Comma-separated, for example DefaultTenant_REALTIME" }],
     preview: async (v) => {
       const checks = await call("POST /instances/updateTags/validate", {}, { body: [{ instanceName: i.id, newTags: tags(v) }] });
-      return <Issues none="Every table still has enough servers." issues={checks.flatMap((c) => c.issues.map((x) => x.message))} />;
+      return <Issues none="All tables will still have enough servers." issues={checks.flatMap((c) => c.issues.map((x) => x.message))} />;
     },
-    verb: "Change",
+    verb: "Save",
     run: async (v) => (await call("PUT /instances/{instance}/updateTags", { instance: i.id, tags: tags(v).join(",") })).status,
   });
 }
@@ -67,13 +67,13 @@ function Held(p: { of: DrainPreview }) {
   const tables = aloneIn.slice(0, 10).join(", ") + (aloneIn.length > 10 ? ` and ${count(aloneIn.length - 10)} more` : "");
   return (
     <>
-      <Issues none={`A drain loses nothing. Segments that would move: ${count(segments)}, with ${bytes(p.of.bytes)}.`} issues={obstacles} />
-      <h3>If it were lost without a drain</h3>
+      <Issues none={`This server can be drained safely. ${plural(segments, "segment")} (${bytes(p.of.bytes)}) will move.`} issues={obstacles} />
+      <h3>Impact if this server fails before it is drained</h3>
       <ul class="notes">
-        {alone === 0 && <li>Nothing would be missing: other servers have all of its segments.</li>}
-        {alone > 0 && <li>Queries of {tables} would fail until others have what only it serves: {count(alone)} of its segments.</li>}
-        {fromStream > 0 && <li>{count(fromStream)} of these would be read again from their streams, as far as those still have the records.</li>}
-        {written > 0 && <li class="bad">{count(written)} of these are for rows that SQL writes and are not in the deep store yet: such rows may be lost with its disk.</li>}
+        {alone === 0 && <li>None. All of its segments have replicas on other servers.</li>}
+        {alone > 0 && <li>Queries on {tables} would fail until other servers recover {plural(alone, "segment")} with no other replica.</li>}
+        {fromStream > 0 && <li>{plural(fromStream, "segment")} would be ingested again, provided that the stream still retains the records.</li>}
+        {written > 0 && <li class="bad">Rows written with SQL to {plural(written, "segment")} are not in the deep store yet and could be lost with the server's disk.</li>}
       </ul>
     </>
   );
@@ -82,28 +82,28 @@ function Held(p: { of: DrainPreview }) {
 export function drain(id: string) {
   act({
     title: `Drain ${id}`,
-    text: "All of its segments move to other servers, and it gets no new ones. Queries go on. It is refused where a segment would have nowhere to go. The process can be stopped when the job is done.",
+    text: "Draining moves all segments to other servers without interrupting queries, and stops new assignments. It is rejected if a segment has no eligible server. You can stop the process when the job completes.",
     preview: async () => <Held of={await call("GET /v1/instances/{instance}/drain", { instance: id })} />,
     verb: "Drain",
     run: async () => {
       const job = await call("POST /v1/instances/{instance}/drain", { instance: id });
       navigate(url("cluster", "jobs"));
-      return `${job.id} has begun.`;
+      return `Started job ${job.id}.`;
     },
   });
 }
 
 function undrain(id: string) {
-  act({ title: `Put ${id} back to work`, text: "It takes segments again.", verb: "Put back", run: async () => (await call("DELETE /v1/instances/{instance}/drain", { instance: id })).status });
+  act({ title: `Undrain ${id}`, text: "Segments can be assigned to this server again.", verb: "Undrain", run: async () => (await call("DELETE /v1/instances/{instance}/drain", { instance: id })).status });
 }
 
 function remove(id: string) {
   act({
     title: `Remove ${id}`,
-    text: "The cluster forgets it. It must have been stopped, and hold nothing that others lack.",
+    text: "The instance is removed from the cluster. It must be stopped, and must not hold the only replica of any segment.",
     preview: async () => {
       const checks = await call("GET /instances/dropInstance/validate", { instanceNames: id });
-      return <Issues none="Nothing is in the way." issues={checks.flatMap((c) => c.issues.map((x) => x.message))} />;
+      return <Issues none="This instance can be removed safely." issues={checks.flatMap((c) => c.issues.map((x) => x.message))} />;
     },
     verb: "Remove",
     danger: true,

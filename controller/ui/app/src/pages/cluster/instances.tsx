@@ -16,22 +16,22 @@ export function Instances(p: PageProps) {
   if (one) return <Instance id={one} info={of.data.instances.find((i) => i.id === one)} of={of} />;
   const rows = of.data.instances.filter((i) => !role || i.role === role);
   return (
-    <Card title={role ? `${role[0]}${role.slice(1).toLowerCase()}s` : "Instances"} of={of} actions={role && <a href={url("cluster", "instances")}>Show all roles</a>}>
+    <Card title={role ? `${role[0]}${role.slice(1).toLowerCase()}s` : "Instances"} of={of} actions={role && <a href={url("cluster", "instances")}>Show all instances</a>}>
       <Table
         label="instances"
         rows={rows}
         rowKey={(i) => i.id}
         sort="role"
-        empty={<Empty icon="cluster" title="No such instance runs">An instance appears here as soon as it was started with the address of a controller.</Empty>}
+        empty={<Empty icon="cluster" title="No instances">Instances appear here after they register with a controller.</Empty>}
         columns={[
           { id: "id", head: "Instance", value: (i) => i.id, cell: (i) => <a href={url("cluster", "instances", i.id)}>{i.id}</a> },
-          { id: "role", head: "Role", value: (i) => i.role.toLowerCase(), facet: true, cell: (i) => <>{i.role.toLowerCase()} {i.leader && <State value="leads" tone="plain" />}</> },
+          { id: "role", head: "Component", value: (i) => i.role.toLowerCase(), facet: true, cell: (i) => <>{i.role.toLowerCase()} {i.leader && <State value="leader" tone="plain" />}</> },
           { id: "state", head: "State", value: (i) => i.state, cell: (i) => <InstanceState of={i} />, facet: true },
           { id: "fault", head: "Health", value: (i) => faultOf(i) || "ok", cell: (i) => (faultOf(i) ? <span class="bad">{faultOf(i)}</span> : "ok") },
-          { id: "cpu", head: "Busy", right: true, value: (i) => i.cpu, cell: (i) => known(i, i.cpu >= 0, () => `${Math.round(100 * i.cpu)} %`) },
+          { id: "cpu", head: "CPU", right: true, value: (i) => i.cpu, cell: (i) => known(i, i.cpu >= 0, () => `${Math.round(100 * i.cpu)}%`) },
           { id: "memory", head: "Memory", right: true, value: (i) => i.residentBytes, cell: (i) => known(i, i.residentBytes > 0, () => bytes(i.residentBytes)) },
-          { id: "disk", head: "Disk", right: true, value: (i) => i.diskUsedBytes / (i.diskTotalBytes || 1), cell: (i) => known(i, i.diskTotalBytes > 0, () => `${Math.round((100 * i.diskUsedBytes) / i.diskTotalBytes)} %`) },
-          { id: "heard", head: "Last heard of", right: true, value: (i) => i.lastHeartbeatMillis, cell: (i) => (i.lastHeartbeatMillis < 0 ? "never" : `${duration(i.lastHeartbeatMillis)} ago`) },
+          { id: "disk", head: "Disk", right: true, value: (i) => i.diskUsedBytes / (i.diskTotalBytes || 1), cell: (i) => known(i, i.diskTotalBytes > 0, () => `${Math.round((100 * i.diskUsedBytes) / i.diskTotalBytes)}%`) },
+          { id: "heard", head: "Last heartbeat", right: true, value: (i) => i.lastHeartbeatMillis, cell: (i) => (i.lastHeartbeatMillis < 0 ? "never" : `${duration(i.lastHeartbeatMillis)} ago`) },
           { id: "tags", head: "Tags", value: (i) => i.tags.join(", ") },
         ]}
       />

@@ -1,7 +1,7 @@
 import { call } from "../../api/client";
 import type { JobInfo, Preview, TaskPlan } from "../../api/schema";
 import { refreshAll, useCall } from "../../lib/data";
-import { ago, bytes, count, millis } from "../../lib/format";
+import { ago, bytes, count, millis, plural } from "../../lib/format";
 import { act, Dialog, openDialog } from "../../ui/dialog";
 import { Card, Empty, Facts, Loading, Progress, State } from "../../ui/page";
 import { Table } from "../../ui/table";
@@ -17,27 +17,27 @@ export function Jobs() {
   const names = tables.data?.tables ?? [];
   const actions = (
     <>
-      <button type="button" disabled={names.length === 0} onClick={() => rebalance(names)}>Rebalance a table…</button>
-      <button type="button" disabled={!types.data} onClick={() => task(types.data!, names)}>Run a task…</button>
+      <button type="button" disabled={names.length === 0} onClick={() => rebalance(names)}>Rebalance table…</button>
+      <button type="button" disabled={!types.data} onClick={() => task(types.data!, names)}>Run task…</button>
     </>
   );
   return (
-    <Card title="Rebalances and tasks" hint="Long work of the cluster, the newest first" of={of} actions={actions}>
+    <Card title="Jobs" hint="Rebalances, drains and background tasks, newest first" of={of} actions={actions}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table
           label="jobs"
           rows={of.data.jobs}
           rowKey={(j) => j.id}
-          empty={<Empty icon="jobs" title="Nothing has run yet">The cluster begins rebalances and tasks by itself when something calls for them.</Empty>}
+          empty={<Empty icon="jobs" title="No jobs yet">The cluster starts rebalances and tasks automatically when they are needed.</Empty>}
           columns={[
-            { id: "kind", head: "What", value: (j) => j.kind, facet: true, cell: (j) => <button type="button" class="link" onClick={() => show(j)}>{j.kind}</button> },
-            { id: "subject", head: "Of", value: (j) => j.subject },
+            { id: "kind", head: "Job", value: (j) => j.kind, facet: true, cell: (j) => <button type="button" class="link" onClick={() => show(j)}>{j.kind}</button> },
+            { id: "subject", head: "Target", value: (j) => j.subject },
             { id: "status", head: "State", value: (j) => j.status, cell: (j) => <State value={j.status} title={j.error} />, facet: true },
             { id: "progress", head: "Progress", value: (j) => j.done / (j.total || 1), cell: (j) => (open(j) ? <Progress done={j.done} total={j.total} label={`progress of ${j.id}`} /> : `${count(j.done)} of ${count(j.total)}`) },
-            { id: "changed", head: "Changed", value: (j) => -j.changedMillis, cell: (j) => ago(j.changedMillis) },
-            { id: "owner", head: "Wanted by", value: (j) => j.owner || "the cluster" },
-            { id: "error", head: "Fault", wrap: true, value: (j) => j.error ?? "" },
+            { id: "changed", head: "Updated", value: (j) => -j.changedMillis, cell: (j) => ago(j.changedMillis) },
+            { id: "owner", head: "Owner", value: (j) => j.owner || "system" },
+            { id: "error", head: "Error", wrap: true, value: (j) => j.error ?? "" },
             { id: "do", head: "", value: () => "", cell: (j) => (open(j) ? <Steer job={j} /> : <Retry job={j} types={types.data ?? []} />) },
           ]}
         />
@@ -58,19 +58,19 @@ function Steer(p: { job: JobInfo }) {
   };
   const stop = () =>
     act({
-      title: `Give up ${id}`,
-      text: "What was done stays; the rest is not done.",
-      verb: "Give up",
+      title: `Cancel job ${id}`,
+      text: "Completed steps are not rolled back. The remaining steps are skipped.",
+      verb: "Cancel job",
       danger: true,
       run: async () => {
         await call("POST /v1/jobs/{job}/cancel", { job: id });
-        return "It was given up.";
+        return "Job canceled.";
       },
     });
   return (
     <>
       {status === "PAUSED" ? <button type="button" class="small" onClick={() => void steer("POST /v1/jobs/{job}/resume")}>Resume</button> : <button type="button" class="small" onClick={() => void steer("POST /v1/jobs/{job}/pause")}>Pause</button>}{" "}
-      <button type="button" class="small" onClick={stop}>Give up…</button>
+      <button type="button" class="small" onClick={stop}>Cancel…</button>
     </>
   );
 }
@@ -80,13 +80,13 @@ function Retry(p: { job: JobInfo; types: string[] }) {
   const { kind, subject, status } = p.job;
   if (status === "DONE") return null;
   const again = kind === "rebalance" ? () => rebalance([subject]) : kind === "drain" ? () => drain(subject) : p.types.includes(kind) ? () => task([kind], subject ? [subject] : [], subject) : undefined;
-  return again ? <button type="button" class="small" onClick={again}>Try again…</button> : null;
+  return again ? <button type="button" class="small" onClick={again}>Retry…</button> : null;
 }
 
 function show(j: JobInfo) {
   openDialog((close) => (
-    <Dialog title={`${j.kind} of ${j.subject}`} close={close} wide>
-      <Facts items={[["State", <State value={j.status} />], ["Id", j.id], ["Began", millis(j.createdMillis)], ["Ended", j.finishedMillis ? millis(j.finishedMillis) : "not yet"], ["Steps", `${count(j.done)} of ${count(j.total)}`], ["Fault", j.error || "none"]]} />
+    <Dialog title={[j.kind, j.subject].filter(Boolean).join(": ")} close={close} wide>
+      <Facts items={[["State", <State value={j.status} />], ["ID", j.id], ["Started", millis(j.createdMillis)], ["Finished", j.finishedMillis ? millis(j.finishedMillis) : "–"], ["Steps", `${count(j.done)} of ${count(j.total)}`], ["Error", j.error || "none"]]} />
       {j.progress !== undefined && <pre>{JSON.stringify(j.progress, null, 2)}</pre>}
       {j.parameters !== undefined && <pre>{JSON.stringify(j.parameters, null, 2)}</pre>}
     </Dialog>
@@ -95,14 +95,14 @@ function show(j: JobInfo) {
 
 function rebalance(tables: string[]) {
   act({
-    title: "Rebalance a table",
-    text: "Segments move to where they belong, evenly. A copy goes only when its successor serves, so queries go on.",
+    title: "Rebalance table",
+    text: "Segments are redistributed evenly across servers. A replica is removed only after its replacement is serving, so queries are not interrupted.",
     fields: [{ name: "table", label: "Table", kind: "select", options: tables }],
     preview: async (v) => <Moves plan={await call("GET /v1/tables/{table}/rebalance", { table: v["table"]! })} />,
     verb: "Rebalance",
     run: async (v) => {
       const done = await call("POST /tables/{table}/rebalance", { table: v["table"]! });
-      return done.description || "The rebalance has begun.";
+      return done.description || "Rebalance started.";
     },
   });
 }
@@ -111,7 +111,7 @@ function Moves(p: { plan: Preview }) {
   const { plan } = p;
   return (
     <>
-      <p>{plan.moves.length === 0 ? "Every segment is where it belongs: nothing would move." : `${count(plan.moves.length)} segments with ${bytes(plan.bytes)} would move.`}</p>
+      <p>{plan.moves.length === 0 ? "The table is already balanced." : `${plural(plan.moves.length, "segment")} (${bytes(plan.bytes)}) will move.`}</p>
       {plan.checks.filter((c) => !c.ok).map((c) => <p key={c.name} class="warn">{c.message}</p>)}
       <Table
         label="servers"
@@ -122,9 +122,9 @@ function Moves(p: { plan: Preview }) {
         height={260}
         columns={[
           { id: "id", head: "Server", value: (s) => s.id },
-          { id: "before", head: "Segments now", right: true, value: (s) => s.segmentsBefore, cell: (s) => count(s.segmentsBefore) },
-          { id: "after", head: "Then", right: true, value: (s) => s.segmentsAfter, cell: (s) => count(s.segmentsAfter) },
-          { id: "bytes", head: "Receives", right: true, value: (s) => s.bytesToReceive, cell: (s) => bytes(s.bytesToReceive) },
+          { id: "before", head: "Segments before", right: true, value: (s) => s.segmentsBefore, cell: (s) => count(s.segmentsBefore) },
+          { id: "after", head: "Segments after", right: true, value: (s) => s.segmentsAfter, cell: (s) => count(s.segmentsAfter) },
+          { id: "bytes", head: "Data to receive", right: true, value: (s) => s.bytesToReceive, cell: (s) => bytes(s.bytesToReceive) },
         ]}
       />
     </>
@@ -134,22 +134,22 @@ function Moves(p: { plan: Preview }) {
 function task(types: string[], tables: string[], table = tables[0] ?? "") {
   const body = (v: Record<string, string>, dryRun: boolean) => ({ type: v["type"]!, ...(v["table"] ? { table: v["table"] } : {}), dryRun });
   act({
-    title: "Run a task",
+    title: "Run task",
     fields: [
       { name: "type", label: "Task", kind: "select", options: types },
-      { name: "table", label: "Table", kind: "select", initial: table, options: [["", "none: it is about the cluster"], ...tables.map((t) => [t, t] as [string, string])] },
+      { name: "table", label: "Table", kind: "select", initial: table, options: [["", "None (cluster-wide task)"], ...tables.map((t) => [t, t] as [string, string])] },
     ],
     preview: async (v) => <Pieces plan={await call("POST /v1/tasks", {}, { body: body(v, true) })} />,
     verb: "Run",
     run: async (v) => {
       const done = await call("POST /v1/tasks", {}, { body: body(v, false) });
-      return done.job ? `${done.job.id} has begun.` : "There was nothing to do.";
+      return done.job ? `Started job ${done.job.id}.` : "The task found no work to do.";
     },
   });
 }
 
 function Pieces(p: { plan: TaskPlan }) {
   const sum = (f: (x: TaskPlan["pieces"][number]) => number) => p.plan.pieces.reduce((a, x) => a + f(x), 0);
-  if (p.plan.pieces.length === 0) return <p>There is nothing to do now.</p>;
-  return <p>{count(p.plan.pieces.length)} pieces of work, about {count(sum((x) => x.rows))} rows with {bytes(sum((x) => x.bytes))}.</p>;
+  if (p.plan.pieces.length === 0) return <p>The task has no work to do.</p>;
+  return <p>{plural(p.plan.pieces.length, "subtask")} will process about {count(sum((x) => x.rows))} rows ({bytes(sum((x) => x.bytes))}).</p>;
 }

@@ -30,7 +30,7 @@ export function usesOf(keys: Pick<KeyInfo, "key" | "tables">[]): Use[] {
 }
 
 const tones: Record<string, Tone> = { USABLE: "good", UNREACHABLE: "warn", UNKNOWN: "plain" };
-const named = (key: string) => key || "(in clear)";
+const named = (key: string) => key || "(unencrypted)";
 
 export function Keys() {
   const of = useCall("GET /v1/keys", {}, 5000);
@@ -39,8 +39,8 @@ export function Keys() {
   return (
     <>
       <Card
-        title="Keys"
-        hint="While a key cannot be used its tables are locked. They lose no row, and come back with it"
+        title="Encryption keys"
+        hint="Tables are locked while their key is unavailable. No data is lost"
         of={of}
         actions={list && list.keys.length > 0 && <button type="button" onClick={check}>Check now…</button>}
       >
@@ -51,37 +51,37 @@ export function Keys() {
             rows={list.keys}
             rowKey={(k) => k.key}
             sort="key"
-            empty={<Empty title="Nothing is encrypted by a key of yours">Start all processes with --cluster-key, or give a table a kms_key for S3.</Empty>}
+            empty={<Empty title="No customer-managed keys">Start all processes with --cluster-key, or set a table's kms_key option for S3 server-side encryption.</Empty>}
             columns={[
-              { id: "key", head: "Key", value: (k) => named(k.key), cell: (k) => <>{named(k.key)} {k.key !== "" && k.key === list.clusterKey && <span class="muted">of the cluster</span>}</> },
+              { id: "key", head: "Key", value: (k) => named(k.key), cell: (k) => <>{named(k.key)} {k.key !== "" && k.key === list.clusterKey && <span class="muted">(cluster key)</span>}</> },
               { id: "state", head: "State", value: (k) => k.state, cell: (k) => k.key !== "" && <State value={k.state} tone={tones[k.state] ?? "bad"} /> },
-              { id: "checked", head: "Checked", value: (k) => k.checkedMillis ?? 0, cell: (k) => (k.checkedMillis ? ago(k.checkedMillis) : "") },
+              { id: "checked", head: "Last checked", value: (k) => k.checkedMillis ?? 0, cell: (k) => (k.checkedMillis ? ago(k.checkedMillis) : "") },
               { id: "tables", head: "Tables", value: (k) => k.tables.length },
-              { id: "error", head: "Why not", value: (k) => k.error ?? "" },
+              { id: "error", head: "Error", value: (k) => k.error ?? "" },
             ]}
           />
         )}
       </Card>
       {uses.length > 0 && (
-        <Card title="Tables" hint="An old key can go when no segment has it, no retired one, and no backup" of={of}>
+        <Card title="Tables" hint="Delete an old key only when no segment, retired segment or backup uses it" of={of}>
           <Table
-            label="keys of tables"
+            label="table keys"
             rows={uses}
             rowKey={(u) => `${u.table} ${u.key}`}
             sort="table"
-            empty={<Empty title="No table has a key" />}
+            empty={<Empty title="No encrypted tables" />}
             columns={[
               { id: "table", head: "Table", value: (u) => u.table, cell: (u) => <><a href={url("tables", u.table)}>{u.table}</a> {u.locked && <State value="LOCKED" />}</> },
               { id: "key", head: "Key", value: (u) => named(u.key) },
-              { id: "use", head: "New segments", value: (u) => (u.current ? "get it" : "") },
+              { id: "use", head: "Current key", value: (u) => (u.current ? "yes" : "no") },
               { id: "segments", head: "Segments", value: (u) => u.segments, cell: (u) => count(u.segments) },
               { id: "bytes", head: "Size", value: (u) => u.bytes, cell: (u) => bytes(u.bytes) },
-              { id: "retired", head: "Retired", value: (u) => u.retiredSegments, cell: (u) => count(u.retiredSegments) },
+              { id: "retired", head: "Retired segments", value: (u) => u.retiredSegments, cell: (u) => count(u.retiredSegments) },
               {
-                id: "progress", head: "Encrypted anew", value: (u) => (u.current ? u.total - u.done : 0),
+                id: "progress", head: "Re-encryption", value: (u) => (u.current ? u.total - u.done : 0),
                 cell: (u) => u.current && u.done < u.total && <><Progress done={u.done} total={u.total} label={`segments of ${u.table} with this key`} /> {u.task && <a href={url("cluster", "jobs", u.task)}>{u.task}</a>}</>,
               },
-              { id: "do", head: "", value: () => "", cell: (u) => u.current && <button type="button" class="small" onClick={() => change(u)}>Change…</button> },
+              { id: "do", head: "", value: () => "", cell: (u) => u.current && <button type="button" class="small" onClick={() => change(u)}>Rotate…</button> },
             ]}
           />
         </Card>
@@ -93,11 +93,11 @@ export function Keys() {
 function check() {
   act({
     title: "Check all keys now",
-    text: "Their keepers are asked at once. Tables whose key is back answer again, and those whose key is gone are locked.",
+    text: "Each key provider is contacted immediately. Tables are unlocked if their key is available, and locked if it is not.",
     verb: "Check",
     run: async () => {
       const bad = (await call("POST /v1/keys/check", {})).keys.filter((k) => k.error).length;
-      return bad ? `${bad} cannot be used.` : "All keys can be used.";
+      return bad ? `Unavailable keys: ${bad}.` : "All keys are available.";
     },
   });
 }
@@ -105,12 +105,12 @@ function check() {
 function change(u: Use) {
   const s3 = ofS3(u.key);
   act({
-    title: `Give ${u.table} another key`,
-    text: "New segments get it at once, and a task encrypts the others anew while queries go on. Keep the old key until it is done.",
+    title: `Rotate the key of ${u.table}`,
+    text: "New segments use the new key immediately, and a background task re-encrypts existing segments. Keep the old key until the task completes.",
     fields: [s3
-      ? { name: "key", label: "Key", required: true, hint: "The id, ARN or alias of a key of KMS, by which S3 encrypts" }
-      : { name: "key", label: "Key", hint: "aws-kms:alias/name, vault:transit/name or file:name; empty for the key of the cluster" }],
-    verb: "Change the key",
+      ? { name: "key", label: "Key", required: true, hint: "The ID, ARN or alias of the KMS key for S3 server-side encryption." }
+      : { name: "key", label: "Key", hint: "aws-kms:alias/name, vault:transit/name or file:name. Leave empty to use the cluster key." }],
+    verb: "Rotate key",
     run: async (v) => {
       const key = v["key"] ?? "";
       return (await call("PUT /v1/tables/{table}/key", { table: u.table }, { body: s3 ? { kmsKeyId: key } : { key } })).status;

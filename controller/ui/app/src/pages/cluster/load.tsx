@@ -6,8 +6,8 @@ import { Card, Empty, Grid, Loading } from "../../ui/page";
 export function Load() {
   const of = useCall("GET /v1/activity", {}, 5000);
   const samples = of.data?.samples ?? [];
-  if (!of.data) return <Card title="Load" of={of}>{!of.error && <Loading />}</Card>;
-  if (samples.length < 2) return <Empty icon="activity" title="Nothing was measured yet">The leader measures every few seconds. Look again in a moment.</Empty>;
+  if (!of.data) return <Card title="Metrics" of={of}>{!of.error && <Loading />}</Card>;
+  if (samples.length < 2) return <Empty icon="activity" title="No metrics yet">The leader collects a sample every few seconds.</Empty>;
   return (
     <Grid>
       {loadCharts(samples).map((c) => (

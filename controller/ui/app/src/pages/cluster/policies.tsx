@@ -1,9 +1,8 @@
 import type { PolicyDoc } from "../../api/schema";
 import { useCall } from "../../lib/data";
-import { rowsOf } from "../../lib/sql";
-import { act } from "../../ui/dialog";
-import type { Field, Values } from "../../ui/form";
+import type { Field } from "../../ui/form";
 import { Card, Empty, Loading, State } from "../../ui/page";
+import { actBySql } from "../../ui/sqlaction";
 import { Table } from "../../ui/table";
 import { listed } from "./roles";
 
@@ -12,7 +11,7 @@ const table = (raw = "") => raw.split(".").map(name).join(".");
 const roles = (text = "") => listed(text).map((role) => (role.toLowerCase() === "public" ? "PUBLIC" : name(role))).join(", ") || "PUBLIC";
 
 function says(p: PolicyDoc): string {
-  if (p.mask) return `${p.column ?? "(a dropped column)"} AS ${p.mask}`;
+  if (p.mask) return `${p.column ?? "(dropped column)"} AS ${p.mask}`;
   return [p.restrictive && "RESTRICTIVE", p.commands?.length === 1 && `FOR ${p.commands[0]}`, p.using && `USING (${p.using})`, p.check && `WITH CHECK (${p.check})`].filter(Boolean).join(" ");
 }
 
@@ -20,22 +19,22 @@ export function Policies() {
   const of = useCall("GET /v1/policies", {}, 15000);
   const shut = of.data?.rowSecurity.filter((t) => !of.data?.policies.some((p) => p.table === t && !p.mask)) ?? [];
   return (
-    <Card title="Policies" of={of} actions={<><button type="button" onClick={newPolicy}>New row policy…</button> <button type="button" onClick={newMask}>New mask…</button></>}>
+    <Card title="Row policies and column masks" of={of} actions={<><button type="button" onClick={newPolicy}>New row policy…</button> <button type="button" onClick={newMask}>New column mask…</button></>}>
       {!of.data && !of.error && <Loading />}
-      {shut.length > 0 && <p>Row security without a policy, so that only administrators and owners see rows: {shut.join(", ")}.</p>}
+      {shut.length > 0 && <p>These tables have row-level security enabled but no policy, so only administrators and owners can see their rows: {shut.join(", ")}.</p>}
       {of.data && (
         <Table
           label="policies"
           rows={of.data.policies}
           rowKey={(p) => `${p.table} ${p.name}`}
           sort="table"
-          empty={<Empty icon="users" title="There are no policies">Who may read a table sees all of its rows and values.</Empty>}
+          empty={<Empty icon="users" title="No policies">Users who can read a table see all of its rows and values.</Empty>}
           columns={[
             { id: "table", head: "Table", value: (p) => p.table },
-            { id: "name", head: "Name", value: (p) => p.name, cell: (p) => <>{p.name} {!p.active && <State value="row security is off" tone="plain" />}</> },
-            { id: "kind", head: "Kind", value: (p) => (p.mask ? "mask" : "rows"), facet: true },
-            { id: "roles", head: "For", value: (p) => p.roles.join(", ") + (p.except ? ` except ${p.except.join(", ")}` : "") },
-            { id: "says", head: "Says", value: says, cell: (p) => <code>{says(p)}</code> },
+            { id: "name", head: "Name", value: (p) => p.name, cell: (p) => <>{p.name} {!p.active && <State value="row-level security disabled" tone="plain" />}</> },
+            { id: "kind", head: "Type", value: (p) => (p.mask ? "column mask" : "row policy"), facet: true },
+            { id: "roles", head: "Roles", value: (p) => p.roles.join(", ") + (p.except ? ` except ${p.except.join(", ")}` : "") },
+            { id: "says", head: "Definition", value: says, cell: (p) => <code>{says(p)}</code> },
             { id: "do", head: "", value: () => "", cell: (p) => <button type="button" class="small" onClick={() => remove(p)}>Drop…</button> },
           ]}
         />
@@ -44,35 +43,24 @@ export function Policies() {
   );
 }
 
-/** Asks for what statements are made of, shows them, and carries them out one after the other. */
-function bySql(title: string, text: string, fields: Field[], verb: string, statements: (v: Values) => string[]) {
-  act({
-    title, text, fields, verb,
-    preview: async (v) => <pre>{statements(v).join(";\n")}</pre>,
-    run: async (v) => {
-      for (const sql of statements(v)) await rowsOf(sql, "dialect=postgres");
-    },
-  });
-}
-
-const common: Field[] = [{ name: "name", label: "Name", required: true }, { name: "table", label: "Table", required: true }, { name: "roles", label: "For roles", placeholder: "everybody" }];
+const common: Field[] = [{ name: "name", label: "Name", required: true }, { name: "table", label: "Table", required: true }, { name: "roles", label: "Roles", placeholder: "PUBLIC", hint: "Comma-separated. Leave empty to apply to all users." }];
 
 function newPolicy() {
-  const using: Field = { name: "using", label: "Rows where", kind: "area", required: true, placeholder: "region = user_attribute('region')" };
-  bySql("New row policy", "From then on a row of the table is seen only where a policy allows it.", [...common, using], "Make", (v) => [
+  const using: Field = { name: "using", label: "Predicate (USING)", kind: "area", required: true, placeholder: "region = user_attribute('region')" };
+  actBySql({ title: "New row policy", text: "This also enables row-level security on the table. Users then see only the rows that a policy allows.", fields: [...common, using], verb: "Create" }, (v) => [
     `CREATE POLICY ${name(v["name"])} ON ${table(v["table"])} TO ${roles(v["roles"])} USING (${v["using"]})`,
     `ALTER TABLE ${table(v["table"])} ENABLE ROW LEVEL SECURITY`,
   ]);
 }
 
 function newMask() {
-  const fields: Field[] = [{ name: "column", label: "Column", required: true }, { name: "mask", label: "Shown as", required: true, initial: "HASH", hint: "HASH, NULL, TRUNCATE 3, or an expression in parentheses" }];
-  bySql("New mask", "These roles get it in the place of the column's values, in conditions too.", [...common, ...fields], "Make", (v) => [
+  const fields: Field[] = [{ name: "column", label: "Column", required: true }, { name: "mask", label: "Mask", required: true, initial: "HASH", hint: "HASH, NULL, TRUNCATE 3, or an expression in parentheses" }];
+  actBySql({ title: "New column mask", text: "The selected roles see masked values instead of the column's values. Predicates also use the masked values.", fields: [...common, ...fields], verb: "Create" }, (v) => [
     `CREATE MASK ${name(v["name"])} ON ${table(v["table"])} (${name(v["column"])}) TO ${roles(v["roles"])} AS ${v["mask"]}`,
   ]);
 }
 
 function remove(p: PolicyDoc) {
   const more = p.mask || p.restrictive;
-  bySql(`Drop ${p.name}`, more ? "Its roles will see more than now." : "Its roles lose the rows that only it allows.", [], "Drop", () => [`DROP ${p.mask ? "MASK" : "POLICY"} ${name(p.name)} ON ${table(p.table)}`]);
+  actBySql({ title: `Drop ${p.name}`, text: more ? "The affected roles will be able to see more data." : "The affected roles lose access to rows that no other policy allows.", verb: "Drop" }, () => [`DROP ${p.mask ? "MASK" : "POLICY"} ${name(p.name)} ON ${table(p.table)}`]);
 }

@@ -11,19 +11,19 @@ export function Queries() {
   const rows = Object.entries(of.data ?? {}).flatMap(([broker, queries]) => Object.entries(queries).map(([id, text]) => ({ broker, id, text })));
   return (
     <>
-      <Card title="Running now" of={of}>
+      <Card title="Running queries" of={of}>
         {!of.data && !of.error && <Loading />}
         {of.data && (
           <Table
             label="queries"
             rows={rows}
             rowKey={(r) => `${r.broker} ${r.id}`}
-            empty={<Empty icon="good" title="No query runs at this moment" />}
+            empty={<Empty icon="good" title="No running queries" />}
             columns={[
               { id: "text", head: "Statement", value: (r) => r.text, cell: (r) => <span class="mono" title={r.text}>{r.text}</span> },
               { id: "broker", head: "Broker", value: (r) => r.broker, facet: true },
-              { id: "id", head: "Id", value: (r) => r.id },
-              { id: "kill", head: "", value: () => "", cell: (r) => <button type="button" class="small" onClick={() => kill(r)}>Kill…</button> },
+              { id: "id", head: "ID", value: (r) => r.id },
+              { id: "kill", head: "", value: () => "", cell: (r) => <button type="button" class="small" onClick={() => kill(r)}>Cancel…</button> },
             ]}
           />
         )}
@@ -35,9 +35,9 @@ export function Queries() {
 
 function kill(q: { broker: string; id: string; text: string }) {
   act({
-    title: "Kill this query",
+    title: "Cancel query",
     text: <code>{q.text}</code>,
-    verb: "Kill",
+    verb: "Cancel query",
     danger: true,
     run: async () => (await call("DELETE /query/{broker}/{query}", { broker: q.broker, query: q.id })).status,
   });
@@ -50,21 +50,21 @@ function Statements() {
   const of = useData("query stats", () => rowsOf(expensive), 10000);
   const n = (name: string) => (r: Record<string, unknown>) => Number(r[name]);
   return (
-    <Card title="What took the most time" hint="Statements of one broker since it began, without their values" of={of}>
+    <Card title="Top queries by total time" hint="Normalized queries on one broker since it started" of={of}>
       {of.data && (
         <Table
           label="statements"
           rows={of.data}
           rowKey={(r, i) => `${String(r["query"])} ${i}`}
           sort="-total"
-          empty={<Empty title="No statement was run yet" />}
+          empty={<Empty title="No queries have run yet" />}
           columns={[
             { id: "query", head: "Statement", value: (r) => String(r["query"]), cell: (r) => <span class="mono" title={String(r["query"])}>{String(r["query"])}</span> },
             { id: "calls", head: "Calls", right: true, value: n("calls"), cell: (r) => count(n("calls")(r)) },
-            { id: "errors", head: "Failed", right: true, value: n("errors"), cell: (r) => count(n("errors")(r)) },
-            { id: "total", head: "Time in all", right: true, value: n("total_ms"), cell: (r) => duration(n("total_ms")(r)) },
-            { id: "p50", head: "Half below", right: true, value: n("p50_ms"), cell: (r) => duration(n("p50_ms")(r)) },
-            { id: "p99", head: "99 % below", right: true, value: n("p99_ms"), cell: (r) => duration(n("p99_ms")(r)) },
+            { id: "errors", head: "Errors", right: true, value: n("errors"), cell: (r) => count(n("errors")(r)) },
+            { id: "total", head: "Total time", right: true, value: n("total_ms"), cell: (r) => duration(n("total_ms")(r)) },
+            { id: "p50", head: "p50", right: true, value: n("p50_ms"), cell: (r) => duration(n("p50_ms")(r)) },
+            { id: "p99", head: "p99", right: true, value: n("p99_ms"), cell: (r) => duration(n("p99_ms")(r)) },
           ]}
         />
       )}

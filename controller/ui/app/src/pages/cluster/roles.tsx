@@ -30,18 +30,18 @@ export function Roles() {
           rows={of.data.roles}
           rowKey={(r) => r.roleName}
           sort="name"
-          empty={<Empty icon="users" title="There are no roles">A role is granted tables and actions, and users are made its members.</Empty>}
+          empty={<Empty icon="users" title="No roles">Grant privileges to a role, then add users as its members.</Empty>}
           columns={[
             { id: "name", head: "Name", value: (r) => r.roleName },
-            { id: "kind", head: "Kind", value: kind, facet: true },
+            { id: "kind", head: "Type", value: kind, facet: true },
             { id: "of", head: "Member of", value: (r) => (r.memberOf ?? []).join(", ") },
-            { id: "grants", head: "Granted", value: (r) => (r.grants ?? []).map(grantText).join("; ") },
+            { id: "grants", head: "Privileges", value: (r) => (r.grants ?? []).map(grantText).join("; ") },
             { id: "attributes", head: "Attributes", value: attributes },
             {
               id: "do", head: "", value: () => "",
               cell: (r) => (
                 <>
-                  <button type="button" class="small" onClick={() => edit(r, known)}>Change…</button> <button type="button" class="small" onClick={() => grant(r)}>Grant…</button>{" "}
+                  <button type="button" class="small" onClick={() => edit(r, known)}>Edit…</button> <button type="button" class="small" onClick={() => grant(r)}>Grant…</button>{" "}
                   {r.grants && <button type="button" class="small" onClick={() => revoke(r)}>Revoke…</button>} <button type="button" class="small" onClick={() => remove(r)}>Drop…</button>
                 </>
               ),
@@ -61,22 +61,22 @@ async function change(role: string, how: (r: RoleDoc) => Partial<RoleDoc>): Prom
 
 function edit(r: RoleDoc | undefined, known: string[]) {
   act({
-    title: r ? `Role ${r.roleName}` : "New role",
+    title: r ? `Edit role ${r.roleName}` : "New role",
     fields: [
       ...(r ? [] : [{ name: "roleName", label: "Name", required: true }]),
-      { name: "login", label: "May log in", kind: "switch", initial: r?.login ? "true" : "" },
-      { name: "password", label: "Password", kind: "password", when: (v) => !!v["login"], hint: r?.password && "Empty keeps the present one." },
-      { name: "memberOf", label: "Member of", initial: (r?.memberOf ?? []).join(", "), hint: known.join(", ") },
-      { name: "attributes", label: "Attributes", initial: r ? attributes(r) : "", placeholder: "region=eu", hint: "Policies ask for them by user_attribute('region')." },
+      { name: "login", label: "Can log in", kind: "switch", initial: r?.login ? "true" : "" },
+      { name: "password", label: "Password", kind: "password", when: (v) => !!v["login"], hint: r?.password && "Leave empty to keep the current password." },
+      { name: "memberOf", label: "Member of", initial: (r?.memberOf ?? []).join(", "), hint: `Comma-separated. Available roles: ${known.join(", ")}` },
+      { name: "attributes", label: "Attributes", initial: r ? attributes(r) : "", placeholder: "region=eu", hint: "Comma-separated name=value pairs. Policies read them with user_attribute('region')." },
     ],
-    verb: r ? "Change" : "Make",
+    verb: r ? "Save" : "Create",
     run: async (v) => {
       const pairs = listed(v["attributes"]).map((pair) => [pair.split("=")[0] ?? "", pair.split("=").slice(1).join("=")]);
       const doc = { login: !!v["login"], password: v["password"] ?? "", memberOf: listed(v["memberOf"]) };
       // A value may have commas, which the field cannot tell from others: one that was not touched stays.
       if (r) return change(r.roleName, () => (v["attributes"] === attributes(r) ? doc : { ...doc, attributes: Object.fromEntries(pairs) }));
       const role = v["roleName"] ?? "";
-      if ((await call("GET /v1/roles", {})).roles.some((other) => other.roleName === role)) throw new Error(`The name ${role} is taken.`);
+      if ((await call("GET /v1/roles", {})).roles.some((other) => other.roleName === role)) throw new Error(`A role with the name ${role} already exists.`);
       return (await call("PUT /v1/roles/{role}", { role }, { body: { roleName: role, ...doc, attributes: Object.fromEntries(pairs) } })).status;
     },
   });
@@ -86,10 +86,10 @@ function grant(r: RoleDoc) {
   act({
     title: `Grant to ${r.roleName}`,
     fields: [
-      { name: "on", label: "On", kind: "select", options: ["table", "schema", "tenant", "database"] },
+      { name: "on", label: "Object type", kind: "select", options: ["table", "schema", "tenant", "database"] },
       { name: "name", label: "Name", required: true, when: (v) => v["on"] !== "database" },
-      { name: "privileges", label: "Privileges", required: true, initial: "SELECT", hint: "Of tables and tenants SELECT, INSERT, UPDATE, DELETE, MONITOR, OPERATE; of schemas USAGE, CREATE; of the database MONITOR, OPERATE, KEYS, AUDIT, ERASE." },
-      { name: "columns", label: "Only these columns", when: (v) => v["on"] === "table" },
+      { name: "privileges", label: "Privileges", required: true, initial: "SELECT", hint: "Tables and tenants: SELECT, INSERT, UPDATE, DELETE, MONITOR, OPERATE. Schemas: USAGE, CREATE. Database: MONITOR, OPERATE, KEYS, AUDIT, ERASE." },
+      { name: "columns", label: "Columns (optional)", when: (v) => v["on"] === "table" },
     ],
     verb: "Grant",
     run: (v) => {
@@ -102,13 +102,13 @@ function grant(r: RoleDoc) {
 function revoke(r: RoleDoc) {
   act({
     title: `Revoke from ${r.roleName}`,
-    text: "Its open sessions lose it at once.",
-    fields: [{ name: "grant", label: "What", kind: "select", options: (r.grants ?? []).map(grantText) }],
+    text: "The change applies to open sessions immediately.",
+    fields: [{ name: "grant", label: "Grant", kind: "select", options: (r.grants ?? []).map(grantText) }],
     verb: "Revoke",
     run: (v) => change(r.roleName, (now) => ({ grants: (now.grants ?? []).filter((g) => grantText(g) !== v["grant"]) })),
   });
 }
 
 function remove(r: RoleDoc) {
-  act({ title: `Drop ${r.roleName}`, text: "Its members lose what it was granted.", verb: "Drop", danger: true, run: async () => (await call("DELETE /v1/roles/{role}", { role: r.roleName })).status });
+  act({ title: `Drop ${r.roleName}`, text: "Members lose the privileges granted through this role.", verb: "Drop", danger: true, run: async () => (await call("DELETE /v1/roles/{role}", { role: r.roleName })).status });
 }

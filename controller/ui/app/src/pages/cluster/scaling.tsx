@@ -22,20 +22,20 @@ export function Scaling() {
   const of = useCall("GET /v1/scale", {}, 10000);
   return (
     <>
-      <Card title="How many replicas are wanted" hint="Autoscalers read the same at /v1/scale" of={of}>
+      <Card title="Scaling recommendations" hint="Autoscalers can read these from /v1/scale" of={of}>
         {!of.data && !of.error && <Loading />}
         {of.data && (
           <Table
             label="groups"
             rows={of.data.groups}
             rowKey={(g) => `${g.role} ${g.tenant}`}
-            empty={<Empty title="No group of instances is known yet" />}
+            empty={<Empty title="No instance groups yet" />}
             columns={[
-              { id: "role", head: "Role", value: (g) => g.role.toLowerCase() },
+              { id: "role", head: "Component", value: (g) => g.role.toLowerCase() },
               { id: "tenant", head: "Tenant", value: (g) => g.tenant },
-              { id: "current", head: "Now", right: true, value: (g) => g.current },
-              { id: "desired", head: "Wanted", right: true, value: (g) => g.desired, cell: (g) => (g.desired === g.current ? g.desired : <State value={String(g.desired)} tone="warn" />) },
-              { id: "why", head: "Why", wrap: true, value: (g) => g.reasons.map((r) => r.text).join("; "), cell: (g) => <span title={g.reasons.map((r) => `${r.signal}: ${r.text}`).join("\n")}>{g.reasons.map((r) => r.text).join("; ")}</span> },
+              { id: "current", head: "Current", right: true, value: (g) => g.current },
+              { id: "desired", head: "Desired", right: true, value: (g) => g.desired, cell: (g) => (g.desired === g.current ? g.desired : <State value={String(g.desired)} tone="warn" />) },
+              { id: "why", head: "Reason", wrap: true, value: (g) => g.reasons.map((r) => r.text).join("; "), cell: (g) => <span title={g.reasons.map((r) => `${r.signal}: ${r.text}`).join("\n")}>{g.reasons.map((r) => r.text).join("; ")}</span> },
             ]}
           />
         )}
@@ -49,21 +49,21 @@ function Schedules() {
   const of = useCall("GET /cluster/configs", {}, 15000);
   const rows = Object.entries(of.data ?? {}).filter(([k]) => k.startsWith(prefix));
   return (
-    <Card title="Schedules" hint="More replicas ahead of peaks that are known" of={of} actions={<button type="button" onClick={() => edit()}>Add…</button>}>
+    <Card title="Schedules" hint="Scale out ahead of predictable peaks" of={of} actions={<button type="button" onClick={() => edit()}>Add schedule…</button>}>
       {of.data && (
         <Table
           label="schedules"
           rows={rows}
           rowKey={([k]) => k}
-          empty={<Empty title="No peak is known">A schedule keeps more replicas around a time that comes again, such as the opening of a shop.</Empty>}
+          empty={<Empty title="No schedules">A schedule adds replicas during a recurring period, such as business hours.</Empty>}
           columns={[
             { id: "name", head: "Name", value: ([k]) => k.slice(prefix.length) },
-            { id: "value", head: "When and how many", value: ([, v]) => v },
+            { id: "value", head: "Schedule", value: ([, v]) => v },
             {
               id: "do", head: "", value: () => "",
               cell: ([k, v]) => (
                 <>
-                  <button type="button" class="small" onClick={() => edit(k.slice(prefix.length), v)}>Change…</button> <button type="button" class="small" onClick={() => drop(k)}>Delete…</button>
+                  <button type="button" class="small" onClick={() => edit(k.slice(prefix.length), v)}>Edit…</button> <button type="button" class="small" onClick={() => drop(k)}>Delete…</button>
                 </>
               ),
             },
@@ -75,13 +75,13 @@ function Schedules() {
 }
 
 const fields: Field[] = [
-  { name: "role", label: "Role", kind: "select", options: ["server", "broker", "minion"] },
+  { name: "role", label: "Component", kind: "select", options: ["server", "broker", "minion"] },
   { name: "tenant", label: "Tenant", placeholder: "all" },
   { name: "replicas", label: "Replicas", kind: "number", required: true },
-  { name: "cron", label: "Begins", required: true, placeholder: "45 8 * * 1-5", hint: "As in cron: minute, hour, day, month, weekday" },
+  { name: "cron", label: "Start time", required: true, placeholder: "45 8 * * 1-5", hint: "Cron expression: minute, hour, day, month, day of week" },
   { name: "zone", label: "Time zone", placeholder: "Europe/Zurich" },
-  { name: "for", label: "Lasts", required: true, placeholder: "2h" },
-  { name: "lead", label: "Ready before", placeholder: "10m" },
+  { name: "for", label: "Duration", required: true, placeholder: "2h" },
+  { name: "lead", label: "Lead time", placeholder: "10m" },
 ];
 
 /** Changes the schedule of a name, or adds one. */
@@ -89,13 +89,13 @@ function edit(name?: string, text = "") {
   const now = scheduleValues(text);
   const filled = fields.map((f) => (now[f.name] ? { ...f, initial: now[f.name]! } : f));
   act({
-    title: name ? `Change the schedule ${name}` : "Add a schedule",
+    title: name ? `Edit schedule ${name}` : "Add schedule",
     fields: name ? filled : [{ name: "name", label: "Name", required: true, placeholder: "opening" }, ...filled],
-    verb: name ? "Change" : "Add",
+    verb: name ? "Save" : "Add",
     run: async (v) => (await call("POST /cluster/configs", {}, { body: { [prefix + (name ?? v["name"])]: scheduleText(v) } })).status,
   });
 }
 
 function drop(key: string) {
-  act({ title: `Delete the schedule ${key.slice(prefix.length)}`, verb: "Delete", run: async () => (await call("DELETE /cluster/configs/{name}", { name: key })).status });
+  act({ title: `Delete schedule ${key.slice(prefix.length)}`, verb: "Delete", run: async () => (await call("DELETE /cluster/configs/{name}", { name: key })).status });
 }

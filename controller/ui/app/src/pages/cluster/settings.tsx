@@ -7,7 +7,7 @@ import { Table } from "../../ui/table";
 export function Settings() {
   const of = useCall("GET /cluster/configs", {}, 15000);
   return (
-    <Card title="Settings of the cluster" of={of} actions={<button type="button" onClick={() => change("", "")}>Set…</button>}>
+    <Card title="Cluster settings" of={of} actions={<button type="button" onClick={() => change("", "")}>Add setting…</button>}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table
@@ -15,7 +15,7 @@ export function Settings() {
           rows={Object.entries(of.data)}
           rowKey={([k]) => k}
           sort="name"
-          empty={<Empty title="Every setting has its default" />}
+          empty={<Empty title="All settings have their default values" />}
           columns={[
             { id: "name", head: "Setting", value: ([k]) => k },
             { id: "value", head: "Value", value: ([, v]) => v, cell: ([, v]) => <code>{v}</code> },
@@ -23,7 +23,7 @@ export function Settings() {
               id: "do", head: "", value: () => "",
               cell: ([k, v]) => (
                 <>
-                  <button type="button" class="small" onClick={() => change(k, v)}>Change…</button> <button type="button" class="small" onClick={() => reset(k)}>Default…</button>
+                  <button type="button" class="small" onClick={() => change(k, v)}>Edit…</button> <button type="button" class="small" onClick={() => reset(k)}>Reset…</button>
                 </>
               ),
             },
@@ -36,13 +36,13 @@ export function Settings() {
 
 function change(name: string, value: string) {
   act({
-    title: name ? `Change ${name}` : "Change a setting",
+    title: name ? `Edit ${name}` : "Add setting",
     fields: [...(name ? [] : [{ name: "name", label: "Setting", required: true }]), { name: "value", label: "Value", initial: value, required: true }],
-    verb: "Change",
+    verb: "Save",
     run: async (v) => (await call("POST /cluster/configs", {}, { body: { [name || v["name"]!]: v["value"] } })).status,
   });
 }
 
 function reset(name: string) {
-  act({ title: `Put ${name} back to its default`, verb: "Put back", run: async () => (await call("DELETE /cluster/configs/{name}", { name })).status });
+  act({ title: `Reset ${name} to its default`, verb: "Reset", run: async () => (await call("DELETE /cluster/configs/{name}", { name })).status });
 }

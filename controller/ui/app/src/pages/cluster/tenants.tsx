@@ -30,7 +30,7 @@ export function Tenants() {
   const of = useCall("GET /v1/instances", {}, 5000);
   const links = (ids: string[]) => ids.map((id) => <span key={id}><a href={url("cluster", "instances", id)}>{id}</a> </span>);
   return (
-    <Card title="Tenants" hint="Queries of one never reach the servers of another. Tags of instances say who belongs where" of={of}>
+    <Card title="Tenants" hint="Each tenant's queries run only on its own instances, which are assigned by tags" of={of}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table
@@ -38,7 +38,7 @@ export function Tenants() {
           rows={tenantsOf(of.data.instances)}
           rowKey={(t) => t.name}
           sort="name"
-          empty={<Empty title="No instance has a tag">Give servers and brokers tags to make a tenant.</Empty>}
+          empty={<Empty title="No tenants">Tag servers and brokers to create a tenant.</Empty>}
           columns={[
             { id: "name", head: "Tenant", value: (t) => t.name },
             { id: "brokers", head: "Brokers", value: (t) => t.brokers.length, cell: (t) => links(t.brokers) },
@@ -54,11 +54,11 @@ export function Tenants() {
 function rebalance(tenant: string) {
   act({
     title: `Rebalance all tables of ${tenant}`,
-    text: "Segments move to where they belong, evenly, one table after the other. Queries go on, and it can be paused or given up at any time.",
+    text: "Segments are redistributed evenly, one table at a time, without interrupting queries. You can pause or cancel the job at any time.",
     verb: "Rebalance",
     run: async () => {
       await call("POST /tenants/{tenant}/rebalance", { tenant, dryRun: false });
-      return "The rebalance has begun: see Rebalance & tasks.";
+      return "Rebalance started. Follow its progress on the Jobs tab.";
     },
   });
 }

@@ -45,27 +45,27 @@ function Used() {
   const seconds = (s: number) => duration(1000 * s);
   const actions = (
     <>
-      <Choice label="Usage of" of={accounts} at={by} change={setBy} />
-      <Choice label="Within the last" of={times} at={days} change={setDays} />
-      <a href={queryLink(sql)}>Query</a>
+      <Choice label="Group by" of={accounts} at={by} change={setBy} />
+      <Choice label="Time range" of={times} at={days} change={setDays} />
+      <a href={queryLink(sql)}>View SQL</a>
     </>
   );
   return (
-    <Card title="Usage" hint="From system.usage, up to a minute behind" of={of} actions={actions}>
+    <Card title="Usage" hint="From system.usage, delayed by up to one minute" of={of} actions={actions}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
-        <Table label="usage" rows={of.data} rowKey={(r) => String(r["name"])}
-          empty={<Empty icon="activity" title="Nothing was used yet">Servers and brokers tell once a minute what they did for each table.</Empty>}
+        <Table label={accounts.find(([column]) => column === by)![1].toLowerCase()} rows={of.data} rowKey={(r) => String(r["name"])}
+          empty={<Empty icon="activity" title="No usage recorded yet">Servers and brokers report usage once a minute.</Empty>}
           columns={[
             { id: "name", head: heads[by] ?? by, value: (r) => String(r["name"]) },
-            { id: "share", head: "Share of CPU", value: (r) => Number(r["cpu_share"]), cell: (r) => <Progress done={Number(r["cpu_share"])} total={1} label={`share of ${String(r["name"])}`} /> },
+            { id: "share", head: "CPU share", value: (r) => Number(r["cpu_share"]), cell: (r) => <Progress done={Number(r["cpu_share"])} total={1} label={`share of ${String(r["name"])}`} /> },
             figure("queries", "Queries", count, "A query counts once for each table that it reads"),
-            figure("query_cpu", "Query CPU", seconds, "Time that the workers of servers computed"),
-            figure("memory", "Query memory", (n) => `${bytes(n)} s`, "Bytes that servers held for queries times the seconds that these ran"),
-            figure("answered", "Answered", bytes, "Bytes of values that servers handed on"),
-            figure("ingest_cpu", "Ingestion CPU", seconds, "Time to decode and append rows and to build segments, of all copies"),
-            figure("ingested", "Ingested", bytes, "Bytes of records, of all copies"),
-            figure("byte_hours", "Stored", (n) => `${bytes(n)} h`, "Bytes of sealed segments times the hours that they were there"),
+            figure("query_cpu", "Query CPU", seconds, "CPU time spent on servers"),
+            figure("memory", "Query memory", (n) => `${bytes(n)}·s`, "Memory used on servers multiplied by query duration"),
+            figure("answered", "Result size", bytes, "Bytes returned by servers"),
+            figure("ingest_cpu", "Ingestion CPU", seconds, "CPU time spent decoding records and building segments, across all replicas"),
+            figure("ingested", "Ingested", bytes, "Bytes ingested across all replicas"),
+            figure("byte_hours", "Storage", (n) => `${bytes(n)}·h`, "Size of sealed segments multiplied by hours stored"),
             figure("requests", "Deep store requests", count, "Reads and writes"),
           ]} />
       )}
@@ -83,20 +83,20 @@ function Quotas() {
   const used = (r: Row) => 1 - Number(r["remaining"]) / Number(r["allowed"]);
   const fullest = (name: string) => (left.data ?? []).filter((r) => r["quota"] === name).sort((a, b) => used(b) - used(a))[0] ?? { allowed: 1, remaining: 1 };
   return (
-    <Card title="Quotas" hint="How much is used is told by one broker, from system.quotas" of={of} actions={<button type="button" onClick={() => setQuota("", "")}>New quota…</button>}>
+    <Card title="Quotas" hint="Usage as reported by one broker in system.quotas" of={of} actions={<button type="button" onClick={() => setQuota("", "")}>New quota…</button>}>
       {of.data && (
         <Table label="quotas" rows={quotas} rowKey={(q) => q.name}
-          empty={<Empty icon="scale" title="There is no quota">A quota bounds queries, CPU, bytes, memory or storage of users, roles, tables or tenants.</Empty>}
+          empty={<Empty icon="scale" title="No quotas">A quota limits the queries, CPU time, bytes, memory or storage of a user, role, table or tenant.</Empty>}
           columns={[
             { id: "name", head: "Quota", value: (q) => q.name },
             { id: "rule", head: "Rule", value: (q) => q.rule, cell: (q) => <code>{q.rule}</code> },
-            { id: "used", head: "Fullest share", value: (q) => used(fullest(q.name)), cell: (q) => <Progress done={Math.min(used(fullest(q.name)), 1)} total={1} label={`use of ${q.name}`} /> },
-            { id: "whose", head: "Of", value: (q) => [fullest(q.name)["holder"], fullest(q.name)["measure"]].filter(Boolean).join(": ") },
+            { id: "used", head: "Highest usage", value: (q) => used(fullest(q.name)), cell: (q) => <Progress done={Math.min(used(fullest(q.name)), 1)} total={1} label={`use of ${q.name}`} /> },
+            { id: "whose", head: "Used by", value: (q) => [fullest(q.name)["holder"], fullest(q.name)["measure"]].filter(Boolean).join(": ") },
             {
               id: "do", head: "", value: () => "",
               cell: (q) => (
                 <>
-                  <button type="button" class="small" onClick={() => setQuota(q.name, q.rule)}>Change…</button> <button type="button" class="small" onClick={() => dropQuota(q.name)}>Remove…</button>
+                  <button type="button" class="small" onClick={() => setQuota(q.name, q.rule)}>Edit…</button> <button type="button" class="small" onClick={() => dropQuota(q.name)}>Remove…</button>
                 </>
               ),
             },
@@ -108,16 +108,16 @@ function Quotas() {
 
 function setQuota(name: string, rule: string) {
   act({
-    title: name ? `Change the quota ${name}` : "New quota",
+    title: name ? `Edit quota ${name}` : "New quota",
     fields: [
       ...(name ? [] : [{ name: "name", label: "Name", required: true }]),
-      { name: "rule", label: "Rule", initial: rule, required: true, hint: "Such as role=analyst; each=user; cpu=60s/1m; memory=1GB, or tenant=shop; storage=2TB" },
+      { name: "rule", label: "Rule", initial: rule, required: true, hint: "For example: role=analyst; each=user; cpu=60s/1m; memory=1GB, or tenant=shop; storage=2TB" },
     ],
-    verb: "Set",
+    verb: "Save",
     run: async (v) => (await call("POST /cluster/configs", {}, { body: { [quotaPrefix + (name || v["name"]!)]: v["rule"] } })).status,
   });
 }
 
 function dropQuota(name: string) {
-  act({ title: `Remove the quota ${name}`, verb: "Remove", run: async () => (await call("DELETE /cluster/configs/{name}", { name: quotaPrefix + name })).status });
+  act({ title: `Remove quota ${name}`, verb: "Remove", run: async () => (await call("DELETE /cluster/configs/{name}", { name: quotaPrefix + name })).status });
 }

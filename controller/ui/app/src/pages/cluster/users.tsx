@@ -5,13 +5,13 @@ import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, State } from "../../ui/page";
 import { Table } from "../../ui/table";
 
-const role = { name: "role", label: "Role", kind: "select" as const, options: [["USER", "User: may query and look"], ["ADMIN", "Administrator: may do everything"]] as [string, string][] };
+const role = { name: "role", label: "Role", kind: "select" as const, options: [["USER", "User (query and view)"], ["ADMIN", "Administrator (full access)"]] as [string, string][] };
 
 export function Users() {
   const of = useCall("GET /users", {}, 15000);
   const me = useCall("GET /v1/session", {});
   return (
-    <Card title="Users" of={of} actions={<button type="button" onClick={add}>Add a user…</button>}>
+    <Card title="Users" of={of} actions={<button type="button" onClick={add}>Add user…</button>}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table
@@ -19,7 +19,7 @@ export function Users() {
           rows={Object.values(of.data.users)}
           rowKey={(u) => u.username}
           sort="name"
-          empty={<Empty icon="users" title="There are no users">Everybody on this machine may do everything, and nobody else may do anything. The first user changes that.</Empty>}
+          empty={<Empty icon="users" title="No users">Authentication is off: local connections have full access, and remote connections are denied. Create an administrator to turn it on.</Empty>}
           columns={[
             { id: "name", head: "User", value: (u) => u.username, cell: (u) => <>{u.username} {u.username === me.data?.user && <State value="you" tone="plain" />}</> },
             { id: "role", head: "Role", value: (u) => u.role, cell: (u) => (u.role === "ADMIN" ? "administrator" : "user"), facet: true },
@@ -27,7 +27,7 @@ export function Users() {
               id: "do", head: "", value: () => "",
               cell: (u) => (
                 <>
-                  <button type="button" class="small" onClick={() => password(u)}>Password…</button> <button type="button" class="small" onClick={() => change(u)}>Role…</button>{" "}
+                  <button type="button" class="small" onClick={() => password(u)}>Change password…</button> <button type="button" class="small" onClick={() => change(u)}>Change role…</button>{" "}
                   <button type="button" class="small" onClick={() => remove(u)}>Delete…</button>
                 </>
               ),
@@ -41,7 +41,7 @@ export function Users() {
 
 function add() {
   act({
-    title: "Add a user",
+    title: "Add user",
     fields: [{ name: "username", label: "User name", required: true }, { name: "password", label: "Password", kind: "password", required: true }, role],
     verb: "Add",
     run: async (v) => (await call("POST /users", {}, { body: v })).status,
@@ -50,18 +50,18 @@ function add() {
 
 function password(u: ShownUser) {
   act({
-    title: `Password of ${u.username}`,
-    text: "Sessions that were begun with the old one end at once.",
+    title: `Change the password of ${u.username}`,
+    text: "Sessions that use the old password are terminated immediately.",
     fields: [{ name: "password", label: "New password", kind: "password", required: true }],
-    verb: "Change",
+    verb: "Save",
     run: async (v) => (await call("PUT /users/{user}", { user: u.username }, { body: v })).status,
   });
 }
 
 function change(u: ShownUser) {
-  act({ title: `Role of ${u.username}`, fields: [{ ...role, initial: u.role }], verb: "Change", run: async (v) => (await call("PUT /users/{user}", { user: u.username }, { body: v })).status });
+  act({ title: `Change the role of ${u.username}`, fields: [{ ...role, initial: u.role }], verb: "Save", run: async (v) => (await call("PUT /users/{user}", { user: u.username }, { body: v })).status });
 }
 
 function remove(u: ShownUser) {
-  act({ title: `Delete ${u.username}`, text: "This user can no longer log in.", verb: "Delete", danger: true, run: async () => (await call("DELETE /users/{user}", { user: u.username })).status });
+  act({ title: `Delete ${u.username}`, text: "This user will no longer be able to log in.", verb: "Delete", danger: true, run: async () => (await call("DELETE /users/{user}", { user: u.username })).status });
 }

@@ -4,35 +4,66 @@ import { query, type Rows, written } from "../../api/rows";
 import type { Dashboard, Filter, KeptDashboard, Panel } from "../../api/schema";
 import { filled } from "../../lib/catalog";
 import { refreshAll } from "../../lib/data";
+import { count } from "../../lib/format";
 import { viewsOf } from "../../lib/graph";
 import { navigate, url } from "../../lib/router";
-import { Drawn } from "../../query/answer";
+import { presets, rangeLabel, timeParameters } from "../../lib/timerange";
+import { Drawn, Notices } from "../../query/answer";
+import { widthOf } from "../../query/board";
 import { SqlFault } from "../../query/fault";
 import { SqlEditor } from "../../query/sqleditor";
 import { Fault } from "../../ui/fault";
-import { type Field, Fields } from "../../ui/form";
+import { type Field, Fields, type Values } from "../../ui/form";
 import { Icon } from "../../ui/icon";
-import { Card, Loading, Page } from "../../ui/page";
+import { Card, Loading, Note, Page } from "../../ui/page";
 
-const views: [string, string][] = [["", "What suits it"], ["table", "Table"], ["number", "One number"], ["line", "Lines"], ["area", "Areas"], ["bar", "Bars"], ["scatter", "Points"], ["pie", "Pie"]];
+type Options = [string, string][];
 
-const pageFields: Field[] = [
-  { name: "title", label: "Title" },
-  { name: "refresh", label: "Refresh", kind: "select", options: [["0", "When somebody asks"], ["5", "Every 5 s"], ["30", "Every 30 s"], ["300", "Every 5 min"]] },
-];
+const views: Options = [["", "Auto"], ["table", "Table"], ["number", "Number"], ["line", "Line"], ["area", "Area"], ["bar", "Bar"], ["scatter", "Scatter"], ["pie", "Pie"]];
+const widths: Options = [["3", "Quarter"], ["4", "Third"], ["6", "Half"], ["8", "Two thirds"], ["12", "Full"]];
+const heights: Options = [["0", "Default"], ["150", "Small"], ["320", "Large"], ["480", "Extra large"]];
+const refreshes: Options = [["0", "Manual"], ["5", "Every 5 s"], ["30", "Every 30 s"], ["300", "Every 5 min"]];
+
+/** Adds the current value to the options, because the API accepts values that the form does not offer. */
+function including(options: Options, value: string, label: string): Options {
+  return options.some(([v]) => v === value) ? options : [...options, [value, label]];
+}
+
+function pageFields(d: Dashboard): Field[] {
+  const ranges: Options = [["", "None"], ...presets.map((r): [string, string] => [r, rangeLabel(r)])];
+  return [
+    { name: "title", label: "Title" },
+    { name: "refresh", label: "Refresh", kind: "select", options: including(refreshes, String(d.refreshSeconds ?? 0), `Every ${d.refreshSeconds} s`) },
+    { name: "timeRange", label: "Default time range", kind: "select", options: including(ranges, d.timeRange ?? "", rangeLabel(d.timeRange ?? "")), hint: "Adds a time range picker. Use {from}, {to} and {interval} in queries." },
+  ];
+}
 
 const filterFields: Field[] = [
-  { name: "name", label: "Name", hint: "Queries have it as {name}" },
+  { name: "name", label: "Name", hint: "Use it in queries as {name}." },
   { name: "label", label: "Label" },
-  { name: "value", label: "Value at first", hint: "Empty: all, which is NULL in queries" },
-  { name: "options", label: "To choose from", hint: "With commas; empty: anything may be typed" },
+  { name: "value", label: "Default value", hint: "An empty value is NULL in queries." },
+  { name: "options", label: "Options", hint: "Comma-separated. Leave empty for a text box." },
 ];
 
-const panelFields: Field[] = [
-  { name: "title", label: "Title" },
-  { name: "view", label: "Shown as", kind: "select", options: views },
-  { name: "wide", label: "As wide as the page", kind: "switch" },
-];
+function panelFields(panel: Panel): Field[] {
+  const hasAxes = (v: Values) => !["table", "number"].includes(v["view"]!);
+  const hasSeries = (v: Values) => hasAxes(v) && v["view"] !== "pie";
+  return [
+    { name: "title", label: "Title" },
+    { name: "view", label: "Visualization", kind: "select", options: views },
+    { name: "width", label: "Width", kind: "select", options: including(widths, String(widthOf(panel)), `${panel.width} of 12 columns`) },
+    { name: "height", label: "Height", kind: "select", options: including(heights, String(panel.height ?? 0), `${panel.height} px`), when: (v) => v["view"] !== "number" },
+    { name: "unit", label: "Unit", placeholder: "%, $, bytes, ms, s, or any text", when: (v) => v["view"] !== "table" },
+    { name: "x", label: "X axis column", placeholder: "Auto", when: hasAxes },
+    { name: "y", label: "Value columns", placeholder: "Auto, or comma-separated", when: (v) => v["view"] !== "table" },
+    { name: "series", label: "Series column", placeholder: "Auto", when: hasSeries },
+    { name: "stacked", label: "Stack series", kind: "switch", when: (v) => hasSeries(v) && v["view"] !== "scatter" },
+  ];
+}
+
+function listOf(text: string): string[] {
+  return text.split(",").map((item) => item.trim()).filter(Boolean);
+}
 
 /** Changes a list at one place: null takes the item out. */
 function changed<T>(list: T[], i: number, to: T | null): T[] {
@@ -48,8 +79,8 @@ function moved<T>(list: T[], i: number, by: number): T[] {
 /** What is typed stays until the server has taken it. */
 export function EditDashboard(p: { of: KeptDashboard }) {
   const [d, change] = useState<Dashboard>(() => {
-    const { title, refreshSeconds, filters, panels } = p.of;
-    return { title, filters, panels, ...(refreshSeconds ? { refreshSeconds } : {}) };
+    const { title, refreshSeconds = 0, timeRange = "", filters, panels } = p.of;
+    return { title, refreshSeconds, timeRange, filters, panels };
   });
   const [error, setError] = useState<Error>();
   const [busy, setBusy] = useState(false);
@@ -68,30 +99,31 @@ export function EditDashboard(p: { of: KeptDashboard }) {
     }
   };
   return (
-    <Page title={`Edit ${p.of.title || p.of.name}`} above={{ text: p.of.title || p.of.name, href: back }}
+    <Page title={`Edit ${p.of.title || p.of.name}`} docs="querying/dashboards" above={{ text: p.of.title || p.of.name, href: back }}
       actions={
         <>
           <a class="button" href={back}>Cancel</a>
           <button type="button" class="primary" disabled={busy} onClick={() => void save()}>{busy ? "Saving…" : "Save"}</button>
         </>
       }>
-      <Fault error={error} what="The dashboard was not saved." />
+      <Fault error={error} what="Could not save the dashboard." />
       <Card>
         <div class="inline-fields">
-          <Fields fields={pageFields} values={{ title: d.title, refresh: String(d.refreshSeconds ?? 0) }} change={(v) => change({ ...d, title: v["title"]!, refreshSeconds: Number(v["refresh"]) })} />
+          <Fields fields={pageFields(d)} values={{ title: d.title, timeRange: d.timeRange ?? "", refresh: String(d.refreshSeconds ?? 0) }}
+            change={(v) => change({ ...d, title: v["title"]!, timeRange: v["timeRange"]!, refreshSeconds: Number(v["refresh"]) })} />
         </div>
       </Card>
-      <Card title="Filters" actions={<button type="button" onClick={() => change({ ...d, filters: [...d.filters, { name: `filter${d.filters.length + 1}` }] })}>Add a filter</button>}>
-        {d.filters.length === 0 && <p class="muted">A filter is chosen above the panels. A query uses one like this: <code>WHERE {"{region}"} IS NULL OR region = {"{region}"}</code></p>}
+      <Card title="Filters" actions={<button type="button" onClick={() => change({ ...d, filters: [...d.filters, { name: `filter${d.filters.length + 1}` }] })}>Add filter</button>}>
+        {d.filters.length === 0 && <p class="muted">Filters appear above the panels. To use one in a query, write: <code>WHERE {"{region}"} IS NULL OR region = {"{region}"}</code></p>}
         {d.filters.map((f, i) => (
           <FilterRow key={i} of={f} change={(to) => change({ ...d, filters: changed(d.filters, i, to) })} />
         ))}
       </Card>
       {d.panels.map((panel, i) => (
-        <PanelRow key={i} filters={d.filters} of={panel} at={i} last={i === d.panels.length - 1} change={(to) => change({ ...d, panels: changed(d.panels, i, to) })} move={(by) => change({ ...d, panels: moved(d.panels, i, by) })} />
+        <PanelRow key={i} dashboard={d} of={panel} at={i} last={i === d.panels.length - 1} change={(to) => change({ ...d, panels: changed(d.panels, i, to) })} move={(by) => change({ ...d, panels: moved(d.panels, i, by) })} />
       ))}
       <button type="button" onClick={() => change({ ...d, panels: [...d.panels, { title: "", sql: "" }] })}>
-        <Icon name="plus" /> Add a panel
+        <Icon name="plus" /> Add panel
       </button>
     </Page>
   );
@@ -105,7 +137,7 @@ function FilterRow(p: { of: Filter; change: (to: Filter | null) => void }) {
       <Fields fields={filterFields} values={{ name, label, value, options: typed }}
         change={(v) => {
           setTyped(v["options"]!);
-          p.change({ name: v["name"]!.trim(), label: v["label"]!, value: v["value"]!, options: v["options"]!.split(",").map((o) => o.trim()).filter(Boolean) });
+          p.change({ name: v["name"]!.trim(), label: v["label"]!, value: v["value"]!, options: listOf(v["options"]!) });
         }} />
       <button type="button" class="plain" aria-label={`Remove filter ${name}`} onClick={() => p.change(null)}>
         <Icon name="close" />
@@ -114,15 +146,17 @@ function FilterRow(p: { of: Filter; change: (to: Filter | null) => void }) {
   );
 }
 
+const previewRows = 5000;
+
 /** Shows what a panel would, with the values that its filters have at first. */
-function Try(p: { panel: Panel; filters: Filter[]; turn: number }) {
+function Try(p: { panel: Panel; dashboard: Dashboard; turn: number }) {
   const [state, set] = useState<{ rows?: Rows; error?: Error }>({});
   useEffect(() => {
     if (p.turn === 0) return;
     const abort = new AbortController();
     set({});
-    const sql = filled(p.panel.sql, Object.fromEntries(p.filters.map((f) => [f.name, f.value ?? ""])));
-    query("/sql", { body: { sql, queryOptions: written }, most: 5000, signal: abort.signal }).then(
+    const sql = filled(p.panel.sql, { ...timeParameters(p.dashboard.timeRange), ...Object.fromEntries(p.dashboard.filters.map((f) => [f.name, f.value ?? ""])) });
+    query("/sql", { body: { sql, queryOptions: written }, most: previewRows, readOnly: true, signal: abort.signal }).then(
       (rows) => abort.signal.aborted || set({ rows }),
       (error: Error) => abort.signal.aborted || set({ error }),
     );
@@ -130,29 +164,47 @@ function Try(p: { panel: Panel; filters: Filter[]; turn: number }) {
   }, [p.turn]);
   if (p.turn === 0) return null;
   if (state.error) return <SqlFault error={state.error} />;
-  return state.rows ? <Drawn of={state.rows} view={p.panel.view || viewsOf(state.rows)[0]!} label={p.panel.title} /> : <Loading />;
+  if (!state.rows) return <Loading />;
+  return (
+    <div class="panel-preview">
+      <Drawn of={state.rows} view={p.panel.view || viewsOf(state.rows)[0]!} label={p.panel.title} options={p.panel} />
+      <Notices of={state.rows} />
+      {state.rows.end?.moreRows && <Note text={`The preview shows only the first ${count(previewRows)} rows.`} />}
+    </div>
+  );
 }
 
-function PanelRow(p: { filters: Filter[]; of: Panel; at: number; last: boolean; change: (to: Panel | null) => void; move: (by: number) => void }) {
+function PanelRow(p: { dashboard: Dashboard; of: Panel; at: number; last: boolean; change: (to: Panel | null) => void; move: (by: number) => void }) {
   const { of } = p;
   const [turn, setTurn] = useState(0);
+  const [typedY, setTypedY] = useState(""); // preserves a trailing comma while typing
   const again = () => setTurn(turn + 1);
   return (
     <Card title={`Panel ${p.at + 1}`}
       actions={
         <>
-          <button type="button" title="Ctrl+Enter" disabled={!of.sql.trim()} onClick={again}>Try</button>
+          <button type="button" title="Ctrl+Enter" disabled={!of.sql.trim()} onClick={again}>Preview</button>
           <button type="button" class="plain" aria-label="Move up" disabled={p.at === 0} onClick={() => p.move(-1)}><Icon name="up" /></button>
           <button type="button" class="plain" aria-label="Move down" disabled={p.last} onClick={() => p.move(1)}><Icon name="down" /></button>
           <button type="button" class="plain" aria-label={`Remove panel ${p.at + 1}`} onClick={() => p.change(null)}><Icon name="close" /></button>
         </>
       }>
       <div class="inline-fields">
-        <Fields fields={panelFields} values={{ title: of.title, view: of.view ?? "", wide: of.wide ? "true" : "" }}
-          change={(v) => p.change({ ...of, title: v["title"]!, view: v["view"] as NonNullable<Panel["view"]>, wide: v["wide"] === "true" })} />
+        <Fields fields={panelFields(of)}
+          values={{
+            title: of.title, view: of.view ?? "", width: String(widthOf(of)), height: String(of.height ?? 0), unit: of.unit ?? "",
+            x: of.x ?? "", y: of.y?.join(",") === listOf(typedY).join(",") ? typedY : (of.y ?? []).join(", "), series: of.series ?? "", stacked: of.stacked ? "true" : "",
+          }}
+          change={(v) => {
+            setTypedY(v["y"]!);
+            p.change({
+              sql: of.sql, title: v["title"]!, view: v["view"] as NonNullable<Panel["view"]>, width: Number(v["width"]), height: Number(v["height"]), unit: v["unit"]!,
+              x: v["x"]!, y: listOf(v["y"]!), series: v["series"]!, stacked: v["stacked"] === "true" && v["view"] !== "scatter",
+            });
+          }} />
       </div>
       <SqlEditor small label={`SQL of panel ${p.at + 1}`} value={of.sql} change={(sql) => p.change({ ...of, sql })} run={again} />
-      <Try panel={of} filters={p.filters} turn={turn} />
+      <Try panel={of} dashboard={p.dashboard} turn={turn} />
     </Card>
   );
 }

@@ -10,7 +10,7 @@ const make = () =>
   act({
     title: "New dashboard",
     fields: [{ name: "title", label: "Title", required: true }],
-    verb: "Make",
+    verb: "Create",
     run: async (v) => {
       const dashboard = nameOf(v["title"]!);
       await call("PUT /v1/dashboards/{dashboard}", { dashboard, version: 0 }, { body: { title: v["title"], filters: [], panels: [] } });
@@ -21,11 +21,11 @@ const make = () =>
 export default function DashboardsPage() {
   const list = useCall("GET /v1/dashboards", {}, 30_000);
   return (
-    <Page title="Dashboards" of={list} actions={<button type="button" class="primary" onClick={make}>New dashboard</button>}>
+    <Page title="Dashboards" docs="querying/dashboards" of={list} actions={<button type="button" class="primary" onClick={make}>New dashboard</button>}>
       {!list.data ? !list.error && <Loading /> : (
         <Card>
           <Table label="dashboards" rows={list.data.dashboards} rowKey={(d) => d.name} sort="title"
-            empty={<Empty icon="dashboard" title="There is no dashboard yet">Make one here, or put the answer of a <a href={url("query")}>query</a> on one.</Empty>}
+            empty={<Empty icon="dashboard" title="No dashboards yet">Create a dashboard here, or add a result from the <a href={url("query")}>Query</a> page.</Empty>}
             columns={[
               { id: "title", head: "Dashboard", value: (d) => d.title || d.name, cell: (d) => <a href={url("dashboards", d.name)}>{d.title || d.name}</a> },
               { id: "panels", head: "Panels", right: true, value: (d) => d.panels },

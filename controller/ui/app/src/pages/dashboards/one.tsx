@@ -19,7 +19,7 @@ export default function DashboardPage(p: PageProps) {
   if (p.at["mode"] === "edit") return <EditDashboard of={d} />;
   const edit = url("dashboards", dashboard, "edit");
   return (
-    <Page title={d.title || d.name} above={above}
+    <Page title={d.title || d.name} above={above} docs="querying/dashboards"
       actions={d.mine && (
         <>
           <a class="button" href={edit}>Edit</a>
@@ -28,7 +28,7 @@ export default function DashboardPage(p: PageProps) {
         </>
       )}>
       {d.panels.length === 0 ? (
-        <Empty icon="dashboard" title="There is nothing on this dashboard yet">{d.mine && <a href={edit}>Add a panel</a>}</Empty>
+        <Empty icon="dashboard" title="This dashboard has no panels">{d.mine && <a href={edit}>Add panel</a>}</Empty>
       ) : (
         <Board of={d} path={(panel) => address("/v1/dashboards/{dashboard}/panels/{panel}", { dashboard, panel })} />
       )}
@@ -36,14 +36,14 @@ export default function DashboardPage(p: PageProps) {
   );
 }
 
-const times: [string, string][] = [["24", "A day"], ["168", "A week"], ["720", "A month"], ["8760", "A year"]];
+const times: [string, string][] = [["24", "1 day"], ["168", "7 days"], ["720", "30 days"], ["8760", "1 year"]];
 
 function share(d: KeptDashboard) {
   act({
     title: `Share ${d.title || d.name}`,
-    text: "Whoever has the link sees this dashboard without a login, on your behalf, and can do nothing else. It may be embedded in other pages. It ends when its queries are changed, or your password.",
-    fields: [{ name: "hours", label: "For how long", kind: "select", options: times, initial: "168" }],
-    verb: "Make a link",
+    text: "Anyone with the link can view or embed this dashboard without logging in. Its queries run with your privileges. The link stops working if the queries, the filters or your password change.",
+    fields: [{ name: "hours", label: "Expires after", kind: "select", options: times, initial: "168" }],
+    verb: "Create link",
     run: async (v) => {
       const link = await call("POST /v1/dashboards/{dashboard}/links", { dashboard: d.name }, { body: { hours: Number(v["hours"]) } });
       await copyLink(new URL(link.path, location.href).href);
@@ -53,7 +53,7 @@ function share(d: KeptDashboard) {
 
 function remove(d: KeptDashboard) {
   act({
-    title: `Delete ${d.title || d.name}`, text: "It is gone for everybody, and links to it end.", verb: "Delete", danger: true,
+    title: `Delete ${d.title || d.name}`, text: "The dashboard is deleted for all users, and its shared links stop working.", verb: "Delete", danger: true,
     run: async () => {
       await call("DELETE /v1/dashboards/{dashboard}", { dashboard: d.name });
       navigate(url("dashboards"));

@@ -19,19 +19,19 @@ async function temporalTables(): Promise<Known[]> {
 export default function HistoryPage() {
   const tables = useData("temporal tables", temporalTables, 30_000);
   return (
-    <Page title="History" of={tables}>
+    <Page title="Time travel" docs="querying/bitemporal" of={tables}>
       {!tables.data ? !tables.error && <Loading /> : (
         <Card>
           <Table label="tables" rows={tables.data} rowKey={(t) => t.table} sort="table"
             empty={
-              <Empty icon="activity" title="No table keeps its history yet">
-                A temporal table knows what was true when, and who said so: <code>CREATE TABLE … WITH SYSTEM VERSIONING</code>
+              <Empty icon="activity" title="No bitemporal tables">
+                A bitemporal table keeps every version of its rows, with the time and author of each change. Create one with <code>CREATE TABLE … WITH SYSTEM VERSIONING</code>
               </Empty>
             }
             columns={[
               { id: "table", head: "Table", value: (t) => t.table, cell: (t) => <a href={url("history", t.table)}>{t.table}</a> },
               { id: "commits", head: "Commits", right: true, value: (t) => t.commits },
-              { id: "last", head: "Latest (UTC)", value: (t) => t.last, cell: (t) => t.last.slice(0, 19) },
+              { id: "last", head: "Last commit (UTC)", value: (t) => t.last, cell: (t) => t.last.slice(0, 19) },
             ]} />
         </Card>
       )}

@@ -35,7 +35,7 @@ async function commitsOf(table: string): Promise<Commit[]> {
     number: Number(number),
     at: String(at).slice(0, 19),
     author: String(author ?? ""),
-    message: String(message) || (back === null ? "" : `back to version ${back}`),
+    message: String(message) || (back === null ? "" : `Rollback to version ${back}`),
     rows: Number(rows),
     tags: tags.rows.filter((t) => Number(t[1]) === Number(number)).map((t) => String(t[0])),
   }));
@@ -45,7 +45,7 @@ async function temporalOf(table: string): Promise<Temporal> {
   const res = await send("GET", `/tables/${encodeURIComponent(table)}`);
   const halves = Object.values((await res.json()) as Record<string, { temporalConfig?: Temporal }>);
   const config = halves.find((h) => h.temporalConfig)?.temporalConfig;
-  if (!config) throw new Error(`${table} is no temporal table: it keeps no history.`);
+  if (!config) throw new Error(`${table} is not a bitemporal table, so it has no history.`);
   return config;
 }
 
@@ -56,7 +56,7 @@ export default function TableHistoryPage(p: PageProps) {
   const temporal = useData(`temporal ${table}`, () => temporalOf(table));
   const list = commits.data;
   return (
-    <Page title={table} above={{ text: "History", href: url("history") }} of={temporal.error ? temporal : commits}>
+    <Page title={table} docs="querying/bitemporal" above={{ text: "Time travel", href: url("history") }} of={temporal.error ? temporal : commits}>
       {!list || !temporal.data ? !commits.error && !temporal.error && <Loading /> : (
         <>
           <KeyHistory table={table} temporal={temporal.data} latest={list[0]?.number ?? 0} place={p.query} />
@@ -72,11 +72,11 @@ export default function TableHistoryPage(p: PageProps) {
 function Commits(p: { of: Commit[] }) {
   return (
     <Card title="Commits">
-      <Table label="commits" rows={p.of} rowKey={(c) => c.number} sort="-number" empty={<Empty title="Nothing was written yet" />}
+      <Table label="commits" rows={p.of} rowKey={(c) => c.number} sort="-number" empty={<Empty title="No commits yet" />}
         columns={[
           { id: "number", head: "Version", right: true, value: (c) => c.number },
           { id: "at", head: "Time (UTC)", value: (c) => c.at },
-          { id: "author", head: "By", value: (c) => c.author, facet: true },
+          { id: "author", head: "Author", value: (c) => c.author, facet: true },
           { id: "rows", head: "Rows", right: true, value: (c) => c.rows, cell: (c) => count(c.rows) },
           { id: "message", head: "Message", value: (c) => c.message },
           { id: "tags", head: "Tags", value: (c) => c.tags.join(" "), cell: (c) => c.tags.map((t) => <span key={t} class="state plain">{t}</span>) },
@@ -91,11 +91,11 @@ function Holds(p: { table: string }) {
     FROM system.holds WHERE table_name = $1 ORDER BY created_at DESC`;
   const holds = useData(`holds ${p.table}`, () => query("/sql", { body: { sql, parameters: [p.table] }, most }), 30_000);
   return (
-    <Card title="Holds" hint="Rows that stay whatever RETAIN and ERASE say" of={holds}>
+    <Card title="Legal holds" hint="Rows under a hold are exempt from RETAIN and ERASE" of={holds}>
       {holds.data ? (
         <Table label="holds" rows={holds.data.rows.map((r) => r.map((v) => String(v ?? "")))} rowKey={(r) => r[0]!}
-          empty={<Empty title="Nothing is held">CREATE HOLD keeps the rows of some keys, as a lawsuit may ask for.</Empty>}
-          columns={["Hold", "Keys", "Valid time", "Reason", "By", "Since (UTC)"].map((head, i) => (
+          empty={<Empty title="No legal holds">Use CREATE HOLD to protect the rows of selected keys from deletion.</Empty>}
+          columns={["Hold", "Keys", "Valid time", "Reason", "Created by", "Created (UTC)"].map((head, i) => (
             { id: head, head, value: (r: string[]) => (i === 5 ? r[i]!.slice(0, 19) : r[i]!) }
           ))} />
       ) : !holds.error && <Loading />}
@@ -129,17 +129,17 @@ function KeyHistory(p: { table: string; temporal: Temporal; latest: number; plac
   const pieces = useMemo<Piece[]>(() => (answer.rows ? piecesOf(answer.rows, p.temporal) : []), [answer.rows]);
   const error = first.error ?? answer.error;
   return (
-    <Card title="One key, both times" hint="Across: when it is true. Down: from which commit on that was known.">
+    <Card title="Key timeline" hint="Valid time runs left to right, and system time (versions) top to bottom">
       {key && <KeyForm key={key.join()} names={keys} values={key} />}
       {error ? <SqlFault error={error} /> : pieces.length > 0 ? (
         <>
-          <TwoTimes pieces={pieces} label={`What was known of ${key?.join(", ")}`} />
+          <TwoTimes pieces={pieces} label={`Timeline of ${key?.join(", ")}`} />
           <details>
-            <summary>The same as rows</summary>
+            <summary>Show as table</summary>
             <RowsTable of={answer.rows!} plain />
           </details>
         </>
-      ) : answer.rows || first.rows?.rows.length === 0 ? <Empty title="Nothing was ever known of this key" /> : <Loading />}
+      ) : answer.rows || first.rows?.rows.length === 0 ? <Empty title="No history for this key" /> : <Loading />}
     </Card>
   );
 }
@@ -182,13 +182,13 @@ function Difference(p: { table: string; commits: Commit[]; place: URLSearchParam
   );
   if (versions.length < 2) return null;
   return (
-    <Card title="What changed">
+    <Card title="Compare versions">
       <div class="table-tools">
         {choose("from", "From", a)}
-        {choose("to", "to", b)}
+        {choose("to", "To", b)}
       </div>
-      {answer.error ? <SqlFault error={answer.error} /> : a === b ? <Empty title="These are the same" /> : answer.rows ? (
-        answer.rows.rows.length === 0 ? <Empty title="Both know the same" /> : <RowsTable of={answer.rows} />
+      {answer.error ? <SqlFault error={answer.error} /> : a === b ? <Empty title="Select two different versions" /> : answer.rows ? (
+        answer.rows.rows.length === 0 ? <Empty title="No differences" /> : <RowsTable of={answer.rows} />
       ) : <Loading />}
     </Card>
   );

@@ -37,7 +37,7 @@ export function TwoTimes(p: { pieces: Piece[]; label: string }) {
           const fits = Math.floor((x1 - x0 - 10) / 7);
           return (
             <g key={i} class="piece">
-              <title>{`${q.text}\ntrue from ${Number.isFinite(q.x0) ? day(q.x0) : "ever"} to ${Number.isFinite(q.x1) ? day(q.x1) : "further notice"}\nknown from version ${q.y0}${q.y1 === Infinity ? " on" : ` up to ${q.y1}`}`}</title>
+              <title>{`${q.text}\nValid time: ${Number.isFinite(q.x0) ? day(q.x0) : "-infinity"} to ${Number.isFinite(q.x1) ? day(q.x1) : "infinity"}\nSystem time: version ${q.y0} to ${q.y1 === Infinity ? "current" : q.y1}`}</title>
               <rect x={x0 + 1} y={y0 + 1} width={Math.max(1, x1 - x0 - 2)} height={Math.max(1, y1 - y0 - 2)} rx="3" fill={colour(q.text)} fill-opacity={q.y1 === Infinity ? 0.3 : 0.12} stroke={colour(q.text)} />
               {fits > 1 && <text x={x0 + 7} y={y0 + 18}>{q.text.length > fits ? `${q.text.slice(0, fits - 1)}…` : q.text}</text>}
             </g>

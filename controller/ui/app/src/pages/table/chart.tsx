@@ -16,17 +16,17 @@ export async function chart(table: string) {
   const numbers = all.filter((c) => c.kind !== "time" && numeric.has(c.field.dataType)).map((c) => c.field.name);
   const groups = all.map((c) => c.field).filter((f) => !["JSON", "BYTES"].includes(f.dataType));
   const by = (v: Record<string, string>) => groups.find((f) => f.name === v["by"])!;
-  if (groups.length === 0) return void toast("No column of this table can be the axis of a chart.", true);
-  const measures: [string, string][] = [["count", "the number of rows"], ["sum", "a sum"], ["avg", "an average"], ["min", "a minimum"], ["max", "a maximum"]];
+  if (groups.length === 0) return void toast("This table has no column to group by.", true);
+  const measures: [string, string][] = [["count", "Row count"], ["sum", "Sum"], ["avg", "Average"], ["min", "Minimum"], ["max", "Maximum"]];
   act({
-    title: `A chart of ${table}`,
+    title: `Chart ${table}`,
     fields: [
-      { name: "measure", label: "Show", kind: "select", options: numbers.length > 0 ? measures : measures.slice(0, 1) },
-      { name: "of", label: "Of", kind: "select", options: numbers, when: (v) => v["measure"] !== "count" },
-      { name: "by", label: "By", kind: "select", options: groups.map((f) => f.name) },
-      { name: "per", label: "For each", kind: "select", options: ["second", "minute", "hour", "day", "month"], initial: "minute", when: (v) => timeExpression(by(v)) !== undefined },
+      { name: "measure", label: "Aggregate", kind: "select", options: numbers.length > 0 ? measures : measures.slice(0, 1) },
+      { name: "of", label: "Column", kind: "select", options: numbers, when: (v) => v["measure"] !== "count" },
+      { name: "by", label: "Group by", kind: "select", options: groups.map((f) => f.name) },
+      { name: "per", label: "Time bucket", kind: "select", options: ["second", "minute", "hour", "day", "month"], initial: "minute", when: (v) => timeExpression(by(v)) !== undefined },
     ],
-    verb: "Show",
+    verb: "Run",
     run: async (v) => {
       const sql = chartSql({ table, measure: v["measure"]!, of: v["of"], by: by(v), per: v["per"]! });
       runWhenOpened(sql);

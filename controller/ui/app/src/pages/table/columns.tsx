@@ -1,10 +1,11 @@
 import type { Combined, SchemaDoc } from "../../api/schema";
 import { useCall, useData } from "../../lib/data";
-import { columnsOf, definitionOf, type IndexKind, indexKinds, redefine, wantedIndexes, withIndex } from "../../lib/definition";
+import { columnsOf, definitionOf, type IndexKind, indexKinds, redefine, sqlTypeOf, wantedIndexes, withIndex } from "../../lib/definition";
 import { Diff } from "../../ui/diff";
 import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, Progress } from "../../ui/page";
 import { Table } from "../../ui/table";
+import { addColumn, dropColumn, editColumn } from "./altercolumn";
 
 export function Columns(p: { name: string }) {
   const definition = useData(`definition ${p.name}`, () => definitionOf(p.name));
@@ -15,7 +16,7 @@ export function Columns(p: { name: string }) {
   const counts = built.data?.columnToIndexesCount ?? {};
   const all = built.data?.totalOnlineSegments ?? 0;
   return (
-    <Card title="Columns and their indexes" hint="An index is built in the background, one segment after the other" of={built}>
+    <Card title="Columns and indexes" hint="New indexes are built in the background" of={built} actions={<button type="button" onClick={() => addColumn(p.name)}>Add column…</button>}>
       <Table
         label="columns"
         rows={columnsOf(doc.schema as SchemaDoc)}
@@ -23,13 +24,22 @@ export function Columns(p: { name: string }) {
         empty={<Empty title="This table has no columns" />}
         columns={[
           { id: "name", head: "Column", value: (c) => c.field.name },
-          { id: "type", head: "Type", value: (c) => `${c.field.dataType.toLowerCase()}${c.field.singleValueField === false ? "[]" : ""}` },
-          { id: "kind", head: "Kind", value: (c) => c.kind, facet: true },
+          { id: "type", head: "Type", value: (c) => sqlTypeOf(c.field) },
+          { id: "kind", head: "Role", value: (c) => c.kind, facet: true },
           {
             id: "indexes", head: "Indexes", value: (c) => (wanted[c.field.name] ?? []).join(" "),
             cell: (c) => (wanted[c.field.name] ?? []).map((k) => <Index key={k} table={p.name} doc={doc} column={c.field.name} kind={k} done={counts[c.field.name]?.[k] ?? 0} all={all} />),
           },
-          { id: "add", head: "", value: () => "", cell: (c) => <button type="button" class="small" onClick={() => add(p.name, doc, c.field.name, wanted[c.field.name] ?? [])}>Add an index…</button> },
+          {
+            id: "actions", head: "", right: true, value: () => "",
+            cell: (c) => (
+              <>
+                <button type="button" class="small" onClick={() => add(p.name, doc, c.field.name, wanted[c.field.name] ?? [])}>Add index…</button>{" "}
+                <button type="button" class="small" onClick={() => editColumn(p.name, c.field)}>Edit…</button>{" "}
+                <button type="button" class="small" onClick={() => dropColumn(p.name, c.field.name)}>Drop…</button>
+              </>
+            ),
+          },
         ]}
       />
     </Card>
@@ -40,8 +50,8 @@ function Index(p: { table: string; doc: Combined; column: string; kind: IndexKin
   const text = indexKinds[p.kind].text;
   return (
     <span class="chip">
-      {text} {p.done < p.all && <Progress done={p.done} total={p.all} label={`${text} index of ${p.column}`} />}
-      <button type="button" class="plain" aria-label={`Drop the ${text} index of ${p.column}`} title="Drop" onClick={() => change(p.table, p.doc, p.column, p.kind, false)}>×</button>
+      {text} {p.done < p.all && <Progress done={p.done} total={p.all} label={`${text} index on ${p.column}`} />}
+      <button type="button" class="plain" aria-label={`Drop the ${text} index on ${p.column}`} title="Drop index" onClick={() => change(p.table, p.doc, p.column, p.kind, false)}>×</button>
     </span>
   );
 }
@@ -49,13 +59,13 @@ function Index(p: { table: string; doc: Combined; column: string; kind: IndexKin
 function add(table: string, doc: Combined, column: string, has: IndexKind[]) {
   const free = (Object.keys(indexKinds) as IndexKind[]).filter((k) => !has.includes(k));
   act({
-    title: `Add an index to ${column}`,
-    fields: [{ name: "kind", label: "Index", kind: "select", options: free.map((k) => [k, `${indexKinds[k].text}: ${indexKinds[k].use}`]) }],
+    title: `Add an index on ${column}`,
+    fields: [{ name: "kind", label: "Index type", kind: "select", options: free.map((k) => [k, `${indexKinds[k].text}: ${indexKinds[k].use}`]) }],
     preview: async (v) => preview(table, withIndex(doc, column, v["kind"] as IndexKind, true)),
     verb: "Add",
     run: async (v) => {
       await redefine(table, withIndex(await definitionOf(table), column, v["kind"] as IndexKind, true));
-      return `The index of ${column} is being built.`;
+      return `Building the index on ${column}.`;
     },
   });
 }
@@ -67,13 +77,13 @@ async function preview(table: string, doc: Combined) {
 
 function change(table: string, doc: Combined, column: string, kind: IndexKind, on: boolean) {
   act({
-    title: `Drop the ${indexKinds[kind].text} index of ${column}`,
-    text: "Queries answer the same without it. Those that used it take longer.",
+    title: `Drop the ${indexKinds[kind].text} index on ${column}`,
+    text: "Query results do not change, but queries that use this index may become slower.",
     preview: () => preview(table, withIndex(doc, column, kind, on)),
     verb: "Drop",
     run: async () => {
       await redefine(table, withIndex(await definitionOf(table), column, kind, on));
-      return "The index is dropped.";
+      return "Index dropped.";
     },
   });
 }

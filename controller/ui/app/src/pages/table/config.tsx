@@ -10,15 +10,17 @@ import { Editor } from "../../ui/editor";
 import { Fault } from "../../ui/fault";
 import { Card, Empty, Loading } from "../../ui/page";
 import { Table } from "../../ui/table";
+import { RetentionCard } from "./retention";
 
 export function Config(p: { name: string }) {
   return (
     <>
+      <RetentionCard name={p.name} />
       <Definition name={p.name} />
       <Versions name={p.name} />
-      <Card title="Delete this table">
+      <Card title="Delete table">
         <p>
-          Its rows, segments and schema go with it. <button type="button" class="danger" onClick={() => remove(p.name)}>Delete…</button>
+          Permanently delete this table, including its rows, segments and schema. <button type="button" class="danger" onClick={() => remove(p.name)}>Delete…</button>
         </p>
       </Card>
     </>
@@ -47,14 +49,14 @@ function Definition(p: { name: string }) {
       JSON.parse(text);
       const plan = await redefine(p.name, text, { dryRun: true, force: true });
       act({
-        title: `Change ${p.name}`,
-        text: "The table stays live. New segments follow at once; servers rebuild the others in the background where indexes change.",
+        title: `Review changes to ${p.name}`,
+        text: "The table stays online. Changes apply to new segments immediately, and indexes on existing segments are rebuilt in the background.",
         preview: async () => <Diff differences={plan.differences} warnings={plan.warnings} />,
-        verb: "Change",
+        verb: "Apply",
         run: async () => {
           const done = await redefine(p.name, text, { force: true });
           keep(null);
-          return `${p.name} has version ${done.to} now.`;
+          return `Updated ${p.name} to version ${done.to}.`;
         },
       });
     } catch (e) {
@@ -65,7 +67,7 @@ function Definition(p: { name: string }) {
   return (
     <Card
       title="Schema and config"
-      hint={changed ? "Changed here, not in the cluster" : "Edit, look at what would change, then change it"}
+      hint={changed ? "Unsaved changes" : "Edit the JSON, then review and apply your changes"}
       of={of}
       actions={
         <>
@@ -74,7 +76,7 @@ function Definition(p: { name: string }) {
         </>
       }
     >
-      <Fault error={error} what="The cluster refuses this definition." />
+      <Fault error={error} what="The table definition was rejected." />
       <Editor label="Schema and config" language="json" value={text} change={(v) => keep(v === now ? null : v)} />
     </Card>
   );
@@ -91,15 +93,15 @@ function Versions(p: { name: string }) {
           rows={of.data.versions}
           rowKey={(v) => v.version}
           sort="-version"
-          empty={<Empty title="No version is kept" />}
+          empty={<Empty title="No versions" />}
           columns={[
-            { id: "version", head: "Version", value: (v) => v.version, cell: (v) => (v.version === current ? <b>{v.version} (now)</b> : v.version) },
-            { id: "time", head: "When", value: (v) => v.timeMillis, cell: (v) => millis(v.timeMillis) },
-            { id: "user", head: "Who", value: (v) => v.user || "the cluster" },
-            { id: "change", head: "What", value: (v) => v.change },
+            { id: "version", head: "Version", value: (v) => v.version, cell: (v) => (v.version === current ? <b>{v.version} (current)</b> : v.version) },
+            { id: "time", head: "Time", value: (v) => v.timeMillis, cell: (v) => millis(v.timeMillis) },
+            { id: "user", head: "User", value: (v) => v.user || "system" },
+            { id: "change", head: "Change", value: (v) => v.change },
             {
               id: "back", head: "", value: () => "",
-              cell: (v) => v.version !== current && <button type="button" class="small" onClick={() => rollback(p.name, v.version)}>Go back to this…</button>,
+              cell: (v) => v.version !== current && <button type="button" class="small" onClick={() => rollback(p.name, v.version)}>Roll back…</button>,
             },
           ]}
         />
@@ -110,22 +112,22 @@ function Versions(p: { name: string }) {
 
 function rollback(table: string, version: number) {
   act({
-    title: `Give ${table} its version ${version} again`,
-    text: "It becomes a new version. Columns that were dropped since come back with their rows; those added since are dropped.",
+    title: `Roll back ${table} to version ${version}`,
+    text: "The rollback creates a new version. Columns dropped since that version are restored with their data, and columns added since then are dropped.",
     preview: async () => {
       const plan = await call("POST /v1/tables/{table}/rollback", { table, version, dryRun: true });
       return <Diff differences={plan.differences} warnings={plan.warnings} />;
     },
-    verb: "Go back",
-    run: async () => `${table} has version ${(await call("POST /v1/tables/{table}/rollback", { table, version })).to} now.`,
+    verb: "Roll back",
+    run: async () => `Updated ${table} to version ${(await call("POST /v1/tables/{table}/rollback", { table, version })).to}.`,
   });
 }
 
 function remove(table: string) {
   act({
     title: `Delete ${table}`,
-    text: "All rows of this table are deleted. This cannot be undone.",
-    verb: "Delete the table",
+    text: "All rows in this table will be deleted. This cannot be undone.",
+    verb: "Delete table",
     danger: true,
     sure: table,
     run: async () => {

@@ -1,7 +1,7 @@
 import { call } from "../../api/client";
 import type { ConsumerInfoV1, MovePlan } from "../../api/schema";
 import { useCall } from "../../lib/data";
-import { bytes, count, duration, millis, unknownOr } from "../../lib/format";
+import { bytes, count, duration, millis, plural, unknownOr } from "../../lib/format";
 import { act } from "../../ui/dialog";
 import { Card, Empty, Loading, State } from "../../ui/page";
 import { Table } from "../../ui/table";
@@ -14,7 +14,7 @@ export function Consumption(p: { name: string }) {
     <>
       {pause.data && (paused ? <button type="button" class="primary" onClick={() => resume(p.name)}>Resume</button> : <button type="button" onClick={() => pauseTable(p.name)}>Pause</button>)}
       <button type="button" onClick={() => seal(p.name)}>Seal now</button>
-      <button type="button" onClick={() => move(p.name)}>Move offsets</button>
+      <button type="button" onClick={() => move(p.name)}>Reset offsets</button>
     </>
   );
   return (
@@ -38,19 +38,19 @@ function Partitions(p: { rows: ConsumerInfoV1[] }) {
       label="partitions"
       rows={p.rows}
       rowKey={(r) => `${r.partition} ${r.server}`}
-      empty={<Empty title="No partition is known yet">They appear when a server has reached the stream.</Empty>}
+      empty={<Empty title="No partitions yet">Partitions appear after a server connects to the stream.</Empty>}
       columns={[
         { id: "partition", head: "Partition", value: (r) => r.partition, cell: (r) => r.name || r.partition },
         { id: "state", head: "State", value: (r) => r.state, cell: (r) => <State value={r.state} title={r.error} />, facet: true },
-        { id: "lag", head: "Lag", right: true, value: (r) => r.lagRecords, cell: (r) => unknownOr(r.lagRecords, (n) => `${count(n)} records`), hint: "Records of the stream that were not read yet" },
-        { id: "fresh", head: "Freshness", right: true, value: (r) => r.freshnessMillis, cell: (r) => duration(r.freshnessMillis), hint: "Age of the newest row that queries see" },
+        { id: "lag", head: "Consumer lag", right: true, value: (r) => r.lagRecords, cell: (r) => unknownOr(r.lagRecords, (n) => `${count(n)} records`), hint: "Records in the stream that have not been read yet" },
+        { id: "fresh", head: "Freshness lag", right: true, value: (r) => r.freshnessMillis, cell: (r) => duration(r.freshnessMillis), hint: "Age of the newest row visible to queries" },
         { id: "rate", head: "Rows/s", right: true, value: (r) => r.rowsPerSecond, cell: (r) => live(r, () => count(r.rowsPerSecond)) },
         { id: "offset", head: "Offset", right: true, value: (r) => r.offset },
-        { id: "end", head: "End of stream", right: true, value: (r) => r.highWatermark },
-        { id: "loss", head: "Time to loss", right: true, value: (r) => r.lossHorizonMillis, cell: (r) => duration(r.lossHorizonMillis), hint: "Until the stream drops records that were not read" },
+        { id: "end", head: "End offset", right: true, value: (r) => r.highWatermark },
+        { id: "loss", head: "Time to data loss", right: true, value: (r) => r.lossHorizonMillis, cell: (r) => duration(r.lossHorizonMillis), hint: "Estimated time until the stream's retention deletes unread records" },
         { id: "memory", head: "Memory", right: true, value: (r) => r.memoryBytes, cell: (r) => live(r, () => bytes(r.memoryBytes)) },
         { id: "server", head: "Server", value: (r) => r.server, facet: true },
-        ...(p.rows.some((r) => r.error) ? [{ id: "error", head: "Fault", value: (r: ConsumerInfoV1) => r.error ?? "" }] : []),
+        ...(p.rows.some((r) => r.error) ? [{ id: "error", head: "Error", value: (r: ConsumerInfoV1) => r.error ?? "" }] : []),
       ]}
     />
   );
@@ -61,7 +61,7 @@ function Gaps(p: { name: string }) {
   const lost = (of.data?.gaps ?? []).filter((g) => g.table === p.name);
   if (lost.length === 0) return null;
   return (
-    <Card title="Gaps" hint="Records that were never read" of={of}>
+    <Card title="Gaps" hint="Offset ranges that were never ingested" of={of}>
       <Table
         label="gaps"
         rows={lost}
@@ -69,12 +69,12 @@ function Gaps(p: { name: string }) {
         empty={null}
         sort="-time"
         columns={[
-          { id: "time", head: "Noticed", value: (g) => g.timeMillis, cell: (g) => millis(g.timeMillis) },
+          { id: "time", head: "Detected", value: (g) => g.timeMillis, cell: (g) => millis(g.timeMillis) },
           { id: "partition", head: "Partition", value: (g) => g.partition },
           { id: "missing", head: "Records", right: true, value: (g) => g.missing, cell: (g) => unknownOr(g.missing, count) },
-          { id: "from", head: "From", right: true, value: (g) => g.from },
-          { id: "to", head: "To", right: true, value: (g) => g.to },
-          { id: "reason", head: "Why", value: (g) => g.reason },
+          { id: "from", head: "From offset", right: true, value: (g) => g.from },
+          { id: "to", head: "To offset", right: true, value: (g) => g.to },
+          { id: "reason", head: "Reason", value: (g) => g.reason },
         ]}
       />
     </Card>
@@ -83,9 +83,9 @@ function Gaps(p: { name: string }) {
 
 function pauseTable(table: string) {
   act({
-    title: `Pause ${table}`,
-    text: "What was read is sealed, and nothing more is read until somebody resumes. Queries go on. Records wait in the stream for as long as that keeps them.",
-    fields: [{ name: "comment", label: "Why", hint: "Others see it here" }],
+    title: `Pause ingestion of ${table}`,
+    text: "Consuming segments are sealed and ingestion stops until you resume it. Queries are not affected. Unread records are lost if the pause outlasts the stream's retention period.",
+    fields: [{ name: "comment", label: "Reason", hint: "Shown on the table's page." }],
     verb: "Pause",
     run: async (v) => (await call("POST /tables/{table}/pauseConsumption", { table, comment: v["comment"] })).description,
   });
@@ -93,10 +93,10 @@ function pauseTable(table: string) {
 
 function resume(table: string) {
   act({
-    title: `Resume ${table}`,
+    title: `Resume ingestion of ${table}`,
     fields: [{
-      name: "consumeFrom", label: "Go on", kind: "select",
-      options: [["lastConsumed", "where it stopped: nothing is left out"], ["smallest", "at the oldest record: what is there is read again and replaced"], ["largest", "at the newest record: what lies between is left out"]],
+      name: "consumeFrom", label: "Resume from", kind: "select",
+      options: [["lastConsumed", "Last consumed offset (no records are skipped)"], ["smallest", "Earliest offset (replay and replace existing rows)"], ["largest", "Latest offset (skip unread records)"]],
     }],
     verb: "Resume",
     run: async (v) => (await call("POST /tables/{table}/resumeConsumption", { table, consumeFrom: v["consumeFrom"] })).description,
@@ -106,11 +106,11 @@ function resume(table: string) {
 function seal(table: string) {
   act({
     title: `Seal the consuming segments of ${table}`,
-    text: "They become files now, and new ones take over at once. Nothing is lost and queries go on; many small files make later queries slower.",
+    text: "The consuming segments are written to disk and ingestion continues in new ones. Queries are not interrupted. Sealing often creates small segments, which slows down queries.",
     verb: "Seal",
     run: async () => {
       await call("POST /tables/{table}/forceCommit", { table });
-      return "The segments are being sealed.";
+      return "Sealing segments.";
     },
   });
 }
@@ -123,25 +123,25 @@ function move(table: string) {
     partitions: (v["partitions"] ?? "").split(/[\s,]+/).filter(Boolean).map(Number),
   });
   act({
-    title: `Move the offsets of ${table}`,
-    text: "Partitions go on at another place of the stream. What lies ahead is skipped; what lies behind is read again and takes the place of its rows.",
+    title: `Reset offsets of ${table}`,
+    text: "Moving forward skips records. Moving backward replays records and replaces the rows that were ingested from them.",
     fields: [
-      { name: "to", label: "Go on at", kind: "select", options: [["smallest", "the oldest record"], ["largest", "the newest record"], ["time", "a time"], ["offset", "an offset"]] },
-      { name: "at", label: "Time or offset", placeholder: "2026-01-31T08:00:00Z or 12345", when: (v) => v["to"] === "time" || v["to"] === "offset" },
-      { name: "partitions", label: "Partitions", hint: "Such as 0, 3; all without it" },
+      { name: "to", label: "Reset to", kind: "select", options: [["smallest", "Earliest offset"], ["largest", "Latest offset"], ["time", "Timestamp"], ["offset", "Specific offset"]] },
+      { name: "at", label: "Timestamp or offset", placeholder: "2026-01-31T08:00:00Z or 12345", when: (v) => v["to"] === "time" || v["to"] === "offset" },
+      { name: "partitions", label: "Partitions", hint: "Comma-separated, for example 0, 3. Leave empty for all partitions." },
     ],
     preview: async (v) => <Moves plan={await call("POST /v1/tables/{table}/offsets", { table, dryRun: true }, { body: request(v) })} />,
-    verb: "Move",
+    verb: "Reset offsets",
     danger: true,
     run: async (v) => {
       const done = await call("POST /v1/tables/{table}/offsets", { table }, { body: request(v) });
-      return `${done.moves.length} partitions go on elsewhere.`;
+      return `Reset the offsets of ${plural(done.moves.length, "partition")}.`;
     },
   });
 }
 
 function Moves(p: { plan: MovePlan }) {
-  const words = { skip: "is skipped", reread: "is read again", again: "is committed once more", none: "stays" };
+  const words = { skip: "Skipped", reread: "Replayed", again: "Committed again", none: "No change" };
   return (
     <Table
       label="moves"
@@ -149,13 +149,13 @@ function Moves(p: { plan: MovePlan }) {
       rows={p.plan.moves}
       rowKey={(m) => m.partition}
       height={300}
-      empty={<Empty title="Nothing would move" />}
+      empty={<Empty title="No offsets would change" />}
       columns={[
         { id: "partition", head: "Partition", value: (m) => m.name },
-        { id: "from", head: "From", right: true, value: (m) => m.from },
-        { id: "to", head: "To", right: true, value: (m) => m.to },
+        { id: "from", head: "From offset", right: true, value: (m) => m.from },
+        { id: "to", head: "To offset", right: true, value: (m) => m.to },
         { id: "records", head: "Records", right: true, value: (m) => m.records, cell: (m) => unknownOr(m.records, count) },
-        { id: "what", head: "What lies between", wrap: true, value: (m) => m.problem ?? m.note ?? words[m.action], cell: (m) => (m.problem ? <span class="bad">{m.problem}</span> : (m.note ?? words[m.action])) },
+        { id: "what", head: "Effect on records", wrap: true, value: (m) => m.problem ?? m.note ?? words[m.action], cell: (m) => (m.problem ? <span class="bad">{m.problem}</span> : (m.note ?? words[m.action])) },
       ]}
     />
   );

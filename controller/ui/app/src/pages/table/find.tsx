@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { definitionOf } from "../../lib/definition";
-import { type Finding, lookFor, parseRecord } from "../../lib/find";
+import { type Finding, lookFor } from "../../lib/find";
 import { cell } from "../../lib/format";
 import { Form } from "../../ui/form";
 import { Icon } from "../../ui/icon";
@@ -13,17 +13,17 @@ export function FindRow(p: { name: string }) {
   const run = async (v: Record<string, string>) => {
     const all: Finding[] = [];
     setFound(all);
-    await lookFor(p.name, parseRecord(v["record"] ?? ""), await definitionOf(p.name), (f) => {
+    await lookFor(p.name, v["record"] ?? "", await definitionOf(p.name), (f) => {
       all.push(f);
       setFound([...all]);
     });
   };
   return (
-    <Card title="Where is my row?" hint="Whether it was read, rejected, superseded, has expired, or is not there yet">
+    <Card title="Where is my row?" hint="Find out whether a record was ingested, and if not, why">
       <Form
-        submit="Look for it"
+        submit="Search"
         run={run}
-        fields={[{ name: "record", label: "Record", kind: "area", required: true, placeholder: '{"userID": "17", "price": 30}\nor  userID = 17, price = 30', hint: "As JSON, or column = value" }]}
+        fields={[{ name: "record", label: "Record", kind: "area", required: true, placeholder: '{"userID": "17", "price": 30}\nor: userID = 17, price = 30', hint: "Paste the complete JSON record, or search by column = value pairs." }]}
       />
       <ul class="list" aria-live="polite">
         {found.map((f, i) => (
@@ -44,7 +44,7 @@ export function FindRow(p: { name: string }) {
 
 function Rows(p: { rows: Record<string, unknown>[] }) {
   return (
-    <Table label="rows found" plain height={260} rows={p.rows} rowKey={(_, i) => i} empty={null}
+    <Table label="matching rows" plain height={260} rows={p.rows} rowKey={(_, i) => i} empty={null}
       columns={Object.keys(p.rows[0] ?? {}).map((name) => ({ id: name, head: name, value: (r) => cell((r as Record<string, unknown>)[name]) }))} />
   );
 }

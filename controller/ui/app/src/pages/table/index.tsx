@@ -3,7 +3,7 @@ import type { PageProps } from "../../app/routes";
 import { useCall } from "../../lib/data";
 import { bytes, count, duration, number } from "../../lib/format";
 import { url } from "../../lib/router";
-import { identifier, queryLink } from "../../lib/sql";
+import { queryLink, tableIdentifier } from "../../lib/sql";
 import { Fault } from "../../ui/fault";
 import { Figure, Grid, Loading, Page, State, Tabs } from "../../ui/page";
 import { Events } from "../events";
@@ -18,19 +18,20 @@ import { Segments } from "./segments";
 
 interface Tab {
   text: string;
+  docs: string;
   view: ComponentType<{ name: string }>;
   /** It is about what is read from a stream. */
   stream?: boolean;
 }
 
 const tabs: Record<string, Tab> = {
-  consumption: { text: "Consumption", view: Consumption, stream: true },
-  segments: { text: "Segments", view: Segments },
-  columns: { text: "Columns & indexes", view: Columns },
-  config: { text: "Config & versions", view: Config },
-  rejected: { text: "Rejected records", view: Rejected, stream: true },
-  find: { text: "Where is my row?", view: FindRow },
-  events: { text: "Events", view: (p) => <Events table={p.name} limit={200} /> },
+  consumption: { text: "Ingestion", docs: "ingestion/backfill-and-replay", view: Consumption, stream: true },
+  segments: { text: "Segments", docs: "concepts/tables-and-segments", view: Segments },
+  columns: { text: "Columns & indexes", docs: "operations/schema-changes", view: Columns },
+  config: { text: "Settings", docs: "reference/table-options", view: Config },
+  rejected: { text: "Rejected records", docs: "ingestion/rejected-records", view: Rejected, stream: true },
+  find: { text: "Where is my row?", docs: "operations/troubleshooting", view: FindRow },
+  events: { text: "Events", docs: "operations/monitoring", view: (p) => <Events table={p.name} limit={200} /> },
 };
 
 export default function TablePage(p: PageProps) {
@@ -44,7 +45,7 @@ export default function TablePage(p: PageProps) {
   if (of.data && halves.length === 0) {
     return (
       <Page title={name} above={{ text: "Tables", href: url("tables") }}>
-        <Fault error={`There is no table “${name}”.`} />
+        <Fault error={`Table “${name}” does not exist.`} />
       </Page>
     );
   }
@@ -52,28 +53,28 @@ export default function TablePage(p: PageProps) {
   const live = halves.find((t) => t.consuming > 0);
   const problem = halves.map((t) => t.problem).find(Boolean);
   return (
-    <Page title={name} above={{ text: "Tables", href: url("tables") }} of={of} note={halves.map((t) => <State key={t.type} value={t.type} tone="plain" />)}
+    <Page title={name} above={{ text: "Tables", href: url("tables") }} docs={tabs[tab]?.docs} of={of} note={halves.map((t) => <State key={t.type} value={t.type} tone="plain" />)}
       actions={
         <>
-          <a class="button" href={queryLink(`SELECT * FROM ${identifier(name)} LIMIT 100`)}>Query</a>
+          <a class="button" href={queryLink(`SELECT * FROM ${tableIdentifier(name)} LIMIT 100`)}>Query</a>
           <button type="button" onClick={() => void chart(name)}>Chart…</button>
         </>
       }>
-      <Fault error={problem} mild={/ is (paused|disabled) /.test(problem ?? "")} />
+      <Fault error={problem} mild={/\b(paused|disabled)\b/.test(problem ?? "")} />
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <>
           <Grid small>
-            <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} each second` : undefined} />
+            <Figure name="Rows" id="rows" value={`${sum((t) => t.uncounted) ? "≥ " : ""}${count(sum((t) => t.rows))}`} note={live ? `${number(live.rowsPerSecond)} rows/s` : undefined} />
             <Figure name="Size" value={bytes(sum((t) => t.bytes))} />
-            <Figure name="Segments" value={count(sum((t) => t.segments))} note={live ? `${live.consuming} consume` : undefined} />
-            {live && <Figure name="Freshness" value={duration(live.freshnessMillis)} note="of the slowest partition" />}
+            <Figure name="Segments" value={count(sum((t) => t.segments))} note={live ? `${live.consuming} consuming` : undefined} />
+            {live && <Figure name="Freshness lag" value={duration(live.freshnessMillis)} note="max across partitions" />}
             {halves.length > 1 && <Boundary name={name} />}
-            {live && <Figure name="Lag" value={duration(live.lagMillis)} note="of the slowest partition" />}
+            {live && <Figure name="Consumer lag" value={duration(live.lagMillis)} note="max across partitions" />}
           </Grid>
           {streams && <Mismatches name={name} />}
           <Tabs label={name} at={tab} tabs={shown.map(([id, t]) => ({ id, text: t.text, href: url("tables", name, id) }))} />
-          {View ? <View key={name} name={name} /> : <Fault error={`There is no page “${tab}” of a table.`} />}
+          {View ? <View key={name} name={name} /> : <Fault error={`Page “${tab}” not found.`} />}
         </>
       )}
     </Page>
@@ -84,5 +85,5 @@ export default function TablePage(p: PageProps) {
 function Boundary(p: { name: string }) {
   const b = useCall("GET /tables/{table}/timeBoundary", { table: p.name }, 10000).data;
   if (!b?.timeValue) return null;
-  return <Figure name="Time boundary" value={b.timeValue} note={`rows up to here come from files${b.fixed ? "; an operator fixed it" : ""}`} />;
+  return <Figure name="Time boundary" value={b.timeValue} note={`OFFLINE serves rows up to this time${b.fixed ? " (set manually)" : ""}`} />;
 }

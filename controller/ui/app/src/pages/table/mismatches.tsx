@@ -3,7 +3,7 @@ import { literal, rowsOf } from "../../lib/sql";
 import { Card, Facts } from "../../ui/page";
 
 const kinds = [
-  ["column without values", "Columns that have received no value"],
+  ["column without values", "Columns that have never received a value"],
   ["field without column", "Record fields that match no column"],
 ] as const;
 

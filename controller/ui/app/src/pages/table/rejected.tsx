@@ -11,16 +11,16 @@ export function Rejected(p: { name: string }) {
   const of = useData(text, () => rowsOf(text), 10000);
   const rows = (of.data ?? []).map((r) => ({ ...r, text: recordText(r["record"]) }) as Record<string, unknown> & { text: string });
   return (
-    <Card title="Rejected records" hint="The latest 1,000. They never stop a partition" of={of}>
+    <Card title="Rejected records" hint="Latest 1,000. Rejected records do not block ingestion" of={of}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table
           label="records"
           rows={rows}
           rowKey={(r, i) => `${r["partition"]} ${r["offset_text"]} ${i}`}
-          empty={<Empty icon="good" title="Every record became a row">Records that do not fit the schema appear here, with the reason and their text.</Empty>}
+          empty={<Empty icon="good" title="No rejected records">Records that cannot be converted to rows appear here with the reason.</Empty>}
           columns={[
-            { id: "time", head: "When", value: (r) => String(r["occurred_at"]).slice(0, 19) },
+            { id: "time", head: "Time (UTC)", value: (r) => String(r["occurred_at"]).slice(0, 19) },
             { id: "partition", head: "Partition", value: (r) => Number(r["partition"]), facet: true },
             { id: "offset", head: "Offset", right: true, value: (r) => String(r["offset_text"] ?? "") },
             { id: "reason", head: "Reason", value: (r) => String(r["reason"]) },
@@ -41,8 +41,8 @@ export function Rejected(p: { name: string }) {
 
 function show(r: Record<string, unknown> & { text: string }) {
   openDialog((close) => (
-    <Dialog title="A rejected record" close={close} wide>
-      <Facts items={[["Reason", String(r["reason"])], ["Partition", String(r["partition"])], ["Offset", String(r["offset_text"] ?? "")], ["When", String(r["occurred_at"])]]} />
+    <Dialog title="Rejected record" close={close} wide>
+      <Facts items={[["Reason", String(r["reason"])], ["Partition", String(r["partition"])], ["Offset", String(r["offset_text"] ?? "")], ["Time (UTC)", String(r["occurred_at"])]]} />
       <pre>{r.text}</pre>
     </Dialog>
   ));

@@ -13,13 +13,13 @@ export function Segments(p: { name: string }) {
   const tools = (
     <>
       <label class="with-icon">
-        <input type="checkbox" checked={faulty} onChange={(e) => setFaulty(e.currentTarget.checked)} /> Only those with a fault
+        <input type="checkbox" checked={faulty} onChange={(e) => setFaulty(e.currentTarget.checked)} /> Errors only
       </label>
-      <button type="button" onClick={() => reset(p.name)}>Check again</button>
+      <button type="button" onClick={() => reset(p.name)}>Recheck…</button>
     </>
   );
   return (
-    <Card title="Segments" hint="What the cluster wants, and what servers report" of={of} actions={tools}>
+    <Card title="Segments" hint="Status in the cluster metadata, and the state of each replica" of={of} actions={tools}>
       {!of.data && !of.error && <Loading />}
       {of.data && (
         <Table
@@ -29,16 +29,16 @@ export function Segments(p: { name: string }) {
           remote={remote}
           total={of.data.total}
           more={more}
-          empty={faulty ? <Empty icon="good" title="No segment has a fault" /> : <Empty title="No segments yet">They appear with the first rows.</Empty>}
+          empty={faulty ? <Empty icon="good" title="No segments have errors" /> : <Empty title="No segments yet">Segments are created when the table receives rows.</Empty>}
           columns={[
             { id: "name", head: "Segment", value: (r) => r.name, cell: (r) => <button type="button" class="link" onClick={() => show(r)}>{r.name}</button> },
-            { id: "status", head: "Wanted", unsorted: true, value: (r) => r.status, cell: (r) => <State value={r.status} /> },
-            { id: "observed", head: "Reported", unsorted: true, value: (r) => r.replicas.length, cell: (r) => r.replicas.map((x) => <State key={x.instance} value={x.state} title={`${x.instance} ${x.error ?? ""}`} />) },
+            { id: "status", head: "Status", unsorted: true, value: (r) => r.status, cell: (r) => <State value={r.status} /> },
+            { id: "observed", head: "Replicas", unsorted: true, value: (r) => r.replicas.length, cell: (r) => r.replicas.map((x) => <State key={x.instance} value={x.state} title={`${x.instance} ${x.error ?? ""}`} />) },
             { id: "rows", head: "Rows", right: true, value: (r) => r.rows, cell: (r) => (r.counted ? count(r.rows) : "unknown") },
             { id: "bytes", head: "Size", right: true, value: (r) => r.bytes, cell: (r) => (r.bytes ? bytes(r.bytes) : "") },
-            { id: "time", head: "Oldest row", value: (r) => r.minTime, cell: (r) => timeOf(r.minTime) },
-            { id: "max", head: "Newest row", unsorted: true, value: (r) => r.maxTime, cell: (r) => timeOf(r.maxTime) },
-            { id: "created", head: "Began", value: (r) => r.createdMillis, cell: (r) => millis(r.createdMillis) },
+            { id: "time", head: "Min time", value: (r) => r.minTime, cell: (r) => timeOf(r.minTime) },
+            { id: "max", head: "Max time", unsorted: true, value: (r) => r.maxTime, cell: (r) => timeOf(r.maxTime) },
+            { id: "created", head: "Created", value: (r) => r.createdMillis, cell: (r) => millis(r.createdMillis) },
           ]}
         />
       )}
@@ -51,27 +51,27 @@ function show(s: SegmentInfo) {
     <Dialog title={s.name} close={close} wide>
       <Facts
         items={[
-          ["Wanted", <State value={s.status} />],
+          ["Status", <State value={s.status} />],
           ["Partition", s.partition],
           ["Rows", s.counted ? count(s.rows) : "unknown"],
-          ["Records that were rejected", count(s.rejected)],
+          ["Rejected records", count(s.rejected)],
           ["Offsets", `${s.startOffset} … ${s.endOffset || "open"}`],
-          ["Sealed", s.endedMillis ? `${millis(s.endedMillis)} (${s.endReason ?? ""})` : "not yet"],
-          ["File in the deep store", s.uri || "none yet"],
+          ["Sealed", s.endedMillis ? `${millis(s.endedMillis)} (${s.endReason ?? ""})` : "no"],
+          ["Deep store location", s.uri || "not uploaded"],
         ]}
       />
-      <h3>Copies</h3>
+      <h3>Replicas</h3>
       <Table
-        label="copies"
+        label="replicas"
         plain
         rows={s.replicas}
         rowKey={(r) => r.instance}
-        empty={<Empty title="No server is to have it" />}
+        empty={<Empty title="Not assigned to any server" />}
         columns={[
           { id: "instance", head: "Server", value: (r) => r.instance },
           { id: "state", head: "State", value: (r) => r.state, cell: (r) => <State value={r.state} /> },
-          { id: "serving", head: "Asked by brokers", value: (r) => r.serving, cell: (r) => (r.serving ? "yes" : "no") },
-          { id: "error", head: "Fault", value: (r) => r.error ?? "" },
+          { id: "serving", head: "Serving queries", value: (r) => r.serving, cell: (r) => (r.serving ? "yes" : "no") },
+          { id: "error", head: "Error", value: (r) => r.error ?? "" },
         ]}
       />
     </Dialog>
@@ -80,9 +80,9 @@ function show(s: SegmentInfo) {
 
 function reset(table: string) {
   act({
-    title: `Let servers look at all segments of ${table} again`,
-    text: "Files are checked and fetched again where they are damaged, streams are opened anew, and nothing waits after a failure any more. Queries go on.",
-    verb: "Check again",
+    title: `Recheck the segments of ${table}`,
+    text: "Servers verify the segment files, download corrupt ones again, reconnect to the stream and retry failed operations immediately. Queries are not interrupted.",
+    verb: "Recheck",
     run: async () => (await call("POST /segments/{table}/reset", { table })).status,
   });
 }

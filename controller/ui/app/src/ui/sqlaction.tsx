@@ -1,0 +1,21 @@
+import { query, written } from "../api/rows";
+import { forgetTables } from "../lib/catalog";
+import { act, type Action } from "./dialog";
+import type { Values } from "./form";
+
+/** Opens a form, previews the SQL statements built from it, and runs them in order. */
+export function actBySql(action: Omit<Action, "preview" | "run">, statements: (v: Values) => string[]) {
+  act({
+    ...action,
+    preview: async (v) => <pre>{statements(v).join(";\n")}</pre>,
+    run: async (v) => {
+      const notices: string[] = [];
+      for (const sql of statements(v)) {
+        const result = await query("/sql", { body: { sql, queryOptions: written }, most: 1 });
+        notices.push(...(result.end?.warnings ?? []));
+      }
+      forgetTables();
+      return notices.join("\n");
+    },
+  });
+}

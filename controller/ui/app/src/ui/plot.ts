@@ -89,7 +89,7 @@ function options(d: ChartData, lines: Line[], first: number, box: HTMLElement, o
     width: Math.max(200, box.clientWidth),
     height: o.height,
     cursor: { sync: { key: sync }, y: false },
-    class: lines.length === 1 ? "one" : d.stacked ? "many stacked" : "many",
+    class: lines.length === 1 ? "one" : d.stacked ? "stacked" : "many",
     tzDate: (seconds) => uPlot.tzDate(new Date(seconds * 1000), "Etc/UTC"),
     bands: d.stacked ? lines.slice(1).map((_, i) => ({ series: [i + 2, i + 1] as [number, number] })) : [],
     scales: { x: { time: !!d.time, ...(d.kind === "bar" ? { range: barRange } : {}) }, y: { range: (_, min, max) => scale(min, max, d.kind) } },

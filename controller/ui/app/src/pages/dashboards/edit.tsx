@@ -53,7 +53,7 @@ function panelFields(panel: Panel): Field[] {
     { name: "view", label: "Visualization", kind: "select", options: views },
     { name: "width", label: "Width", kind: "select", options: including(widths, String(widthOf(panel)), `${panel.width} of 12 columns`) },
     { name: "height", label: "Height", kind: "select", options: including(heights, String(panel.height ?? 0), `${panel.height} px`), when: (v) => v["view"] !== "number" },
-    { name: "unit", label: "Unit", placeholder: "%, $, bytes, ms, s, or any text", when: (v) => v["view"] !== "table" },
+    { name: "unit", label: "Unit", placeholder: "%, $, bytes, ms, …", when: (v) => v["view"] !== "table" },
     { name: "x", label: "X axis column", placeholder: "Auto", when: hasAxes },
     { name: "y", label: "Value columns", placeholder: "Auto, or comma-separated", when: (v) => v["view"] !== "table" },
     { name: "series", label: "Series column", placeholder: "Auto", when: hasSeries },

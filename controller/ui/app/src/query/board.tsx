@@ -105,7 +105,7 @@ function Choose(p: { filter: Filter; value: string; change: (v: string) => void 
   );
 }
 
-/** One query with its answer. While the next one is fetched the old is shown, faded; it never stands below an error. */
+/** One query with its answer. While the next one is fetched the old is shown, and the border is highlighted; it never stands below an error. */
 function PanelCard(p: { panel: Shape["panels"][number]; path: string; selection: Selection; values: Record<string, string>; turn: number }) {
   const [state, setState] = useState<{ rows?: Rows; error?: Error; busy: boolean }>({ busy: true });
   const running = useRef<AbortController>(undefined);

@@ -22,7 +22,7 @@ export function Rejected(p: { name: string }) {
           columns={[
             { id: "time", head: "Time (UTC)", value: (r) => String(r["occurred_at"]).slice(0, 19) },
             { id: "partition", head: "Partition", value: (r) => Number(r["partition"]), facet: true },
-            { id: "offset", head: "Offset", right: true, value: (r) => String(r["offset_text"] ?? "") },
+            { id: "offset", head: "Offset", right: true, width: 18, value: (r) => String(r["offset_text"] ?? "") },
             { id: "reason", head: "Reason", value: (r) => String(r["reason"]) },
             {
               id: "record", head: "Record", value: (r) => r.text,

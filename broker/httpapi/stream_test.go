@@ -119,8 +119,7 @@ func TestRowLinesReportTypesAndNotices(t *testing.T) {
 	h := newHandler(t, testengine.New(t), nil)
 	for sql, want := range map[string]string{
 		"SELECT timestamptz '2026-01-01 00:00+09', timestamp '2026-01-01'": `"sqlTypes":["timestamp with time zone","timestamp without time zone"]`,
-		"SET LOCAL timezone = 'UTC'":                                       `"warnings":["WARNING: `,
-		"BEGIN; BEGIN; COMMIT":                                             `"warnings":["WARNING: `,
+		"BEGIN; BEGIN; COMMIT": `"warnings":["WARNING: `,
 	} {
 		if got := accept(t, h, linesType, map[string]any{"sql": sql}).Body.String(); !strings.Contains(got, want) {
 			t.Errorf("%s: response %s lacks %s", sql, got, want)

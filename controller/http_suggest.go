@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -36,6 +37,8 @@ type streamToSuggest struct {
 
 func (c *Controller) suggestRoutes() []route {
 	return []route{
+		{method: "POST", path: "/v1/tables/{table}/preview", summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
+			asks: true, needs: access.Monitor, in: recordToPreview{}, out: recordPreview{}, handle: c.previewRecord},
 		{method: "POST", path: "/v1/suggest", summary: "Suggest a schema, time column and indexes from a file or the first part of one", file: true, out: Suggestion{}, handle: c.suggest,
 			params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
 				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},

@@ -316,6 +316,7 @@ export interface Dashboard {
   "filters": Filter[];
   "panels": Panel[];
   "refreshSeconds"?: number;
+  "timeRange"?: string;
   "title": string;
 }
 
@@ -405,10 +406,6 @@ export interface Filter {
   "name": string;
   "options"?: string[];
   "value"?: string;
-}
-
-export interface FilterValues {
-  "filters": Record<string, string>;
 }
 
 export interface ForceCommit {
@@ -550,6 +547,7 @@ export interface KeptDashboard {
   "owner": string;
   "panels": Panel[];
   "refreshSeconds"?: number;
+  "timeRange"?: string;
   "title": string;
   "version": number;
 }
@@ -744,10 +742,17 @@ export interface Overview {
 }
 
 export interface Panel {
+  "height"?: number;
+  "series"?: string;
   "sql": string;
+  "stacked"?: boolean;
   "title": string;
+  "unit"?: string;
   "view"?: "" | "table" | "number" | "line" | "area" | "bar" | "scatter" | "pie";
   "wide"?: boolean;
+  "width"?: number;
+  "x"?: string;
+  "y"?: string[];
 }
 
 export interface Partition {
@@ -917,6 +922,15 @@ export interface Reason {
   "text": string;
 }
 
+export interface RecordPreview {
+  "rejection"?: string;
+  "rows": (Record<string, string>)[];
+}
+
+export interface RecordToPreview {
+  "record": string;
+}
+
 export interface ReloadNeed {
   "needReload": boolean;
   "serverToSegmentsCheckReloadList"?: Record<string, ServerNeed>;
@@ -1000,14 +1014,21 @@ export interface RoleStatus {
 }
 
 export interface SavedQuery {
+  "height"?: number;
   "mine": boolean;
   "name": string;
   "owner": string;
+  "series"?: string;
   "sql": string;
+  "stacked"?: boolean;
   "title": string;
+  "unit"?: string;
   "version": number;
   "view"?: "" | "table" | "number" | "line" | "area" | "bar" | "scatter" | "pie";
   "wide"?: boolean;
+  "width"?: number;
+  "x"?: string;
+  "y"?: string[];
 }
 
 export interface ScaleAdvice {
@@ -1110,6 +1131,11 @@ export interface SegmentTiers {
   "tableName": string;
 }
 
+export interface Selection {
+  "filters": Record<string, string>;
+  "timeRange"?: string;
+}
+
 export interface ServerNeed {
   "instanceId": string;
   "needReload": boolean;
@@ -1146,14 +1172,22 @@ export interface SharedDashboard {
   "filters": Filter[];
   "panels": SharedPanel[];
   "refreshSeconds": number;
+  "timeRange"?: string;
   "title": string;
   "until": string;
 }
 
 export interface SharedPanel {
+  "height"?: number;
+  "series"?: string;
+  "stacked"?: boolean;
   "title": string;
+  "unit"?: string;
   "view": string;
   "wide": boolean;
+  "width"?: number;
+  "x"?: string;
+  "y"?: string[];
 }
 
 export interface ShownUser {
@@ -1964,7 +1998,7 @@ export interface Operations {
   /** Create an expiring link that gives read-only access to a dashboard without a login */
   "POST /v1/dashboards/{dashboard}/links": { path: "dashboard"; query: never; in: LinkRequest; out: DashboardLink };
   /** Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept */
-  "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: FilterValues; out: string };
+  "POST /v1/dashboards/{dashboard}/panels/{panel}": { path: "dashboard" | "panel"; query: never; in: Selection; out: string };
   /** List cluster events and who initiated them, newest first */
   "GET /v1/events": { path: never; query: "table" | "limit"; in: undefined; out: EventList };
   /** List records lost to stream retention */
@@ -2028,7 +2062,7 @@ export interface Operations {
   /** Get a shared dashboard */
   "GET /v1/shared/{token}": { path: "token"; query: never; in: undefined; out: SharedDashboard };
   /** Run a panel's query on a shared dashboard */
-  "POST /v1/shared/{token}/panels/{panel}": { path: "token" | "panel"; query: never; in: FilterValues; out: string };
+  "POST /v1/shared/{token}/panels/{panel}": { path: "token" | "panel"; query: never; in: Selection; out: string };
   /** Export the cluster state as JSON Lines */
   "POST /v1/state/export": { path: never; query: "secrets"; in: undefined; out: string };
   /** Get a cluster summary: instance status, data size and problems */
@@ -2073,6 +2107,8 @@ export interface Operations {
   "PUT /v1/tables/{table}/loads/{load}/segments/{segment}": { path: "table" | "load" | "segment"; query: "crc"; in: undefined; out: StagedSegment };
   /** Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows */
   "POST /v1/tables/{table}/offsets": { path: "table"; query: "dryRun"; in: MoveRequest; out: MovePlan };
+  /** Run a JSON record through the table's decoder, transforms and filter without storing it */
+  "POST /v1/tables/{table}/preview": { path: "table"; query: never; in: RecordToPreview; out: RecordPreview };
   /** Permanently delete the rows that match a predicate from all files */
   "POST /v1/tables/{table}/purge": { path: "table"; query: never; in: PurgeRequest; out: PurgeAnswer };
   /** Preview a rebalance and run its pre-checks */

@@ -92,7 +92,7 @@ export default function QueryPage(p: PageProps) {
 
   const latest = shown?.rows?.end?.snapshot ? { snapshot: shown.rows.end.snapshot, at: shown.at } : undefined;
   return (
-    <Page title="Query" docs="reference/sql">
+    <Page title="Query" docs="reference/sql-statements">
       <div class="console">
         <Side insert={(t) => (editor.current ? editor.current.insert(t) : change(`${text} ${t}`))} open={change} past={history} forget={() => setHistory(forgetPast())} />
         <div class="console-main">

@@ -2,12 +2,20 @@ package transform
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// Previews run on the controller, and unnesting can turn one record into millions of rows. These
+// limits bound the memory that a preview takes.
+const (
+	maxPreviewBytes = 256 << 10
+	maxPreviewRows  = 1000
 )
 
 // Preview runs a JSON record through a stream table's decoder, transforms and filter without
@@ -23,6 +31,9 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 	}
 	if t.Config.Stream.Metadata {
 		return nil, "", errors.New("the table can read the headers and offset of a record, which are unknown")
+	}
+	if len(record) > maxPreviewBytes {
+		return nil, "", fmt.Errorf("records larger than %d kB cannot be previewed", maxPreviewBytes>>10)
 	}
 	// Applying privacy rules would reveal the pseudonym of any value that the caller chooses.
 	cfg := *t.Config
@@ -49,6 +60,9 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 		dec.Decode([]ingest.Record{{Key: []byte(key), Value: record, Timestamp: at.UnixMicro()}}, &out)
 		if len(out.Rejected) > 0 {
 			return nil, out.Rejected[0].Reason, nil
+		}
+		if out.Rows.N > maxPreviewRows {
+			return nil, "", fmt.Errorf("records that produce more than %d rows cannot be previewed", maxPreviewRows)
 		}
 		rows := make([]map[string]string, out.Rows.N)
 		for i := range rows {

@@ -2,6 +2,7 @@ package transform
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -24,5 +25,20 @@ func TestPreview(t *testing.T) {
 	tab.Config.Stream.Metadata = true
 	if _, _, err := Preview(tab, []byte(`{"id":2}`)); err == nil {
 		t.Error("a record was previewed although its headers are unknown")
+	}
+}
+
+func TestPreviewLimits(t *testing.T) {
+	tab := table(t, "id:INT l:INT", `"complexTypeConfig":{"fieldsToUnnest":["l"]}`)
+	tab.Config.Stream.Metadata = false
+	withElements := func(n int) []byte { return []byte(`{"id":1,"l":[` + strings.Repeat("1,", n-1) + `1]}`) }
+	if rows, _, err := Preview(tab, withElements(maxPreviewRows)); err != nil || len(rows) != maxPreviewRows {
+		t.Errorf("got %d rows and error %v, want %d rows", len(rows), err, maxPreviewRows)
+	}
+	if _, _, err := Preview(tab, withElements(maxPreviewRows+1)); err == nil {
+		t.Error("a record with too many rows was previewed")
+	}
+	if _, _, err := Preview(tab, []byte(`{"id":1,"other":"`+strings.Repeat("x", maxPreviewBytes)+`"}`)); err == nil {
+		t.Error("an oversized record was previewed")
 	}
 }

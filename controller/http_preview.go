@@ -5,6 +5,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
 type recordToPreview struct {
@@ -21,6 +22,13 @@ type recordPreview struct {
 }
 
 func (c *Controller) previewRecord(r *http.Request) (any, error) {
+	// A preview reveals what the table's transforms compute, so the caller must also be allowed to
+	// read the table's config.
+	if !auth.IsAdmin(r.Context()) {
+		if err := c.refusal(r, &route{method: http.MethodGet, path: "/tables/{table}"}, 0); err != nil {
+			return nil, err
+		}
+	}
 	tables, err := c.tables(r)
 	if err != nil {
 		return nil, err

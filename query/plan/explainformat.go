@@ -60,6 +60,15 @@ func (e *Explained) Properties() Properties {
 	return p
 }
 
+// isPropertyName reports whether the text before a colon is a label, such as "Top-N Limit", and
+// not the name of a server or segment. Those can contain hyphens, but no spaces.
+func isPropertyName(name string) bool {
+	spaced := strings.Contains(name, " ")
+	return !strings.ContainsFunc(name, func(r rune) bool {
+		return r != ' ' && !unicode.IsLetter(r) && (r != '-' || !spaced)
+	})
+}
+
 // NamedLines turns lines of the form "What: …" into properties; what stands there several
 // times is a list, and lines without a name are the list Details.
 func NamedLines(lines []string) Properties {
@@ -67,7 +76,7 @@ func NamedLines(lines []string) Properties {
 	at := map[string]int{}
 	for _, l := range lines {
 		name, value, ok := strings.Cut(strings.TrimSpace(l), ": ")
-		if !ok || strings.ContainsFunc(name, func(r rune) bool { return r != ' ' && !unicode.IsLetter(r) }) {
+		if !ok || !isPropertyName(name) {
 			name, value = "Details", strings.TrimSpace(l)
 		}
 		i, seen := at[name]

@@ -13,7 +13,7 @@ import (
 // commandKinds are those of commands beside PostgreSQL's grammar that are no definitions.
 var commandKinds = map[string]audit.Kind{
 	"ERASE": audit.Erasure, "EXPIRE": audit.Erasure, "CREATE MASK": audit.Rights, "DROP MASK": audit.Rights,
-	"VERIFY": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "",
+	"VERIFY": audit.Query, "SHOW SNAPSHOT": "", "REPEAT AUDIT": "", "SHOW TABLES": "", "SHOW CREATE TABLE": "", "DESCRIBE": "",
 }
 
 // kindOf returns what the audit calls a statement, "" for one that concerns the session alone. What it does not

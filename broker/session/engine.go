@@ -81,6 +81,9 @@ type Definitions interface {
 	ObjectNamed(kind, raw string) *pb.SQLObject
 	Dependents(id uint32) []*pb.SQLObject
 	TableNames(space string) []string
+	TableSummaries() []catalog.TableSummary
+	ColumnSummaries(oid uint32) []catalog.ColumnSummary
+	CreateTableSQL(oid uint32) (string, error)
 	FunctionByID(id uint32) *plan.Function
 	Defined(id uint32) (*catalog.Defined, error)
 	Rollups(table uint32) []*catalog.Defined

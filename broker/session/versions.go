@@ -42,6 +42,10 @@ func (s *Session) prepareCommand(ctx context.Context, p *Prepared, c *sql.Comman
 	if c.Name == "REPEAT AUDIT" {
 		return s.prepareRepeat(ctx, p, c.From)
 	}
+	if x := (inspection{c}); x.columns() != nil {
+		p.writing, p.Columns = x, x.columns()
+		return nil
+	}
 	p.writing, p.Columns = versionCommand{c}, versionColumns[c.Name]
 	return nil
 }

@@ -40,7 +40,8 @@ var rules = map[string][]rule{
 	"within":     {within},
 	"tolerance":  {tolerance},
 	"skip":       {skipUnchanged},
-	"show":       {command("SHOW SNAPSHOT", []string{"snapshot"}, readNothing)},
+	"show":       {command("SHOW SNAPSHOT", []string{"snapshot"}, readNothing), command("SHOW TABLES", []string{"tables"}, readNothing), command("SHOW CREATE TABLE", []string{"create", "table"}, (*source).tableName)},
+	"describe":   {command("DESCRIBE", nil, (*source).tableName)},
 	"every":      {every},
 	"valid_time": {period},
 	"period":     {period},
@@ -60,7 +61,7 @@ func isExtensionWord(w string) bool {
 	switch w {
 	case "system_time", "valid_time", "portion", "tag", "snapshot", "asof", "sequenced", "semi", "anti",
 		"put", "repeat", "shadowed", "erase", "expire", "verify", "commit", "rollback", "hold", "alter", "versioning", "diff", "every", "limit", "option", "plan", "ignore", "respect", "qualify",
-		"mask", "grant", "revoke":
+		"mask", "grant", "revoke", "show", "describe":
 		return true
 	}
 	return false

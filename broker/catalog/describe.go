@@ -1,0 +1,163 @@
+package catalog
+
+import (
+	"strings"
+
+	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/fn"
+)
+
+// TableSummary identifies a table, view or materialized view.
+type TableSummary struct {
+	OID          uint32
+	Schema, Name string
+	Kind         string // "table", "view" or "materialized view"
+}
+
+var tableKinds = map[string]string{"r": "table", "v": "view", "m": "materialized view"}
+
+// TableSummaries returns all user tables and views, regardless of privileges.
+func (c *Catalog) TableSummaries() (out []TableSummary) {
+	for _, e := range c.snapshot().entries {
+		if kind, ok := tableKinds[e.kind()]; ok {
+			out = append(out, TableSummary{OID: e.oid, Schema: e.space, Name: e.name, Kind: kind})
+		}
+	}
+	return out
+}
+
+// ColumnSummary describes a column. Default is an expression or a GENERATED clause. Default and
+// Comment are empty if the column has none.
+type ColumnSummary struct {
+	Name, Type       string
+	NotNull          bool
+	Default, Comment string
+}
+
+// ColumnSummaries returns the columns of a user or system relation, or nil for an unknown OID.
+func (c *Catalog) ColumnSummaries(oid uint32) (out []ColumnSummary) {
+	if d := c.defs[oid]; d != nil {
+		for i, col := range d.cols {
+			comment, _ := c.Description(oid, int32(i+1))
+			out = append(out, ColumnSummary{Name: col.Name, Type: columnTypeSQL(&schema.Field{Type: col.Type}), Comment: comment})
+		}
+		return out
+	}
+	s := c.snapshot()
+	e := s.byOID[oid]
+	if e == nil {
+		return nil
+	}
+	for i := range e.table.Schema.Fields {
+		f := &e.table.Schema.Fields[i]
+		value := generatedClause(f)
+		if value == "" {
+			value, _ = defaultOf(e, f).(string)
+		}
+		out = append(out, ColumnSummary{Name: f.Name, Type: columnTypeSQL(f), NotNull: notNull(e, f), Default: value, Comment: s.comment(e, i+1)})
+	}
+	return out
+}
+
+// CreateTableSQL returns the CREATE TABLE statement of a table, followed by a CREATE INDEX
+// statement for each index. It returns an error for relations that one CREATE TABLE cannot define.
+func (c *Catalog) CreateTableSQL(oid uint32) (string, error) {
+	s := c.snapshot()
+	e := s.byOID[oid]
+	switch {
+	case e == nil:
+		return "", sqlerr.New(sqlerr.WrongObjectType, "SHOW CREATE TABLE does not apply to system relations").WithHint("Use DESCRIBE to list the columns.")
+	case e.view != nil:
+		return "", sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", e.name).WithHint("Use pg_get_viewdef to show the query of a view.")
+	case e.seq != nil:
+		return "", sqlerr.New(sqlerr.WrongObjectType, "%q is not a table", e.name)
+	case e.realtime != nil && e.offline != nil:
+		return "", sqlerr.Unsupported("SHOW CREATE TABLE for a hybrid table").WithHint(`Run "alluvium table describe" to show both table configs.`)
+	}
+	var elements []string
+	for i := range e.table.Schema.Fields {
+		elements = append(elements, columnSQL(e, &e.table.Schema.Fields[i]))
+	}
+	for _, k := range s.keyed(e) {
+		text := k.text(nil)
+		if k.kind == "p" {
+			text = "PRIMARY KEY (" + identList(e.table.Schema.PrimaryKey) + ")"
+		}
+		elements = append(elements, "CONSTRAINT "+fn.QuoteIdent(k.name)+" "+text)
+	}
+	for _, k := range e.table.Schema.Checks {
+		elements = append(elements, "CONSTRAINT "+fn.QuoteIdent(k.Name)+" CHECK ("+k.Expression+")")
+	}
+
+	var b strings.Builder
+	if e.temp != nil {
+		b.WriteString("CREATE TEMPORARY TABLE " + fn.QuoteIdent(e.name))
+	} else {
+		b.WriteString("CREATE TABLE " + visibleName(e.space, e.name, nil))
+	}
+	b.WriteString(parenthesizedLines(elements))
+	if options, _ := e.options().([]string); len(options) > 0 {
+		lines := make([]string, len(options))
+		for i, option := range options {
+			name, value, _ := strings.Cut(option, "=")
+			lines[i] = name + " = '" + strings.ReplaceAll(value, "'", "''") + "'"
+		}
+		b.WriteString(" WITH" + parenthesizedLines(lines))
+	}
+	b.WriteString(";")
+	for _, x := range e.indexes {
+		if x.made != nil || x.special != nil {
+			b.WriteString("\n" + x.definition(e) + ";")
+		}
+	}
+	return b.String(), nil
+}
+
+func parenthesizedLines(lines []string) string {
+	return " (\n    " + strings.Join(lines, ",\n    ") + "\n)"
+}
+
+var serialTypes = map[string]string{"smallint": "smallserial", "integer": "serial", "bigint": "bigserial"}
+
+func columnSQL(e *entry, f *schema.Field) string {
+	typ, clause := columnTypeSQL(f), generatedClause(f)
+	if value, ok := defaultOf(e, f).(string); ok && clause == "" {
+		// The sequence of a serial column is dropped with the table, so a DEFAULT could not name it.
+		if serial := serialTypes[typ]; serial != "" && strings.HasPrefix(value, "nextval(") && strings.Contains(value, e.name+"_"+f.Name+"_seq") {
+			typ = serial
+		} else {
+			clause = "DEFAULT (" + value + ")"
+		}
+	}
+	if notNull(e, f) {
+		typ += " NOT NULL"
+	}
+	return strings.TrimSpace(fn.QuoteIdent(f.Name) + " " + typ + " " + clause)
+}
+
+// generatedClause returns the GENERATED clause of a column, or "" if it has none.
+func generatedClause(f *schema.Field) string {
+	switch {
+	case ddl.Generated(f):
+		return "GENERATED ALWAYS AS (" + f.Computed + ") STORED"
+	case f.Identity == "always":
+		return "GENERATED ALWAYS AS IDENTITY"
+	case f.Identity != "":
+		return "GENERATED BY DEFAULT AS IDENTITY"
+	}
+	return ""
+}
+
+// columnTypeSQL returns a column's type as format_type prints it for the row in pg_attribute.
+func columnTypeSQL(f *schema.Field) string {
+	mod := f.Typmod()
+	if a, ok := f.Type.Array(); ok {
+		mod = -1 - int32(a.More)
+	}
+	if name, ok := fn.FormatType(f.Type.OID(), mod); ok {
+		return name
+	}
+	return f.Type.String()
+}

@@ -47,7 +47,7 @@ kill -9 "$demo"
 wait "$demo" 2> /dev/null || true
 start
 grows "$before"
-bin/alluvium table audit web_transactions --controller "http://127.0.0.1:$http"
+bin/alluvium table verify web_transactions --controller "http://127.0.0.1:$http"
 
 UI_URL="http://127.0.0.1:$http" UI_SHOTS="${UI_SHOTS:-}" node --test --test-concurrency=1 controller/ui/app/e2e/
 

@@ -20,71 +20,74 @@ func benchKfake() *cobra.Command {
 func benchIngest() *cobra.Command {
 	o := bench.IngestOptions{}
 	cmd := &cobra.Command{
-		Use: "ingest", Short: "Backlog of the demo event from Kafka to queryable", Args: cobra.NoArgs,
+		Use: "ingest", Short: "Measure ingestion throughput from a Kafka backlog", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Ingest(cmd.Context(), cmd.OutOrStdout(), o) },
 	}
 	cmd.Flags().IntVar(&o.Rows, "rows", 4_000_000, "records in the backlog")
-	cmd.Flags().IntVar(&o.Partitions, "partitions", 2, "partitions of the topic")
-	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "address of a broker; empty starts an in-memory one")
+	cmd.Flags().IntVar(&o.Partitions, "partitions", 2, "number of topic partitions")
+	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	return cmd
 }
 
 func benchInsert() *cobra.Command {
 	o := bench.InsertOptions{}
 	cmd := &cobra.Command{
-		Use: "insert", Short: "Rows written by SQL: single INSERTs of many clients, and COPY", Args: cobra.NoArgs,
+		Use: "insert", Short: "Measure concurrent single-row INSERTs and COPY", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Insert(cmd.Context(), cmd.OutOrStdout(), o) },
 	}
-	cmd.Flags().IntVar(&o.Clients, "clients", 32, "clients that insert at the same time")
-	cmd.Flags().DurationVar(&o.Length, "length", 10*time.Second, "how long they insert")
-	cmd.Flags().IntVar(&o.Rows, "rows", 5_000_000, "rows of the COPY")
+	cmd.Flags().IntVar(&o.Clients, "clients", 32, "number of concurrent clients")
+	cmd.Flags().DurationVar(&o.Length, "length", 10*time.Second, "duration of the INSERT measurement")
+	cmd.Flags().IntVar(&o.Rows, "rows", 5_000_000, "number of rows to load with COPY")
 	return cmd
 }
 
 func benchUpsert() *cobra.Command {
 	o, rows := bench.UpsertOptions{}, []int(nil)
 	cmd := &cobra.Command{
-		Use: "upsert", Short: "A table of the latest row of each key beside one of all rows: rate, memory, restart", Args: cobra.NoArgs,
+		Use: "upsert", Short: "Compare upsert and append-only tables: throughput, memory and restart time", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return bench.Upserts(cmd.Context(), cmd.OutOrStdout(), o, rows)
 		},
 	}
-	cmd.Flags().IntSliceVar(&rows, "rows", []int{4_000_000}, "records in the backlog; of several numbers each is measured")
-	cmd.Flags().IntVar(&o.Keys, "keys", 1_000_000, "different keys among them")
-	cmd.Flags().IntVar(&o.Partitions, "partitions", 2, "partitions of the topic")
-	cmd.Flags().IntVar(&o.Rounds, "rounds", 2, "how often both tables are made, in turns")
-	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "address of a broker; empty starts an in-memory one")
+	cmd.Flags().IntSliceVar(&rows, "rows", []int{4_000_000}, "backlog sizes to measure, in records")
+	cmd.Flags().IntVar(&o.Keys, "keys", 1_000_000, "number of distinct keys")
+	cmd.Flags().IntVar(&o.Partitions, "partitions", 2, "number of topic partitions")
+	cmd.Flags().IntVar(&o.Rounds, "rounds", 2, "number of rounds, alternating between the two tables")
+	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
 	return cmd
 }
 
 func benchBurst() *cobra.Command {
 	o := bench.BurstOptions{}
 	cmd := &cobra.Command{
-		Use: "burst", Short: "A burst of nested records through Kafka into a temporal table: rate, report, freshness", Args: cobra.NoArgs,
-		Long: `A burst of nested records through Kafka into a temporal table: rate, report, freshness.
+		Use: "burst", Short: "Measure a burst of nested Kafka records into a temporal table", Args: cobra.NoArgs,
+		Long: `Measure throughput, report latency and freshness during a burst of nested Kafka records into a
+temporal table.
 
-A real broker is started by scripts/kafka.sh start DIR PORT, and named by --kafka. Clusters of several servers need root,
-for control groups.`,
+To use a real broker, run scripts/kafka.sh start DIR PORT and pass its address with --kafka.
+Clusters with several servers require root for cgroups.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return bench.Burst(cmd.Context(), cmd.OutOrStdout(), o) },
 	}
-	cmd.Flags().IntVar(&o.Records, "records", 1_000_000, "records, of ten rows each")
-	cmd.Flags().IntVar(&o.Indices, "indices", 50_000, "different indices, each with a record a day and ten keys")
-	cmd.Flags().IntSliceVar(&o.Servers, "servers", []int{1}, "sizes of the cluster, such as 1,2,4; one server is a process with all roles")
-	cmd.Flags().IntSliceVar(&o.Partitions, "partitions", []int{4}, "partitions of the topic, such as 4,16")
-	cmd.Flags().Float64Var(&o.Cores, "cores", 1, "cores of each server where there are several")
-	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "address of a broker; empty starts an in-memory one")
-	cmd.Flags().StringVar(&o.Docs, "docs", "", "Markdown file whose section of this benchmark is replaced")
+	cmd.Flags().IntVar(&o.Records, "records", 1_000_000, "number of records, each with 10 rows")
+	cmd.Flags().IntVar(&o.Indices, "indices", 50_000, "number of indices, each with 10 keys and one record per day")
+	cmd.Flags().IntSliceVar(&o.Servers, "servers", []int{1}, "cluster sizes to measure, such as 1,2,4; size 1 runs a standalone process")
+	cmd.Flags().IntSliceVar(&o.Partitions, "partitions", []int{4}, "partition counts to measure, such as 4,16")
+	cmd.Flags().Float64Var(&o.Cores, "cores", 1, "CPU cores per server in clusters with several servers")
+	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
+	cmd.Flags().StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
 func benchRemote() *cobra.Command {
 	o, mb, ratio := bench.RemoteOptions{}, int64(0), int64(0)
 	cmd := &cobra.Command{
-		Use: "remote", Short: "Queries over a table in S3 that is far larger than the cache, cold and warm, beside DuckDB over Parquet", Args: cobra.NoArgs,
-		Long: `Queries over a table in S3 that is far larger than the cache, cold and warm, beside DuckDB over Parquet.
+		Use: "remote", Short: "Measure cold and warm queries on a table in S3 and compare with DuckDB", Args: cobra.NoArgs,
+		Long: `Measure cold and warm queries on a table in S3 that is much larger than the cache, and compare
+with DuckDB on Parquet.
 
-An S3 server is started by scripts/versitygw.sh start DIR PORT, and named by --s3. Its keys are taken from
-AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It needs room for twice the size of the table, which is deleted in the end.`,
+Run scripts/versitygw.sh start DIR PORT to start an S3 server, and pass its address with --s3.
+Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. The server needs space for
+twice the size of the table. The data is deleted afterwards.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			o.Bytes = mb << 20
 			o.CacheBytes = o.Bytes / max(ratio, 1)
@@ -93,44 +96,44 @@ AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It needs room for twice the size of
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.Endpoint, "s3", "http://127.0.0.1:18070", "endpoint of an S3 server")
-	f.StringVar(&o.Bucket, "bucket", "alluvium", "a bucket of it")
-	f.Int64Var(&mb, "mb", 20<<10, "size of the table's segments")
-	f.Int64Var(&ratio, "ratio", 20, "how many times larger they are than the block cache, memory and disk together")
-	f.DurationVar(&o.Latency, "latency", 30*time.Millisecond, "added to each request")
+	f.StringVar(&o.Bucket, "bucket", "alluvium", "S3 bucket")
+	f.Int64Var(&mb, "mb", 20<<10, "total size of the table's segments in MiB")
+	f.Int64Var(&ratio, "ratio", 20, "ratio of the table size to the block cache size (memory plus disk)")
+	f.DurationVar(&o.Latency, "latency", 30*time.Millisecond, "latency to add to each S3 request")
 	f.DurationVar(&o.Length, "length", 20*time.Second, "how long each engine repeats each query, cold and then warm")
-	f.StringVar(&o.Python, "python", "python3", "Python interpreter with the package duckdb; its extension httpfs is installed unless conda has brought it")
-	f.StringVar(&o.Peers, "peers", "bench/peers", "folder of the peers' runners")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file whose section of this benchmark is replaced")
+	f.StringVar(&o.Python, "python", "python3", "Python interpreter with duckdb installed; the httpfs extension is installed if it is missing")
+	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the scripts that run the other engines")
+	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
 func benchMarketplace() *cobra.Command {
 	o := bench.MarketplaceOptions{}
 	cmd := &cobra.Command{
-		Use: "marketplace", Short: "Sign-ups by address while records of 1.2 KB come packed from a stand-in for Kinesis", Args: cobra.NoArgs,
+		Use: "marketplace", Short: "Measure sign-up counts per address while ingesting aggregated 1.2 kB records from simulated Kinesis", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return bench.Marketplace(cmd.Context(), cmd.OutOrStdout(), o)
 		},
 	}
 	cmd.Flags().IntVar(&o.Rate, "rate", 27_778, "records per second")
-	cmd.Flags().IntVar(&o.Shards, "shards", 36, "shards of the stream; at AWS each takes 1 MB a second")
-	cmd.Flags().DurationVar(&o.Length, "length", 345*time.Second, "how long records come; segments are built from the third minute on")
-	cmd.Flags().DurationVar(&o.Window, "window", 5*time.Minute, "how far back sign-ups are counted")
+	cmd.Flags().IntVar(&o.Shards, "shards", 36, "number of shards; on AWS, each accepts 1 MB per second")
+	cmd.Flags().DurationVar(&o.Length, "length", 345*time.Second, "duration of ingestion; segment builds start in the third minute")
+	cmd.Flags().DurationVar(&o.Window, "window", 5*time.Minute, "time window in which to count sign-ups")
 	return cmd
 }
 
 func benchFreshness() *cobra.Command {
 	o := bench.FreshnessOptions{}
 	cmd := &cobra.Command{
-		Use: "freshness", Short: "Time from the producer's acknowledgement to a visible row", Args: cobra.NoArgs,
+		Use: "freshness", Short: "Measure the delay from producer acknowledgement to query visibility", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return bench.Freshness(cmd.Context(), cmd.OutOrStdout(), o)
 		},
 	}
 	cmd.Flags().IntVar(&o.Rate, "rate", 5000, "background records per second")
-	cmd.Flags().IntVar(&o.Seconds, "seconds", 20, "length of the measurement")
-	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "address of a broker; empty starts an in-memory one")
-	cmd.Flags().StringVar(&o.Kinesis, "kinesis", "", "fan-out or polling: a stand-in for Kinesis is read in that way, in the place of Kafka")
+	cmd.Flags().IntVar(&o.Seconds, "seconds", 20, "duration of the measurement in seconds")
+	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
+	cmd.Flags().StringVar(&o.Kinesis, "kinesis", "", "read from simulated Kinesis instead of Kafka, in this mode: fan-out or polling")
 	cmd.MarkFlagsMutuallyExclusive("kafka", "kinesis")
 	return cmd
 }

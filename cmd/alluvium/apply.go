@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/json"
 	"errors"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
-	"golang.org/x/term"
 )
 
 // exitChanged tells scripts that apply changed something, or would.
@@ -24,16 +22,18 @@ const exitChanged = 2
 func newApply() *cobra.Command {
 	c := &client{}
 	var files []string
-	var dryRun, prune, yes, force bool
+	var dryRun, prune, force bool
 	cmd := &cobra.Command{
 		Use:   "apply -f DIR",
-		Short: "Bring the cluster to what the schemas, table configs and settings in files say",
-		Long: `Bring the cluster to what files say: schemas, table configs and tenants as Pinot writes
-them, and clusterConfigs (settings, rules, schedules), in JSON or YAML. All of it is done or
-nothing, and what is there already stays as it is.
+		Short: "Apply schemas, table configs and settings from files",
+		Long: `Apply schemas, table configs, tenants and cluster settings from JSON or YAML files.
 
-The exit status is 0 when nothing had to change, 2 when something did (or would, with
---dry-run), 1 for an error.`,
+Schemas, table configs and tenants use Apache Pinot's format. Settings, rules and schedules go
+in a clusterConfigs document. All changes are applied atomically, and objects that already match
+the files are not modified.
+
+The exit status is 0 if nothing changed, 2 if something changed (or would change, with
+--dry-run), and 1 on error.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			docs, err := readDocuments(files)
@@ -41,7 +41,7 @@ The exit status is 0 when nothing had to change, 2 when something did (or would,
 				return err
 			}
 			a := applier{cmd: cmd, c: c, docs: docs, options: fmt.Sprintf("prune=%t&force=%t", prune, force)}
-			if prune && !yes && !dryRun {
+			if prune && !boolFlag(cmd, "yes") && !dryRun {
 				if err := a.confirm(); err != nil {
 					return err
 				}
@@ -59,11 +59,11 @@ The exit status is 0 when nothing had to change, 2 when something did (or would,
 	}
 	addClientFlags(cmd, c)
 	f := cmd.Flags()
-	f.StringSliceVarP(&files, "file", "f", nil, "folder or file; may be given several times")
-	f.BoolVar(&dryRun, "dry-run", false, "show the differences and change nothing")
-	f.BoolVar(&prune, "prune", false, "delete what no file describes, among the kinds that some file is about")
-	f.BoolVar(&yes, "yes", false, "delete without asking")
-	f.BoolVar(&force, "force", false, "let live tables lose the columns that their schemas lack")
+	f.StringSliceVarP(&files, "file", "f", nil, "file or directory to apply (repeatable)")
+	f.BoolVar(&dryRun, "dry-run", false, "show the changes without applying them")
+	f.BoolVar(&prune, "prune", false, "delete objects that are not in the files; affects only the kinds of object that the files contain")
+	addYesFlag(cmd)
+	f.BoolVar(&force, "force", false, "allow dropping columns from existing tables")
 	cmd.MarkFlagRequired("file")
 	return cmd
 }
@@ -97,7 +97,7 @@ func readDocuments(paths []string) ([]document, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("%s: no file that ends in .json, .yaml or .yml", strings.Join(paths, ", "))
+		return nil, fmt.Errorf("no .json, .yaml or .yml files found in %s", strings.Join(paths, ", "))
 	}
 	return out, nil
 }
@@ -206,21 +206,12 @@ func (r *applied) print(w io.Writer) {
 	fmt.Fprintf(w, "%d unchanged\n", same)
 }
 
-// confirm asks whether to go on where something would be deleted.
+// confirm previews the changes and asks for confirmation if any object would be deleted.
 func (a *applier) confirm() error {
 	res, err := a.send(true)
 	if err != nil || !res.deletes() {
 		return err
 	}
 	res.print(a.cmd.OutOrStdout())
-	in, ok := a.cmd.InOrStdin().(*os.File)
-	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return errors.New("--prune deletes for good: add --yes to do so without being asked")
-	}
-	fmt.Fprint(a.cmd.ErrOrStderr(), "Go on? [y/N] ")
-	line, err := bufio.NewReader(in).ReadString('\n')
-	if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
-		return errors.Join(errors.New("nothing was changed"), err)
-	}
-	return nil
+	return confirm(a.cmd, "permanently delete the objects listed above")
 }

@@ -16,7 +16,7 @@ import (
 // of the cluster's state, and per partition the rows that queries count.
 func tableAudit(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "audit TABLE", Short: "Prove per partition that every record is in the table exactly once", Args: cobra.ExactArgs(1),
+		Use: "verify TABLE", Short: "Verify that each stream record was ingested exactly once", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var doc struct {
 				Partitions []ledger.Partition `json:"partitions"`
@@ -66,8 +66,8 @@ func querySQL[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
 // unchecked says what the audit does not prove.
 func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) string {
 	if hidesRows {
-		return "not checked: counted rows, which exclude superseded rows; consuming segments, which are in the ledger once sealed; " +
-			"the bytes of files (alluvium segment verify)"
+		return "not checked: row counts (queries exclude superseded rows), consuming segments, " +
+			"and file checksums (run alluvium segment verify)"
 	}
 	var consuming uint64
 	for _, p := range parts {
@@ -75,7 +75,7 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 			consuming += n - p.Rows
 		}
 	}
-	return fmt.Sprintf("not checked: %s rows of consuming segments, which are in the ledger once sealed; the bytes of files (alluvium segment verify)",
+	return fmt.Sprintf("not checked: %s rows in consuming segments, and file checksums (run alluvium segment verify)",
 		grouped(int64(consuming)))
 }
 
@@ -84,7 +84,7 @@ func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]u
 	rows, err := querySQL[[2]uint64](cmd, c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
 		strings.ReplaceAll(table, `"`, `""`)))
 	if err != nil {
-		return nil, fmt.Errorf("counting rows: %w", err)
+		return nil, fmt.Errorf("could not count rows: %w", err)
 	}
 	out := map[uint32]uint64{}
 	for _, r := range rows {
@@ -116,14 +116,13 @@ func addStopped(cmd *cobra.Command, c *client, table string, parts []ledger.Part
 // of consuming segments are counted but not in the ledger yet, so a partition
 // may hold more rows than its sealed segments, never fewer, unless hidesRows is true.
 func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {
-	w := newTabWriter(cmd)
-	fmt.Fprintln(w, "partition\tsegments\tsealed rows\trecords\trejected\tpurged\trolled up\tgaps\tmissing\tsealed to\tcounted rows\tresult\t")
+	l := newListing("partition", "segments", "sealed_rows", "records", "rejected", "purged", "rolled_up", "gaps", "missing", "sealed_to", "counted_rows", "result")
 	bad := 0
 	var faults []string
 	for _, p := range parts {
 		list := p.Faults
 		if n := counted[p.Partition]; n < p.Rows && !hidesRows {
-			list = append(list, fmt.Sprintf("queries count %d rows, sealed segments alone hold %d", n, p.Rows))
+			list = append(list, fmt.Sprintf("queries return %d rows, but the sealed segments contain %d", n, p.Rows))
 		}
 		result := "ok"
 		if len(list) > 0 {
@@ -133,16 +132,16 @@ func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32
 		for _, f := range list {
 			faults = append(faults, fmt.Sprintf("partition %d: %s", p.Partition, f))
 		}
-		fmt.Fprintf(w, "%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%d\t%s\t%d\t%s\t\n", p.Partition, p.Segments, p.Rows, p.Records, p.Rejected, p.Purged, p.RolledUp,
+		l.add(p.Partition, p.Segments, p.Rows, p.Records, p.Rejected, p.Purged, p.RolledUp,
 			p.Gaps, p.Missing, p.End, counted[p.Partition], result)
 	}
-	if err := w.Flush(); err != nil {
+	if err := l.print(cmd); err != nil {
 		return err
 	}
 	for _, f := range faults {
-		fmt.Fprintln(cmd.OutOrStdout(), f)
+		fmt.Fprintln(noteWriter(cmd), f)
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), unchecked(parts, counted, hidesRows))
+	fmt.Fprintln(noteWriter(cmd), unchecked(parts, counted, hidesRows))
 	if bad > 0 {
 		return &exitError{1}
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,12 +25,12 @@ type manifestCall struct {
 
 func (m *manifestCall) addFlags(cmd *cobra.Command, seals, makesTable bool) {
 	f := cmd.Flags()
-	f.DurationVar(&m.wait, "wait", 5*time.Minute, "how long to wait for the deep store, and for servers")
+	f.DurationVar(&m.wait, "wait", 5*time.Minute, "maximum time to wait for the deep store and the servers")
 	if seals {
-		f.BoolVar(&m.SealedOnly, "sealed-only", false, "leave out the rows of a stream that are not sealed yet, instead of sealing them")
+		f.BoolVar(&m.SealedOnly, "sealed-only", false, "exclude consuming segments instead of sealing them first")
 	}
 	if makesTable {
-		f.StringVar(&m.configFile, "table-config", "", "file with the config of the new table, where it is to be another one: tenant, retention, indexes, secrets")
+		f.StringVar(&m.configFile, "table-config", "", "table config file for the new table, to change its tenant, retention, indexes or secrets")
 	}
 }
 
@@ -44,7 +43,7 @@ func (m *manifestCall) post(cmd *cobra.Command, path string, out any) (err error
 	m.WaitSeconds, m.http.Timeout = max(int(m.wait.Seconds()), 1), 2*m.wait+time.Minute
 	body, err := json.Marshal(m)
 	if err != nil {
-		return fmt.Errorf("%s is no JSON: %w", m.configFile, err)
+		return fmt.Errorf("%s is not valid JSON: %w", m.configFile, err)
 	}
 	return m.do(cmd.Context(), "POST", path, body, out)
 }
@@ -60,12 +59,12 @@ func (m *manifestCall) makeTable(cmd *cobra.Command, path string) error {
 	if err := m.post(cmd, path, &res); err != nil {
 		return err
 	}
-	status := fmt.Sprintf("Table %s has %s rows in %s segments; none was copied.", res.Table, grouped(res.Rows), grouped(res.Segments))
+	status := fmt.Sprintf("Created table %s with %s rows in %s segments. No data was copied.", res.Table, grouped(res.Rows), grouped(res.Segments))
 	if res.Paused {
-		status += " It does not read its stream until it is resumed."
+		status += " Ingestion is paused until you resume it."
 	}
 	if !res.Served {
-		res.Warnings = append(res.Warnings, "servers are still loading it; system.segments tells how far they are")
+		res.Warnings = append(res.Warnings, "servers are still loading the table; see system.segments for progress")
 	}
 	change{status, res.Warnings}.print(cmd.OutOrStdout())
 	return nil
@@ -80,16 +79,17 @@ type backupInfo struct {
 
 func newBackup() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "backup", Short: "Keep tables as they are now, without copying them, and bring them back",
-		Long: `Keep tables as they are now, without copying them, and bring them back.
+		Use: "backup", Short: "Create, list, restore and delete table backups",
+		Long: `Create, list, restore and delete table backups.
 
-A backup is a manifest in the deep store: the table's definition and segments, and where it stood in its stream.
-Its segments stay there whatever becomes of the table, until the backup is deleted.`,
+A backup is a manifest in the deep store that records a table's definition, segments and stream
+offsets. No data is copied. The segment files are retained until the backup is deleted, even if
+the table is dropped.`,
 	}
 	m := &manifestCall{}
 	addClientFlags(cmd, &m.client)
-	cmd.AddCommand(backupCreate(m), backupList(&m.client), backupRestore(m), &cobra.Command{
-		Use: "delete BACKUP", Short: "Delete a backup, and the files that only it has", Args: cobra.ExactArgs(1),
+	cmd.AddCommand(backupCreate(m), withOutput(backupList(&m.client)), backupRestore(m), destructive("permanently delete backup $1", &cobra.Command{
+		Use: "delete BACKUP", Short: "Delete a backup and the files that only it references", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var res change
 			if err := m.do(cmd.Context(), "DELETE", "/v1/backups/"+url.PathEscape(args[0]), nil, &res); err != nil {
@@ -98,13 +98,13 @@ Its segments stay there whatever becomes of the table, until the backup is delet
 			res.print(cmd.OutOrStdout())
 			return nil
 		},
-	})
+	}))
 	return cmd
 }
 
 func backupCreate(m *manifestCall) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "create TABLE [BACKUP]", Short: "Keep a table as it is now", Args: cobra.RangeArgs(1, 2),
+		Use: "create TABLE [BACKUP]", Short: "Create a backup of a table", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				m.Name = args[1]
@@ -113,7 +113,7 @@ func backupCreate(m *manifestCall) *cobra.Command {
 			if err := m.post(cmd, "/v1/tables/"+url.PathEscape(args[0])+"/backup", &b); err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "Backup %s keeps %s rows of %s in %s segments.\n", b.Name, grouped(b.Rows), b.Table, grouped(b.Segments))
+			fmt.Fprintf(cmd.OutOrStdout(), "Created backup %s with %s rows of table %s in %s segments.\n", b.Name, grouped(b.Rows), b.Table, grouped(b.Segments))
 			return nil
 		},
 	}
@@ -123,26 +123,24 @@ func backupCreate(m *manifestCall) *cobra.Command {
 
 func backupList(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the backups", Args: cobra.NoArgs,
+		Use: "list", Short: "List backups", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var res struct{ Backups []backupInfo }
 			if err := c.do(cmd.Context(), "GET", "/v1/backups", nil, &res); err != nil {
 				return err
 			}
-			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 0, 2, ' ', 0)
-			fmt.Fprintln(w, "BACKUP\tTABLE\tMADE\tBY\tSEGMENTS\tROWS\tBYTES")
+			l := newListing("name", "table", "created", "user", "segments", "rows", "size")
 			for _, b := range res.Backups {
-				fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.Name, b.Table, time.UnixMilli(b.CreatedMillis).UTC().Format(time.RFC3339), b.User,
-					grouped(b.Segments), grouped(b.Rows), grouped(b.Bytes))
+				l.add(b.Name, b.Table, time.UnixMilli(b.CreatedMillis).UTC(), b.User, b.Segments, rowCount(b.Rows), byteCount(b.Bytes))
 			}
-			return w.Flush()
+			return l.print(cmd)
 		},
 	}
 }
 
 func backupRestore(m *manifestCall) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore BACKUP [TABLE]", Short: "Make a table of a backup; one with a stream goes on where the backup ends", Args: cobra.RangeArgs(1, 2),
+		Use: "restore BACKUP [TABLE]", Short: "Restore a backup as a table and resume ingestion from its offsets", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 1 {
 				m.Name = args[1]
@@ -151,16 +149,16 @@ func backupRestore(m *manifestCall) *cobra.Command {
 		},
 	}
 	m.addFlags(cmd, false, true)
-	cmd.Flags().BoolVar(&m.Paused, "paused", false, "do not read the stream")
+	cmd.Flags().BoolVar(&m.Paused, "paused", false, "restore the table with ingestion paused")
 	return cmd
 }
 
 func newClone() *cobra.Command {
-	return copyCommand("clone", "Make a table with the rows that another one has now, without copying them; it does not read the stream")
+	return copyCommand("clone", "Create a zero-copy clone of a table, with ingestion paused")
 }
 
 func newBranch() *cobra.Command {
-	return copyCommand("branch", "Make a table with the rows that another one has now, without copying them, which goes on reading the stream")
+	return copyCommand("branch", "Create a zero-copy clone of a table that continues to ingest")
 }
 
 func copyCommand(verb, short string) *cobra.Command {

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,9 +21,9 @@ type certFlags struct {
 
 func newCerts() *cobra.Command {
 	f := &certFlags{}
-	cmd := &cobra.Command{Use: "certs", Short: "Make the cluster's own authority, and certificates of roles and users"}
-	cmd.PersistentFlags().StringVar(&f.dir, "ca-dir", "certs", "folder of the authority; certificates are written below it")
-	cmd.AddCommand(f.create(), f.user(), newCertsShow())
+	cmd := &cobra.Command{Use: "certs", Short: "Create and inspect TLS certificates"}
+	cmd.PersistentFlags().StringVar(&f.dir, "ca-dir", "certs", "directory of the certificate authority (CA); certificates are written to its subdirectories")
+	cmd.AddCommand(f.create(), f.user(), withOutput(newCertsShow()))
 	return cmd
 }
 
@@ -34,7 +33,7 @@ func (f *certFlags) target(parent, name string) (string, time.Duration, error) {
 		return "", 0, fmt.Errorf("--days must be between 1 and 3650, not %d", f.days)
 	}
 	if !filepath.IsLocal(name) || filepath.Base(name) != name || name == "." {
-		return "", 0, fmt.Errorf("%q cannot be the name of a folder", name)
+		return "", 0, fmt.Errorf("%q is not a valid directory name", name)
 	}
 	return filepath.Join(f.dir, parent, name), time.Duration(f.days) * 24 * time.Hour, nil
 }
@@ -42,10 +41,15 @@ func (f *certFlags) target(parent, name string) (string, time.Duration, error) {
 func (f *certFlags) create() *cobra.Command {
 	var name string
 	cmd := &cobra.Command{
-		Use: "create [HOST…]", Short: "Make a certificate for roles, and the authority if there is none",
-		Long: `Writes the folder that --cluster-certs takes. HOSTs are the names and addresses by which clients know the roles,
-beside localhost; *.example.org is allowed. Roles need none of them to know each other. Run again, it renews the certificate
-with the same authority: processes take it up without a restart.`,
+		Use: "create [HOST…]", Short: "Create a node certificate, and a CA if none exists",
+		Long: `Create a node certificate in a directory that you can pass to --cluster-certs. A certificate
+authority (CA) is created first if none exists.
+
+Each HOST is a name or IP address that clients connect to. Wildcards such as *.example.org are
+allowed, and localhost is always included. Connections between nodes do not depend on these names.
+
+Run the command again to renew the certificate with the same CA. Running processes reload it
+without a restart.`,
 		RunE: func(cmd *cobra.Command, hosts []string) error {
 			dir, life, err := f.target("", name)
 			if err != nil {
@@ -65,15 +69,16 @@ with the same authority: processes take it up without a restart.`,
 				return err
 			}
 			if created {
-				fmt.Fprintf(cmd.OutOrStdout(), "made an authority: clients get %s; keep %s away from the cluster's machines\n",
+				fmt.Fprintf(cmd.OutOrStdout(), "Created a CA. Give %s to clients, and do not store %s on the cluster's machines.\n",
 					filepath.Join(f.dir, certs.CAFile), filepath.Join(f.dir, certs.CAKeyFile))
 			}
-			fmt.Fprintf(cmd.OutOrStdout(), "made a certificate for roles, good until %s: --cluster-certs %s\n", until.Format(time.DateOnly), dir)
+			fmt.Fprintf(cmd.OutOrStdout(), "Created a node certificate, valid until %s. Use it with: --cluster-certs %s\n", until.Format(time.DateOnly), dir)
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&name, "folder", "roles", "folder below --ca-dir: another one for each machine gives each a key of its own")
-	cmd.Flags().IntVar(&f.days, "days", 365, "how long it is good")
+	cmd.Flags().StringVar(&name, "subdir", "roles", "subdirectory of --ca-dir to write to; use one per machine to give each machine its own key")
+	addFlagAlias(cmd.Flags(), "folder", "subdir")
+	cmd.Flags().IntVar(&f.days, "days", 365, "validity period in days")
 	return cmd
 }
 
@@ -93,7 +98,7 @@ func hostsOf(path string) []string {
 
 func (f *certFlags) user() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "user NAME", Short: "Make a certificate by which a user logs in", Args: cobra.ExactArgs(1),
+		Use: "user NAME", Short: "Create a client certificate for a user", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			dir, life, err := f.target("users", args[0])
 			if err != nil {
@@ -101,26 +106,27 @@ func (f *certFlags) user() *cobra.Command {
 			}
 			a, err := certs.OpenAuthority(f.dir, time.Now())
 			if errors.Is(err, os.ErrNotExist) {
-				return fmt.Errorf("%w: `alluvium certs create` makes the authority", err)
+				return fmt.Errorf("%w; run `alluvium certs create` to create the CA", err)
 			} else if err != nil {
 				return err
 			}
 			until, err := a.IssueUser(dir, args[0], life)
 			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "made a certificate for %s, good until %s: --client-cert %s --client-key %s\n",
+				fmt.Fprintf(cmd.OutOrStdout(), "Created a certificate for %s, valid until %s. Use it with: --client-cert %s --client-key %s\n",
 					args[0], until.Format(time.DateOnly), filepath.Join(dir, certs.CertFile), filepath.Join(dir, certs.KeyFile))
 			}
 			return err
 		},
 	}
-	cmd.Flags().IntVar(&f.days, "days", 365, "how long it is good")
+	cmd.Flags().IntVar(&f.days, "days", 365, "validity period in days")
 	return cmd
 }
 
 func newCertsShow() *cobra.Command {
 	return &cobra.Command{
-		Use: "show FILE…", Short: "Say whose certificates these are, and when they end", Args: cobra.MinimumNArgs(1),
+		Use: "show FILE…", Short: "Show the subject, issuer and expiry date of certificates", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, paths []string) error {
+			l := newListing("file", "subject", "issuer", "expires", "hosts")
 			for _, path := range paths {
 				text, err := os.ReadFile(path)
 				if err != nil {
@@ -131,14 +137,10 @@ func newCertsShow() *cobra.Command {
 					return fmt.Errorf("%s: %w", path, err)
 				}
 				for _, c := range list {
-					fmt.Fprintf(cmd.OutOrStdout(), "%s: %q by %q, until %s", path, c.Subject.CommonName, c.Issuer.CommonName, c.NotAfter.Format(time.DateOnly))
-					if len(c.DNSNames) > 0 {
-						fmt.Fprintf(cmd.OutOrStdout(), ", for %s", strings.Join(c.DNSNames, " "))
-					}
-					fmt.Fprintln(cmd.OutOrStdout())
+					l.add(path, c.Subject.CommonName, c.Issuer.CommonName, c.NotAfter, c.DNSNames)
 				}
 			}
-			return nil
+			return l.print(cmd)
 		},
 	}
 }

@@ -34,9 +34,9 @@ const clientTimeout = 60 * time.Second
 // addClientFlags adds the flags of commands that talk to a controller.
 func addClientFlags(cmd *cobra.Command, c *client) {
 	f := cmd.PersistentFlags()
-	f.StringVar(&c.base, "controller", "http://127.0.0.1:9000", "URL of a controller")
+	f.StringVar(&c.base, "controller", "http://127.0.0.1:9000", "controller address, as a URL or host:port")
 	f.StringVar(&c.user, "user", "admin", "user name")
-	settings.SecretVar(f, &c.password, "password", "password (default: that of ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
+	settings.SecretVar(f, &c.password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
 	c.http.Timeout = clientTimeout
 	c.show(addCredentialFlags(f))
 }
@@ -57,7 +57,7 @@ func (e *apiError) Error() string { return e.Text }
 
 // do sends body (nil for none) and decodes the JSON answer into out.
 func (c *client) do(ctx context.Context, method, path string, body []byte, out any) error {
-	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(c.base, "/")+path, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.base, c.shows)+path, bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
@@ -84,14 +84,14 @@ func (c *client) do(ctx context.Context, method, path string, body []byte, out a
 		return nil
 	}
 	if err := json.Unmarshal(raw, out); err != nil {
-		return fmt.Errorf("answer of %s %s: %w", method, path, err)
+		return fmt.Errorf("invalid response to %s %s: %w", method, path, err)
 	}
 	return nil
 }
 
 // download writes the answer to a request as it comes.
 func (c *client) download(ctx context.Context, method, path string, out io.Writer) error {
-	req, err := http.NewRequestWithContext(ctx, method, strings.TrimSuffix(c.base, "/")+path, nil)
+	req, err := http.NewRequestWithContext(ctx, method, nodeURL(c.base, c.shows)+path, nil)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func (c *client) login(req *http.Request) error {
 	if path := os.Getenv(settings.EnvName("admin-password-file")); c.password == "" && path != "" {
 		b, err := os.ReadFile(path)
 		if err != nil {
-			return fmt.Errorf("password: %w", err)
+			return fmt.Errorf("could not read the password file: %w", err)
 		}
 		c.password = strings.TrimRight(string(b), "\r\n")
 	}

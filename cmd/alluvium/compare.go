@@ -30,11 +30,12 @@ type comparer struct {
 func newCompare() *cobra.Command {
 	c := &comparer{}
 	cmd := &cobra.Command{
-		Use: "compare URL FILE", Short: "Send queries to the broker of Apache Pinot at URL and to this cluster; tell differences, time and work", Args: cobra.ExactArgs(2),
-		Long: `Send queries to the broker of Apache Pinot at URL and to this cluster; tell differences, time and work.
+		Use: "compare URL FILE", Short: "Compare query results and latency with an Apache Pinot cluster", Args: cobra.ExactArgs(2),
+		Long: `Run queries against the Apache Pinot broker at URL and against this cluster, and compare them.
 
-FILE holds queries in Pinot's dialect with empty lines between them. Rows are compared in any order. Times are medians as this
-program sees them, with whatever either side caches; work is what each says that it has scanned. The exit code is 1 if any answer differs.`,
+FILE contains queries in Pinot's dialect, separated by blank lines. Row order is ignored.
+Latencies are medians measured at the client and include the effect of caches. The scan counts
+are those that each system reports. The exit status is 1 if any result differs.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			text, err := os.ReadFile(args[1])
 			if err != nil {
@@ -47,13 +48,13 @@ program sees them, with whatever either side caches; work is what each says that
 	addPinotFlags(cmd, &c.pinot)
 	c.ours.http.Timeout = clientTimeout
 	f := cmd.Flags()
-	f.StringVar(&c.ours.base, "broker", "http://127.0.0.1:8099", "URL of a broker of this cluster")
+	f.StringVar(&c.ours.base, "broker", "http://127.0.0.1:8099", "address of an Alluvium broker, as a URL or host:port")
 	f.StringVar(&c.ours.user, "user", "admin", "user name")
-	settings.SecretVar(f, &c.ours.password, "password", "password (default: that of ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
+	settings.SecretVar(f, &c.ours.password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE)")
 	c.ours.show(addCredentialFlags(f))
-	f.IntVar(&c.runs, "runs", 5, "how often each query is sent")
-	f.Float64Var(&c.tolerance, "tolerance", 1e-6, "relative difference up to which floating-point numbers are the same")
-	return cmd
+	f.IntVar(&c.runs, "runs", 5, "number of times to run each query")
+	f.Float64Var(&c.tolerance, "tolerance", 1e-6, "maximum relative difference at which floating-point values count as equal")
+	return withOutput(cmd)
 }
 
 var emptyLine = regexp.MustCompile(`\n\s*\n`)
@@ -104,23 +105,23 @@ func (s *side) ask(ctx context.Context, c *client, sql string) {
 	}
 }
 
-// figures prints the median time in ms and the values that were scanned.
-func (s *side) figures() string {
+// stats returns the median latency in milliseconds and the number of values scanned. Both are nil
+// if the query failed.
+func (s *side) stats() (millis, scanned any) {
 	if s.err != nil {
-		return "-\t-"
+		return nil, nil
 	}
 	slices.Sort(s.times)
-	return fmt.Sprintf("%.1f\t%d", s.times[len(s.times)/2].Seconds()*1000, s.NumEntriesScannedInFilter+s.NumEntriesScannedPostFilter)
+	return math.Round(s.times[len(s.times)/2].Seconds()*1e4) / 10, s.NumEntriesScannedInFilter + s.NumEntriesScannedPostFilter
 }
 
 func (c *comparer) run(cmd *cobra.Command, queries []string) error {
 	if len(queries) == 0 || c.runs < 1 {
-		return errors.New("there is no query to send")
+		return errors.New("nothing to compare: the file must contain a query and --runs must be at least 1")
 	}
 	var details strings.Builder
 	differing := 0
-	w := newLeftWriter(cmd)
-	fmt.Fprintln(w, "query\tanswers\tPinot ms\tscanned\tAlluvium ms\tscanned")
+	l := newListing("query", "result", "pinot_ms", "pinot_scanned", "alluvium_ms", "alluvium_scanned")
 	for i, sql := range queries {
 		var theirs, ours side
 		for range c.runs {
@@ -132,13 +133,15 @@ func (c *comparer) run(cmd *cobra.Command, queries []string) error {
 			verdict, differing = "DIFFER", differing+1
 			fmt.Fprintf(&details, "\n%d: %s\n   %s\n", i+1, strings.Join(strings.Fields(sql), " "), why)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\n", i+1, verdict, theirs.figures(), ours.figures())
+		pinotMillis, pinotScanned := theirs.stats()
+		millis, scanned := ours.stats()
+		l.add(i+1, verdict, pinotMillis, pinotScanned, millis, scanned)
 	}
-	if err := cmp.Or(cmd.Context().Err(), w.Flush()); err != nil {
+	if err := cmp.Or(cmd.Context().Err(), l.print(cmd)); err != nil {
 		return err
 	}
-	fmt.Fprintf(&details, "\n%d of %d answers are the same\n", len(queries)-differing, len(queries))
-	if _, err := io.WriteString(cmd.OutOrStdout(), details.String()); err != nil || differing == 0 {
+	fmt.Fprintf(&details, "\n%d of %d results match\n", len(queries)-differing, len(queries))
+	if _, err := io.WriteString(noteWriter(cmd), details.String()); err != nil || differing == 0 {
 		return err
 	}
 	return &exitError{1}
@@ -149,22 +152,22 @@ func (c *comparer) difference(theirs, ours *side) string {
 	a, b := &theirs.ResultTable, &ours.ResultTable
 	switch {
 	case theirs.err != nil:
-		return "Pinot fails: " + theirs.err.Error()
+		return "Pinot returned an error: " + theirs.err.Error()
 	case ours.err != nil:
-		return "Alluvium fails: " + ours.err.Error()
+		return "Alluvium returned an error: " + ours.err.Error()
 	case !slices.Equal(a.DataSchema.ColumnNames, b.DataSchema.ColumnNames) || !slices.Equal(a.DataSchema.ColumnDataTypes, b.DataSchema.ColumnDataTypes):
-		return fmt.Sprintf("columns: Pinot has %v, Alluvium %v", a.DataSchema, b.DataSchema)
+		return fmt.Sprintf("columns differ: Pinot returned %v, Alluvium returned %v", a.DataSchema, b.DataSchema)
 	}
 	why := c.rowsDiffer(a.Rows, b.Rows, a.DataSchema.ColumnDataTypes)
 	if why != "" && (theirs.PartialResult || theirs.NumGroupsLimitReached) {
-		why += "; Pinot says that its answer is not complete"
+		why += "; Pinot reported a partial result"
 	}
 	return why
 }
 
 func (c *comparer) rowsDiffer(theirs, ours [][]any, types []string) string {
 	if len(theirs) != len(ours) {
-		return fmt.Sprintf("Pinot has %d rows, Alluvium %d", len(theirs), len(ours))
+		return fmt.Sprintf("Pinot returned %d rows, Alluvium returned %d", len(theirs), len(ours))
 	}
 	// Exact columns are sorted by first, so that rounding does not pair the wrong rows.
 	var exact, rounded []int
@@ -192,13 +195,13 @@ func (c *comparer) rowsDiffer(theirs, ours [][]any, types []string) string {
 	}
 	for _, rows := range [][][]any{theirs, ours} {
 		if slices.ContainsFunc(rows, func(r []any) bool { return len(r) != len(types) }) {
-			return "a row has other columns than its answer names"
+			return "a row does not match the result's column list"
 		}
 		slices.SortFunc(rows, order(0))
 	}
 	for i := range theirs {
 		if order(c.tolerance)(theirs[i], ours[i]) != 0 {
-			return fmt.Sprintf("Pinot has the row %s where Alluvium has %s", cellText(theirs[i]), cellText(ours[i]))
+			return fmt.Sprintf("Pinot returned row %s, Alluvium returned %s", cellText(theirs[i]), cellText(ours[i]))
 		}
 	}
 	return ""

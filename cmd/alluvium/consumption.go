@@ -13,24 +13,30 @@ import (
 func tablePause(c *client) *cobra.Command {
 	var comment string
 	cmd := &cobra.Command{
-		Use: "pause TABLE", Short: "Seal what a table consumes and consume nothing more", Args: cobra.ExactArgs(1),
+		Use: "pause TABLE", Short: "Pause ingestion and seal the consuming segments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return consumption(cmd, c, args[0], "pauseConsumption", url.Values{"comment": {comment}})
 		},
 	}
-	cmd.Flags().StringVar(&comment, "comment", "", "why; shown to all who look")
+	cmd.Flags().StringVar(&comment, "comment", "", "reason for pausing, shown in the table's status")
 	return cmd
 }
 
 func tableResume(c *client) *cobra.Command {
 	var from string
 	cmd := &cobra.Command{
-		Use: "resume TABLE", Short: "Let a paused or stopped table go on", Args: cobra.ExactArgs(1),
+		Use: "resume TABLE", Short: "Resume paused or stopped ingestion", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if from != "" && !strings.EqualFold(from, "lastConsumed") {
+				if err := confirm(cmd, "skip or replay stream records of table "+args[0]); err != nil {
+					return err
+				}
+			}
 			return consumption(cmd, c, args[0], "resumeConsumption", url.Values{"consumeFrom": {from}})
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "lastConsumed", "lastConsumed, smallest, largest, a time, offset:<position>")
+	cmd.Flags().StringVar(&from, "from", "lastConsumed", "where to resume: lastConsumed, smallest, largest, a timestamp or offset:<position>")
+	addYesFlag(cmd)
 	return cmd
 }
 
@@ -49,10 +55,12 @@ func tableSeek(c *client) *cobra.Command {
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "seek TABLE POSITION",
-		Short: "Read a table's stream from another position: what lies ahead is skipped, what lies behind read again and replaced",
-		Long: `Read a table's stream from another position: smallest, largest, a time, offset:<position>.
-Records ahead are skipped, and the gap is recorded. Records behind are read again; their
-rows take the place of the old ones at once when all are there.`,
+		Short: "Skip ahead in a table's stream, or replay it from an earlier position",
+		Long: `Move a table to another position in its stream. POSITION is smallest, largest, a timestamp or
+offset:<position>.
+
+Seeking forward skips records and records the gap. Seeking backward replays records. When the
+replay has caught up, the new rows replace the old rows atomically.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			body, err := json.Marshal(map[string]any{"to": args[1], "partitions": partitions})
@@ -66,9 +74,9 @@ rows take the place of the old ones at once when all are there.`,
 			return res.print(cmd)
 		},
 	}
-	cmd.Flags().UintSliceVar(&partitions, "partitions", nil, "numbers of partitions; all without it")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show what would be done")
-	return cmd
+	cmd.Flags().UintSliceVar(&partitions, "partitions", nil, "partitions to move (default: all)")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "show the effect without moving any partition")
+	return withOutput(destructive("skip or replay stream records of table $1", cmd))
 }
 
 // moved is the controller's answer about a move of offsets.
@@ -84,25 +92,24 @@ type moved struct {
 }
 
 func (m *moved) print(cmd *cobra.Command) error {
-	w := newTabWriter(cmd)
-	fmt.Fprintln(w, "partition\tfrom\tto\taction\trecords\trows replaced\tsegments\t")
+	l := newListing("partition", "from", "to", "action", "records", "rows_replaced", "segments")
 	var notes []string
 	for _, p := range m.Moves {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%d\t%d\t\n", p.Name, p.From, p.To, p.Action, p.Records, p.Rows, len(p.Segments))
+		l.add(p.Name, p.From, p.To, p.Action, p.Records, p.Rows, len(p.Segments))
 		for _, text := range []string{p.Problem, p.Note} {
 			if text != "" {
 				notes = append(notes, "partition "+p.Name+": "+text)
 			}
 		}
 	}
-	if err := w.Flush(); err != nil {
+	if err := l.print(cmd); err != nil {
 		return err
 	}
 	if len(notes) > 0 {
-		fmt.Fprintln(cmd.OutOrStdout(), strings.Join(notes, "\n"))
+		fmt.Fprintln(noteWriter(cmd), strings.Join(notes, "\n"))
 	}
 	if m.Load > 0 {
-		fmt.Fprintf(cmd.OutOrStdout(), "load %d replaces %s rows when all are read again\n", m.Load, grouped(m.Rows))
+		fmt.Fprintf(noteWriter(cmd), "load %d will replace %s rows when the replay has caught up\n", m.Load, grouped(m.Rows))
 	}
 	return nil
 }

@@ -10,19 +10,22 @@ import (
 // addControllerVerbs adds the commands about the controllers of a running cluster.
 func addControllerVerbs(parent *cobra.Command) {
 	c := &client{}
-	change := func(use, short string, args int, method string, path func(args []string) string) {
+	change := func(use, short string, args int, method string, path func(args []string) string) *cobra.Command {
 		cmd := &cobra.Command{Use: use, Short: short, Args: cobra.ExactArgs(args), RunE: func(cmd *cobra.Command, args []string) error {
 			return printControllers(cmd, c, method, path(args))
 		}}
 		addClientFlags(cmd, c)
 		parent.AddCommand(cmd)
+		return withOutput(cmd)
 	}
-	change("list", "List the controllers: who leads, votes, catches up, or waits to be added", 0, "GET", func([]string) string { return "" })
-	change("add ID", "Give a controller a vote that was started with --join", 1, "POST", func(a []string) string { return "/" + url.PathEscape(a[0]) })
-	change("remove ID", "Remove a controller from the cluster", 1, "DELETE", func(a []string) string { return "/" + url.PathEscape(a[0]) })
-	change("replace OLD NEW", "Give a controller started with --join the place of another one", 2, "POST", func(a []string) string {
+	change("list", "List controllers and their Raft state", 0, "GET", func([]string) string { return "" })
+	change("add ID", "Add a controller that was started with --join as a voter", 1, "POST", func(a []string) string { return "/" + url.PathEscape(a[0]) })
+	remove := change("remove ID", "Remove a controller from the cluster", 1, "DELETE", func(a []string) string { return "/" + url.PathEscape(a[0]) })
+	destructive("remove controller $1 from the cluster", remove)
+	replace := change("replace OLD NEW", "Replace a controller with one that was started with --join", 2, "POST", func(a []string) string {
 		return "/" + url.PathEscape(a[1]) + "?replaces=" + url.QueryEscape(a[0])
 	})
+	destructive("remove controller $1 from the cluster and add $2", replace)
 }
 
 func printControllers(cmd *cobra.Command, c *client, method, path string) error {
@@ -40,18 +43,17 @@ func printControllers(cmd *cobra.Command, c *client, method, path string) error 
 		return err
 	}
 	if res.Status != "" {
-		fmt.Fprintln(cmd.OutOrStdout(), res.Status)
+		fmt.Fprintln(noteWriter(cmd), res.Status)
 	}
-	w := newTabWriter(cmd)
-	fmt.Fprintln(w, "controller\tstate\talive\tindex\traft address\tversion\t")
+	l := newListing("id", "state", "alive", "index", "raft_address", "version")
 	for _, x := range res.Controllers {
-		fmt.Fprintf(w, "%s\t%s\t%v\t%d\t%s\t%s\t\n", x.ID, x.State, x.Alive, x.Index, x.Raft, x.Version)
+		l.add(x.ID, x.State, x.Alive, x.Index, x.Raft, x.Version)
 	}
-	if err := w.Flush(); err != nil {
+	if err := l.print(cmd); err != nil {
 		return err
 	}
 	for _, s := range res.Warnings {
-		fmt.Fprintln(cmd.OutOrStdout(), "warning:", s)
+		fmt.Fprintln(noteWriter(cmd), "warning:", s)
 	}
 	return nil
 }

@@ -25,15 +25,15 @@ type credentials struct {
 }
 
 func (c *credentials) addCAFlag(f *pflag.FlagSet) {
-	f.StringVar(&c.ca, "tls-ca", "", "PEM file of the authority that has signed the cluster's certificates (default: those of the system)")
+	f.StringVar(&c.ca, "tls-ca", "", "PEM file of the CA that signed the cluster's certificates (default: the system CAs)")
 }
 
 func addCredentialFlags(f *pflag.FlagSet) *credentials {
 	c := &credentials{}
 	c.addCAFlag(f)
-	f.StringVar(&c.cert, "client-cert", "", "PEM certificate to log in by, in place of a password")
-	f.StringVar(&c.key, "client-key", "", "its PEM key")
-	settings.SecretVar(f, &c.token, "token", "token of the cluster or of its identity provider, in place of a password")
+	f.StringVar(&c.cert, "client-cert", "", "PEM client certificate to authenticate with instead of a password")
+	f.StringVar(&c.key, "client-key", "", "PEM private key for --client-cert")
+	settings.SecretVar(f, &c.token, "token", "token from the cluster or its identity provider, used instead of a password")
 	return c
 }
 
@@ -45,7 +45,7 @@ func (c *credentials) RoundTrip(r *http.Request) (*http.Response, error) {
 	})
 	err := c.err
 	if err == nil && c.cert != "" && r.URL.Scheme != "https" {
-		err = errors.New("--client-cert needs an address with https://")
+		err = errors.New("--client-cert requires an https:// address")
 	}
 	if err != nil {
 		if r.Body != nil {
@@ -65,11 +65,11 @@ func withAdvice(err error) error {
 	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
 	switch {
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w; name the cluster's ca.crt with --tls-ca", err)
+		return fmt.Errorf("%w; pass the cluster's ca.crt with --tls-ca", err)
 	case errors.As(err, new(x509.HostnameError)):
-		return fmt.Errorf("%w; use one of its names, or make one for this name with `alluvium certs create HOST…`", err)
+		return fmt.Errorf("%w; connect with a name in the certificate, or add this name with `alluvium certs create HOST…`", err)
 	case invalid.Reason == x509.Expired:
-		return fmt.Errorf("%w; the cluster needs a new one: `alluvium certs create` renews it, and no restart is needed", err)
+		return fmt.Errorf("%w; renew the cluster's certificate with `alluvium certs create` (no restart is required)", err)
 	}
 	return err
 }

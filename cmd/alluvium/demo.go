@@ -31,12 +31,15 @@ const (
 func newDemo() *cobra.Command {
 	o := &demoOptions{}
 	cmd := &cobra.Command{
-		Use: "demo [NAME]", Short: "Run an example with data, queries and a dashboard; without a name, list them",
-		Long: `Run an example: a store of its own is started with the example's records, its queries are asked, their answers compared with those
-that its page gives, and its dashboard is there to look at. Everything is gone when the command ends.
+		Use: "demo [NAME]", Short: "Run an example with data, queries and a dashboard, or list the examples",
+		Long: `Run an example, or list the examples if NAME is omitted.
 
-With --kafka or --kinesis-endpoint only the records are sent, to a stream of one's own; with --print they are printed. Those of
-web-transactions come at a rate until the command is stopped.`,
+The command starts a temporary database, loads the example's data, runs its queries, compares
+the results with the expected output, and creates a dashboard. All data is deleted on exit.
+
+With --kafka or --kinesis-endpoint, the command only sends the example's records to your own
+stream. With --print, it only prints them. The web-transactions example generates records
+continuously until you stop it.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			all, err := demo.Examples()
@@ -44,8 +47,10 @@ web-transactions come at a rate until the command is stopped.`,
 				return err
 			}
 			if len(args) == 0 {
-				listExamples(cmd.OutOrStdout(), all)
-				return nil
+				return listExamples(cmd, all)
+			}
+			if wantsJSON(cmd) {
+				return errors.New("--output json applies only to the list of examples")
 			}
 			for _, e := range all {
 				if e.Name == args[0] {
@@ -56,31 +61,37 @@ web-transactions come at a rate until the command is stopped.`,
 					return err
 				}
 			}
-			return fmt.Errorf("there is no example %q: alluvium demo lists them", args[0])
+			return fmt.Errorf("example %q does not exist; run alluvium demo to list the examples", args[0])
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&o.check, "check", false, "end when the answers were compared, also once more after the rows were sealed; the exit code tells whether all were right")
-	f.StringVar(&o.page, "page", "", "Markdown page whose commands and queries are run in the place of the example's")
-	f.BoolVar(&o.print, "print", false, "print the records, a line each, and start nothing")
-	f.StringSliceVar(&o.kafka, "kafka", nil, "addresses of Kafka brokers: send the records there, and start nothing")
-	f.StringVar(&o.kinesis, "kinesis-endpoint", "", "Kinesis endpoint: send the records there, and start nothing")
+	f.BoolVar(&o.check, "check", false, "verify the results before and after sealing, then exit; the exit status is 1 if any result differs")
+	f.StringVar(&o.page, "page", "", "Markdown file whose commands and queries to run instead of the example's")
+	f.BoolVar(&o.print, "print", false, "print the records, one per line, without starting a database")
+	f.StringSliceVar(&o.kafka, "kafka", nil, "send the records to these Kafka brokers without starting a database")
+	f.StringVar(&o.kinesis, "kinesis-endpoint", "", "send the records to this Kinesis endpoint without starting a database")
 	f.StringVar(&o.region, "region", "us-east-1", "Kinesis region")
-	f.StringVar(&o.topic, "topic", "", "topic or stream: another name than the example's, or one of its several, or the name of records that its page sends later")
-	f.IntVar(&o.rate, "rate", 3000, "events per second, of web-transactions")
-	f.IntVar(&o.indices, "indices", 1000, "number of indices in the burst, of benchmark-indices")
-	f.StringVar(&o.batches, "batches", "1-7", "which batches of benchmark-indices are sent; the burst belongs to the first")
-	return cmd
+	f.StringVar(&o.topic, "topic", "", "topic or stream to write to; if the example has several sets of records, the set to send")
+	f.IntVar(&o.rate, "rate", 3000, "events per second (web-transactions only)")
+	f.IntVar(&o.indices, "indices", 1000, "number of indices in the burst (benchmark-indices only)")
+	f.StringVar(&o.batches, "batches", "1-7", "range of batches to send; batch 1 contains the burst (benchmark-indices only)")
+	return withOutput(cmd)
 }
 
-func listExamples(w io.Writer, all []*demo.Example) {
+func listExamples(cmd *cobra.Command, all []*demo.Example) error {
+	l := newListing("name", "description")
 	for _, e := range all {
-		fmt.Fprintf(w, "%-18s %s\n", e.Name, e.About)
+		about := e.About
 		if e.Lacks != "" {
-			fmt.Fprintf(w, "%-18s   not yet: %s\n", "", e.Lacks)
+			about += " (not supported yet: " + e.Lacks + ")"
 		}
+		l.add(e.Name, about)
 	}
-	fmt.Fprintln(w, "\nalluvium demo NAME runs one.")
+	if err := l.print(cmd); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintln(noteWriter(cmd), "\nRun an example with: alluvium demo NAME")
+	return err
 }
 
 func (o *demoOptions) run(cmd *cobra.Command, e *demo.Example) error {
@@ -132,7 +143,7 @@ func (o *demoOptions) transactions(ctx context.Context) error {
 	case len(o.kafka) > 0:
 		return demo.Produce(ctx, o.kafka, o.topic, o.rate)
 	}
-	return errors.New("the records of " + webTransactions + " have no end, and are not printed: name a stream")
+	return errors.New("example " + webTransactions + " generates records continuously and does not support --print; use --kafka or --kinesis-endpoint")
 }
 
 func (o *demoOptions) benchmarkIndices(cmd *cobra.Command) error {
@@ -141,7 +152,7 @@ func (o *demoOptions) benchmarkIndices(cmd *cobra.Command) error {
 	}
 	first, last := 0, 0
 	if n, err := fmt.Sscanf(o.batches, "%d-%d", &first, &last); n < 2 || err != nil {
-		return fmt.Errorf("--batches: %q is no range such as 2-7", o.batches)
+		return fmt.Errorf("--batches must be a range such as 2-7, not %q", o.batches)
 	}
 	feed := demo.NewIndexFeed(o.indices).Batches(first, last)
 	switch {

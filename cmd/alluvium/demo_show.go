@@ -74,7 +74,7 @@ func (o *demoOptions) show(cmd *cobra.Command, e *demo.Example) error {
 		}
 	}
 	if s.left > 0 {
-		fmt.Fprintf(s.out, "%d answers are not those of the page.\n", s.left)
+		fmt.Fprintf(s.out, "%d results differ from the expected output.\n", s.left)
 	}
 	if !o.check {
 		s.welcome()
@@ -213,7 +213,7 @@ func (s *show) run(ctx context.Context, blocks []pages.Block) error {
 			s.left++
 			fmt.Fprintf(s.out, "DIFFERS: %v\n%s", err, b.Want)
 		case b.Answered:
-			fmt.Fprintln(s.out, "-- as the page says")
+			fmt.Fprintln(s.out, "-- matches the expected output")
 		}
 		fmt.Fprintln(s.out)
 	}
@@ -241,12 +241,12 @@ func (s *show) again(ctx context.Context, blocks []pages.Block) error {
 			return err
 		}
 	}
-	fmt.Fprintln(s.out, "All rows are sealed now. The same questions again:")
+	fmt.Fprintln(s.out, "Sealed all segments. Running the queries again.")
 	action := s.actions()["sql stream"]
 	for _, b := range same {
 		if answer, err := action.Run(ctx, b); err != nil && !b.Right(answer) {
 			s.left++
-			fmt.Fprintf(s.out, "%sDIFFERS: %v\n%s\nThe page has\n%s", indented(b.Text), err, answer, b.Want)
+			fmt.Fprintf(s.out, "%sDIFFERS: %v\n%s\nExpected:\n%s", indented(b.Text), err, answer, b.Want)
 		}
 	}
 	return nil
@@ -256,7 +256,7 @@ func (s *show) again(ctx context.Context, blocks []pages.Block) error {
 func (s *show) dashboard(ctx context.Context) error {
 	path := "/v1/dashboards/" + s.e.Name
 	if err := s.api.do(ctx, http.MethodPut, path, s.e.Dashboard, nil); err != nil {
-		return fmt.Errorf("dashboard: %w", err)
+		return fmt.Errorf("could not create the dashboard: %w", err)
 	}
 	d, err := dashboard.Parse(s.e.Dashboard)
 	if err != nil {
@@ -272,7 +272,7 @@ func (s *show) dashboard(ctx context.Context) error {
 		}
 		if err != nil {
 			s.left++
-			fmt.Fprintf(s.out, "DIFFERS: panel %q of the dashboard: %v\n", p.Title, err)
+			fmt.Fprintf(s.out, "DIFFERS: dashboard panel %q: %v\n", p.Title, err)
 		}
 	}
 	return nil
@@ -280,12 +280,12 @@ func (s *show) dashboard(ctx context.Context) error {
 
 func (s *show) welcome() {
 	if s.e.Lacks != "" {
-		fmt.Fprintf(s.out, "Not yet: %s\n", s.e.Lacks)
+		fmt.Fprintf(s.out, "Not supported yet: %s\n", s.e.Lacks)
 	}
 	_, port, _ := net.SplitHostPort(s.node.Addr("pg-addr"))
 	fmt.Fprintf(s.out, `
   dashboard  %s/ui/dashboards/%s
   SQL        alluvium sql --port %s
-Ctrl-C ends the example and removes its data.
+Press Ctrl-C to stop the example and delete its data.
 `, s.api.base, s.e.Name, port)
 }

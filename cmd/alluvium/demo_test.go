@@ -28,7 +28,7 @@ func TestDemo(t *testing.T) {
 		}
 	}
 	f("roller-cages")
-	f("0868262269 | 2021-07-10 05:35:01 | t\n1025543335 |  | f\n-- as the page says", "ad-tech", "--check")
+	f("0868262269 | 2021-07-10 05:35:01 | t\n1025543335 |  | f\n-- matches the expected output", "ad-tech", "--check")
 	f(`{"bid_id": "1025543335"`, "ad-tech", "--print", "--topic", "impressions")
 }
 
@@ -54,7 +54,7 @@ func TestStandaloneWithDemo(t *testing.T) {
 	if err := errors.Join(in.proc.Process.Signal(syscall.SIGTERM), in.proc.Wait()); err != nil {
 		t.Fatal(err)
 	}
-	if !strings.Contains(in.log.String(), "reads a stream of orders into the table web_transactions") {
+	if !strings.Contains(in.log.String(), "ingesting a stream of orders into the table web_transactions") {
 		t.Error("the process printed no welcome message")
 	}
 }

@@ -17,30 +17,32 @@ func newEmergency() *cobra.Command {
 	var dir, file string
 	var life time.Duration
 	path := func() string { return cmp.Or(file, filepath.Join(dir, node.EmergencyFile)) }
-	cmd := &cobra.Command{Use: "emergency", Short: "The way in when no administrator can log in"}
-	cmd.PersistentFlags().StringVar(&dir, "data-dir", "data", "data folder of a controller that runs on this machine")
-	cmd.PersistentFlags().StringVar(&file, "emergency-file", "", "the file, where the process was given one")
+	cmd := &cobra.Command{Use: "emergency", Short: "Regain access when no administrator can log in"}
+	cmd.PersistentFlags().StringVar(&dir, "data-dir", "data", "data directory of a controller running on this machine")
+	cmd.PersistentFlags().StringVar(&file, "emergency-file", "", "path of the emergency access file, if the process was started with --emergency-file")
 	open := &cobra.Command{
-		Use: "open", Short: "Print a password with which the user emergency may do everything at this process", Args: cobra.NoArgs,
-		Long: `Writes a file that the running process reads, so run it as the same user of this machine. No restart is needed.
-Each login is audited.`,
+		Use: "open", Short: "Create a temporary administrator password for the user \"emergency\"", Args: cobra.NoArgs,
+		Long: `Create and print a temporary password for the user "emergency", who has all privileges on this node.
+
+The command writes a file that the running process reads, so run it on the same machine and as
+the same operating system user. No restart is required. Every login is recorded in the audit log.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if life <= 0 || life > auth.MaxEmergencyTime {
-				return fmt.Errorf("--for must be more than nothing and at most %s", auth.MaxEmergencyTime)
+				return fmt.Errorf("--for must be greater than 0 and at most %s", auth.MaxEmergencyTime)
 			}
 			until := time.Now().Add(life).Truncate(time.Second)
 			password, err := auth.WriteEmergency(path(), until)
 			if err != nil {
 				return err
 			}
-			fmt.Fprintf(cmd.ErrOrStderr(), "The password of the user %s, until %s or `alluvium emergency close`:\n", auth.EmergencyUser, until.Format(time.DateTime))
+			fmt.Fprintf(cmd.ErrOrStderr(), "Password for user %s, valid until %s or until you run `alluvium emergency close`:\n", auth.EmergencyUser, until.Format(time.DateTime))
 			fmt.Fprintln(cmd.OutOrStdout(), password)
 			return nil
 		},
 	}
-	open.Flags().DurationVar(&life, "for", time.Hour, "how long it is good")
+	open.Flags().DurationVar(&life, "for", time.Hour, "how long the password is valid")
 	cmd.AddCommand(open, &cobra.Command{
-		Use: "close", Short: "End that password and its sessions", Args: cobra.NoArgs,
+		Use: "close", Short: "Revoke the emergency password and terminate its sessions", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return os.Remove(path()) },
 	})
 	return cmd

@@ -22,13 +22,19 @@ func newHealth() *cobra.Command {
 	trusts := &credentials{}
 	cmd := &cobra.Command{
 		Use:   "health [URL…]",
-		Short: "Exit with 0 when roles are ready: the health check of images, which have no curl",
-		Long: `Asks roles whether they are ready, and says why not. Without a URL it asks those that listen at their usual
-ports of this machine, of which there must be one.`,
+		Short: "Check whether nodes are ready",
+		Long: `Check whether the nodes at the given addresses (URLs or host:port) are ready. The command exits
+with status 0 if they all are, and prints the reason otherwise. Container images use it as their
+health check.
+
+Without arguments, it checks the default ports on this machine. At least one node must be listening.`,
 		RunE: func(cmd *cobra.Command, urls []string) error {
 			path := "/health/readiness"
 			if live {
 				path = "/health/liveness"
+			}
+			for i := range urls {
+				urls[i] = nodeURL(urls[i], trusts)
 			}
 			optional := len(urls) == 0
 			if optional {
@@ -43,8 +49,8 @@ ports of this machine, of which there must be one.`,
 		},
 	}
 	trusts.addCAFlag(cmd.Flags())
-	cmd.Flags().BoolVar(&live, "live", false, "only ask whether they answer: for those who restart what fails")
-	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to ask again until they are")
+	cmd.Flags().BoolVar(&live, "live", false, "check liveness instead of readiness")
+	cmd.Flags().DurationVar(&wait, "wait", 0, "how long to retry until the check succeeds")
 	return cmd
 }
 
@@ -60,7 +66,7 @@ func probe(ctx context.Context, c *http.Client, urls []string, path string, opti
 		}
 	}
 	if absent == len(urls) {
-		return fmt.Errorf("nothing listens at %s", strings.Join(urls, ", "))
+		return fmt.Errorf("no node is listening at %s", strings.Join(urls, ", "))
 	}
 	return nil
 }

@@ -26,5 +26,5 @@ func TestProbe(t *testing.T) {
 	f(true, "<nil>", absent, ready)
 	f(false, "refused", absent, ready)
 	f(true, "no leader", ready, unready)
-	f(true, "nothing listens", absent)
+	f(true, "no node is listening", absent)
 }

@@ -45,13 +45,15 @@ func newImportPinot() *cobra.Command {
 	m := &importer{}
 	var into string
 	pinot := &cobra.Command{
-		Use: "pinot --controller URL", Short: "Make the tables of a running Apache Pinot, whose controller is at URL, in this cluster",
-		Long: `Make the tables and tenants of a running Apache Pinot, whose controller is at URL, in this cluster, so that both read the same streams.
+		Use: "pinot --controller URL", Short: "Import tables from a running Apache Pinot cluster",
+		Long: `Create the tables and tenants of a running Apache Pinot cluster in Alluvium, so that both
+clusters ingest the same streams. Pinot is never modified.
 
-Pinot is only read. Without --yes the command shows what it would do. Tables that exist here are left as they are, so that it can
-be run again. --segments also copies the rows of Pinot's sealed segments. See docs/migration/from-pinot.md.
+Without --yes, the command only shows what it would do. Existing tables are skipped, so it is
+safe to run again. With --segments, it also copies the rows of Pinot's sealed segments.
 
-Pinot's URL may be an argument instead; --controller is then this cluster, as for other commands.`,
+You can pass Pinot's address as an argument instead. --controller then refers to Alluvium, as it
+does in other commands. See docs/migration/from-pinot.md.`,
 		// This runs before the environment fills in the flags, whose ALLUVIUM_CONTROLLER never means Pinot.
 		Args: func(cmd *cobra.Command, args []string) error {
 			switch {
@@ -59,7 +61,7 @@ Pinot's URL may be an argument instead; --controller is then this cluster, as fo
 				m.pinot.base = args[0]
 				return cobra.ExactArgs(1)(cmd, args)
 			case !cmd.Flags().Changed("controller"):
-				return errors.New("--controller must say where the controller of Pinot is")
+				return errors.New("--controller is required: pass the address of the Pinot controller")
 			}
 			m.pinot.base, m.ours.base = m.ours.base, cmp.Or(os.Getenv(settings.EnvName("controller")), cmd.Flag("controller").DefValue)
 			return nil
@@ -68,34 +70,34 @@ Pinot's URL may be an argument instead; --controller is then this cluster, as fo
 			m.ours.base, m.out, m.progress = cmp.Or(into, m.ours.base), cmd.OutOrStdout(), cmd.ErrOrStderr()
 			switch {
 			case addressOf(m.ours.base) == addressOf(m.pinot.base):
-				return fmt.Errorf("%s cannot be both Pinot and this cluster: --into says where this one is", m.pinot.base)
+				return fmt.Errorf("%s cannot be both the source and the destination; pass Alluvium's address with --into", m.pinot.base)
 			case m.segments && cmd.Flags().Changed("start"):
-				return errors.New("with --segments streams are begun where Pinot's sealed segments end: --start does not apply")
+				return errors.New("--start cannot be used with --segments, which starts ingestion where Pinot's sealed segments end")
 			}
 			return m.run(cmd.Context())
 		},
 	}
 	addClientFlags(pinot, &m.ours)
-	pinot.PersistentFlags().Lookup("controller").Usage = "URL of the controller of Pinot"
+	pinot.PersistentFlags().Lookup("controller").Usage = "address of the Pinot controller, as a URL or host:port"
 	addPinotFlags(pinot, &m.pinot)
 	f := pinot.Flags()
-	f.StringVar(&into, "into", "", "URL of a controller of this cluster (default: ALLUVIUM_CONTROLLER, or port 9000 of this machine)")
-	f.StringSliceVar(&m.only, "table", nil, "only these tables")
-	f.StringVar(&m.start, "start", "smallest", "where streams are begun: smallest, largest, a time, pinot (where Pinot reads now), config (as the table's config says)")
-	f.BoolVar(&m.segments, "segments", false, "copy the rows of Pinot's sealed segments, and begin streams where those end")
-	f.StringVar(&m.tempDir, "temp-dir", "", "folder for segments on their way (default: the system's)")
-	f.IntVar(&m.replication, "replication", 0, "replicas of every table; 0 keeps those of Pinot")
-	f.BoolVar(&m.oneTenant, "default-tenant", false, "make no tenants: tables of those that this cluster lacks go to DefaultTenant")
-	f.StringVar(&m.passwords, "users", "", "also make Pinot's users with their tables, and add their new passwords to this file")
-	f.BoolVar(&m.yes, "yes", false, "make the tables")
-	cmd := &cobra.Command{Use: "import", Short: "Take over the definitions of another system"}
+	f.StringVar(&into, "into", "", "address of an Alluvium controller (default: ALLUVIUM_CONTROLLER, or 127.0.0.1:9000)")
+	f.StringSliceVar(&m.only, "table", nil, "tables to import (default: all)")
+	f.StringVar(&m.start, "start", "smallest", "where to start ingestion: smallest, largest, a timestamp, pinot (Pinot's current offsets) or config (as in the table config)")
+	f.BoolVar(&m.segments, "segments", false, "copy the rows of Pinot's sealed segments and start ingestion where they end")
+	f.StringVar(&m.tempDir, "temp-dir", "", "directory for temporary segment files (default: the system temporary directory)")
+	f.IntVar(&m.replication, "replication", 0, "number of replicas for each table (default: the same as in Pinot)")
+	f.BoolVar(&m.oneTenant, "default-tenant", false, "do not create tenants; assign tables whose tenant does not exist to DefaultTenant")
+	f.StringVar(&m.passwords, "users", "", "also import users and their table privileges, and append their new passwords to this file")
+	f.BoolVar(&m.yes, "yes", false, "perform the import instead of previewing it")
+	cmd := &cobra.Command{Use: "import", Short: "Import tables from another system"}
 	cmd.AddCommand(pinot)
 	return cmd
 }
 
 // addressOf returns the host and port of a URL, with one spelling for this machine.
 func addressOf(base string) string {
-	u, err := url.Parse(base)
+	u, err := url.Parse(nodeURL(base, nil))
 	if err != nil {
 		return base
 	}
@@ -105,20 +107,20 @@ func addressOf(base string) string {
 // addPinotFlags makes c a client of Pinot.
 func addPinotFlags(cmd *cobra.Command, c *client) {
 	c.foreign, c.http.Timeout = true, clientTimeout
-	settings.SecretVar(cmd.Flags(), &c.authorization, "pinot-authorization", `header Authorization for Pinot, such as "Basic …" or "Bearer …"`)
+	settings.SecretVar(cmd.Flags(), &c.authorization, "pinot-authorization", `Authorization header to send to Pinot, such as "Basic …" or "Bearer …"`)
 }
 
 func (m *importer) run(ctx context.Context) error {
 	var theirs, ours struct{ Tables []string }
 	if err := m.pinot.do(ctx, http.MethodGet, "/tables", nil, &theirs); err != nil {
-		return fmt.Errorf("tables of Pinot: %w", err)
+		return fmt.Errorf("could not list Pinot's tables: %w", err)
 	}
 	if err := cmp.Or(m.ours.do(ctx, http.MethodGet, "/tables", nil, &ours), m.readInstances(ctx)); err != nil {
 		return err
 	}
 	logical, err := logicalNames(ctx, &m.pinot)
 	if err != nil {
-		return fmt.Errorf("logical tables of Pinot: %w", err)
+		return fmt.Errorf("could not list Pinot's logical tables: %w", err)
 	}
 	logicalHere, err := logicalNames(ctx, &m.ours)
 	if err != nil {
@@ -127,7 +129,7 @@ func (m *importer) run(ctx context.Context) error {
 	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // these need the others
 	for _, name := range m.only {
 		if !slices.Contains(names, name) {
-			return fmt.Errorf("there is no table %s in Pinot", name)
+			return fmt.Errorf("table %s does not exist in Pinot", name)
 		}
 	}
 	if len(m.only) > 0 {
@@ -151,9 +153,9 @@ func (m *importer) run(ctx context.Context) error {
 		}
 	}
 	if m.yes {
-		fmt.Fprintf(m.out, "%d made, %d refused\n", taken, refused)
+		fmt.Fprintf(m.out, "%d created, %d failed\n", taken, refused)
 	} else {
-		fmt.Fprintf(m.out, "%d can be made, %d would be refused. Nothing was changed: add --yes.\n", taken, refused)
+		fmt.Fprintf(m.out, "%d can be created, %d would fail. Nothing was changed; add --yes to import.\n", taken, refused)
 	}
 	if refused > 0 {
 		return &exitError{1}
@@ -167,21 +169,21 @@ func (m *importer) run(ctx context.Context) error {
 // table checks or makes one table, unless it is among those here, copies its segments, and tells what became of it.
 func (m *importer) table(ctx context.Context, name string, here []string, logical bool) (ok bool) {
 	t := &importedTable{importer: m, name: name}
-	prepare, verdict := t.define, "can be made"
+	prepare, verdict := t.define, "can be created"
 	if m.yes {
-		verdict = "made"
+		verdict = "created"
 	}
 	switch exists := slices.Contains(here, name); {
 	case exists && logical:
-		prepare, verdict = func(context.Context) error { return nil }, "exists here, and is left as it is"
+		prepare, verdict = func(context.Context) error { return nil }, "already exists, skipped"
 	case exists:
-		prepare, verdict = t.resume, "exists here, and is left as it is"
+		prepare, verdict = t.resume, "already exists, skipped"
 	case logical:
 		prepare = func(ctx context.Context) error { return t.defineLogical(ctx, here) }
 	}
 	err := prepare(ctx)
 	if err != nil {
-		verdict = "REFUSED: " + err.Error()
+		verdict = "FAILED: " + err.Error()
 	}
 	fmt.Fprintf(m.out, "%s: %s\n", name, verdict)
 	for _, note := range t.notes {
@@ -194,7 +196,7 @@ func (m *importer) table(ctx context.Context, name string, here []string, logica
 	}
 	if t.held != nil && m.yes && err == nil {
 		if err = t.releaseTask(ctx); err != nil {
-			fmt.Fprintf(m.out, "  FAILED to turn the task on that moves rows to the OFFLINE half: %v\n", err)
+			fmt.Fprintf(m.out, "  FAILED to enable the task that moves rows to the OFFLINE table: %v\n", err)
 		}
 	}
 	return err == nil
@@ -270,7 +272,7 @@ func (t *importedTable) noteWarnings(warnings []string) {
 		}
 	}
 	if slices.Sort(keys); len(keys) > 0 {
-		t.note("without effect here: %s", strings.Join(slices.Compact(keys), ", "))
+		t.note("ignored settings: %s", strings.Join(slices.Compact(keys), ", "))
 	}
 }
 
@@ -288,7 +290,7 @@ func (m *importer) ask(ctx context.Context, path string, out any) error {
 		err = decodeExactly(raw, out)
 	}
 	if err != nil {
-		return fmt.Errorf("GET %s of Pinot: %w", path, err)
+		return fmt.Errorf("request to Pinot failed: GET %s: %w", path, err)
 	}
 	return nil
 }
@@ -308,7 +310,7 @@ func (t *importedTable) definition(ctx context.Context) (halves map[string]map[s
 		return nil, nil, err
 	}
 	if len(halves) == 0 || schema == nil {
-		return nil, nil, errors.New("its config or its schema is missing in Pinot")
+		return nil, nil, errors.New("its table config or schema is missing in Pinot")
 	}
 	return halves, schema, nil
 }
@@ -355,11 +357,11 @@ func (t *importedTable) setStart(ctx context.Context, typ string, config map[str
 	case t.segments && why == "":
 		at, err = t.planCopy(ctx, typ, nil)
 	case t.segments:
-		t.note("its %s segments are not copied: %s", typ, why)
+		t.note("%s segments are not copied: %s", typ, why)
 	case len(streams) == 0 && why == "":
-		t.note("its OFFLINE rows are not copied without --segments")
+		t.note("OFFLINE rows are not copied; add --segments to copy them")
 	case len(streams) > 0 && start == startOfPinot && kindOf(streams[0]) != "kafka":
-		err = fmt.Errorf("--start pinot is not supported for %s, only for kafka: give a time", kindOf(streams[0]))
+		err = fmt.Errorf("--start pinot is supported only for Kafka, not for %s; specify a timestamp", kindOf(streams[0]))
 	case len(streams) > 0 && start == startOfPinot:
 		at, err = t.positions(ctx)
 	}
@@ -371,7 +373,7 @@ func (t *importedTable) setStart(ctx context.Context, typ string, config map[str
 	}
 	for _, stream := range streams {
 		stream[startKey(stream)] = start
-		t.note("reads %s %v from %s", kindOf(stream), stream["stream."+kindOf(stream)+".topic.name"], start)
+		t.note("ingests %s %v from %s", kindOf(stream), stream["stream."+kindOf(stream)+".topic.name"], start)
 	}
 	return nil
 }
@@ -428,7 +430,7 @@ func (t *importedTable) positions(ctx context.Context) (offsets, error) {
 		return nil, err
 	}
 	if n := info.ServersFailingToRespond + info.ServersUnparsableRespond; n > 0 {
-		return nil, fmt.Errorf("%d servers of Pinot do not tell their offsets", n)
+		return nil, fmt.Errorf("%d Pinot servers did not report their offsets", n)
 	}
 	lowest := offsets{}
 	for segment, replicas := range info.Segments {
@@ -437,7 +439,7 @@ func (t *importedTable) positions(ctx context.Context) (offsets, error) {
 			for _, text := range r.PartitionOffsetInfo.CurrentOffsetsMap {
 				n, err := strconv.ParseInt(text, 10, 64)
 				if err != nil || !ok {
-					return nil, fmt.Errorf("%q of %s is no offset of Kafka", text, segment)
+					return nil, fmt.Errorf("invalid Kafka offset %q in segment %s", text, segment)
 				}
 				if old, ok := lowest[partition]; !ok || n < old {
 					lowest[partition] = n
@@ -445,11 +447,11 @@ func (t *importedTable) positions(ctx context.Context) (offsets, error) {
 			}
 		}
 		if _, told := lowest[partition]; !told {
-			return nil, fmt.Errorf("no server of Pinot tells the offset of %s", segment)
+			return nil, fmt.Errorf("no Pinot server reported the offset of segment %s", segment)
 		}
 	}
 	if len(lowest) == 0 {
-		return nil, errors.New("no partition of it is consumed in Pinot, which so tells no offsets")
+		return nil, errors.New("Pinot is not consuming any partition of the table, so its offsets are unknown")
 	}
 	return lowest, nil
 }

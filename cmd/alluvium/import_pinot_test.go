@@ -51,7 +51,7 @@ func TestFromPinot(t *testing.T) {
 	same := func(queries ...string) {
 		t.Helper()
 		in.write("queries.sql", []byte(strings.Join(queries, "\n\n")))
-		f("compare http://pinot:8099 queries.sql --runs 1", fmt.Sprintf("%d of %[1]d answers are the same", len(queries)))
+		f("compare http://pinot:8099 queries.sql --runs 1", fmt.Sprintf("%d of %[1]d results match", len(queries)))
 	}
 	steps := regexp.MustCompile("(?s)```sh\nalluvium (.*?)\n```\n```\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	if len(steps) != 4 {
@@ -61,25 +61,25 @@ func TestFromPinot(t *testing.T) {
 		f(s[1], strings.Split(s[2], "\n")...)
 	}
 	const imports = "import pinot --controller http://pinot:9000 "
-	f(imports+"--table orders --segments --yes", "orders: exists here", "nothing more is copied")
-	f(imports+"--table nothing", "there is no table nothing")
+	f(imports+"--table orders --segments --yes", "orders: already exists", "nothing more is copied")
+	f(imports+"--table nothing", "table nothing does not exist")
 	f(imports+"--into http://pinot:9000", "cannot be both")
-	f("import pinot http://pinot:9000 --table orders", "orders: exists here")
-	f("import pinot", "--controller must say")
+	f("import pinot http://pinot:9000 --table orders", "orders: already exists")
+	f("import pinot", "--controller is required")
 	f("tenant list", "shop")
 	f("table audit orders", "0 1 0 0 0 0 0 0 0 3 ok", "1 1 0 0 0 0 0 0 0 3 ok")
 
 	// A copy that failed is taken up, and a hybrid table and one of two topics are copied.
 	pinot.noFiles.Store(true)
-	f(imports+"--table regions --segments --yes", "regions: made", "from offset:0=4,10000=2", "FAILED to copy", "nothing was published")
+	f(imports+"--table regions --segments --yes", "regions: created", "from offset:0=4,10000=2", "FAILED to copy", "nothing was published")
 	pinot.noFiles.Store(false)
-	f(imports+"--table regions,visits --segments --yes", "regions: exists here", "loaded 6 rows", "visits: made", "1 made, 0 refused")
+	f(imports+"--table regions,visits --segments --yes", "regions: already exists", "loaded 6 rows", "visits: created", "1 created, 0 failed")
 	same("SELECT id, country, tags, amount, cents, ts FROM orders LIMIT 100", "SELECT id FROM regions LIMIT 100", "SELECT id, ts FROM visits LIMIT 100")
 
-	f(imports+"--table recent --start pinot --yes", "recent: made", "reads kafka us from offset:0=5,10000=3")
-	f(imports+"--table recent --segments --yes", "REFUSED", "lies within Pinot's segment")
-	f(imports+"--table everything --yes", "everything: made")
-	f(imports+"--table everything --segments --yes", "REFUSED", "would double rows")
+	f(imports+"--table recent --start pinot --yes", "recent: created", "ingests kafka us from offset:0=5,10000=3")
+	f(imports+"--table recent --segments --yes", "FAILED: ", "is inside Pinot segment")
+	f(imports+"--table everything --yes", "everything: created")
+	f(imports+"--table everything --segments --yes", "FAILED: ", "would duplicate rows")
 	pinot.produce("eu", 0, 50)
 	pinot.produce("us", 0, 150)
 	sum := func(table string, want int) {
@@ -89,34 +89,34 @@ func TestFromPinot(t *testing.T) {
 	}
 	sum("recent", 200)
 
-	// The task that moves rows waits for the copy, and goes on at Pinot's watermark.
+	// The task that moves rows waits for the copy, and resumes at Pinot's watermark.
 	pinot.noFiles.Store(true)
-	f(imports+"--table moved --segments --yes", "moved: made", "goes on at 2023-11-17T00:00:00Z", "begins behind the watermark", "FAILED to copy")
+	f(imports+"--table moved --segments --yes", "moved: created", "resumes at 2023-11-17T00:00:00Z", "starts after the watermark", "FAILED to copy")
 	pinot.noFiles.Store(false)
-	f(imports+"--table moved --segments --yes", "copies 2 rows of 1 OFFLINE", "copies 4 rows of 2 REALTIME", "0 made, 0 refused")
+	f(imports+"--table moved --segments --yes", "copies 2 rows in 1 OFFLINE", "copies 4 rows in 2 REALTIME", "0 created, 0 failed")
 	sum("moved", 15)
 	in.startTask("RealtimeToOfflineSegmentsTask", "moved", "moved_OFFLINE", 4)
 	sum("moved", 15)
 
-	f(imports+"--table stock,history --yes", "history: made", "stock: made")
-	f(imports+"--table stock", "stock: exists here")
+	f(imports+"--table stock,history --yes", "history: created", "stock: created")
+	f(imports+"--table stock", "stock: already exists")
 	for _, table := range []string{"stock", "history"} {
 		same("SELECT id, country, tags, amount, ts FROM "+table+" LIMIT 100", "SELECT country, COUNT(*), AVG(amount), DISTINCTCOUNT(id) FROM "+table+" GROUP BY country",
 			"SELECT tags, SUM(cents) FROM "+table+" WHERE tags = 't1' OR id > 7 GROUP BY tags", "SELECT id FROM "+table+" ORDER BY amount DESC LIMIT 1, 2",
 			"SELECT DISTINCT country FROM "+table)
 	}
 	passwords := filepath.Join(in.dir, "passwords")
-	f(imports+"--table orders --yes --users "+passwords, "user admin: exists here", "user some: reads orders", "user everything: reads all tables")
+	f(imports+"--table orders --yes --users "+passwords, "user admin: already exists", "user some: can read orders", "user everything: can read all tables")
 	sameRights(t, pinot.url, "http://"+in.addrs["broker-addr"], passwords)
 
 	// Copied rows are those of the table like any others.
 	f("clone orders before")
 	sum("before", 231)
-	f("table purge orders --where id=3")
+	f("table purge orders --where id=3 --yes")
 	sum("orders", 228)
-	f("table audit orders", "3 ok")
+	f("table verify orders", "3 ok")
 	in.write("queries.sql", []byte("SELECT nothing FROM recent"))
-	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot fails")
+	f("compare http://pinot:8099 queries.sql --runs 1", "1 DIFFER", "Pinot returned an error")
 }
 
 // startTask requests a task on a table again and again, until the table target has want rows.
@@ -180,10 +180,10 @@ func TestRowsDiffer(t *testing.T) {
 	}
 	f("DOUBLE STRING", `[[1.0,"a"],[1.0000001,"b"]]`, `[[1,"b"],[1.0000001,"a"]]`, "")
 	f("DOUBLE_ARRAY", `[[[1.0E10,"NaN"]]]`, `[[[10000000000,"NaN"]]]`, "")
-	f("DOUBLE", `[[1.0]]`, `[[1.001]]`, "[1.0] where Alluvium has [1.001]")
+	f("DOUBLE", `[[1.0]]`, `[[1.001]]`, "[1.0], Alluvium returned [1.001]")
 	f("DOUBLE", `[[0]]`, `[[null]]`, "null")
 	f("LONG", `[[9007199254740993]]`, `[[9007199254740992]]`, "9007199254740993")
 	f("STRING", `[["a"],["a"],["b"]]`, `[["a"],["b"],["b"]]`, `["a"]`)
 	f("INT", `[[1]]`, `[]`, "1 rows")
-	f("INT", `[[1]]`, `[[]]`, "other columns")
+	f("INT", `[[1]]`, `[[]]`, "column list")
 }

@@ -46,11 +46,11 @@ func notCopied(config map[string]any) string {
 	streams := streamsOf(config)
 	switch mode, _ := objectAt(config, "upsertConfig")["mode"].(string); {
 	case mode != "" && mode != "NONE", objectAt(config, "dedupConfig")["dedupEnabled"] == true:
-		return "which of their rows stand is known only by reading the stream"
+		return "upsert and deduplication state can only be rebuilt from the stream"
 	case len(streams) > 0 && kindOf(streams[0]) != "kafka":
-		return "where they end is understood only for kafka"
+		return "segment end offsets are supported only for Kafka"
 	case len(streams) == 0 && objectAt(objectAt(config, "task"), "taskTypeConfigsMap")["SegmentGenerationAndPushTask"] != nil:
-		return "the table loads its files itself"
+		return "the table loads its own files with a scheduled task"
 	}
 	return ""
 }
@@ -102,7 +102,7 @@ func (t *importedTable) describe(ctx context.Context, typ string, s *pinotSegmen
 		s.end, err = strconv.ParseInt(end, 10, 64)
 	}
 	if err != nil {
-		return fmt.Errorf("segment %s has no offsets of Kafka: %w", s.name, err)
+		return fmt.Errorf("segment %s has no valid Kafka offsets: %w", s.name, err)
 	}
 	return nil
 }
@@ -131,7 +131,7 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 		case !s.streamed, !s.consuming && begun && s.end <= limit:
 			out = append(out, s)
 		case begun && s.start < limit:
-			return nil, fmt.Errorf("partition %d is read here from offset %d, which lies within Pinot's segment %s", s.partition, limit, s.name)
+			return nil, fmt.Errorf("ingestion of partition %d starts at offset %d, which is inside Pinot segment %s", s.partition, limit, s.name)
 		}
 	}
 	return out, nil
@@ -158,13 +158,13 @@ func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets)
 	var rows, bytes int64
 	for _, s := range segments {
 		if begun != nil && !s.streamed {
-			return nil, fmt.Errorf("%s was merged or uploaded, and may have rows that were read here from the stream: drop the table here, and import it anew", s.name)
+			return nil, fmt.Errorf("segment %s was merged or uploaded and may contain rows that were already ingested; drop the table in Alluvium and import it again", s.name)
 		}
 		rows, bytes = rows+s.number("segment.total.docs"), bytes+s.number("segment.size.in.bytes")
 	}
 	if len(segments) > 0 {
 		t.copies = append(t.copies, segmentCopy{t.name + "_" + typ, segments})
-		t.note("copies %s rows of %d %s segments, %s", grouped(rows), len(segments), typ, size(bytes))
+		t.note("copies %s rows in %d %s segments, %s", grouped(rows), len(segments), typ, size(bytes))
 	}
 	return at, nil
 }
@@ -196,14 +196,14 @@ func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []ma
 	}
 	// Merges are loads too. They bring no rows to a stream's table, whereas a task may move some to an OFFLINE half.
 	if slices.ContainsFunc(known.Loads, func(l load) bool { return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0) }) {
-		t.note("its %s half has loaded rows: nothing more is copied", typ)
+		t.note("the %s table already has loaded rows; nothing more is copied", typ)
 		return nil
 	}
 	var begun offsets
 	if len(streams) > 0 {
 		start := fmt.Sprint(streams[0][startKey(streams[0])])
 		if begun = parseOffsets(start); begun == nil {
-			return fmt.Errorf("it reads its stream from %s, so that Pinot's segments would double rows: drop it here, and import it with --segments", start)
+			return fmt.Errorf("the table ingests from %s, so copying Pinot's segments would duplicate rows; drop it in Alluvium and import it with --segments", start)
 		}
 	}
 	_, err := t.planCopy(ctx, typ, begun)

@@ -110,7 +110,7 @@ func dropTags(config map[string]any, tags []tenantTag) {
 func (t *importedTable) makeTenants(ctx context.Context, tags []tenantTag) error {
 	for _, tag := range tags {
 		if t.oneTenant {
-			t.note("no instance here has the tag %s: it goes to %s", tag.tag, schema.DefaultTenant)
+			t.note("no instance has the tag %s; using %s instead", tag.tag, schema.DefaultTenant)
 			continue
 		}
 		if len(t.carriers(tag)) > 0 {
@@ -126,7 +126,7 @@ func (t *importedTable) makeTenants(ctx context.Context, tags []tenantTag) error
 				}
 			}
 		}
-		t.note("makes the tenant of %s: the tag goes to %s", tag.tag, strings.Join(ids, ", "))
+		t.note("creates a tenant by adding the tag %s to %s", tag.tag, strings.Join(ids, ", "))
 	}
 	return nil
 }

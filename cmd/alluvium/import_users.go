@@ -67,15 +67,15 @@ func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]
 	doc = map[string]any{"login": true}
 	if u := components["CONTROLLER"]; u != nil && u.Role == "ADMIN" && u.allTables() && len(u.ExcludeTables) == 0 {
 		doc["admin"] = true
-		return doc, "an administrator"
+		return doc, "administrator"
 	}
 	u := cmp.Or(components["BROKER"], components["CONTROLLER"])
 	if u == nil {
-		return doc, "reads no table"
+		return doc, "can read no tables"
 	}
 	if len(u.ExcludeTables) == 0 && u.reads("") {
 		doc["memberOf"] = []string{access.Analyst}
-		return doc, "reads all tables"
+		return doc, "can read all tables"
 	}
 	var grants []map[string]any
 	tables := slices.DeleteFunc(slices.Sorted(maps.Keys(parts)), func(name string) bool {
@@ -88,7 +88,7 @@ func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]
 		}
 	}
 	doc["grants"] = grants
-	return doc, "reads " + cmp.Or(strings.Join(tables, ", "), "no table")
+	return doc, "can read " + cmp.Or(strings.Join(tables, ", "), "no tables")
 }
 
 // users makes those of Pinot that this cluster lacks, with rights on some of its tables. Pinot tells no password: each gets a new one,
@@ -96,7 +96,7 @@ func roleOf(components map[string]*pinotUser, parts tableParts) (doc map[string]
 func (m *importer) users(ctx context.Context, tables tableParts) error {
 	var theirs struct{ Users map[string]*pinotUser }
 	if err := m.pinot.do(ctx, http.MethodGet, "/users", nil, &theirs); err != nil {
-		return fmt.Errorf("users of Pinot: %w", err)
+		return fmt.Errorf("could not list Pinot's users: %w", err)
 	}
 	var ours struct{ Roles []struct{ RoleName string } }
 	if err := m.ours.do(ctx, http.MethodGet, "/v1/roles", nil, &ours); err != nil {
@@ -113,7 +113,7 @@ func (m *importer) users(ctx context.Context, tables tableParts) error {
 		doc, words := roleOf(byName[name], tables)
 		switch {
 		case slices.ContainsFunc(ours.Roles, func(r struct{ RoleName string }) bool { return r.RoleName == name }):
-			words = "exists here, and is left as it is"
+			words = "already exists, skipped"
 		case m.yes:
 			if err := m.makeUser(ctx, name, doc); err != nil {
 				return fmt.Errorf("user %s: %w", name, err)

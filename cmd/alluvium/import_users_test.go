@@ -21,20 +21,20 @@ func TestRolesOfPinotUsers(t *testing.T) {
 			t.Fatal(err)
 		}
 		doc, words := roleOf(users, tableParts{"a": {"a"}, "b": {"b"}, "c": {"c"}, "ac": {"a", "c"}})
-		if text, _ := json.Marshal(doc); words != want || strings.Contains(string(text), "admin") != (want == "an administrator") {
+		if text, _ := json.Marshal(doc); words != want || strings.Contains(string(text), "admin") != (want == "administrator") {
 			t.Errorf("%s: %s, %s; want %s", components, words, text, want)
 		}
 	}
-	f(`{"CONTROLLER": {"role": "ADMIN"}}`, "an administrator")
-	f(`{"CONTROLLER": {"role": "ADMIN", "tables": ["a"]}}`, "reads a")
-	f(`{"BROKER": {"role": "ADMIN"}}`, "reads all tables")
-	f(`{"BROKER": {"tables": ["b_REALTIME", "gone"]}, "CONTROLLER": {"role": "USER"}}`, "reads b")
-	f(`{"BROKER": {"tables": ["gone"]}}`, "reads no table")
-	f(`{"BROKER": {"tables": ["ALL"], "excludeTables": ["b"]}}`, "reads a, ac, c")
-	f(`{"BROKER": {"tables": ["ac"]}}`, "reads no table")
-	f(`{"BROKER": {"component": "BROKER", "permissions": ["CREATE"]}}`, "reads all tables")
-	f(`{"CONTROLLER": {"permissions": ["CREATE"]}}`, "reads no table")
-	f(`{"SERVER": {"role": "ADMIN"}}`, "reads no table")
+	f(`{"CONTROLLER": {"role": "ADMIN"}}`, "administrator")
+	f(`{"CONTROLLER": {"role": "ADMIN", "tables": ["a"]}}`, "can read a")
+	f(`{"BROKER": {"role": "ADMIN"}}`, "can read all tables")
+	f(`{"BROKER": {"tables": ["b_REALTIME", "gone"]}, "CONTROLLER": {"role": "USER"}}`, "can read b")
+	f(`{"BROKER": {"tables": ["gone"]}}`, "can read no tables")
+	f(`{"BROKER": {"tables": ["ALL"], "excludeTables": ["b"]}}`, "can read a, ac, c")
+	f(`{"BROKER": {"tables": ["ac"]}}`, "can read no tables")
+	f(`{"BROKER": {"component": "BROKER", "permissions": ["CREATE"]}}`, "can read all tables")
+	f(`{"CONTROLLER": {"permissions": ["CREATE"]}}`, "can read no tables")
+	f(`{"SERVER": {"role": "ADMIN"}}`, "can read no tables")
 }
 
 func postAs(t *testing.T, user, password, url string, doc any) (status int, answer []byte) {

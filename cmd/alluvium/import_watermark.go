@@ -53,9 +53,9 @@ func (t *importedTable) holdTask(ctx context.Context, halves map[string]map[stri
 	t.held = &heldTask{}
 	if text := node.SimpleFields.WatermarkMs; text != "" {
 		if t.held.watermark, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return fmt.Errorf("the watermark of %s: %w", schema.TaskRealtimeToOffline, err)
+			return fmt.Errorf("invalid watermark for %s: %w", schema.TaskRealtimeToOffline, err)
 		}
-		t.note("%s goes on at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.held.watermark).UTC().Format(time.RFC3339))
+		t.note("%s resumes at %s", schema.TaskRealtimeToOffline, time.UnixMilli(t.held.watermark).UTC().Format(time.RFC3339))
 	}
 	task[schema.TaskEnabled] = "false"
 	customOf(halves["REALTIME"])[schema.KeyImportWatermark] = strconv.FormatInt(t.held.watermark, 10)
@@ -81,9 +81,9 @@ func (t *importedTable) beforeWatermark(segments []pinotSegment) (out []pinotSeg
 	for _, s := range segments {
 		switch {
 		case s.millis("segment.start.time") >= t.held.watermark:
-			t.note("%s is not copied: it begins behind the watermark, where rows are taken from the REALTIME half", s.name)
+			t.note("segment %s is not copied: it starts after the watermark, so its rows come from the REALTIME table", s.name)
 		case s.millis("segment.end.time") >= t.held.watermark && t.held.earlier:
-			return nil, fmt.Errorf("%s has rows from both sides of the watermark that the table was made with: drop the table here, and import it anew", s.name)
+			return nil, fmt.Errorf("segment %s spans the watermark that the table was imported with; drop the table in Alluvium and import it again", s.name)
 		default:
 			out = append(out, s)
 		}

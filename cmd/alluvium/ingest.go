@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,61 +36,68 @@ func newIngest() *cobra.Command {
 	o := &ingestOptions{}
 	cmd := &cobra.Command{
 		Use:   "ingest --table TABLE PATH…",
-		Short: "Load files into a table, all of them or nothing",
-		Long: `Load files into an OFFLINE table, or beside the rows of a stream. Paths are files, folders, globs, and s3:// addresses.
+		Short: "Load files into a table atomically",
+		Long: `Load files into an OFFLINE table, or into a stream table alongside its ingested rows. A PATH is
+a file, a directory, a glob pattern, an s3:// URL, or - for standard input.
 
-The segments are built here, uploaded by way of the controller, and loaded by the servers; then all of them become
-visible in one step. When something fails nothing does, and the exit code is not 0. A run that was killed is taken
-up by the same command: what was uploaded is not built again. Files whose rows are in the table are not loaded
-twice unless --again says so, so that the same command loads what is new in a folder.
+Segments are built locally and uploaded through the controller. They become visible together,
+after the servers have loaded them. If the load fails, no rows become visible. To resume an
+interrupted load, run the same command again.
 
-A row with a value that does not fit is left out and named, here and in system.ingestion_errors; the exit code is then 3.
+Files that are already loaded are skipped unless you pass --again, so you can rerun the command
+to load the new files in a directory. Standard input is always loaded.
 
-Files for a temporal table are one commit. Their rows go to a broker (--sql), and the same files are committed once.
-A folder that has a file more is another commit, of all its files: name the new ones.`,
+Rows with invalid values are skipped and reported, both in the output and in
+system.ingestion_errors. The exit status is then 3.
+
+For a temporal table, the rows are sent to a broker (see --sql) as one commit, and the same set of
+files is committed only once. Adding a file to a directory changes the set and commits all of its
+files again, so list only the new files.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, paths []string) error { return runIngest(cmd, c, o, paths) },
 	}
 	addClientFlags(cmd, c)
 	o.flags(cmd)
+	addYesFlag(cmd)
 	return cmd
 }
 
 func (o *ingestOptions) flags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.table, "table", "", "table to load into")
-	f.BoolVar(&o.create, "create", false, "create the table if there is none: with the given documents, or with what the files suggest")
-	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema for --create; without it the files suggest one")
-	f.StringVar(&o.tableConfig, "table-config", "", "Pinot config of an OFFLINE table for --create; without it the files suggest one")
+	f.BoolVar(&o.create, "create", false, "create the table if it does not exist")
+	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema file for --create (default: inferred from the data)")
+	f.StringVar(&o.tableConfig, "table-config", "", "Pinot OFFLINE table config file for --create (default: inferred from the data)")
 	o.fileFlags(cmd)
-	f.StringVar(&o.replace, "replace", "", "replace all rows, or with --replace=FROM..TO those of a range of time (TO is excluded)")
+	f.StringVar(&o.replace, "replace", "", "replace all rows, or only those in a time range with --replace=FROM..TO (TO is exclusive)")
 	f.Lookup("replace").NoOptDefVal = "all"
-	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows of a segment (default: what the table config says, else 3000000)")
-	f.IntVar(&o.workers, "workers", 0, "segments built at once (default: the number of cores)")
-	f.StringVar(&o.tempDir, "temp-dir", "", "folder for segments on their way (default: the system's)")
-	f.StringVar(&o.key, "key", "", "name of the load: the same key is the same load (default: made of the files and options)")
-	f.BoolVar(&o.again, "again", false, "load files that were loaded before once more")
-	f.BoolVar(&o.lenient, "lenient", false, "exit with 0 though rows, columns or files were left out")
-	f.DurationVar(&o.patience, "patience", 10*time.Minute, "how long to wait for controllers and servers that are away or busy")
-	f.StringVar(&o.sql, "sql", "", "of a temporal table: postgres:// address of a broker (default: port 5433 at the host of the controller)")
-	f.StringVar(&o.message, "message", "", "of a temporal table: what the commit says (default: the names of the files)")
+	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows per segment (default: from the table config, or 3000000)")
+	f.IntVar(&o.workers, "workers", 0, "number of segments to build in parallel (default: the number of CPU cores)")
+	f.StringVar(&o.tempDir, "temp-dir", "", "directory for temporary segment files (default: the system temporary directory)")
+	f.StringVar(&o.key, "key", "", "idempotency key of the load (default: derived from the files and options)")
+	f.BoolVar(&o.again, "again", false, "load files even if they are already loaded")
+	f.BoolVar(&o.lenient, "lenient", false, "exit with status 0 even if rows, columns or files were skipped")
+	f.DurationVar(&o.patience, "retry-timeout", 10*time.Minute, "how long to retry while controllers or servers are unavailable or busy")
+	addFlagAlias(f, "patience", "retry-timeout")
+	f.StringVar(&o.sql, "sql", "", "broker address for temporal tables, as a postgres:// URL or host:port (default: port 5433 on the controller's host)")
+	f.StringVar(&o.message, "message", "", "commit message for temporal tables (default: the file names)")
 	cmd.MarkFlagRequired("table")
 }
 
 // fileFlags are the flags that say how files are read.
 func (o *ingestOptions) fileFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.format, "format", "", "parquet, csv, json, avro, or pinot for its segments (default: the names of the files tell)")
-	f.StringVar(&o.delimiter, "csv-delimiter", "", "byte between the fields of CSV (default: the files tell)")
-	f.StringVar(&o.escape, "csv-escape", "", "byte before quotes within quotes of CSV (default: the files tell)")
+	f.StringVar(&o.format, "format", "", "input format: parquet, csv, json, avro, or pinot for Pinot segments (default: from the file extension)")
+	f.StringVar(&o.delimiter, "csv-delimiter", "", "CSV field delimiter, a single byte (default: detected)")
+	f.StringVar(&o.escape, "csv-escape", "", "byte that escapes a quote inside a quoted CSV field (default: detected)")
 	f.BoolVar(&o.noQuotes, "csv-no-quotes", false, "treat quotes in CSV as ordinary characters (default: detected for tab-separated files)")
-	f.StringVar(&o.encoding, "encoding", "", "encoding of CSV and JSON files, such as windows-1252 (default: UTF-8, or UTF-16 where the files begin so)")
-	f.StringVar(&o.null, "csv-null", "", `how CSV spells NULL (default: empty, or \N)`)
-	f.StringSliceVar(&o.header, "csv-header", nil, "names of the columns of CSV files that have no header row")
-	f.StringVar(&o.s3.S3Endpoint, "s3-endpoint", "", "S3 endpoint other than AWS's, for s3:// paths")
-	f.StringVar(&o.s3.Access.RoleARN, "role-arn", "", "role that is assumed to read s3:// paths")
-	f.StringVar(&o.s3.Access.ExternalID, "external-id", "", "what the trust policy of that role asks for")
-	f.BoolVar(&o.s3.RequesterPays, "requester-pays", false, "agree to pay for reading a bucket that asks for it")
+	f.StringVar(&o.encoding, "encoding", "", "encoding of CSV and JSON files, such as windows-1252 (default: UTF-8, or UTF-16 if detected)")
+	f.StringVar(&o.null, "csv-null", "", `string that represents NULL in CSV (default: an empty field or \N)`)
+	f.StringSliceVar(&o.header, "csv-header", nil, "column names for CSV files that have no header row")
+	f.StringVar(&o.s3.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible object store, for s3:// paths")
+	f.StringVar(&o.s3.Access.RoleARN, "role-arn", "", "IAM role to assume when reading s3:// paths")
+	f.StringVar(&o.s3.Access.ExternalID, "external-id", "", "external ID required by the trust policy of --role-arn")
+	f.BoolVar(&o.s3.RequesterPays, "requester-pays", false, "accept the charges for reading a Requester Pays bucket")
 }
 
 // fileOptions says how the inputs are read.
@@ -119,7 +127,7 @@ func oneByte(flag, text string) (byte, error) {
 	case len(text) == 1:
 		return text[0], nil
 	}
-	return 0, fmt.Errorf("%s must be one byte, not %q", flag, text)
+	return 0, fmt.Errorf("%s must be a single byte, not %q", flag, text)
 }
 
 // request returns what the load does, without its key.
@@ -141,11 +149,11 @@ func (o *ingestOptions) request() (loadRequest, error) {
 func (o *ingestOptions) check() error {
 	switch {
 	case !o.create && (o.schemaFile != "" || o.tableConfig != ""):
-		return errors.New("--schema and --table-config belong to --create")
+		return errors.New("--schema and --table-config require --create")
 	case o.key != "" && o.again:
-		return errors.New("--again makes a key of its own; it does not go with --key")
+		return errors.New("--again cannot be used with --key")
 	case o.rowsPerSegment < 0 || o.workers < 0:
-		return errors.New("--rows-per-segment and --workers are not negative")
+		return errors.New("--rows-per-segment and --workers must not be negative")
 	}
 	return nil
 }
@@ -165,6 +173,31 @@ func runIngest(cmd *cobra.Command, c *client, o *ingestOptions, paths []string) 
 	lc, err := newLoadClient(c)
 	if err != nil {
 		return err
+	}
+	if req.Mode != "append" {
+		rows := "all rows"
+		if req.From != "" {
+			rows = "the rows from " + req.From + " to " + req.To
+		}
+		if err := confirm(cmd, "replace "+rows+" in table "+o.table); err != nil {
+			return err
+		}
+	}
+	if slices.Contains(paths, "-") {
+		if len(paths) > 1 {
+			return errors.New("standard input (-) cannot be combined with other paths")
+		}
+		dir, err := makeTempDir(o.tempDir)
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		path, err := spoolStdin(cmd.Context(), cmd.InOrStdin(), dir, opt.Format)
+		if err != nil {
+			return err
+		}
+		// Standard input has no name by which an earlier load could be recognized.
+		paths, o.again = []string{path}, o.key == ""
 	}
 	in := &ingestion{opt: o, file: opt, req: req, out: cmd.OutOrStdout(), progress: newProgress(cmd.ErrOrStderr()), c: lc}
 	in.c.waiting = in.progress.waiting

@@ -25,9 +25,9 @@ import (
 func (in *ingestion) commitRows(ctx context.Context) error {
 	switch {
 	case in.req.Mode != "append":
-		return fmt.Errorf("table %s is temporal: --replace does not apply, since later rows stand in the place of earlier ones", in.opt.table)
+		return fmt.Errorf("table %s is temporal: --replace does not apply, because new rows supersede earlier versions", in.opt.table)
 	case in.opt.rowsPerSegment > 0 || in.opt.workers > 0:
-		return fmt.Errorf("table %s is temporal: its servers build the segments, and --rows-per-segment and --workers do not apply", in.opt.table)
+		return fmt.Errorf("table %s is temporal: --rows-per-segment and --workers do not apply, because the servers build its segments", in.opt.table)
 	}
 	start := time.Now()
 	token := in.opt.key
@@ -45,12 +45,12 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 	}
 	conn, err := pgconn.Connect(ctx, address)
 	if err != nil {
-		return fmt.Errorf("%w; --sql says where a broker listens for SQL", err)
+		return fmt.Errorf("%w; pass the broker's PostgreSQL address with --sql", err)
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
 	if commit, err := commitOf(ctx, conn, token); err != nil || commit > 0 && in.opt.key == "" {
 		if err == nil {
-			fmt.Fprintf(in.out, "nothing to do: commit %d has the rows of these files; --again commits them once more\n", commit)
+			fmt.Fprintf(in.out, "nothing to do: commit %d already contains these files; use --again to commit them again\n", commit)
 		}
 		return err
 	}
@@ -59,7 +59,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 		return fmt.Errorf("%w; nothing was committed", err)
 	}
 	if n == 0 {
-		fmt.Fprintln(in.out, "the files have no rows: there is nothing to commit")
+		fmt.Fprintln(in.out, "nothing to commit: the files contain no rows")
 		return nil
 	}
 	message := in.opt.message
@@ -74,7 +74,7 @@ func (in *ingestion) commitRows(ctx context.Context) error {
 		return err
 	}
 	seconds := max(time.Since(start).Seconds(), 1e-3)
-	fmt.Fprintf(in.out, "%s rows are commit %d, %.1f s, %s rows/s\n", grouped(n), commit, seconds, grouped(int64(float64(n)/seconds)))
+	fmt.Fprintf(in.out, "committed %s rows as commit %d, %.1f s, %s rows/s\n", grouped(n), commit, seconds, grouped(int64(float64(n)/seconds)))
 	return nil
 }
 
@@ -90,7 +90,7 @@ func commitOf(ctx context.Context, conn *pgconn.PgConn, token string) (int64, er
 
 // sqlAddress returns where a broker takes SQL: as --sql says, else at the host of the controller.
 func (in *ingestion) sqlAddress() (string, error) {
-	if in.opt.sql != "" {
+	if in.opt.sql != "" && !isHostPort(in.opt.sql) {
 		return in.opt.sql, nil
 	}
 	u, err := url.Parse(in.c.bases[0])
@@ -98,6 +98,9 @@ func (in *ingestion) sqlAddress() (string, error) {
 		return "", err
 	}
 	f := sqlFlags{host: u.Hostname(), port: 5433, user: in.c.user, password: in.c.password, database: "alluvium", shows: cmp.Or(in.c.shows, &credentials{})}
+	if in.opt.sql != "" {
+		return f.dsn([]string{in.opt.sql})
+	}
 	return f.dsn(nil)
 }
 

@@ -27,13 +27,13 @@ func (in *ingestion) findTable(ctx context.Context) (*schema.Table, error) {
 			return nil, err
 		}
 		if in.proposed, err = in.leftBehind(ctx, def); err == nil && !in.proposed {
-			fmt.Fprintf(in.out, "table %s exists and stays as it is\n", def.NameWithType())
+			fmt.Fprintf(in.out, "table %s already exists; its definition is unchanged\n", def.NameWithType())
 		}
 		return def, err
 	case !hasStatus(err, http.StatusNotFound):
 		return def, err
 	case !in.opt.create:
-		return nil, fmt.Errorf("%w; --create makes it", err)
+		return nil, fmt.Errorf("%w; use --create to create it", err)
 	}
 	switch err := in.createTable(ctx); {
 	case err == nil:
@@ -180,7 +180,7 @@ func (in *ingestion) createTable(ctx context.Context) error {
 	}
 	warnings, err := in.c.createOffline(ctx, name, sch, conf)
 	if err != nil {
-		return fmt.Errorf("creating table %s: %w", name, err)
+		return fmt.Errorf("could not create table %s: %w", name, err)
 	}
 	change{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.print(in.out)
 	return nil
@@ -196,7 +196,7 @@ func (in *ingestion) createOfflineHalf(ctx context.Context, name string, conf js
 	}
 	var res change
 	if err := in.c.call(ctx, http.MethodPost, "/tables", conf, &res); err != nil {
-		return fmt.Errorf("creating table %s_OFFLINE: %w", name, err)
+		return fmt.Errorf("could not create table %s_OFFLINE: %w", name, err)
 	}
 	change{Status: "table " + name + "_OFFLINE created", Warnings: res.Warnings}.print(in.out)
 	return nil
@@ -212,7 +212,7 @@ func (in *ingestion) suggested(what string, given []byte, inferred json.RawMessa
 	if json.Indent(&pretty, inferred, "", "  ") != nil {
 		return inferred
 	}
-	fmt.Fprintf(in.out, "%s from the files:\n%s\n", what, pretty.Bytes())
+	fmt.Fprintf(in.out, "inferred %s:\n%s\n", what, pretty.Bytes())
 	return inferred
 }
 
@@ -227,7 +227,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 	}
 	for _, l := range loads {
 		if l.Status != "ABORTED" {
-			return fmt.Errorf("load %d uses table %s, which therefore stays", l.ID, in.table.Name)
+			return fmt.Errorf("load %d is using table %s", l.ID, in.table.Name)
 		}
 	}
 	// Old loads are forgotten, their rows are not.
@@ -238,7 +238,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 	for _, s := range segments {
 		for _, names := range s {
 			if len(names) > 0 {
-				return fmt.Errorf("table %s has rows, and therefore stays", in.table.Name)
+				return fmt.Errorf("table %s is not empty", in.table.Name)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
 			continue
 		}
 		if state == "changed" {
-			fmt.Fprintf(in.out, "note: %s has changed since it was loaded; its rows are added to the older ones\n", in.inputs[i].Path)
+			fmt.Fprintf(in.out, "note: %s has changed since it was loaded; its rows are appended to those loaded earlier\n", in.inputs[i].Path)
 		}
 		inputs, names = append(inputs, in.inputs[i]), append(names, in.req.Files[i])
 	}
@@ -46,7 +46,7 @@ func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
 		return true, nil
 	}
 	if n := len(in.inputs) - len(inputs); n > 0 {
-		fmt.Fprintf(in.out, "%s of %d files are loaded already and are left alone\n", grouped(int64(n)), len(in.inputs))
+		fmt.Fprintf(in.out, "skipping %s of %d files that are already loaded\n", grouped(int64(n)), len(in.inputs))
 	}
 	in.inputs, in.req.Files = inputs, names
 	return false, nil
@@ -55,9 +55,9 @@ func (in *ingestion) newFiles(ctx context.Context) (done bool, err error) {
 func (in *ingestion) nothingToDo(loads []loadState) {
 	if len(loads) == 1 {
 		l := loads[0]
-		fmt.Fprintf(in.out, "nothing to do: load %d has loaded these files (%s rows in %s); --again loads them once more\n",
+		fmt.Fprintf(in.out, "nothing to do: load %d already loaded these files (%s rows in %s); use --again to load them again\n",
 			l.ID, grouped(int64(l.Rows)), segments(l.Segments))
 		return
 	}
-	fmt.Fprintf(in.out, "nothing to do: %d loads have loaded these files; --again loads them once more\n", len(loads))
+	fmt.Fprintf(in.out, "nothing to do: %d earlier loads already loaded these files; use --again to load them again\n", len(loads))
 }

@@ -30,12 +30,12 @@ func TestIngestOfAGrowingFolder(t *testing.T) {
 	in.write("f/1.csv", []byte("id\n1\n2\n"))
 	in.run(in.ingestAsProposed(dir), 0, "loaded 2 rows")
 	in.write("f/2.csv", []byte("id\n3\n"))
-	in.run(in.ingestAsProposed(dir), 0, "1 of 2 files are loaded already", "loaded 1 rows")
+	in.run(in.ingestAsProposed(dir), 0, "1 of 2 files that are already loaded", "loaded 1 rows")
 	in.count(3)
 	if err := os.Chtimes(filepath.Join(dir, "1.csv"), time.Now(), time.Now()); err != nil {
 		t.Fatal(err)
 	}
-	in.run(in.ingestAsProposed(dir), 0, "nothing to do: 2 loads have loaded these files")
+	in.run(in.ingestAsProposed(dir), 0, "nothing to do: 2 earlier loads already loaded these files")
 	in.write("f/1.csv", []byte("id\n1\n2\n4\n"))
 	in.run(in.ingestAsProposed(dir), 0, "1.csv has changed since it was loaded", "loaded 3 rows")
 	in.count(6)
@@ -55,16 +55,16 @@ func TestIngestReadsOnWhereTheSampleMisleads(t *testing.T) {
 	b.WriteString("1.5,\n")
 	in.write("a.csv", []byte(b.String()))
 	path := filepath.Join(in.dir, "a.csv")
-	in.run(in.ingestAsProposed(path), 0, "the sample was misleading", "loaded 25,001 rows")
+	in.run(in.ingestAsProposed(path), 0, "inferred from a sample do not fit", "loaded 25,001 rows")
 	in.count(25_001)
 
-	in.run(program(t.Context(), "table", "delete", "orders", "--controller", "http://"+in.addrs["controller-addr"]), 0, "deleted")
+	in.run(program(t.Context(), "table", "delete", "orders", "--yes", "--controller", "http://"+in.addrs["controller-addr"]), 0, "deleted")
 	in.write("c.json", []byte(strings.Repeat(`{"id":1}`, 25_000)+`{"id":2,"late":3}`))
-	in.run(in.ingestAsProposed(filepath.Join(in.dir, "c.json")), 0, `the sample was misleading .*"late"`, "loaded 25,001 rows")
+	in.run(in.ingestAsProposed(filepath.Join(in.dir, "c.json")), 0, `inferred from a sample do not fit .*"late"`, "loaded 25,001 rows")
 
-	in.run(program(t.Context(), "table", "delete", "orders", "--controller", "http://"+in.addrs["controller-addr"]), 0, "deleted")
+	in.run(program(t.Context(), "table", "delete", "orders", "--yes", "--controller", "http://"+in.addrs["controller-addr"]), 0, "deleted")
 	in.write("b.csv", []byte("id\n"+strings.Repeat("1\n", 25_000)+"2,3\n"))
-	in.run(in.ingestAsProposed(filepath.Join(in.dir, "b.csv")), 1, "removed again")
+	in.run(in.ingestAsProposed(filepath.Join(in.dir, "b.csv")), 1, "the new table was removed")
 	in.run(program(t.Context(), "table", "list", "--controller", "http://"+in.addrs["controller-addr"]), 0, `^(?s:[^_]*)$`)
 }
 
@@ -76,9 +76,9 @@ func TestIngestNamesWhatIsLeftOut(t *testing.T) {
 	dir := in.files("f", 1, 10, 0)
 	in.write("f/extra.json", []byte(`{"id":11,"city":"x","discount":5}`))
 	in.write("f/notes.txt", []byte("hello"))
-	in.run(in.ingest(dir), exitLeftOut, "loaded 11 rows", `left out: .*notes.txt`, `left out: column "discount"`, "--lenient")
+	in.run(in.ingest(dir), exitLeftOut, "loaded 11 rows", `skipped: .*notes.txt`, `skipped: column "discount"`, "--lenient")
 	in.count(11)
-	in.run(in.ingest("--again", "--lenient", dir), 0, "loaded 11 rows", `left out: column "discount"`)
+	in.run(in.ingest("--again", "--lenient", dir), 0, "loaded 11 rows", `skipped: column "discount"`)
 }
 
 // A value that does not fit costs its row, in any format. Files of which no row fits replace nothing.
@@ -91,12 +91,12 @@ func TestIngestLeavesOutRowsThatDoNotFit(t *testing.T) {
 		{"name":"city","dataType":"STRING"},{"name":"price","dataType":"DOUBLE"}]}`))
 	in.write("f/a.json", []byte(`{"id":1,"city":"a\u0000"} {"id":2,"price":1e505} {"city":"x"} {"id":3}`))
 	in.write("f/b.csv", []byte("id,price\n4,1e505\n,1\n5,1\n"))
-	in.run(in.ingest(dir), exitLeftOut, "loaded 202 rows", `left out: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
+	in.run(in.ingest(dir), exitLeftOut, "loaded 202 rows", `skipped: .*a.json, row 1: .*\\u0000`, `a.json, row 2: .*1e505`, `a.json, row 3: .*NOT NULL`, `b.csv, row 2, column "id"`)
 	in.count(202)
 
-	in.run(in.ingest("--replace", beyond), 1, "no row matches the table", "nothing was published")
+	in.run(in.ingest("--replace", "--yes", beyond), 1, "no row matches the table", "nothing was published")
 	in.count(202)
-	in.run(in.ingest("--replace", "--rows-per-segment", "40", across), exitLeftOut, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
+	in.run(in.ingest("--replace", "--yes", "--rows-per-segment", "40", across), exitLeftOut, "loaded 70 rows", `part-001.parquet, row 21, column "id"`, "20 more rows")
 	in.count(70)
 }
 
@@ -120,7 +120,7 @@ func TestIngestNeverIgnoresItsDocuments(t *testing.T) {
 	in.write("bad.json", []byte(`{"id":`))
 	in.write("good.json", []byte(`{"id":1,"ts":1767254400000}`))
 
-	in.run(in.ingest(filepath.Join(in.dir, "bad.json")), 1, "orders_OFFLINE created", "removed again")
+	in.run(in.ingest(filepath.Join(in.dir, "bad.json")), 1, "orders_OFFLINE created", "the new table was removed")
 	if err := call("GET", "/tables/orders_REALTIME", ""); err != nil {
 		t.Fatalf("the failed load removed the REALTIME table: %v", err)
 	}

@@ -58,10 +58,10 @@ func (p *progress) update(s load.Progress) {
 }
 
 // committing tells that the servers are being waited for.
-func (p *progress) committing() { p.say("waiting for the servers to load the segments") }
+func (p *progress) committing() { p.say("waiting for servers to load the segments") }
 
 // waiting tells that a call failed and is made again.
-func (p *progress) waiting(err error) { p.say("trying again: " + err.Error()) }
+func (p *progress) waiting(err error) { p.say("retrying: " + err.Error()) }
 
 func (p *progress) say(note string) {
 	p.mu.Lock()

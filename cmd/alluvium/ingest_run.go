@@ -47,7 +47,7 @@ type ingestion struct {
 
 func (in *ingestion) run(ctx context.Context, paths []string) error {
 	in.file.Skipped = func(path string) {
-		in.skipped = append(in.skipped, path+": the name tells no format")
+		in.skipped = append(in.skipped, path+": unrecognized file extension")
 	}
 	in.file.Stores = file.NewStores(in.file.S3)
 	defer in.file.Stores.Close()
@@ -58,7 +58,7 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	in.inputs = inputs
 	err = in.attempt(ctx)
 	if errors.Is(err, file.ErrMismatch) && in.proposed && !in.readAll {
-		fmt.Fprintf(in.out, "note: the sample was misleading (%v); all values are read for their types\n", err)
+		fmt.Fprintf(in.out, "note: the types inferred from a sample do not fit (%v); inferring them from all rows\n", err)
 		if err := in.dropTable(ctx); err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (in *ingestion) attempt(ctx context.Context) error {
 		return nil
 	}
 	if n := len(in.load.Staged); n > 0 {
-		fmt.Fprintf(in.out, "going on with load %d: %d segments are uploaded already\n", in.load.ID, n)
+		fmt.Fprintf(in.out, "resuming load %d: %d segments are already uploaded\n", in.load.ID, n)
 	}
 	if in.unused, err = transform.Unused(ctx, in.inputs, in.table, in.file); err != nil {
 		return in.giveUp(ctx, err)
@@ -129,12 +129,12 @@ const exitLeftOut = 3
 func (in *ingestion) tellLeftOut() error {
 	leftOut := slices.Concat(in.skipped, in.unused, in.rejected.Sentences())
 	for _, what := range leftOut {
-		fmt.Fprintln(in.out, "left out:", what)
+		fmt.Fprintln(in.out, "skipped:", what)
 	}
 	if len(leftOut) == 0 || in.opt.lenient {
 		return nil
 	}
-	fmt.Fprintf(in.out, "the exit code is %d because something was left out; --lenient makes it 0\n", exitLeftOut)
+	fmt.Fprintf(in.out, "exiting with status %d because some input was skipped; use --lenient to exit with status 0\n", exitLeftOut)
 	return &exitError{exitLeftOut}
 }
 
@@ -148,7 +148,7 @@ func (in *ingestion) cleanUp(ctx context.Context, cause error) error {
 	if err := in.dropTable(ctx); err != nil {
 		return fmt.Errorf("%w (and the new table could not be removed: %w)", cause, err)
 	}
-	return fmt.Errorf("%w, and the table was removed again", cause)
+	return fmt.Errorf("%w; the new table was removed", cause)
 }
 
 // begin opens the load, or finds the one of the same key. What was staged of an
@@ -159,14 +159,14 @@ func (in *ingestion) begin(ctx context.Context) (loadState, error) {
 	if err != nil || l.Status != "OPEN" || l.Version == in.table.Version {
 		return l, err
 	}
-	fmt.Fprintf(in.out, "table %s was changed since load %d began: all segments are built anew\n", in.table.Name, l.ID)
+	fmt.Fprintf(in.out, "table %s was altered after load %d started; rebuilding all segments\n", in.table.Name, l.ID)
 	if err := in.c.abort(ctx, in.half(), l.ID, errTableChanged); err != nil {
 		return l, err
 	}
 	return in.c.begin(ctx, in.half(), in.req)
 }
 
-var errTableChanged = errors.New("the table was changed before the load was gone on with")
+var errTableChanged = errors.New("the table was altered before the load was resumed")
 
 // makeKey names the load by what it loads and how, so that the same command is
 // the same load, also after a change of the table.
@@ -257,11 +257,11 @@ func inputNames(inputs []file.Input) string {
 // be taken up.
 func (in *ingestion) giveUp(ctx context.Context, cause error) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("interrupted; nothing was published, and %s goes on from here", in.sameCommand())
+		return fmt.Errorf("interrupted; nothing was published; to resume, run %s", in.sameCommand())
 	}
 	var away *unavailableError
 	if errors.As(cause, &away) {
-		return fmt.Errorf("%w; nothing was published, and %s goes on from here", cause, in.sameCommand())
+		return fmt.Errorf("%w; nothing was published; to resume, run %s", cause, in.sameCommand())
 	}
 	if err := in.c.abort(ctx, in.half(), in.load.ID, cause); err != nil {
 		return fmt.Errorf("%w; nothing was published (and load %d could not be aborted: %w)", cause, in.load.ID, err)
@@ -272,7 +272,7 @@ func (in *ingestion) giveUp(ctx context.Context, cause error) error {
 // sameCommand says which command takes up this load.
 func (in *ingestion) sameCommand() string {
 	if in.opt.again {
-		return "the same command with --key " + in.req.Key + " in place of --again"
+		return "the same command with --key " + in.req.Key + " and without --again"
 	}
 	return "the same command"
 }
@@ -282,7 +282,7 @@ func (in *ingestion) summary(done loadState, took time.Duration) {
 	seconds := max(took.Seconds(), 1e-3)
 	replaced := ""
 	if in.req.Mode != "append" {
-		replaced = fmt.Sprintf(", in place of %d", done.Replaced)
+		replaced = fmt.Sprintf(", replacing %d", done.Replaced)
 	}
 	fmt.Fprintf(in.out, "loaded %s rows in %s%s, %s, %.1f s, %s rows/s\n", grouped(int64(done.Rows)), segments(done.Segments),
 		replaced, size(int64(done.Bytes)), seconds, grouped(int64(float64(done.Rows)/seconds)))

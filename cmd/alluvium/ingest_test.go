@@ -311,14 +311,14 @@ func TestIngest(t *testing.T) {
 	dir := in.files("first", 3, 1000, 0)
 	in.run(in.ingest(dir), 0, "table orders_OFFLINE created", `loaded 3,000 rows in \d+ segments?, [\d.]+ kB, [\d.]+ s, [\d,]+ rows/s`)
 	in.count(3000)
-	in.run(in.ingest(dir), 0, "nothing to do: load \\d+ has loaded these files")
+	in.run(in.ingest(dir), 0, "nothing to do: load \\d+ already loaded these files")
 	in.count(3000)
 	in.run(in.ingest(filepath.Join(dir, "*.parquet"), "--again"), 0, "loaded 3,000 rows")
 	in.count(6000)
 	second := in.files("second", 2, 500, 10_000)
-	in.run(in.ingest("--replace", second), 0, "loaded 1,000 rows in \\d+ segments?, in place of \\d+")
+	in.run(in.ingest("--replace", "--yes", second), 0, "loaded 1,000 rows in \\d+ segments?, replacing \\d+")
 	in.count(1000)
-	in.run(in.ingest("--replace", dir), 0, "loaded 3,000 rows") // its load was replaced, so that it counts again
+	in.run(in.ingest("--replace", "--yes", dir), 0, "loaded 3,000 rows") // its load was replaced, so that it counts again
 	in.count(3000)
 
 	table := func(args ...string) *exec.Cmd {
@@ -327,7 +327,12 @@ func TestIngest(t *testing.T) {
 	in.run(table("list"), 0, "orders +OFFLINE")
 	in.run(table("describe", "orders"), 0, `"tableType": "OFFLINE"`)
 	in.run(table("audit", "orders"), 1, "is an OFFLINE table")
-	in.run(table("delete", "orders"), 0, "deleted")
+	for range 2 { // Standard input is never skipped as already loaded.
+		piped := program(t.Context(), "ingest", "--controller", in.addrs["controller-addr"], "--table", "piped", "--create", "-")
+		piped.Stdin = strings.NewReader("id,name\n1,a\n2,b\n")
+		in.run(piped, 0, "loaded 2 rows")
+	}
+	in.run(table("delete", "orders", "--yes"), 0, "deleted")
 }
 
 // TestIngestIntoTemporalTable: files are one commit, and the same files are committed once.
@@ -350,9 +355,9 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 		return program(t.Context(), append([]string{"ingest", "--controller", "http://" + in.addrs["controller-addr"], "--sql", address, "--table", "px",
 			filepath.Join(in.dir, "a.csv"), filepath.Join(in.dir, "b.jsonl")}, args...)...)
 	}
-	in.run(load("--replace"), 1, "--replace does not apply")
-	in.run(load("--message", "it's a file"), exitLeftOut, "3 rows are commit 1, ", "left out: .*other")
-	in.run(load("--lenient"), 0, "nothing to do: commit 1 has")
+	in.run(load("--replace", "--yes"), 1, "--replace does not apply")
+	in.run(load("--message", "it's a file"), exitLeftOut, "committed 3 rows as commit 1, ", "skipped: .*other")
+	in.run(load("--lenient"), 0, "nothing to do: commit 1 already contains")
 	var got string
 	const ask = "SELECT string_agg(concat_ws('|', k, v, vf, vt), ';' ORDER BY k, vf) || (SELECT string_agg(commit || message || rows, '') FROM system.commits) FROM px"
 	if err := conn.QueryRow(t.Context(), ask).Scan(&got); err != nil || got != "1|a\tb\\c|2024-01-01|2024-02-01;1|2024-02-01|infinity;2|line\none|2024-01-01|infinity1it's a file3" {
@@ -361,7 +366,7 @@ func TestIngestIntoTemporalTable(t *testing.T) {
 	if _, err := conn.Exec(t.Context(), "CREATE TABLE other (k int, v text, vf date, vt date, KEY (k), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING"); err != nil {
 		t.Fatal(err)
 	}
-	in.run(load("--lenient", "--table", "other"), 0, "3 rows are commit 2, ")
+	in.run(load("--lenient", "--table", "other"), 0, "committed 3 rows as commit 2, ")
 	in.write("c.csv", []byte("k,v,vf,vt\n"))
 	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--sql", address, "--table", "px", filepath.Join(in.dir, "c.csv")), 0, "no rows")
 }
@@ -380,11 +385,11 @@ func TestIngestRefusals(t *testing.T) {
 	f("no such file", filepath.Join(dir, "none.parquet"))
 	f("unknown file format", "--format", "xml", dir)
 	f("--replace must be", "--replace=yesterday", dir)
-	f("no time column", "--replace=2024-01-01..2024-01-02", dir)
-	f("one byte", "--csv-delimiter", "ab", dir)
-	f("does not go with --key", "--key", "k", "--again", dir)
-	f("not a URL", "--controller", "localhost", dir)
-	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--table", "nobody", dir), 1, "--create makes it")
+	f("no time column", "--replace=2024-01-01..2024-01-02", "--yes", dir)
+	f("single byte", "--csv-delimiter", "ab", dir)
+	f("cannot be used with --key", "--key", "k", "--again", dir)
+	f("not a valid address", "--controller", "ftp://localhost", dir)
+	in.run(program(t.Context(), "ingest", "--controller", "http://"+in.addrs["controller-addr"], "--table", "nobody", dir), 1, "use --create")
 }
 
 // A file that breaks off in the middle fails the load, and nothing of the other
@@ -405,7 +410,7 @@ func TestIngestOfACorruptFile(t *testing.T) {
 	if err := os.WriteFile(bad, raw, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	in.run(in.ingest("--rows-per-segment", "1000", "--workers", "1", dir), 1, regexp.QuoteMeta(bad), "nothing was published", "the table was removed again")
+	in.run(in.ingest("--rows-per-segment", "1000", "--workers", "1", dir), 1, regexp.QuoteMeta(bad), "nothing was published", "the new table was removed")
 	if loads := in.loads(); len(loads) > 0 {
 		t.Errorf("left are %v", loads)
 	}
@@ -428,7 +433,7 @@ func TestIngestGoesOnAfterKill(t *testing.T) {
 		t.Fatalf("the load was over before the kill: %v", loads)
 	}
 	in.count(0)
-	in.run(in.ingest(args...), 0, `going on with load \d+: \d+ segments`, "loaded 96,000 rows in 48 segments")
+	in.run(in.ingest(args...), 0, `resuming load \d+: \d+ segments`, "loaded 96,000 rows in 48 segments")
 	in.count(96_000)
 	if left, _ := filepath.Glob(filepath.Join(in.dir, tempPrefix+"*")); len(left) > 0 {
 		t.Errorf("temporary folders are left: %v", left)
@@ -445,7 +450,7 @@ func TestIngestOfAChangedTable(t *testing.T) {
 	args := []string{"--rows-per-segment", "2000", "--workers", "1", dir}
 	in.killIngest(2, args...)
 	in.putTable(strings.Replace(ordersConfig, `{"inv`, `{"bloomFilterColumns":["city"],"inv`, 1))
-	in.run(in.ingest(args...), 0, `was changed since load \d+ began`, "loaded 96,000 rows in 48 segments")
+	in.run(in.ingest(args...), 0, `was altered after load \d+ started`, "loaded 96,000 rows in 48 segments")
 	in.putTable(ordersConfig)
 	in.run(in.ingest(args...), 0, "nothing to do")
 	in.count(96_000)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,58 +25,63 @@ type job struct {
 	Progress json.RawMessage `json:"progress"`
 }
 
-// line prints a job for people.
+var jobColumns = []string{"id", "kind", "target", "status", "done", "total", "created", "error"}
+
+// row returns the job's values for jobColumns.
+func (j *job) row() []any {
+	return []any{j.ID, j.Kind, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).UTC(), j.Error}
+}
+
+// line summarizes a job in one line.
 func (j *job) line() string {
-	s := fmt.Sprintf("%s\t%s\t%s\t%d of %d\t%s", j.ID, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).Format(time.DateTime))
+	s := fmt.Sprintf("job %s (%s): %s, %d of %d done, created %s", j.ID, j.Subject, j.Status, j.Done, j.Total, time.UnixMilli(j.Created).Format(time.DateTime))
 	if j.Error != "" {
-		s += "\t" + j.Error
+		s += ", error: " + j.Error
 	}
 	return s
 }
 
 func newJob() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "job", Short: "List, show, pause, resume and cancel long-running work"}
+	cmd := &cobra.Command{Use: "job", Short: "List, inspect, pause, resume and cancel background jobs"}
 	addClientFlags(cmd, c)
 	var table, kind string
 	list := &cobra.Command{
-		Use: "list", Short: "List jobs, the newest first", Args: cobra.NoArgs,
+		Use: "list", Short: "List jobs, newest first", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var res struct{ Jobs []job }
 			q := url.Values{"table": {table}, "kind": {kind}}
 			if err := c.do(cmd.Context(), "GET", "/v1/jobs?"+q.Encode(), nil, &res); err != nil {
 				return err
 			}
-			w := newLeftWriter(cmd)
+			l := newListing(jobColumns...)
 			for i := range res.Jobs {
-				fmt.Fprintln(w, res.Jobs[i].line())
+				l.add(res.Jobs[i].row()...)
 			}
-			return w.Flush()
+			return l.print(cmd)
 		},
 	}
-	list.Flags().StringVar(&table, "table", "", "jobs of this table")
-	list.Flags().StringVar(&kind, "kind", "", "jobs of this kind, such as rebalance")
-	cmd.AddCommand(list,
-		jobVerb(c, "show JOB", "Print a job with its progress", "GET", ""),
-		jobVerb(c, "pause JOB", "Let a job rest after its present step", "POST", "/pause"),
-		jobVerb(c, "resume JOB", "Let a paused job go on", "POST", "/resume"),
-		jobVerb(c, "cancel JOB", "Give a job up", "POST", "/cancel"))
+	list.Flags().StringVar(&table, "table", "", "list only jobs for this table")
+	list.Flags().StringVar(&kind, "kind", "", "list only jobs of this kind, such as rebalance")
+	cmd.AddCommand(withOutput(list),
+		jobVerb(c, "show JOB", "Show a job and its progress", "GET", ""),
+		jobVerb(c, "pause JOB", "Pause a job after its current step", "POST", "/pause"),
+		jobVerb(c, "resume JOB", "Resume a paused job", "POST", "/resume"),
+		jobVerb(c, "cancel JOB", "Cancel a job", "POST", "/cancel"))
 	return cmd
 }
 
 func jobVerb(c *client, use, short, method, verb string) *cobra.Command {
-	return &cobra.Command{
+	return withOutput(&cobra.Command{
 		Use: use, Short: short, Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var j job
 			if err := c.do(cmd.Context(), method, "/v1/jobs/"+url.PathEscape(args[0])+verb, nil, &j); err != nil {
 				return err
 			}
-			fmt.Fprintln(cmd.OutOrStdout(), j.line())
-			if len(j.Progress) > 0 {
-				fmt.Fprintln(cmd.OutOrStdout(), string(j.Progress))
-			}
-			return nil
+			l := newListing(slices.Concat(jobColumns, []string{"progress"})...)
+			l.add(append(j.row(), j.Progress)...)
+			return l.print(cmd)
 		},
-	}
+	})
 }

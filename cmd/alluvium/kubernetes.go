@@ -26,8 +26,8 @@ type kubernetes struct {
 }
 
 func addKubernetesFlags(cmd *cobra.Command, k *kubernetes) {
-	cmd.Flags().StringVar(&k.api, "kubernetes-api", inCluster(), "URL of the API of Kubernetes")
-	cmd.Flags().StringVar(&k.account, "service-account", "/var/run/secrets/kubernetes.io/serviceaccount", "folder with the pod's credentials")
+	cmd.Flags().StringVar(&k.api, "kubernetes-api", inCluster(), "address of the Kubernetes API server")
+	cmd.Flags().StringVar(&k.account, "service-account", "/var/run/secrets/kubernetes.io/serviceaccount", "directory that contains the pod's service account credentials")
 }
 
 func inCluster() string {
@@ -64,7 +64,7 @@ func (k *kubernetes) statefulSet(ctx context.Context, name string) (set stateful
 // call makes a request about a StatefulSet of the pod's namespace; patch is a merge patch.
 func (k *kubernetes) call(ctx context.Context, method, name, patch string, out *statefulSet) error {
 	if k.api == "" {
-		return errors.New("--kubernetes-api is missing, and this is no pod")
+		return errors.New("--kubernetes-api is required outside a Kubernetes pod")
 	}
 	read := func(name string) string {
 		raw, _ := os.ReadFile(filepath.Join(k.account, name)) // the API refuses what lacks

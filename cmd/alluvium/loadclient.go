@@ -35,9 +35,9 @@ func newLoadClient(c *client) (*loadClient, error) {
 	l := &loadClient{client: client{user: c.user, password: c.password}, patience: firstPatience, waiting: func(error) {}}
 	l.show(c.shows)
 	for _, base := range strings.Split(c.base, ",") {
-		u, err := url.Parse(strings.TrimSpace(base))
+		u, err := url.Parse(nodeURL(base, c.shows))
 		if err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, fmt.Errorf("--controller: %q is not a URL such as http://host:9000", base)
+			return nil, fmt.Errorf("--controller: %q is not a valid address; use host:port or a URL such as http://host:9000", base)
 		}
 		l.bases = append(l.bases, strings.TrimSuffix(u.String(), "/"))
 	}
@@ -117,7 +117,7 @@ func (l *loadClient) table(ctx context.Context, name string) (*schema.Table, err
 	}
 	msg := &pb.Table{}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, msg); err != nil {
-		return nil, fmt.Errorf("definition of table %s: %w", name, err)
+		return nil, fmt.Errorf("invalid definition of table %s: %w", name, err)
 	}
 	return api.DecodeTable(msg)
 }
@@ -153,7 +153,7 @@ func (l *loadClient) loadedFiles(ctx context.Context, table string, files []stri
 	var out knownFiles
 	err := l.call(ctx, "POST", tablePath(table)+"/loadedFiles", map[string]any{"files": files}, &out)
 	if err == nil && len(out.Files) != len(files) {
-		err = fmt.Errorf("the controller answered about %d of %d files", len(out.Files), len(files))
+		err = fmt.Errorf("the controller returned the status of only %d of %d files", len(out.Files), len(files))
 	}
 	return out, err
 }

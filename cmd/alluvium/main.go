@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
 
@@ -20,6 +21,8 @@ func main() {
 	defer stop()
 	cmd := newRoot()
 	chooseKernels(cmd)
+	cmd.InitDefaultCompletionCmd() // Cobra would add it too late for the next call.
+	rejectUnknownSubcommands(cmd)
 	if err := cmd.ExecuteContext(ctx); err != nil {
 		var quiet *exitError
 		if errors.As(err, &quiet) {
@@ -38,7 +41,8 @@ func (e *exitError) Error() string { return fmt.Sprintf("exit status %d", e.code
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "alluvium",
-		Short:         "A real-time OLAP datastore: streams in, SQL out",
+		Short:         "Alluvium is a real-time OLAP database",
+		Version:       obs.BuildVersion(),
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error {
@@ -47,19 +51,21 @@ func newRoot() *cobra.Command {
 				path = os.Getenv(settings.EnvName("config"))
 			}
 			for _, name := range settings.OnCommandLine(cmd.Flags()) {
-				fmt.Fprintf(cmd.ErrOrStderr(), "alluvium: warning: every user of this machine can read --%s on the command line; use --%s-file or %s\n",
+				fmt.Fprintf(cmd.ErrOrStderr(), "alluvium: warning: --%s on the command line is visible to other users of this machine; use --%s-file or %s\n",
 					name, name, settings.EnvName(name))
 			}
 			return settings.Apply(cmd.Flags(), path)
 		},
 	}
-	root.PersistentFlags().String("config", "", "YAML file with the same settings as the flags")
-	root.PersistentFlags().String("simd", "auto", "vector instructions that may be used: auto, off, avx2, avx512")
+	root.PersistentFlags().String("config", "", "YAML file of settings, keyed by flag name")
+	root.PersistentFlags().String("simd", "auto", "highest SIMD level to use: auto, off, avx2 or avx512")
 	root.AddCommand(
 		newStandalone(), newController(), newBroker(), newServer(), newMinion(),
 		newIngest(), newApply(), newImportPinot(), newCompare(), newTable(), newSchema(), newUser(), newJob(), newTask(), newRebalance(), newInstance(), newTenant(), newSegment(), newDemo(), newRestore(), newVersion(), newPreStop(), newSize(), newSQL(),
 		newAudit(), newPrivacy(), newBackup(), newClone(), newBranch(),
 	)
 	root.AddCommand(newHealth(), newRollout(), newCerts(), newToken(), newEmergency())
+	root.SetVersionTemplate("alluvium {{.Version}}\n")
+	applyConventions(root)
 	return root
 }

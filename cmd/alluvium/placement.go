@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -15,12 +16,15 @@ func newRebalance() *cobra.Command {
 	var dry, wait, keep bool
 	cmd := &cobra.Command{
 		Use:   "rebalance TABLE",
-		Short: "Put the segments of a table where they belong, spread evenly over its servers",
+		Short: "Redistribute a table's segments evenly across its servers",
 		Args:  cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := url.Values{"includeConsuming": {fmt.Sprint(!keep)}}
 			if dry {
 				return printPreview(cmd, c, args[0], q)
+			}
+			if wantsJSON(cmd) {
+				return errJSONNeedsDryRun
 			}
 			var res struct {
 				JobID    string   `json:"jobId"`
@@ -38,10 +42,10 @@ func newRebalance() *cobra.Command {
 		},
 	}
 	addClientFlags(cmd, c)
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only tell what would move")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is done")
-	cmd.Flags().BoolVar(&keep, "keep-consuming", false, "leave segments that consume where they are")
-	return cmd
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the planned moves without making them")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the job to finish")
+	cmd.Flags().BoolVar(&keep, "keep-consuming", false, "do not move consuming segments")
+	return withOutput(cmd)
 }
 
 func printPreview(cmd *cobra.Command, c *client, table string, q url.Values) error {
@@ -66,17 +70,20 @@ func printPreview(cmd *cobra.Command, c *client, table string, q url.Values) err
 	if err := c.do(cmd.Context(), "GET", "/v1/tables/"+url.PathEscape(table)+"/rebalance?"+q.Encode(), nil, &p); err != nil {
 		return err
 	}
-	w := newLeftWriter(cmd)
-	fmt.Fprintf(w, "%d segments would move, %s\n", len(p.Moves), size(p.Bytes))
+	fmt.Fprintf(noteWriter(cmd), "%d segments would move, %s\n", len(p.Moves), size(p.Bytes))
+	l := newListing("server", "pool", "segments_before", "segments_after", "incoming_segments", "incoming_size")
 	for _, s := range p.Servers {
-		fmt.Fprintf(w, "%s\t%s\t%d → %d segments\treceives %d, %s\n", s.ID, s.Pool, s.Before, s.After, s.Receives, size(s.Bytes))
+		l.add(s.ID, s.Pool, s.Before, s.After, s.Receives, byteCount(s.Bytes))
+	}
+	if err := l.print(cmd); err != nil {
+		return err
 	}
 	for _, check := range p.Checks {
 		if !check.OK {
-			fmt.Fprintf(w, "note: %s\n", check.Message)
+			fmt.Fprintln(noteWriter(cmd), "note:", check.Message)
 		}
 	}
-	return w.Flush()
+	return nil
 }
 
 // waitForJob prints the progress of a job until it is over.
@@ -93,7 +100,7 @@ func waitForJob(cmd *cobra.Command, c *client, id string) error {
 		}
 		if j.Finished > 0 {
 			if j.Status != "DONE" {
-				return fmt.Errorf("%s is %s: %s", id, j.Status, j.Error)
+				return fmt.Errorf("job %s ended with status %s: %s", id, j.Status, j.Error)
 			}
 			return nil
 		}
@@ -114,7 +121,7 @@ func patiently(cmd *cobra.Command, c *client, method, path string, out any) erro
 		if err == nil || !passing(err) || time.Since(began) > outage {
 			return err
 		}
-		fmt.Fprintln(cmd.ErrOrStderr(), "trying again:", err)
+		fmt.Fprintln(cmd.ErrOrStderr(), "retrying:", err)
 		if pause(cmd.Context(), time.Second) != nil {
 			return err
 		}
@@ -134,16 +141,17 @@ func newInstance() *cobra.Command {
 	c := &client{}
 	cmd := &cobra.Command{Use: "instance", Short: "List, tag, drain and remove instances"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(instanceList(c), instanceDrain(c),
-		instanceVerb(c, "undrain INSTANCE", "Put a drained server back to work", "DELETE", "/v1/instances/%s/drain", cobra.ExactArgs(1)),
-		instanceVerb(c, "remove INSTANCE", "Forget an instance that holds nothing", "DELETE", "/instances/%s", cobra.ExactArgs(1)),
-		instanceVerb(c, "tag INSTANCE [TAG…]", "Set the tags of an instance; none takes all away", "PUT", "/instances/%s/updateTags?tags=%s", cobra.MinimumNArgs(1)))
+	cmd.AddCommand(withOutput(instanceList(c)), instanceDrain(c),
+		instanceVerb(c, "undrain INSTANCE", "Return a drained server to service", "DELETE", "/v1/instances/%s/drain", cobra.ExactArgs(1)),
+		destructive("unregister instance $1",
+			instanceVerb(c, "remove INSTANCE", "Unregister an instance that holds no segments", "DELETE", "/instances/%s", cobra.ExactArgs(1))),
+		instanceVerb(c, "tag INSTANCE [TAG…]", "Replace the tags of an instance, or clear them if none are given", "PUT", "/instances/%s/updateTags?tags=%s", cobra.MinimumNArgs(1)))
 	return cmd
 }
 
 func instanceList(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the instances", Args: cobra.NoArgs,
+		Use: "list", Short: "List instances", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			type instance struct {
 				ID    string   `json:"id"`
@@ -155,13 +163,11 @@ func instanceList(c *client) *cobra.Command {
 			if err := c.do(cmd.Context(), "GET", "/v1/overview", nil, &res); err != nil {
 				return err
 			}
-			w := newLeftWriter(cmd)
-			for _, list := range [][]instance{res.Controllers, res.Brokers, res.Servers, res.Minions} {
-				for _, in := range list {
-					fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", in.ID, map[bool]string{true: "alive", false: "not alive"}[in.Alive], strings.Join(in.Tags, ","), in.Build)
-				}
+			l := newListing("id", "alive", "tags", "version")
+			for _, in := range slices.Concat(res.Controllers, res.Brokers, res.Servers, res.Minions) {
+				l.add(in.ID, in.Alive, in.Tags, in.Build)
 			}
-			return w.Flush()
+			return l.print(cmd)
 		},
 	}
 }
@@ -169,12 +175,12 @@ func instanceList(c *client) *cobra.Command {
 func instanceDrain(c *client) *cobra.Command {
 	var wait bool
 	cmd := &cobra.Command{
-		Use: "drain INSTANCE", Short: "Move all segments off a server and give it no new ones", Args: cobra.ExactArgs(1),
+		Use: "drain INSTANCE", Short: "Move all segments off a server and stop assigning new ones to it", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return drain(cmd, c, args[0], wait)
 		},
 	}
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it holds nothing")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the server holds no segments")
 	return cmd
 }
 
@@ -217,7 +223,7 @@ func instanceVerb(c *client, use, short, method, path string, check cobra.Positi
 
 func newTenant() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "tenant", Short: "List tenants and rebalance all tables of one"}
+	cmd := &cobra.Command{Use: "tenant", Short: "List and rebalance tenants"}
 	addClientFlags(cmd, c)
 	var wait bool
 	rebalance := &cobra.Command{
@@ -236,9 +242,9 @@ func newTenant() *cobra.Command {
 			return waitForJob(cmd, c, res.JobID)
 		},
 	}
-	rebalance.Flags().BoolVar(&wait, "wait", false, "wait until it is done")
-	cmd.AddCommand(rebalance, &cobra.Command{
-		Use: "list", Short: "List the tenants", Args: cobra.NoArgs,
+	rebalance.Flags().BoolVar(&wait, "wait", false, "wait for the job to finish")
+	cmd.AddCommand(rebalance, withOutput(&cobra.Command{
+		Use: "list", Short: "List tenants", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var res struct {
 				Tenants []struct {
@@ -250,12 +256,12 @@ func newTenant() *cobra.Command {
 			if err := c.do(cmd.Context(), "GET", "/v1/overview", nil, &res); err != nil {
 				return err
 			}
-			w := newLeftWriter(cmd)
+			l := newListing("name", "brokers", "servers")
 			for _, t := range res.Tenants {
-				fmt.Fprintf(w, "%s\t%d brokers\t%d servers\n", t.Name, t.Brokers, t.Servers)
+				l.add(t.Name, t.Brokers, t.Servers)
 			}
-			return w.Flush()
+			return l.print(cmd)
 		},
-	})
+	}))
 	return cmd
 }

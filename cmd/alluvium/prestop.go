@@ -16,15 +16,17 @@ func newPreStop() *cobra.Command {
 	var instance, pod string
 	cmd := &cobra.Command{
 		Use:   "prestop",
-		Short: "Hook of Kubernetes: drain this server before its pod goes for good",
-		Long: `Runs as preStop hook of a server's pod in a StatefulSet. When the pod is only restarted, or all servers are
-stopped, it returns at once: the server keeps its disk and comes back. When the StatefulSet has become smaller and
-this pod will not come back, it drains the server and returns when every segment is served by others.`,
+		Short: "Kubernetes preStop hook: drain a server before a scale-down",
+		Long: `Run as the preStop hook of a server pod in a StatefulSet.
+
+If the pod is restarting, or all servers are stopping, the command returns immediately because
+the server keeps its disk. If the StatefulSet was scaled down and the pod will not return, the
+command drains the server and waits until other servers serve all of its segments.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			leaves, err := leavesOthers(cmd.Context(), k, pod)
 			if err != nil {
-				return fmt.Errorf("asking Kubernetes whether pod %s comes back: %w", pod, err)
+				return fmt.Errorf("could not determine whether pod %s is being removed: %w", pod, err)
 			}
 			if !leaves {
 				return nil
@@ -39,7 +41,7 @@ this pod will not come back, it drains the server and returns when every segment
 	addClientFlags(cmd, c)
 	addKubernetesFlags(cmd, k)
 	host, _ := os.Hostname() // an empty one is refused below
-	cmd.Flags().StringVar(&instance, "instance", "", "id of the server, such as Server_10.0.0.7_8098")
+	cmd.Flags().StringVar(&instance, "instance", "", "ID of the server, such as Server_10.0.0.7_8098")
 	cmd.Flags().StringVar(&pod, "pod", host, "name of the pod")
 	cmd.MarkFlagRequired("instance")
 	return cmd
@@ -51,7 +53,7 @@ func leavesOthers(ctx context.Context, k *kubernetes, pod string) (bool, error) 
 	dash := strings.LastIndexByte(pod, '-')
 	ordinal, err := strconv.Atoi(pod[dash+1:])
 	if dash < 0 || err != nil {
-		return false, fmt.Errorf("%q is not the name of a pod of a StatefulSet", pod)
+		return false, fmt.Errorf("%q is not a StatefulSet pod name", pod)
 	}
 	set, err := k.statefulSet(ctx, pod[:dash])
 	if err != nil {

@@ -68,7 +68,7 @@ func TestPreStop(t *testing.T) {
 		{"stopped-1", 0, ""},
 		{"deleted-3", 0, ""},
 		{"alluvium-other-3", 0, "HTTP status 404"},
-		{"laptop", 0, "not the name of a pod"},
+		{"laptop", 0, "not a StatefulSet pod name"},
 	} {
 		drains, drops = 0, 0
 		cmd := newPreStop()

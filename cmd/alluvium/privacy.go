@@ -21,9 +21,9 @@ import (
 
 func newPrivacy() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "privacy", Short: "Find and erase the rows of one person in all tables"}
+	cmd := &cobra.Command{Use: "privacy", Short: "Find and erase one person's data across all tables"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(privacyFind(c), privacyErase(c), privacyWipe(c))
+	cmd.AddCommand(withOutput(privacyFind(c)), destructive("permanently erase the matching rows from all tables", privacyErase(c)), privacyWipe(c))
 	return cmd
 }
 
@@ -48,7 +48,7 @@ func tracesOf(cmd *cobra.Command, c *client, pairs []string) (traces []*trace, t
 	for _, pair := range pairs {
 		name, value, _ := strings.Cut(pair, "=")
 		if name = strings.ToLower(name); value == "" || values[name] != "" {
-			return nil, nil, nil, errors.New("a person is named by COLUMN=VALUE, with each column once")
+			return nil, nil, nil, errors.New("arguments must have the form COLUMN=VALUE, and each column may appear only once")
 		}
 		values[name] = value
 	}
@@ -90,7 +90,7 @@ func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err 
 	}
 	s, _, err := schema.ParsePinotSchema(docs.Schema)
 	if err != nil {
-		return nil, fmt.Errorf("schema of %s: %w", name, err)
+		return nil, fmt.Errorf("invalid schema of table %s: %w", name, err)
 	}
 	for _, doc := range []json.RawMessage{docs.Offline, docs.Realtime} {
 		if len(doc) == 0 || string(doc) == "null" {
@@ -98,7 +98,7 @@ func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err 
 		}
 		cfg, _, typ, _, err := schema.ParsePinotTable(doc)
 		if err != nil {
-			return nil, fmt.Errorf("config of %s: %w", name, err)
+			return nil, fmt.Errorf("invalid config of table %s: %w", name, err)
 		}
 		halves = append(halves, &trace{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
 	}
@@ -125,7 +125,7 @@ func (t *trace) match(values map[string]string, used map[string]bool) (unsearche
 			continue
 		}
 		if !schema.NamesPeople(f.Type) {
-			unsearched = append(unsearched, fmt.Errorf("the column %s is of type %s: people are found by texts, whole numbers and UUIDs", f.Name, f.Type))
+			unsearched = append(unsearched, fmt.Errorf("column %s has type %s; only string, integer and UUID columns can identify a person", f.Name, f.Type))
 			continue
 		}
 		stored, err := t.stored(f.Name, value)
@@ -153,7 +153,7 @@ func (t *trace) stored(name string, value column.Value) (column.Value, error) {
 		switch {
 		case rule.Column != name || rule.Treatment == "":
 		case rule.Treatment != schema.TreatHash:
-			return value, fmt.Errorf("the column %s has the treatment %s, and so tells nobody from others", name, rule.Treatment)
+			return value, fmt.Errorf("column %s is stored with treatment %s and cannot identify a person", name, rule.Treatment)
 		default:
 			columns, err := privacy.Columns(&schema.TableConfig{Ingestion: schema.Ingestion{Privacy: []schema.Protection{rule}}}, t.def.Schema)
 			if err != nil {
@@ -189,28 +189,28 @@ const asStored = "SET enableNullHandling=true; "
 func (t *trace) count(cmd *cobra.Command, c *client) (int64, error) {
 	rows, err := querySQL[[1]int64](cmd, c, asStored+"SELECT count(*) FROM "+t.from()+" WHERE "+t.veiled.query)
 	if err != nil || len(rows) != 1 {
-		return 0, fmt.Errorf("counting in %s: %w", t.name, cmp.Or(err, errors.New("no answer")))
+		return 0, fmt.Errorf("could not count rows in %s: %w", t.name, cmp.Or(err, errors.New("the query returned no result")))
 	}
 	return rows[0][0], nil
 }
 
 func privacyFind(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "find COLUMN=VALUE...", Short: "Count the rows of a person in each table that has one of the columns, and print the queries for them", Args: cobra.MinimumNArgs(1),
+		Use: "find COLUMN=VALUE...", Short: "Count a person's rows in each table and print the queries that select them", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			traces, _, unsearched, err := tracesOf(cmd, c, args)
 			if err != nil {
 				return err
 			}
-			w := newLeftWriter(cmd)
+			l := newListing("table", "rows", "query")
 			for _, t := range traces {
 				n, err := t.count(cmd, c)
 				if err != nil {
 					return err
 				}
-				fmt.Fprintf(w, "%s\t%s rows\tSELECT * FROM %s WHERE %s\n", t.name, grouped(n), t.from(), t.where)
+				l.add(t.name, rowCount(n), "SELECT * FROM "+t.from()+" WHERE "+t.where)
 			}
-			if err := w.Flush(); err != nil || len(unsearched) == 0 {
+			if err := l.print(cmd); err != nil || len(unsearched) == 0 {
 				return err
 			}
 			return errors.New("some columns were not searched: " + strings.Join(unsearched, "; "))

@@ -33,7 +33,7 @@ type receipt struct {
 	NotChecked string   `json:"notChecked"`
 }
 
-const notChecked = "Streams, exports, statements in the audit trail, old versions of objects, and the disks of instances that were removed from the cluster."
+const notChecked = "Streams, exports, statements in the audit log, old object versions, and the disks of instances that were removed from the cluster."
 
 type erasedTable struct {
 	Table   string            `json:"table"`
@@ -49,9 +49,9 @@ type erasedTable struct {
 func privacyErase(c *client) *cobra.Command {
 	var deleteBackups, refreshViews bool
 	cmd := &cobra.Command{
-		Use: "erase COLUMN=VALUE...", Short: "Erase the rows of a person from all tables and their files, keep them out of streams, and print a receipt", Args: cobra.MinimumNArgs(1),
-		Long: "Erase the rows of a person from all tables and their files, and keep them out of streams. A receipt in JSON is printed.\n" +
-			"The command fails if rows may be left anywhere, and can be run again at any time.",
+		Use: "erase COLUMN=VALUE...", Short: "Permanently erase a person's rows from all tables and print a receipt", Args: cobra.MinimumNArgs(1),
+		Long: "Permanently erase a person's rows from all tables and their files, and filter them out of\nfuture ingestion. The command prints a JSON receipt.\n\n" +
+			"The command fails if any rows might remain. It is safe to run again.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			traces, tables, unsearched, err := tracesOf(cmd, c, args)
 			if err != nil {
@@ -77,11 +77,11 @@ func privacyErase(c *client) *cobra.Command {
 			if err := e.Encode(r); err != nil || len(r.Left) == 0 {
 				return err
 			}
-			return errors.New("rows may be left: the receipt says where")
+			return errors.New("some rows might remain; see \"left\" in the receipt")
 		},
 	}
-	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of the tables that have one of the columns")
-	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh the materialized views of these tables that keep rows and have none of the columns")
+	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have one of the columns")
+	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh stored materialized views that depend on these tables but have none of the columns")
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func (r *receipt) eraseTables(cmd *cobra.Command, c *client, traces []*trace) {
 			e.After, err = t.count(cmd, c)
 		}
 		if err == nil && e.After > 0 {
-			err = fmt.Errorf("%d rows were written meanwhile", e.After)
+			err = fmt.Errorf("%d matching rows were written during the erasure", e.After)
 		}
 		if err != nil {
 			r.Left = append(r.Left, fmt.Sprintf("table %s: %v", t.name, err))
@@ -150,7 +150,7 @@ func (t *trace) eraseKeys(cmd *cobra.Command, c *client) (string, error) {
 		return "", err
 	}
 	if len(list.Jobs) == 0 {
-		return "", errors.New("ERASE has left no job")
+		return "", errors.New("ERASE did not start a purge job")
 	}
 	return list.Jobs[0].ID, nil // the newest
 }
@@ -165,7 +165,7 @@ func (t *trace) keepOut(cmd *cobra.Command, c *client) error {
 		}
 		at := slices.IndexFunc(halves, func(h *trace) bool { return h.name == t.name })
 		if at < 0 {
-			return errors.New("it is gone")
+			return errors.New("the table no longer exists")
 		}
 		next, err := withErased(halves[at].config, t.digests)
 		if next == nil {
@@ -175,7 +175,7 @@ func (t *trace) keepOut(cmd *cobra.Command, c *client) error {
 			return err
 		}
 	}
-	return errors.New("its config is changed all the time")
+	return errors.New("the table config was repeatedly modified by another client")
 }
 
 // withErased returns a table config with digests by column, nil if it has them all.
@@ -225,9 +225,9 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 			}
 			r.DeletedBackups = append(r.DeletedBackups, b.Name)
 		case traced:
-			r.Left = append(r.Left, fmt.Sprintf("backup %s of table %s: --delete-backups deletes it", b.Name, b.Table))
+			r.Left = append(r.Left, fmt.Sprintf("backup %s of table %s: use --delete-backups to delete it", b.Name, b.Table))
 		case !slices.Contains(tables, b.Table):
-			r.Left = append(r.Left, fmt.Sprintf("backup %s: its table %s is gone, so that its columns are not known; delete it, or restore it and erase again", b.Name, b.Table))
+			r.Left = append(r.Left, fmt.Sprintf("backup %s: table %s no longer exists, so its columns are unknown; delete the backup, or restore it and erase again", b.Name, b.Table))
 		}
 	}
 	return nil
@@ -237,7 +237,7 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 func (r *receipt) lookAtRefused(cmd *cobra.Command, c *client, person *regexp.Regexp) error {
 	rows, err := querySQL[[2]string](cmd, c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
-		note := fmt.Sprintf("table %s: system.ingestion_errors has a refused record with such a value, until its segment is gone", row[0])
+		note := fmt.Sprintf("table %s: a rejected record in system.ingestion_errors contains the value and remains until its segment is deleted", row[0])
 		if record, _ := hex.DecodeString(row[1]); person.Match(record) && !slices.Contains(r.Left, note) {
 			r.Left = append(r.Left, note)
 		}
@@ -257,7 +257,7 @@ func anyValue(pairs []string) *regexp.Regexp {
 
 func privacyWipe(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "wipe", Short: "Take what is left of purged rows out of the files that all tables share, as erase does", Args: cobra.NoArgs,
+		Use: "wipe", Short: "Remove remnants of purged rows from files that tables share", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := wipe(cmd, c)
 			return err
@@ -274,7 +274,7 @@ func wipe(cmd *cobra.Command, c *client) (string, error) {
 		err = waitForJob(cmd, c, j.ID)
 	}
 	if err != nil {
-		err = fmt.Errorf("files that tables share: %w", err)
+		err = fmt.Errorf("could not wipe shared files: %w", err)
 	}
 	return j.ID, err
 }

@@ -142,17 +142,17 @@ func TestPrivacy(t *testing.T) {
 
 	// A column of the same name that cannot hold the value is skipped. One that can is reported.
 	s.exec(`CREATE TABLE flags (email boolean, customer date)`, `CREATE TABLE scores (customer numeric)`)
-	s.privacy(1, `(?s)clicks_REALTIME +1 rows.*not searched: table scores`, "find", "customer=4711")
+	s.privacy(1, `(?s)clicks_REALTIME +1 +SELECT.*not searched: table scores`, "find", "customer=4711")
 	s.exec(`DROP TABLE scores`)
 
 	ann := []string{"customer=4711", "email=ann@example.org"}
 	s.privacy(1, `no table has a column "client"`, "find", "client=1")
-	s.privacy(1, "tells nobody from others", "find", "zip=10115")
-	s.privacy(0, `(?s)clicks_REALTIME +1 rows.*people_OFFLINE +1 rows.*quotas_\w+ +2 rows.*seen~\w+ +1 rows.*twin_\w+ +1 rows`, append([]string{"find"}, ann...)...)
+	s.privacy(1, "cannot identify a person", "find", "zip=10115")
+	s.privacy(0, `(?s)clicks_REALTIME +1 +SELECT.*people_OFFLINE +1 +SELECT.*quotas_\w+ +2 +SELECT.*seen~\w+ +1 +SELECT.*twin_\w+ +1 +SELECT`, append([]string{"find"}, ann...)...)
 	if !*erasing {
 		return
 	}
-	out := s.privacy(0, `"deletedBackups": \[\s+"monday"`, append([]string{"erase", "--delete-backups"}, ann...)...)
+	out := s.privacy(0, `"deletedBackups": \[\s+"monday"`, append([]string{"erase", "--yes", "--delete-backups"}, ann...)...)
 	var r receipt
 	s.must(json.Unmarshal([]byte(out[strings.Index(out, "{"):]), &r))
 	if len(r.Tables) != 5 || strings.Contains(out, "ann@") {

@@ -56,7 +56,7 @@ func viewsOver(rows [][3]string, tables []string) (views []madeView) {
 func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tables []string, refreshes bool) error {
 	rows, err := querySQL[[3]string](cmd, c, viewsQuery)
 	if err != nil {
-		return fmt.Errorf("looking for materialized views: %w", err)
+		return fmt.Errorf("could not list materialized views: %w", err)
 	}
 	var purged []string
 	for _, t := range traces {
@@ -68,7 +68,7 @@ func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tab
 		switch {
 		case store < 0 || slices.Contains(purged, v.name):
 		case !refreshes:
-			r.Left = append(r.Left, fmt.Sprintf("materialized view %s is made of these tables and has none of the columns: --refresh-views computes it anew", v.name))
+			r.Left = append(r.Left, fmt.Sprintf("materialized view %s depends on these tables but has none of the columns: use --refresh-views to refresh it", v.name))
 		default:
 			if err := v.refresh(cmd, c, tables[store]); err != nil {
 				return fmt.Errorf("materialized view %s: %w", v.name, err) // those behind it may read it

@@ -15,12 +15,15 @@ import (
 func newRecover() *cobra.Command {
 	var cfg node.Config
 	cmd := &cobra.Command{
-		Use: "recover", Short: "Start a lone controller's damaged log from its last good state", Args: cobra.NoArgs,
-		Long: `Start a lone controller's damaged log from its last good state.
+		Use: "recover", Short: "Recover a single controller whose Raft log is corrupt", Args: cobra.NoArgs,
+		Long: `Reset a corrupt Raft log to its last intact state.
 
-For a standalone, or the only controller of a cluster, that says that its log is damaged. What was there is moved
-aside and stays; the changes of the cluster's state behind the damage are lost and listed. Rows are not in the log.
-One of several controllers needs no recovery: the others refill it when it starts.`,
+Use this command if a standalone process, or the only controller of a cluster, reports that its
+log is damaged. The old files are moved aside, not deleted. Changes to the cluster state after the
+damaged entry are lost, and the command lists them.
+
+A controller in a cluster with several controllers does not need this command. It copies the log
+from the other controllers when it starts.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			log, err := obs.NewLogger("warn", "text")
 			if err != nil {
@@ -39,21 +42,21 @@ One of several controllers needs no recovery: the others refill it when it start
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&cfg.DataDir, "data-dir", "data", "data folder of the stopped process")
+	cmd.Flags().StringVar(&cfg.DataDir, "data-dir", "data", "data directory of the stopped process")
 	keyFlags(cmd, &cfg.Encryption)
 	return cmd
 }
 
 func printRecovery(cmd *cobra.Command, rec *raft.Recovery) {
 	out := cmd.OutOrStdout()
-	fmt.Fprintf(out, "The controller starts from its state as of entry %d.\n", rec.Index)
-	fmt.Fprintf(out, "%d later entries are lost:\n", len(rec.Lost))
+	fmt.Fprintf(out, "Recovered the controller's state as of log entry %d.\n", rec.Index)
+	fmt.Fprintf(out, "%d later entries were lost:\n", len(rec.Lost))
 	for _, l := range rec.Lost {
 		if l.Command == "" {
-			fmt.Fprintf(out, "  %d: cannot be read\n", l.Index)
+			fmt.Fprintf(out, "  %d: unreadable\n", l.Index)
 			continue
 		}
-		fmt.Fprintf(out, "  %d: %s of %s\n", l.Index, l.Command, l.Time.Format(time.RFC3339))
+		fmt.Fprintf(out, "  %d: %s at %s\n", l.Index, l.Command, l.Time.Format(time.RFC3339))
 	}
-	fmt.Fprintf(out, "What was there is in %s.\n", rec.Aside)
+	fmt.Fprintf(out, "The old files were moved to %s.\n", rec.Aside)
 }

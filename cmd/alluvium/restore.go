@@ -58,7 +58,7 @@ func newImport() *cobra.Command {
 	var cfg node.Config
 	var dry bool
 	cmd := &cobra.Command{
-		Use: "import FILE", Short: "Make a new cluster from the exported state of another one", Args: cobra.ExactArgs(1),
+		Use: "import FILE", Short: "Create a new cluster from the exported state of another cluster", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			in, err := os.Open(args[0])
 			if err != nil {
@@ -81,13 +81,13 @@ func newExport() *cobra.Command {
 	c := &client{}
 	var secrets bool
 	cmd := &cobra.Command{
-		Use: "export", Short: "Print the state of the cluster: a record per line, as JSON", Args: cobra.NoArgs,
+		Use: "export", Short: "Export the cluster state as JSON Lines", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return c.download(cmd.Context(), "POST", fmt.Sprintf("/v1/state/export?secrets=%v", secrets), cmd.OutOrStdout())
 		},
 	}
 	addClientFlags(cmd, c)
-	cmd.Flags().BoolVar(&secrets, "secrets", false, "with the secrets of streams and what checks users' passwords")
+	cmd.Flags().BoolVar(&secrets, "secrets", false, "include stream credentials and password verifiers")
 	return cmd
 }
 

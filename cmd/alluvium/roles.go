@@ -24,84 +24,84 @@ type roleFlags struct {
 
 func (f *roleFlags) common(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	settings.SecretVar(fs, &f.cfg.Secret, "cluster-secret", "secret that roles prove to each other (default: one made in the controller's data folder)")
-	fs.StringVar(&f.cfg.ClusterCerts, "cluster-certs", "", "folder with ca.crt, tls.crt and tls.key (alluvium certs create): TLS on every port, mutual between roles")
-	fs.StringVar(&f.cfg.ClusterTLS, "cluster-tls", "", "allow, prefer or require: the steps by which a running cluster gets there (default require, with --cluster-certs)")
-	fs.StringVar(&f.cfg.TLSCert, "tls-cert", "", "PEM certificate that clients are shown, on the PostgreSQL wire and by HTTPS (default: that of --cluster-certs)")
-	fs.StringVar(&f.cfg.TLSKey, "tls-key", "", "its PEM key")
-	fs.StringVar(&f.cfg.IdentityFile, "identity-file", "", "YAML file of those who vouch for users: OpenID Connect, LDAP, authorities of client certificates")
-	fs.StringVar(&f.cfg.EmergencyFile, "emergency-file", "", "file that 'alluvium emergency open' writes (default: emergency-access in the data folder; a broker alone has none)")
-	fs.BoolVar(&f.cfg.ProtectMetrics, "protect-metrics", false, "let only users read /metrics")
-	fs.StringVar(&f.cfg.Advertise, "advertise-host", "", "host name that other roles reach this process by (default: the listen address)")
+	settings.SecretVar(fs, &f.cfg.Secret, "cluster-secret", "shared secret that nodes use to authenticate each other (default: generated in the controller's data directory)")
+	fs.StringVar(&f.cfg.ClusterCerts, "cluster-certs", "", "directory with ca.crt, tls.crt and tls.key (see alluvium certs create); enables TLS on every port and mutual TLS between nodes")
+	fs.StringVar(&f.cfg.ClusterTLS, "cluster-tls", "", "TLS mode between nodes: allow, prefer or require; step through them to enable TLS on a running cluster (default with --cluster-certs: require)")
+	fs.StringVar(&f.cfg.TLSCert, "tls-cert", "", "PEM certificate for PostgreSQL and HTTPS clients (default: the one in --cluster-certs)")
+	fs.StringVar(&f.cfg.TLSKey, "tls-key", "", "PEM private key for --tls-cert")
+	fs.StringVar(&f.cfg.IdentityFile, "identity-file", "", "YAML file of identity providers: OpenID Connect, LDAP and client certificate CAs")
+	fs.StringVar(&f.cfg.EmergencyFile, "emergency-file", "", "file written by 'alluvium emergency open' (default: emergency-access in the data directory; none for a separate broker)")
+	fs.BoolVar(&f.cfg.ProtectMetrics, "protect-metrics", false, "require authentication for /metrics")
+	fs.StringVar(&f.cfg.Advertise, "advertise-host", "", "host name that other nodes use to reach this process (default: the listen address)")
 	fs.StringSliceVar(&f.cfg.Tags, "tags", nil, "tags of this instance (default DefaultTenant)")
-	fs.StringVar(&f.cfg.Pool, "pool", "", "fault domain of this instance, such as its zone: copies of a segment lie in different ones")
-	fs.DurationVar(&f.cfg.DrainTime, "drain-time", 3*time.Second, "how long SIGTERM waits for running statements")
-	fs.DurationVar(&f.cfg.LeaveTime, "leave-time", 0, "how long a stopping process still takes connections while its readiness fails: as long as a balancer needs to notice")
-	fs.StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
-	fs.StringVar(&f.logFormat, "log-format", "text", "text or json")
+	fs.StringVar(&f.cfg.Pool, "pool", "", "failure domain of this instance, such as its availability zone; replicas of a segment are placed in different domains")
+	fs.DurationVar(&f.cfg.DrainTime, "drain-time", 3*time.Second, "how long to wait for running statements after SIGTERM")
+	fs.DurationVar(&f.cfg.LeaveTime, "leave-time", 0, "how long to keep accepting connections after readiness starts failing at shutdown, so that load balancers can react")
+	fs.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
+	fs.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")
 	fs.StringSliceVar(&f.cfg.SecretDirs, "secret-dirs", nil,
-		"directories whose files table configs may name: ${file:/path}, key stores and privacy keys (default: secrets in the data directory, /run/secrets)")
+		"directories whose files table configs may reference as ${file:/path}, key stores or privacy keys (default: secrets in the data directory, and /run/secrets)")
 	keyFlags(cmd, &f.cfg.Encryption)
-	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "how often it is asked whether the keys in use can still be used, or again")
+	fs.DurationVar(&f.cfg.Encryption.CheckEvery, "key-check-interval", keyring.DefaultCheckEvery, "interval between checks that the encryption keys are accessible")
 }
 
 func (f *roleFlags) dataDir(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.cfg.DataDir, "data-dir", "data", "folder for everything that this process keeps")
+	cmd.Flags().StringVar(&f.cfg.DataDir, "data-dir", "data", "directory for this process's data")
 }
 
 func (f *roleFlags) controller(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.ControllerAddr, "controller-addr", "127.0.0.1:9000", "HTTP address of the controller: admin API and UI")
-	fs.StringVar(&f.cfg.RaftAddr, "raft-addr", "127.0.0.1:9001", "Raft address of the controller")
-	fs.StringVar(&f.cfg.ControllerGRPCAddr, "controller-grpc-addr", "127.0.0.1:9002", "gRPC address of the controller")
-	settings.SecretVar(fs, &f.cfg.AdminPassword, "admin-password", "password of the user admin when the cluster is made")
+	fs.StringVar(&f.cfg.ControllerAddr, "controller-addr", "127.0.0.1:9000", "HTTP listen address of the controller (admin API and console)")
+	fs.StringVar(&f.cfg.RaftAddr, "raft-addr", "127.0.0.1:9001", "Raft listen address of the controller")
+	fs.StringVar(&f.cfg.ControllerGRPCAddr, "controller-grpc-addr", "127.0.0.1:9002", "gRPC listen address of the controller")
+	settings.SecretVar(fs, &f.cfg.AdminPassword, "admin-password", "initial password of the admin user, set when the cluster is created")
 }
 
 func (f *roleFlags) broker(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.BrokerAddr, "broker-addr", "127.0.0.1:8099", "HTTP address of the broker")
-	fs.StringVar(&f.cfg.PGAddr, "pg-addr", "127.0.0.1:5433", "PostgreSQL wire address of the broker")
-	fs.StringVar(&f.cfg.CopyDir, "copy-dir", "", "folder that administrators' COPY … TO and FROM 'file:///…' and the batchConfigMaps of tables may reach (default: none; s3://bucket/prefix/ needs no folder)")
+	fs.StringVar(&f.cfg.BrokerAddr, "broker-addr", "127.0.0.1:8099", "HTTP listen address of the broker")
+	fs.StringVar(&f.cfg.PGAddr, "pg-addr", "127.0.0.1:5433", "PostgreSQL listen address of the broker")
+	fs.StringVar(&f.cfg.CopyDir, "copy-dir", "", "directory that COPY with file:// paths (administrators only) and batchConfigMaps may access; not needed for s3:// paths (default: none)")
 	fs.BoolVar(&f.cfg.LogConstants, "log-constants", false, "log statements with their constants, and error messages that can quote values")
-	fs.BoolVar(&f.cfg.RequireTLS, "require-tls", false, "refuse plain-text PostgreSQL connections from other hosts")
+	fs.BoolVar(&f.cfg.RequireTLS, "require-tls", false, "reject unencrypted PostgreSQL connections from other hosts")
 }
 
 func (f *roleFlags) spill(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.SpillDir, "spill-dir", "", "folder for joins, groups and sorts that memory_limit does not hold (default: spill in the data folder; of a broker alone, a folder among the system's temporary files)")
-	fs.Int64Var(&f.cfg.SpillBytes, "spill-bytes", 0, "bytes that --spill-dir may take; negative for none (default half of what is free)")
+	fs.StringVar(&f.cfg.SpillDir, "spill-dir", "", "directory where joins, aggregations and sorts spill when they exceed memory_limit (default: spill in the data directory; a temporary directory for a separate broker)")
+	fs.Int64Var(&f.cfg.SpillBytes, "spill-bytes", 0, "maximum size of --spill-dir in bytes; a negative value disables spilling (default: half of the free space)")
 }
 
 func (f *roleFlags) server(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.ServerAddr, "server-addr", "127.0.0.1:8098", "gRPC address of the server")
-	fs.StringVar(&f.cfg.ServerHTTPAddr, "server-http-addr", "127.0.0.1:8097", "HTTP address of the server")
+	fs.StringVar(&f.cfg.ServerAddr, "server-addr", "127.0.0.1:8098", "gRPC listen address of the server")
+	fs.StringVar(&f.cfg.ServerHTTPAddr, "server-http-addr", "127.0.0.1:8097", "HTTP listen address of the server")
 	fs.StringSliceVar(&f.cfg.SecretEnv, "secret-env", []string{"ALLUVIUM_SECRET_", "KAFKA_", "KINESIS_", "SASL_"},
-		"beginnings of the environment variables that stream configs may refer to by ${env:NAME}")
-	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0, "memory of all consuming segments before they are sealed early (default an eighth of the machine's memory, at most 4 GiB)")
-	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0, "how often segment files and their copies in the deep store are looked after; negative for never (default 5m)")
-	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "bytes of them read in a second to compare checksums (default 8 MiB)")
-	fs.IntVar(&f.cfg.Workers, "query-workers", 0, "goroutines that help queries (default: one less than the cores)")
-	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0, "memory for what is kept between queries: results over sealed segments, numbers of texts, matches; negative for none; unpacked texts may take half as much again, the keys of temporal tables as much again (default an eighth of the memory, of which all but 512 MiB is for these keys)")
-	fs.Int64Var(&f.cfg.BlockMemoryBytes, "block-cache-memory-bytes", 0, "memory for parts of segments that are read from the deep store (default an eighth of the memory)")
-	fs.Int64Var(&f.cfg.BlockDiskBytes, "block-cache-disk-bytes", 0, "room for such parts in the data folder; negative for none (default a tenth of its disk, at most 10 GiB)")
-	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "memory for the columns of encrypted segment files, which are decrypted once (default a quarter of the memory)")
+		"prefixes of the environment variables that stream configs may reference as ${env:NAME}")
+	fs.Int64Var(&f.cfg.MaxConsumingBytes, "max-consuming-bytes", 0, "memory limit for all consuming segments, above which they are sealed early (default: 1/8 of memory, at most 4 GiB)")
+	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0, "interval between integrity checks of local and deep store segment files; a negative value disables them (default 5m)")
+	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "maximum bytes per second that integrity checks read (default 8 MiB)")
+	fs.IntVar(&f.cfg.Workers, "query-workers", 0, "number of query worker goroutines (default: the number of CPU cores minus 1)")
+	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0, "size of the query cache in bytes; a negative value disables it; decompressed strings may use another 50%, and temporal table keys another 100% (default: 1/8 of memory, with at most 512 MiB for entries other than those keys)")
+	fs.Int64Var(&f.cfg.BlockMemoryBytes, "block-cache-memory-bytes", 0, "size of the in-memory cache of blocks read from the deep store (default: 1/8 of memory)")
+	fs.Int64Var(&f.cfg.BlockDiskBytes, "block-cache-disk-bytes", 0, "size of the on-disk cache of blocks read from the deep store; a negative value disables it (default: 1/10 of the disk, at most 10 GiB)")
+	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "size of the cache of decrypted segment columns (default: 1/4 of memory)")
 }
 
 // deepStore is needed by servers, and by controllers for batch loads.
 func (f *roleFlags) deepStore(cmd *cobra.Command) {
 	fs := cmd.Flags()
-	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "file:///dir or s3://bucket/prefix, the same for servers and controllers (default: deep-store in the data folder; a controller alone has none and refuses batch loads)")
+	fs.StringVar(&f.cfg.DeepStore, "deep-store", "", "deep store location, file:///dir or s3://bucket/prefix; must be the same on servers and controllers (default: deep-store in the data directory; a separate controller has no default and rejects batch loads without one)")
 	f.s3(cmd)
 	acceptClearFlag(cmd, &f.cfg.Encryption)
 }
 
 func (f *roleFlags) s3(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.cfg.S3Endpoint, "s3-endpoint", "", "S3 endpoint other than AWS's")
+	cmd.Flags().StringVar(&f.cfg.S3Endpoint, "s3-endpoint", "", "endpoint of an S3-compatible object store")
 }
 
 func (f *roleFlags) minion(cmd *cobra.Command) {
-	cmd.Flags().IntVar(&f.cfg.TaskUnits, "task-units", 1, "pieces of background tasks (merges, purges, …) that are worked on at once")
+	cmd.Flags().IntVar(&f.cfg.TaskUnits, "task-units", 1, "number of background subtasks, such as merges and purges, to run concurrently")
 }
 
 func (f *roleFlags) controllers(cmd *cobra.Command) {
@@ -151,32 +151,32 @@ func newStandalone() *cobra.Command {
 	f := &roleFlags{}
 	var live demo.LiveOptions
 	cmd := &cobra.Command{
-		Use: "standalone", Short: "Run all roles in one process", Args: cobra.NoArgs,
+		Use: "standalone", Short: "Run a controller, broker, server and minion in one process", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return f.run(cmd, startStandalone(cmd.OutOrStdout(), live))
 		},
 	}
 	f.standalone(cmd)
-	cmd.Flags().BoolVar(&f.cfg.Demo, "demo", false, "add a stream with generated events; loopback needs no password unless one is set")
-	cmd.Flags().StringVar(&live.Kind, "stream", demo.KindKafka, "stream of the demo: kafka (embedded) or kinesis")
+	cmd.Flags().BoolVar(&f.cfg.Demo, "demo", false, "ingest a generated event stream; local connections need no password unless one is set")
+	cmd.Flags().StringVar(&live.Kind, "stream", demo.KindKafka, "stream type for --demo: kafka (embedded) or kinesis")
 	cmd.Flags().StringVar(&live.Endpoint, "stream-endpoint", "", "Kinesis endpoint for --stream kinesis")
-	cmd.Flags().IntVar(&live.Rate, "demo-rate", 3000, "events per second of the demo")
+	cmd.Flags().IntVar(&live.Rate, "demo-rate", 3000, "events per second for --demo")
 	return cmd
 }
 
 func newController() *cobra.Command {
 	f := &roleFlags{}
 	cmd := &cobra.Command{
-		Use: "controller", Short: "Run a controller", Args: cobra.NoArgs,
+		Use: "controller", Short: "Run a controller, or manage the cluster's controllers", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, node.StartController) },
 	}
 	f.common(cmd)
 	f.dataDir(cmd)
 	f.controller(cmd)
 	f.deepStore(cmd)
-	cmd.Flags().StringSliceVar(&f.cfg.Peers, "peers", nil, "voters of a new cluster, this one included: id=raft-address=grpc-address")
-	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of a cluster's controllers: with an empty data folder this one waits to be added (alluvium controller add)")
-	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "how long a broker, server or minion that holds nothing may be silent until it is forgotten: for machines that come and go (default: for ever)")
+	cmd.Flags().StringSliceVar(&f.cfg.Peers, "peers", nil, "all controllers of a new cluster, including this one, each as id=raft-address=grpc-address")
+	cmd.Flags().StringSliceVar(&f.cfg.Join, "join", nil, "gRPC addresses of an existing cluster's controllers; with an empty data directory, this controller waits for alluvium controller add")
+	cmd.Flags().DurationVar(&f.cfg.ForgetAfter, "forget-after", 0, "unregister a broker, server or minion that holds no data after this long without a heartbeat (default: never)")
 	cmd.AddCommand(newRecover())
 	cmd.AddCommand(newImport(), newExport())
 	addControllerVerbs(cmd)
@@ -186,12 +186,12 @@ func newController() *cobra.Command {
 func newBroker() *cobra.Command {
 	f := &roleFlags{}
 	cmd := &cobra.Command{
-		Use: "broker", Short: "Run a broker", Args: cobra.NoArgs,
+		Use: "broker", Short: "Run a broker, which plans and routes queries", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, node.StartBroker) },
 	}
 	f.common(cmd)
 	f.broker(cmd)
-	cmd.Flags().StringVar(&f.cfg.TLSDir, "tls-dir", "", "folder in which a self-signed certificate is made and kept, where there is no --tls-cert")
+	cmd.Flags().StringVar(&f.cfg.TLSDir, "tls-dir", "", "directory in which to create and store a self-signed certificate if --tls-cert is not set")
 	f.s3(cmd)
 	f.spill(cmd)
 	f.controllers(cmd)
@@ -201,7 +201,7 @@ func newBroker() *cobra.Command {
 func newServer() *cobra.Command {
 	f := &roleFlags{}
 	cmd := &cobra.Command{
-		Use: "server", Short: "Run a server", Args: cobra.NoArgs,
+		Use: "server", Short: "Run a server, which ingests, stores and scans segments", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, node.StartServer) },
 	}
 	f.common(cmd)
@@ -216,7 +216,7 @@ func newServer() *cobra.Command {
 func newMinion() *cobra.Command {
 	f := &roleFlags{}
 	cmd := &cobra.Command{
-		Use: "minion", Short: "Run a minion: it merges segments and does other work in the background", Args: cobra.NoArgs,
+		Use: "minion", Short: "Run a minion, which performs compaction and other background tasks", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return f.run(cmd, node.StartMinion) },
 	}
 	f.common(cmd)
@@ -224,6 +224,6 @@ func newMinion() *cobra.Command {
 	f.minion(cmd)
 	f.deepStore(cmd)
 	f.controllers(cmd)
-	cmd.Flags().StringVar(&f.cfg.MinionAddr, "minion-addr", "127.0.0.1:9514", "HTTP address of the minion: health and metrics")
+	cmd.Flags().StringVar(&f.cfg.MinionAddr, "minion-addr", "127.0.0.1:9514", "HTTP listen address of the minion (health and metrics)")
 	return cmd
 }

@@ -18,11 +18,16 @@ func newRollout() *cobra.Command {
 	var period time.Duration
 	cmd := &cobra.Command{
 		Use:   "rollout STATEFULSET…",
-		Short: "Hook of Helm: let StatefulSets replace their pods, one set after the other",
-		Long: `Helm changes all StatefulSets at once, but controllers are to be upgraded before servers, and those before
-brokers. So the chart holds them back by their partition, and this command lets each go in turn: it waits until all
-pods of the set are new and available, and holds the set again. When a pod does not become ready, the sets behind it
-stay as they are. It can be repeated at any time.`,
+		Short: "Helm hook: upgrade StatefulSets one at a time",
+		Long: `Upgrade StatefulSets one at a time, in the order given.
+
+Helm updates all StatefulSets at once, but controllers must be upgraded before servers, and
+servers before brokers. The chart therefore blocks each rolling update with a partition. For each
+StatefulSet, this command lifts the block, waits until all pods are updated and available, and
+restores the block.
+
+If a pod does not become ready, the remaining StatefulSets are not upgraded. The command is safe
+to run again.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, names []string) error {
 			for _, name := range names {
@@ -34,7 +39,7 @@ stay as they are. It can be repeated at any time.`,
 		},
 	}
 	addKubernetesFlags(cmd, k)
-	cmd.Flags().DurationVar(&period, "period", 2*time.Second, "how often Kubernetes is asked")
+	cmd.Flags().DurationVar(&period, "period", 2*time.Second, "interval between status checks")
 	return cmd
 }
 
@@ -42,9 +47,9 @@ func rollOut(ctx context.Context, k *kubernetes, name string, period time.Durati
 	set, err := k.partition(ctx, name, 0)
 	for said := ""; err == nil && !set.rolledOut(); set, err = k.statefulSet(ctx, name) {
 		if p := set.Spec.UpdateStrategy.RollingUpdate.Partition; p != 0 {
-			return fmt.Errorf("somebody has set its partition to %d meanwhile: another upgrade?", p)
+			return fmt.Errorf("its partition was changed to %d during the rollout; another upgrade may be running", p)
 		}
-		now := fmt.Sprintf("%s: of %d pods %d are new, %d available", name, set.Spec.Replicas, set.Status.UpdatedReplicas, set.Status.AvailableReplicas)
+		now := fmt.Sprintf("%s: %d pods, %d updated, %d available", name, set.Spec.Replicas, set.Status.UpdatedReplicas, set.Status.AvailableReplicas)
 		if now != said {
 			fmt.Fprintln(out, now)
 			said = now

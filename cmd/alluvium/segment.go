@@ -11,7 +11,7 @@ import (
 )
 
 func newSegment() *cobra.Command {
-	cmd := &cobra.Command{Use: "segment", Short: "Look into segment files, make and convert them"}
+	cmd := &cobra.Command{Use: "segment", Short: "Inspect, verify, build and convert segment files"}
 	cmd.AddCommand(segmentDump(), segmentVerify(), segmentBench(), segmentBuild(), segmentConvert())
 	return cmd
 }
@@ -28,7 +28,7 @@ func segmentDump() *cobra.Command {
 					return fmt.Errorf("%s: %w", f, err)
 				}
 				write := r.WriteText
-				if asJSON {
+				if asJSON || wantsJSON(cmd) {
 					write = r.WriteJSON
 				}
 				if err := write(cmd.OutOrStdout()); err != nil {
@@ -38,13 +38,14 @@ func segmentDump() *cobra.Command {
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "alias of --output json")
+	withOutput(cmd).Flags().Lookup("json").Hidden = true
 	return cmd
 }
 
 func segmentVerify() *cobra.Command {
 	return &cobra.Command{
-		Use: "verify FILE…", Short: "Check every checksum and structure of segment files", Args: cobra.MinimumNArgs(1),
+		Use: "verify FILE…", Short: "Verify the checksums and structure of segment files", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			bad := 0
 			for _, f := range files {

@@ -15,16 +15,16 @@ func segmentBench() *cobra.Command {
 	var asJSON bool
 	opt := inspect.BenchOptions{}
 	cmd := &cobra.Command{
-		Use: "bench FILE…", Short: "Measure size and speed of the columns of segment files", Args: cobra.MinimumNArgs(1),
-		Long: `Measure the columns of segment files: their encodings and bytes, and how many rows a second one core reads in
-order, gathers (one row in 61) and compares with a range.`,
+		Use: "bench FILE…", Short: "Measure the size and scan speed of columns in segment files", Args: cobra.MinimumNArgs(1),
+		Long: `Report the encoding and size of each column in segment files, and its single-core throughput in
+rows per second for a sequential scan, a sparse read (1 row in 61) and a range filter.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			for _, f := range files {
 				cols, err := inspect.Bench(cmd.Context(), vfs.OS, f, opt)
 				if err != nil {
 					return fmt.Errorf("%s: %w", f, err)
 				}
-				if asJSON {
+				if asJSON || wantsJSON(cmd) {
 					err = json.NewEncoder(cmd.OutOrStdout()).Encode(cols)
 				} else {
 					err = inspect.WriteBench(cmd.OutOrStdout(), cols)
@@ -36,8 +36,9 @@ order, gathers (one row in 61) and compares with a range.`,
 			return nil
 		},
 	}
-	cmd.Flags().BoolVar(&asJSON, "json", false, "print JSON")
-	cmd.Flags().StringSliceVar(&opt.Columns, "columns", nil, "only these columns")
-	cmd.Flags().DurationVar(&opt.Time, "time", 50*time.Millisecond, "how long each rate is measured at least")
+	cmd.Flags().BoolVar(&asJSON, "json", false, "alias of --output json")
+	withOutput(cmd).Flags().Lookup("json").Hidden = true
+	cmd.Flags().StringSliceVar(&opt.Columns, "columns", nil, "columns to measure (default: all)")
+	cmd.Flags().DurationVar(&opt.Time, "time", 50*time.Millisecond, "minimum duration of each measurement")
 	return cmd
 }

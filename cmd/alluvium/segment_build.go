@@ -24,23 +24,25 @@ func segmentBuild() *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
 		Use:   "build --out DIR PATH…",
-		Short: "Build segment files from Parquet, CSV, JSON or Avro files, or segments of Pinot",
-		Long: `Build segment files from files, as alluvium ingest does, without a cluster. Paths are files, folders, globs, and
-s3:// addresses. Without --schema the files suggest one, and without --table-config too the indexes. The segments appear in the folder
-when all of them are built, or none does.`,
+		Short: "Build segment files from Parquet, CSV, JSON, Avro or Pinot segment files",
+		Long: `Build segment files without a cluster, in the same way as alluvium ingest. A PATH is a file, a
+directory, a glob pattern or an s3:// URL.
+
+Without --schema, the schema is inferred from the data. If --table-config is also omitted, so
+are the indexes. Segments appear in the output directory only after all of them are built.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, paths []string) error {
 			return buildSegments(cmd.Context(), cmd.OutOrStdout(), o, dir, paths)
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&dir, "out", "", "folder for the segment files")
-	f.StringVar(&o.table, "table", "", "name of the table (default: that of the table config, else of the schema, else files)")
-	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema; without it the files suggest one")
-	f.StringVar(&o.tableConfig, "table-config", "", "Pinot table config; without it and a schema the files suggest one")
+	f.StringVar(&dir, "out", "", "output directory")
+	f.StringVar(&o.table, "table", "", "table name (default: from the table config or the schema, or \"files\")")
+	f.StringVar(&o.schemaFile, "schema", "", "Pinot schema file (default: inferred from the data)")
+	f.StringVar(&o.tableConfig, "table-config", "", "Pinot table config file (default: inferred from the data if --schema is also omitted)")
 	o.fileFlags(cmd)
-	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows of a segment (default: what the table config says, else 3000000)")
-	f.IntVar(&o.workers, "workers", 0, "segments built at once (default: the number of cores)")
+	f.IntVar(&o.rowsPerSegment, "rows-per-segment", 0, "rows per segment (default: from the table config, or 3000000)")
+	f.IntVar(&o.workers, "workers", 0, "number of segments to build in parallel (default: the number of CPU cores)")
 	cmd.MarkFlagRequired("out")
 	return cmd
 }
@@ -85,7 +87,7 @@ func buildSegments(ctx context.Context, out io.Writer, o *ingestOptions, dir str
 		fmt.Fprintf(out, "%s: %s rows, %s, crc %08x\n", path, grouped(int64(b.Metadata.NumDocs)), size(b.Bytes), b.CRC)
 	}
 	for _, what := range sum.Rejected.Sentences() {
-		fmt.Fprintln(out, "left out:", what)
+		fmt.Fprintln(out, "skipped:", what)
 	}
 	if sum.Rejected.Rows > 0 {
 		return &exitError{exitLeftOut}
@@ -154,7 +156,7 @@ func parseTable(o *ingestOptions, sch, conf []byte) (*schema.Table, error) {
 func suggestedDocument(out io.Writer, what string, doc json.RawMessage) []byte {
 	var pretty bytes.Buffer
 	if json.Indent(&pretty, doc, "", "  ") == nil {
-		fmt.Fprintf(out, "%s from the files:\n%s\n", what, pretty.Bytes())
+		fmt.Fprintf(out, "inferred %s:\n%s\n", what, pretty.Bytes())
 	}
 	return doc
 }

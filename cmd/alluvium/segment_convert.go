@@ -29,10 +29,12 @@ func segmentConvert() *cobra.Command {
 	c := &conversion{}
 	cmd := &cobra.Command{
 		Use:   "convert FILE --out FILE",
-		Short: "Rebuild a segment with another table config, or write its rows as Parquet, CSV or JSON",
-		Long: `Rebuild a segment file with the encodings and indexes of another table config (--to segment), or write its rows as
-Parquet, CSV or JSON. Columns of a --schema are found by their names; one that the segment lacks is all NULL, one that
-the schema lacks is left out. Without --schema the columns are those of the segment.`,
+		Short: "Rebuild a segment with another table config, or export it as Parquet, CSV or JSON",
+		Long: `Rebuild a segment file with the encodings and indexes of another table config (--to segment), or
+export its rows as Parquet, CSV or JSON.
+
+With --schema, columns are matched by name. Columns missing from the segment are filled with
+NULL, and columns missing from the schema are dropped.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, files []string) error {
 			if err := c.run(cmd.Context(), cmd.OutOrStdout(), files[0]); err != nil {
@@ -42,8 +44,8 @@ the schema lacks is left out. Without --schema the columns are those of the segm
 		},
 	}
 	f := cmd.Flags()
-	f.StringVar(&c.to, "to", "segment", "segment, parquet, csv or json")
-	f.StringVar(&c.out, "out", "", "file to write; - is the standard output, for rows")
+	f.StringVar(&c.to, "to", "segment", "output format: segment, parquet, csv or json")
+	f.StringVar(&c.out, "out", "", "output file, or - for standard output (not with --to segment)")
 	f.StringVar(&c.schema, "schema", "", "Pinot schema of the new segment")
 	f.StringVar(&c.tableConfig, "table-config", "", "Pinot table config of the new segment")
 	cmd.MarkFlagRequired("out")
@@ -60,7 +62,7 @@ func (c *conversion) run(ctx context.Context, out io.Writer, path string) error 
 		return c.rebuild(ctx, out, seg)
 	}
 	if c.schema != "" || c.tableConfig != "" {
-		return errors.New("--schema and --table-config belong to --to segment")
+		return errors.New("--schema and --table-config require --to segment")
 	}
 	format, err := export.ParseFormat(c.to)
 	if err != nil {
@@ -98,7 +100,7 @@ func writeWhole(path string, write func(io.Writer) error) error {
 // rebuild writes the rows as a segment with the documents' columns and indexes.
 func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.Segment) error {
 	if c.out == "-" {
-		return errors.New("a segment is not written to the standard output")
+		return errors.New("cannot write a segment to standard output")
 	}
 	table, err := c.table(seg.Metadata())
 	if err != nil {
@@ -112,7 +114,7 @@ func (c *conversion) rebuild(ctx context.Context, out io.Writer, seg *immutable.
 	fmt.Fprintf(out, "%s: %s rows, %s (%.2f × %s), crc %08x\n", c.out, grouped(int64(res.Metadata.NumDocs)),
 		size(int64(res.Bytes)), float64(res.Bytes)/float64(old), size(int64(old)), res.CRC)
 	if c.schema == "" && res.Metadata.RowSum != seg.Metadata().RowSum {
-		return fmt.Errorf("%w: the rows of %s are not those of the segment", segment.ErrCorrupt, c.out)
+		return fmt.Errorf("%w: the rows in %s do not match the source segment", segment.ErrCorrupt, c.out)
 	}
 	return nil
 }

@@ -204,7 +204,7 @@ func TestSegmentConvertFaults(t *testing.T) {
 	}
 	f("unknown format", "--to", "xml", "--out", "x", seg)
 	f("standard output", "--out", "-", seg)
-	f("belong to --to segment", "--to", "csv", "--schema", "x", "--out", "-", seg)
+	f("require --to segment", "--to", "csv", "--schema", "x", "--out", "-", seg)
 	f("no such file", "--out", "x", filepath.Join(dir, "nothing"))
 	b, err := os.ReadFile(seg)
 	if err != nil {

@@ -29,9 +29,9 @@ var queryKinds = map[string]struct {
 	ms    float64
 	grows bool // with the rows that it covers
 }{
-	"lookup":    {"d01: the rows of one key, by an index", 0.176, false},
-	"dashboard": {"d03: sums by day", 1.49, true},
-	"heavy":     {"d02: the ten largest of all customers", 37, true},
+	"lookup":    {"d01: indexed lookup of one key", 0.176, false},
+	"dashboard": {"d03: daily totals", 1.49, true},
+	"heavy":     {"d02: top 10 customers", 37, true},
 }
 
 // What is assumed, not measured.
@@ -54,25 +54,28 @@ type workload struct {
 func newSize() *cobra.Command {
 	w := &workload{}
 	cmd := &cobra.Command{
-		Use: "size", Short: "Work out how many servers, brokers and disks a workload needs", Args: cobra.NoArgs,
-		Long: `Work out a first size of a cluster from the rates that were measured (docs/BENCHMARKS.md), and show the arithmetic.
-Your records and queries are others: once a small cluster runs them, system.usage has better figures for --stored-bytes and --query-ms.`,
+		Use: "size", Short: "Estimate the servers, brokers and disks that a workload needs", Args: cobra.NoArgs,
+		Long: `Estimate the size of a cluster from benchmark results, and show the calculation.
+
+Your data and queries will differ from the benchmarks. Once a small cluster runs your workload,
+take the values for --stored-bytes and --query-ms from system.usage.`,
 		Example: "  alluvium size --rows-per-second 28000 --record-bytes 1200 --retention 30d --queries-per-second 200",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return w.size(cmd.OutOrStdout()) },
 	}
 	f := cmd.Flags()
-	f.Float64Var(&w.rows, "rows-per-second", 0, "rows that arrive each second")
-	f.Float64Var(&w.recordBytes, "record-bytes", demoRecordBytes, "bytes of a record in the stream")
-	f.Float64Var(&w.storedBytes, "stored-bytes", 0, "bytes of a row in a segment (default: a quarter of the record)")
-	f.StringVar(&w.retention, "retention", "30d", "how long rows are kept, such as 36h or 90d")
-	f.Float64Var(&w.queries, "queries-per-second", 0, "queries each second")
-	f.StringVar(&w.kind, "query-kind", "dashboard", "what queries are like: lookup, dashboard or heavy")
-	f.StringVar(&w.covers, "query-covers", "1h", "the time whose rows a query reads")
-	f.Float64Var(&w.queryMs, "query-ms", 0, "processor time of a query, in the place of --query-kind and --query-covers")
-	f.IntVar(&w.copies, "copies", 2, "servers that hold each segment")
-	f.Float64Var(&w.cores, "server-cores", 8, "cores of a server")
-	f.Float64Var(&w.diskGB, "server-disk-gb", 1000, "disk of a server")
-	f.Float64Var(&w.busy, "busy", 0.7, "share of their time that cores may work")
+	f.Float64Var(&w.rows, "rows-per-second", 0, "ingestion rate in rows per second")
+	f.Float64Var(&w.recordBytes, "record-bytes", demoRecordBytes, "size of a stream record in bytes")
+	f.Float64Var(&w.storedBytes, "stored-bytes", 0, "size of a stored row in bytes (default: 1/4 of --record-bytes)")
+	f.StringVar(&w.retention, "retention", "30d", "retention period, such as 36h or 90d")
+	f.Float64Var(&w.queries, "queries-per-second", 0, "query rate")
+	f.StringVar(&w.kind, "query-kind", "dashboard", "type of query: lookup, dashboard or heavy")
+	f.StringVar(&w.covers, "query-covers", "1h", "time range that a typical query scans")
+	f.Float64Var(&w.queryMs, "query-ms", 0, "CPU time per query in milliseconds; overrides --query-kind and --query-covers")
+	f.IntVar(&w.copies, "replicas", 2, "number of replicas of each segment")
+	addFlagAlias(f, "copies", "replicas")
+	f.Float64Var(&w.cores, "server-cores", 8, "CPU cores per server")
+	f.Float64Var(&w.diskGB, "server-disk-gb", 1000, "disk size per server in GB")
+	f.Float64Var(&w.busy, "busy", 0.7, "target CPU utilization, from 0 to 1")
 	return cmd
 }
 
@@ -87,7 +90,7 @@ func spanOf(flag, text string) (seconds float64, err error) {
 		seconds = d.Seconds()
 	}
 	if err != nil || !positive(seconds) {
-		return 0, fmt.Errorf("--%s: %q is no length of time such as 36h or 90d", flag, text)
+		return 0, fmt.Errorf("--%s: %q is not a duration such as 36h or 90d", flag, text)
 	}
 	return seconds, nil
 }
@@ -101,10 +104,10 @@ func (w *workload) check() error {
 			faults = append(faults, errors.New(text))
 		}
 	}
-	must(positive(w.rows), "--rows-per-second must be given, and above 0")
-	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.copies > 0, "--record-bytes, --server-cores, --server-disk-gb and --copies must be above 0")
-	must(positive(1+w.storedBytes+w.queries+w.queryMs) && min(w.storedBytes, w.queries, w.queryMs) >= 0, "--stored-bytes, --queries-per-second and --query-ms must be numbers from 0 on")
-	must(w.busy > 0 && w.busy <= 1, "--busy must be above 0, and 1 at most")
+	must(positive(w.rows), "--rows-per-second is required and must be greater than 0")
+	must(positive(w.recordBytes) && positive(w.cores) && positive(w.diskGB) && w.copies > 0, "--record-bytes, --server-cores, --server-disk-gb and --replicas must be greater than 0")
+	must(positive(1+w.storedBytes+w.queries+w.queryMs) && min(w.storedBytes, w.queries, w.queryMs) >= 0, "--stored-bytes, --queries-per-second and --query-ms must be finite and not negative")
+	must(w.busy > 0 && w.busy <= 1, "--busy must be greater than 0 and at most 1")
 	_, known := queryKinds[w.kind]
 	must(known, "--query-kind must be lookup, dashboard or heavy")
 	return errors.Join(faults...)
@@ -143,48 +146,48 @@ func (w *workload) size(out io.Writer) error {
 		return err
 	}
 	s, copies := sheet{tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)}, float64(w.copies)
-	fmt.Fprintln(s, "Processors")
+	fmt.Fprintln(s, "CPU")
 	cores := w.processors(s, min(covers, kept))
 	fmt.Fprintln(s, "Storage")
 	deep, disks := w.storage(s, kept)
 	fmt.Fprintln(s, "Machines")
-	byCores := s.step("servers by cores", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
-	byDisks := s.step("servers by disks", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
-	servers := s.step("servers", max(max(byCores, byDisks)+1, copies), "", "the larger + 1 that may fail, and at least %s for the copies", copies)
-	brokerCores := s.step("cores of a broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2), "", "%s queries/s × %s ms / %s busy, at least 2: one of two may fail", w.queries, brokerQueryMs, w.busy)
-	fmt.Fprintf(s, "\n%s servers of %s cores, %s GB of memory and %s GB of disk; 2 brokers of %s cores; 3 controllers of 2 cores; %s GB in the deep store.\n",
+	byCores := s.step("servers for CPU", math.Ceil(cores/w.cores), "", "%s cores / %s each, rounded up", cores, w.cores)
+	byDisks := s.step("servers for storage", math.Ceil(disks/w.diskGB), "", "%s GB / %s GB each, rounded up", disks, w.diskGB)
+	servers := s.step("servers", max(max(byCores, byDisks)+1, copies), "", "the larger count + 1 spare, at least %s for replication", copies)
+	brokerCores := s.step("cores per broker", max(math.Ceil(w.queries*brokerQueryMs/1000/w.busy), 2), "", "%s queries/s × %s ms / %s utilization, at least 2; either broker can carry the full load", w.queries, brokerQueryMs, w.busy)
+	fmt.Fprintf(s, "\n%s servers with %s cores, %s GB of memory and %s GB of disk; 2 brokers with %s cores; 3 controllers with 2 cores; %s GB in the deep store.\n",
 		rounded(servers), rounded(w.cores), rounded(w.cores*memoryPerCore), rounded(w.diskGB), rounded(brokerCores), rounded(deep))
 	if byDisks > byCores {
-		fmt.Fprintln(s, "The disks decide: larger ones (--server-disk-gb) need fewer servers.")
+		fmt.Fprintln(s, "Storage is the limit: larger disks (--server-disk-gb) would reduce the number of servers.")
 	}
 	return s.Flush()
 }
 
 // processors returns the cores of all servers, for queries that cover so many seconds.
 func (w *workload) processors(s sheet, covers float64) float64 {
-	wide := s.step("width of a record", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / the %s B that were measured, at least 1", w.recordBytes, demoRecordBytes)
+	wide := s.step("record size factor", max(w.recordBytes/demoRecordBytes, 1), "×", "%s B / %s B in the benchmark, at least 1", w.recordBytes, demoRecordBytes)
 	copies := float64(w.copies)
-	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s copies / %s rows a core", w.rows, wide, copies, ingestedRows)
-	build := s.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s copies / %s rows a core", w.rows, wide, copies, builtRows)
+	ingest := s.step("ingestion", w.rows*wide*copies/ingestedRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, ingestedRows)
+	build := s.step("building segments", w.rows*wide*copies/builtRows, "cores", "%s rows/s × %s × %s replicas / %s rows/s per core", w.rows, wide, copies, builtRows)
 	ms, kind := w.queryMs, queryKinds[w.kind]
 	switch {
 	case ms > 0:
 	case kind.grows:
-		rows := s.step("a query reads", w.rows*covers, "rows", "%s rows/s × %s s", w.rows, covers)
-		ms = s.step("a query takes", max(kind.ms*rows/measuredRows, brokerQueryMs), "ms", "%s ms ("+kind.what+") × %s / %s rows, at least %s ms", kind.ms, rows, measuredRows, brokerQueryMs)
+		rows := s.step("rows per query", w.rows*covers, "rows", "%s rows/s × %s s", w.rows, covers)
+		ms = s.step("CPU per query", max(kind.ms*rows/measuredRows, brokerQueryMs), "ms", "%s ms ("+kind.what+") × %s / %s rows, at least %s ms", kind.ms, rows, measuredRows, brokerQueryMs)
 	default:
-		ms = s.step("a query takes", kind.ms, "ms", kind.what)
+		ms = s.step("CPU per query", kind.ms, "ms", kind.what)
 	}
 	queries := s.step("queries", w.queries*ms/1000, "cores", "%s queries/s × %s ms", w.queries, ms)
-	return s.step("in all", (ingest+build+queries)/w.busy, "cores", "(%s + %s + %s) / %s busy", ingest, build, queries, w.busy)
+	return s.step("total", (ingest+build+queries)/w.busy, "cores", "(%s + %s + %s) / %s utilization", ingest, build, queries, w.busy)
 }
 
 // storage returns the GB of the deep store and of all disks, for rows that are kept for so many seconds.
 func (w *workload) storage(s sheet, kept float64) (deep, disks float64) {
 	row, copies := w.storedBytes, float64(w.copies)
 	if row == 0 {
-		row = s.step("a stored row", w.recordBytes/4, "B", "%s B / 4, a guess: --stored-bytes knows better", w.recordBytes)
+		row = s.step("stored row size", w.recordBytes/4, "B", "%s B / 4 (estimate; override with --stored-bytes)", w.recordBytes)
 	}
 	deep = s.step("deep store", w.rows*kept*row/1e9, "GB", "%s rows/s × %s s × %s B", w.rows, kept, row)
-	return deep, s.step("disks", deep*copies/diskFill, "GB", "%s GB × %s copies / %s full", deep, copies, diskFill)
+	return deep, s.step("disks", deep*copies/diskFill, "GB", "%s GB × %s replicas / %s utilization", deep, copies, diskFill)
 }

@@ -32,30 +32,29 @@ type sqlFlags struct {
 func newSQL() *cobra.Command {
 	f := &sqlFlags{}
 	cmd := &cobra.Command{
-		Use: "sql [URL]", Short: "Ask questions in SQL: a shell with history, completion and charts",
-		Long: `A shell for this store and for PostgreSQL. \? lists its commands. With -c or -f, or when the input is no terminal,
-it runs the statements and ends; the exit code is 1 if one of them failed.
+		Use: "sql [URL]", Short: "Start an interactive SQL shell, or run SQL statements",
+		Long: `Start an interactive SQL shell with history, completion and charts. It connects to Alluvium or
+to PostgreSQL. URL is a postgres:// URL or host:port. Type \? to list the shell's commands.
 
-  alluvium sql
-  alluvium sql -c 'SELECT count(*) FROM events' --format csv
-  alluvium sql postgres://admin@db.example.org:5433/alluvium`,
+With -c or -f, or if standard input is not a terminal, the shell runs the statements and exits.
+The exit status is 1 if a statement fails.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd, args) },
 	}
 	fs := cmd.Flags()
-	fs.StringVar(&f.host, "host", "127.0.0.1", "host of a broker")
-	fs.IntVar(&f.port, "port", 5433, "port of its PostgreSQL wire")
+	fs.StringVar(&f.host, "host", "127.0.0.1", "broker host")
+	fs.IntVar(&f.port, "port", 5433, "PostgreSQL port of the broker")
 	fs.StringVar(&f.user, "user", "admin", "user name")
-	fs.StringVar(&f.database, "database", "alluvium", "name of the database")
-	settings.SecretVar(fs, &f.password, "password", "password (default: that of ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE, or what you type)")
+	fs.StringVar(&f.database, "database", "alluvium", "database name")
+	settings.SecretVar(fs, &f.password, "password", "password (default: from ALLUVIUM_ADMIN_PASSWORD or ALLUVIUM_ADMIN_PASSWORD_FILE, or a prompt)")
 	f.shows = addCredentialFlags(fs)
-	fs.StringVar(&f.device.Issuer, "oidc-issuer", "", "log in at this provider of OpenID Connect, by a code that you confirm in a browser")
-	fs.StringVar(&f.device.ClientID, "oidc-client-id", "alluvium", "the shell's client at the provider")
-	fs.StringSliceVar(&f.device.Scopes, "oidc-scopes", nil, "scopes beside openid (default profile,email)")
-	fs.StringVar(&f.device.CA, "oidc-ca", "", "PEM file of the authority of the provider's certificate (default: those of the system)")
-	fs.StringArrayVarP(&f.commands, "command", "c", nil, "run these statements and end")
-	fs.StringVarP(&f.file, "file", "f", "", "run the statements of a file and end")
-	fs.StringVar(&f.format, "format", "table", "table, csv, tsv or json")
+	fs.StringVar(&f.device.Issuer, "oidc-issuer", "", "issuer URL of an OpenID Connect provider; log in by confirming a device code in a browser")
+	fs.StringVar(&f.device.ClientID, "oidc-client-id", "alluvium", "OpenID Connect client ID")
+	fs.StringSliceVar(&f.device.Scopes, "oidc-scopes", nil, "scopes to request in addition to openid (default profile,email)")
+	fs.StringVar(&f.device.CA, "oidc-ca", "", "PEM file of the CA that signed the provider's certificate (default: the system CAs)")
+	fs.StringArrayVarP(&f.commands, "command", "c", nil, "run these statements and exit")
+	fs.StringVarP(&f.file, "file", "f", "", "run the statements in this file and exit")
+	fs.StringVar(&f.format, "format", "table", "output format: table, csv, tsv or json")
 	return cmd
 }
 
@@ -92,7 +91,7 @@ func (f *sqlFlags) askPassword(cmd *cobra.Command) bool {
 	if f.password != "" || f.byToken() || !ok || !term.IsTerminal(int(in.Fd())) {
 		return false
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "Password of %s: ", f.user)
+	fmt.Fprintf(cmd.ErrOrStderr(), "Password for user %s: ", f.user)
 	b, err := term.ReadPassword(int(in.Fd()))
 	fmt.Fprintln(cmd.ErrOrStderr())
 	f.password = string(b)
@@ -115,7 +114,7 @@ func (f *sqlFlags) feed(ctx context.Context, cmd *cobra.Command, s *shell.Shell)
 	case !isFile || !term.IsTerminal(int(stdin.Fd())):
 		return f.script(ctx, s, shell.Script(cmd.InOrStdin()))
 	}
-	fmt.Fprintln(cmd.OutOrStdout(), `Alluvium: end statements with a semicolon; \? lists commands, \q leaves.`)
+	fmt.Fprintln(cmd.OutOrStdout(), `Alluvium SQL shell. End statements with a semicolon. Type \? for help or \q to quit.`)
 	t := shell.NewTerminal(ctx, s)
 	err := s.Run(ctx, t)
 	return errors.Join(err, t.Close())
@@ -150,7 +149,7 @@ func (f *sqlFlags) dsn(args []string) (string, error) {
 	}
 	u, err := url.Parse(dsn)
 	if err != nil || u.Scheme == "" {
-		return "", errors.New("with --tls-ca, --client-cert, --token and --oidc-issuer the address must be a URL, such as postgres://host:5433/alluvium")
+		return "", errors.New("--tls-ca, --client-cert, --token and --oidc-issuer require host:port or a URL such as postgres://host:5433/alluvium")
 	}
 	q := u.Query()
 	for name, value := range map[string]string{"sslmode": "verify-full", "sslrootcert": f.shows.ca, "sslcert": f.shows.cert, "sslkey": f.shows.key} {
@@ -166,7 +165,10 @@ func (f *sqlFlags) dsn(args []string) (string, error) {
 
 // address returns where to connect: the URL, or what the flags say.
 func (f *sqlFlags) address(args []string) (string, error) {
-	if len(args) > 0 {
+	host := f.host + ":" + strconv.Itoa(f.port)
+	if len(args) > 0 && isHostPort(args[0]) {
+		host = args[0]
+	} else if len(args) > 0 {
 		u, err := url.Parse(args[0])
 		if err != nil || f.password == "" {
 			return args[0], nil // Connect says what is wrong with it
@@ -180,11 +182,11 @@ func (f *sqlFlags) address(args []string) (string, error) {
 	if path := os.Getenv(settings.EnvName("admin-password-file")); f.password == "" && path != "" {
 		b, err := os.ReadFile(path)
 		if err != nil {
-			return "", fmt.Errorf("password: %w", err)
+			return "", fmt.Errorf("could not read the password file: %w", err)
 		}
 		f.password = strings.TrimRight(string(b), "\r\n")
 	}
-	u := url.URL{Scheme: "postgres", Host: f.host + ":" + strconv.Itoa(f.port), Path: "/" + f.database, User: url.UserPassword(f.user, f.password)}
+	u := url.URL{Scheme: "postgres", Host: host, Path: "/" + f.database, User: url.UserPassword(f.user, f.password)}
 	u.RawQuery = url.Values{"application_name": {"alluvium sql"}}.Encode()
 	return u.String(), nil
 }

@@ -5,17 +5,19 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"text/tabwriter"
 
 	"github.com/spf13/cobra"
 )
 
 func newTable() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "table", Short: "Propose, create, list, describe, delete and audit tables"}
+	cmd := &cobra.Command{Use: "table", Short: "Manage tables and their ingestion"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(tableCreate(c), tableList(c), tableDescribe(c), tableDelete(c), tableAudit(c),
-		tableSuggest(), tablePause(c), tableResume(c), tableSeek(c), tablePurge(c), tableGiveUp(c))
+	cmd.AddCommand(tableCreate(c), withOutput(tableList(c)), tableDescribe(c), tableSuggest(),
+		tablePause(c), tableResume(c), tableSeek(c), tablePurge(c),
+		withOutput(tableAudit(c)), hiddenAlias("audit", withOutput(tableAudit(c))),
+		destructive("permanently delete table $1 and all of its data", tableDelete(c)),
+		destructive("permanently abandon the lost rows of segment $2 in table $1", tableGiveUp(c)))
 	return cmd
 }
 
@@ -23,7 +25,7 @@ func tableCreate(c *client) *cobra.Command {
 	var schemaFile, tableFile string
 	cmd := &cobra.Command{
 		Use:   "create --schema FILE --table FILE",
-		Short: "Create a table from a schema and a table config, both Pinot's JSON",
+		Short: "Create a table from a Pinot schema and table config",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if schemaFile != "" {
@@ -34,7 +36,7 @@ func tableCreate(c *client) *cobra.Command {
 			return post(cmd, c, "/tables", tableFile)
 		},
 	}
-	cmd.Flags().StringVar(&schemaFile, "schema", "", "schema file; not needed when the schema exists")
+	cmd.Flags().StringVar(&schemaFile, "schema", "", "schema file; omit it if the schema already exists")
 	cmd.Flags().StringVar(&tableFile, "table", "", "table config file")
 	cmd.MarkFlagRequired("table")
 	return cmd
@@ -55,7 +57,7 @@ func post(cmd *cobra.Command, c *client, path, file string) error {
 
 func tableList(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the tables with their type and size", Args: cobra.NoArgs,
+		Use: "list", Short: "List tables with their type and size", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var res struct {
 				Tables []struct {
@@ -69,11 +71,11 @@ func tableList(c *client) *cobra.Command {
 			if err := c.do(cmd.Context(), "GET", "/v1/overview", nil, &res); err != nil {
 				return err
 			}
-			w := tabwriter.NewWriter(cmd.OutOrStdout(), 0, 8, 2, ' ', 0)
+			l := newListing("name", "type", "segments", "rows", "size")
 			for _, t := range res.Tables {
-				fmt.Fprintf(w, "%s\t%s\t%d segments\t%s rows\t%s\n", t.Name, t.Type, t.Segments, grouped(t.Rows), size(t.Bytes))
+				l.add(t.Name, t.Type, t.Segments, rowCount(t.Rows), byteCount(t.Bytes))
 			}
-			return w.Flush()
+			return l.print(cmd)
 		},
 	}
 }
@@ -103,7 +105,7 @@ func tableDescribe(c *client) *cobra.Command {
 
 func tableDelete(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete TABLE", Short: "Delete a table with its segments", Args: cobra.ExactArgs(1),
+		Use: "delete TABLE", Short: "Delete a table and all of its data", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var res change
 			if err := c.do(cmd.Context(), "DELETE", "/tables/"+url.PathEscape(args[0]), nil, &res); err != nil {
@@ -117,10 +119,12 @@ func tableDelete(c *client) *cobra.Command {
 
 func tableGiveUp(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "give-up TABLE SEGMENT", Short: "Let a table go on without rows whose files are gone for good",
-		Long: `Let a table go on without rows whose files are gone at all servers and in the deep store. /health of the servers
-and the errors of queries name the segment. Of one that still takes rows, those stay that some server has. What is given up stands in
-system.ingestion_gaps for ever.`,
+		Use: "give-up TABLE SEGMENT", Short: "Abandon a lost segment so that the table can be queried again",
+		Long: `Abandon a segment whose files are lost on every server and in the deep store, so that the table
+can be queried again. Query errors and the servers' /health endpoint name the segment.
+
+For a consuming segment, rows that a server still has are kept. The loss is recorded permanently
+in system.ingestion_gaps.`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var res change
@@ -135,28 +139,29 @@ system.ingestion_gaps for ever.`,
 
 func newSchema() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "schema", Short: "Create, list, describe and delete schemas"}
+	cmd := &cobra.Command{Use: "schema", Short: "Manage Pinot-style table schemas"}
 	addClientFlags(cmd, c)
 	var file string
 	create := &cobra.Command{
-		Use: "create --file FILE", Short: "Create or change a schema from Pinot's JSON", Args: cobra.NoArgs,
+		Use: "create --file FILE", Short: "Create or update a schema from a Pinot schema file", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return post(cmd, c, "/schemas", file) },
 	}
 	create.Flags().StringVar(&file, "file", "", "schema file")
 	create.MarkFlagRequired("file")
-	cmd.AddCommand(create, &cobra.Command{
-		Use: "list", Short: "List the schemas", Args: cobra.NoArgs,
+	cmd.AddCommand(create, withOutput(&cobra.Command{
+		Use: "list", Short: "List schemas", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var names []string
 			if err := c.do(cmd.Context(), "GET", "/schemas", nil, &names); err != nil {
 				return err
 			}
+			l := newListing("name")
 			for _, n := range names {
-				fmt.Fprintln(cmd.OutOrStdout(), n)
+				l.add(n)
 			}
-			return nil
+			return l.print(cmd)
 		},
-	}, &cobra.Command{
+	}), &cobra.Command{
 		Use: "describe SCHEMA", Short: "Print a schema", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var raw json.RawMessage
@@ -166,7 +171,7 @@ func newSchema() *cobra.Command {
 			fmt.Fprintln(cmd.OutOrStdout(), string(raw))
 			return nil
 		},
-	}, &cobra.Command{
+	}, destructive("permanently delete schema $1", &cobra.Command{
 		Use: "delete SCHEMA", Short: "Delete a schema that no table uses", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var res change
@@ -176,16 +181,6 @@ func newSchema() *cobra.Command {
 			res.print(cmd.OutOrStdout())
 			return nil
 		},
-	})
+	}))
 	return cmd
-}
-
-// newLeftWriter aligns columns of text for people.
-func newLeftWriter(cmd *cobra.Command) *tabwriter.Writer {
-	return tabwriter.NewWriter(cmd.OutOrStdout(), 0, 8, 2, ' ', 0)
-}
-
-// newTabWriter aligns columns for people.
-func newTabWriter(cmd *cobra.Command) *tabwriter.Writer {
-	return tabwriter.NewWriter(cmd.OutOrStdout(), 0, 8, 2, ' ', tabwriter.AlignRight)
 }

@@ -37,19 +37,20 @@ func tableSuggest() *cobra.Command {
 	o := &suggestion{}
 	cmd := &cobra.Command{
 		Use:   "suggest FILE | s3://BUCKET/PREFIX | kafka://BROKER:PORT/TOPIC | kinesis://REGION/STREAM",
-		Short: "Propose a table for the rows of files or of a stream",
-		Long: `Propose columns, types, a time column and indexes for the rows of files or of a stream, and say why. Nothing is made, and no cluster is asked.
+		Short: "Suggest a table definition for files or a stream",
+		Long: `Sample files or a stream and suggest columns, types, a time column and indexes, with the reasons.
+The command does not create anything and does not need a cluster.
 
-What is printed is a document for alluvium apply -f, or with --sql a statement for any client of PostgreSQL.`,
+The output is a document for alluvium apply -f or, with --sql, a CREATE TABLE statement.`,
 		Example: `  alluvium table suggest orders.csv.gz > orders.json && alluvium apply -f orders.json
   alluvium table suggest kafka://localhost:9092/orders --sql | alluvium sql`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return o.run(cmd, args) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.files.table, "table", "", "name of the table (default: that of the file, folder or topic)")
-	f.BoolVar(&o.sql, "sql", false, "print CREATE TABLE")
-	f.StringToStringVar(&o.settings, "set", nil, "further settings of a stream as streamConfigs has them, such as security.protocol=SASL_SSL")
+	f.StringVar(&o.files.table, "table", "", "table name (default: the name of the file, directory or topic)")
+	f.BoolVar(&o.sql, "sql", false, "print a CREATE TABLE statement instead of JSON")
+	f.StringToStringVar(&o.settings, "set", nil, "additional streamConfigs settings, such as security.protocol=SASL_SSL")
 	o.files.fileFlags(cmd)
 	return cmd
 }
@@ -65,7 +66,7 @@ func (o *suggestion) run(cmd *cobra.Command, args []string) error {
 	ask := file.InferOptions{Table: o.files.table, File: opt}
 	if kind, _, ok := strings.Cut(args[0], "://"); ok && kind != "s3" {
 		if len(args) > 1 {
-			return errors.New("name one stream alone")
+			return errors.New("a stream cannot be combined with other sources")
 		}
 		if ask.Stream, err = streamSettings(args[0], o.settings); err != nil {
 			return err
@@ -119,7 +120,7 @@ func streamSettings(address string, more map[string]string) (map[string]string, 
 	}
 	topic := strings.Trim(u.Path, "/")
 	if topic == "" || u.Host == "" {
-		return nil, fmt.Errorf("%s: an address is kafka://broker:9092/topic or kinesis://region/stream", address)
+		return nil, fmt.Errorf("invalid stream address %s: use kafka://broker:9092/topic or kinesis://region/stream", address)
 	}
 	out := map[string]string{"streamType": u.Scheme, "stream." + u.Scheme + ".topic.name": topic,
 		"stream." + u.Scheme + ".decoder.class.name": "json", "stream." + u.Scheme + ".consumer.prop.auto.offset.reset": "smallest"}
@@ -129,7 +130,7 @@ func streamSettings(address string, more map[string]string) (map[string]string, 
 	case "kinesis":
 		out["region"] = u.Host
 	default:
-		return nil, fmt.Errorf("%s: there are streams of kafka and kinesis, and files", address)
+		return nil, fmt.Errorf("unsupported source %s: use a file path, s3://, kafka:// or kinesis://", address)
 	}
 	maps.Copy(out, more)
 	return out, nil

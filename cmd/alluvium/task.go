@@ -34,9 +34,9 @@ type taskAnswer struct {
 
 func newTask() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "task", Short: "Begin background tasks, and show what they do (alluvium job lists, pauses and cancels them)"}
+	cmd := &cobra.Command{Use: "task", Short: "Start and inspect background tasks"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(taskRun(c), taskShow(c))
+	cmd.AddCommand(taskRun(c), withOutput(taskShow(c)))
 	return cmd
 }
 
@@ -45,13 +45,13 @@ func taskRun(c *client) *cobra.Command {
 	var sets []string
 	var dry, wait bool
 	cmd := &cobra.Command{
-		Use: "run TYPE", Short: "Begin a task now, such as MergeRollupTask, RefreshSegmentTask or OrphanDeletionTask", Args: cobra.ExactArgs(1),
+		Use: "run TYPE", Short: "Start a task, such as MergeRollupTask, RefreshSegmentTask or OrphanDeletionTask", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings := map[string]string{}
 			for _, s := range sets {
 				key, value, ok := strings.Cut(s, "=")
 				if !ok {
-					return fmt.Errorf("--set: %q is not key=value", s)
+					return fmt.Errorf("--set must have the form key=value, not %q", s)
 				}
 				settings[key] = value
 			}
@@ -76,16 +76,16 @@ func taskRun(c *client) *cobra.Command {
 			return showTask(cmd, c, res.Job.ID)
 		},
 	}
-	cmd.Flags().StringVar(&table, "table", "", "the table that it is about")
-	cmd.Flags().StringArrayVar(&sets, "set", nil, "setting of the task, key=value, before those of the table's config")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only show what it would do")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until it is done")
+	cmd.Flags().StringVar(&table, "table", "", "table to run the task on")
+	cmd.Flags().StringArrayVar(&sets, "set", nil, "task setting as key=value; overrides the table config (repeatable)")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "show the planned subtasks without running them")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait for the job to finish")
 	return cmd
 }
 
 func taskShow(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "show JOB", Short: "Print the pieces of a task", Args: cobra.ExactArgs(1),
+		Use: "show JOB", Short: "List the subtasks of a task", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return showTask(cmd, c, args[0]) },
 	}
 }
@@ -99,18 +99,19 @@ func showTask(cmd *cobra.Command, c *client, id string) error {
 }
 
 func printPieces(cmd *cobra.Command, pieces []piece) error {
-	w := newLeftWriter(cmd)
-	if len(pieces) == 0 {
-		fmt.Fprintln(w, "there is nothing to do")
+	if len(pieces) == 0 && !wantsJSON(cmd) {
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), "nothing to do")
+		return err
 	}
+	l := newListing("subtask", "segments", "rows", "size", "status", "worker", "details")
 	for i, p := range pieces {
-		line := fmt.Sprintf("%d\t%d segments\t%s rows\t%s bytes", i, len(p.Replaces), grouped(int64(p.Rows)), grouped(int64(p.Bytes)))
+		status, worker, details := "", "", p.Note
 		if s := p.State; s != nil {
-			line += fmt.Sprintf("\t%s\t%s\t%s", s.Status, s.Worker, strings.TrimSpace(p.Note+" "+s.Error+" "+string(s.Result)))
+			status, worker, details = s.Status, s.Worker, strings.TrimSpace(p.Note+" "+s.Error+" "+string(s.Result))
 		}
-		fmt.Fprintln(w, line)
+		l.add(i, len(p.Replaces), rowCount(p.Rows), byteCount(p.Bytes), status, worker, details)
 	}
-	return w.Flush()
+	return l.print(cmd)
 }
 
 // tablePurge deletes rows for good.
@@ -118,10 +119,13 @@ func tablePurge(c *client) *cobra.Command {
 	var where string
 	var dry, wait bool
 	cmd := &cobra.Command{
-		Use: "purge TABLE --where CONDITION", Short: "Delete rows for good, such as those of one customer, from all files", Args: cobra.ExactArgs(1),
+		Use: "purge TABLE --where PREDICATE", Short: "Permanently remove matching rows from all of a table's files", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if where == "" {
-				return errors.New("--where is missing: the condition of the rows, as in SQL")
+				return errors.New("--where must not be empty")
+			}
+			if wantsJSON(cmd) && !dry {
+				return errJSONNeedsDryRun
 			}
 			body, err := json.Marshal(map[string]any{"where": where, "dryRun": dry})
 			if err != nil {
@@ -137,13 +141,17 @@ func tablePurge(c *client) *cobra.Command {
 				return err
 			}
 			if len(res.HeldBy) > 0 {
-				fmt.Fprintf(cmd.OutOrStdout(), "warning: the rows stay in %s: purge these tables and delete these backups, too\n", strings.Join(res.HeldBy, ", "))
+				fmt.Fprintf(noteWriter(cmd), "warning: the rows remain in %s; also purge those tables and delete those backups\n", strings.Join(res.HeldBy, ", "))
 			}
 			if res.Job == nil {
+				l := newListing("segment", "rows")
 				for _, name := range slices.Sorted(maps.Keys(res.Segments)) {
-					fmt.Fprintf(cmd.OutOrStdout(), "%s: %d rows\n", name, res.Segments[name])
+					l.add(name, rowCount(res.Segments[name]))
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%s rows in %d segments would be purged\n", grouped(int64(res.Rows)), len(res.Segments))
+				if err := l.print(cmd); err != nil {
+					return err
+				}
+				fmt.Fprintf(noteWriter(cmd), "%s rows in %d segments would be purged\n", grouped(int64(res.Rows)), len(res.Segments))
 				return nil
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), res.Job.line())
@@ -153,8 +161,9 @@ func tablePurge(c *client) *cobra.Command {
 			return waitForJob(cmd, c, res.Job.ID)
 		},
 	}
-	cmd.Flags().StringVar(&where, "where", "", "condition of the rows, as in SQL")
-	cmd.Flags().BoolVar(&dry, "dry-run", false, "only count the rows")
-	cmd.Flags().BoolVar(&wait, "wait", false, "wait until the last file with the rows is deleted")
-	return cmd
+	cmd.Flags().StringVar(&where, "where", "", "SQL predicate that selects the rows to purge")
+	cmd.Flags().BoolVar(&dry, "dry-run", false, "count the matching rows without purging them")
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all files that contained the rows are deleted")
+	cmd.MarkFlagRequired("where")
+	return withOutput(destructive("permanently remove the matching rows from table $1", cmd))
 }

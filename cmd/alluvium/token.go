@@ -16,14 +16,14 @@ func newToken() *cobra.Command {
 	var subject, dashboard string
 	var roles, attributes, filters []string
 	cmd := &cobra.Command{
-		Use: "token", Short: "Print a short-lived token for a service, or the address of a dashboard to embed", Args: cobra.NoArgs,
-		Long: `Without --role the token may do what you may; with --filter it only reads, and of these tables only such rows.
-Administrators may give it roles and attributes of its own instead.
+		Use: "token", Short: "Create a short-lived access token or an embeddable dashboard URL", Args: cobra.NoArgs,
+		Long: `Create a short-lived access token for a service, or the URL of a dashboard to embed.
 
-  alluvium token --role shop --attribute tenant=acme --filter "orders=region = 'north'" --for 10m`,
+By default, the token has your privileges. With --filter, it is read-only and sees only the
+matching rows of the filtered tables. Administrators can instead assign roles and attributes.`,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if life < time.Second {
-				return fmt.Errorf("--for must be at least a second, not %s", life)
+				return fmt.Errorf("--for must be at least 1s, not %s", life)
 			}
 			doc := map[string]any{"seconds": int64(life.Seconds()), "subject": subject, "roles": roles, "dashboard": dashboard}
 			if doc["attributes"], err = namedValues("attribute", attributes); err != nil {
@@ -41,7 +41,7 @@ Administrators may give it roles and attributes of its own instead.
 				return err
 			}
 			if made.Path != "" {
-				made.Token = strings.TrimSuffix(c.base, "/") + made.Path
+				made.Token = nodeURL(c.base, c.shows) + made.Path
 			}
 			fmt.Fprintln(cmd.OutOrStdout(), made.Token)
 			return nil
@@ -49,12 +49,12 @@ Administrators may give it roles and attributes of its own instead.
 	}
 	addClientFlags(cmd, c)
 	f := cmd.Flags()
-	f.DurationVar(&life, "for", 15*time.Minute, "how long it is good, at most 24h")
-	f.StringVar(&subject, "subject", "", "name of who gets the roles (default: a random one)")
-	f.StringSliceVar(&roles, "role", nil, "roles that it has")
-	f.StringArrayVar(&attributes, "attribute", nil, "name=value, for policies")
-	f.StringArrayVar(&filters, "filter", nil, "table=condition in SQL")
-	f.StringVar(&dashboard, "dashboard", "", "make it good for nothing but to show this dashboard")
+	f.DurationVar(&life, "for", 15*time.Minute, "how long the token is valid, at most 24h")
+	f.StringVar(&subject, "subject", "", "name of the principal that receives the roles (default: a random name)")
+	f.StringSliceVar(&roles, "role", nil, "roles to assign to the token")
+	f.StringArrayVar(&attributes, "attribute", nil, "attribute for row policies, as name=value (repeatable)")
+	f.StringArrayVar(&filters, "filter", nil, "row filter, as table=predicate (repeatable)")
+	f.StringVar(&dashboard, "dashboard", "", "restrict the token to viewing this dashboard, and print the dashboard's URL")
 	return cmd
 }
 
@@ -64,7 +64,7 @@ func namedValues(flag string, given []string) (map[string]string, error) {
 	for _, pair := range given {
 		name, value, ok := strings.Cut(pair, "=")
 		if _, twice := out[name]; !ok || twice {
-			return nil, fmt.Errorf("--%s: %q has no =, or a name that another has too", flag, pair)
+			return nil, fmt.Errorf("--%s: %q must have the form name=value, and each name may appear only once", flag, pair)
 		}
 		out[name] = value
 	}

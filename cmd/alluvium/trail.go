@@ -16,7 +16,7 @@ import (
 
 func newAudit() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "audit", Short: "Verify and export the audit trail: who did what"}
+	cmd := &cobra.Command{Use: "audit", Short: "Verify and export the audit log"}
 	addClientFlags(cmd, c)
 	cmd.AddCommand(auditVerify(c), auditExport(c))
 	return cmd
@@ -25,14 +25,14 @@ func newAudit() *cobra.Command {
 func auditExport(c *client) *cobra.Command {
 	var from uint64
 	cmd := &cobra.Command{
-		Use: "export", Short: "Write the audit trail: a line of JSON for each entry", Args: cobra.NoArgs,
+		Use: "export", Short: "Export the audit log as JSON Lines", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			out := bufio.NewWriter(cmd.OutOrStdout())
 			err := readTrail(cmd, c, from, &audit.Verifier{}, func(_ *audit.Line, text []byte) { out.Write(text) }) // Flush tells of errors
 			return cmp.Or(err, out.Flush())
 		},
 	}
-	cmd.Flags().Uint64Var(&from, "from", 0, "number of the first entry (default: the first that is kept)")
+	cmd.Flags().Uint64Var(&from, "from", 0, "sequence number of the first entry to export (default: the oldest retained entry)")
 	return cmd
 }
 
@@ -59,7 +59,7 @@ func readTrail(cmd *cobra.Command, c *client, from uint64, v *audit.Verifier, f 
 				return err
 			}
 			if l.Seq == head.Last && l.Hash != head.Hash {
-				return fmt.Errorf("%w: entry %d does not have the hash that the controllers tell", audit.ErrBroken, l.Seq)
+				return fmt.Errorf("%w: the hash of entry %d differs from the hash that the controllers report", audit.ErrBroken, l.Seq)
 			}
 			f(l, text)
 		}
@@ -93,22 +93,24 @@ func (x *findings) add(l *audit.Line, _ []byte) {
 func auditVerify(c *client) *cobra.Command {
 	x := &findings{}
 	cmd := &cobra.Command{
-		Use: "verify [FILE…]", Short: "Prove that no entry of the audit trail was changed, added or taken out",
-		Long: `Computes the chain of hashes anew: of the cluster's trail, or of files with its lines as a receiver or "export" has them (- is the input).
-Note the link that it prints where the cluster's administrators cannot change it: --expect proves later that the trail is still that one.`,
+		Use: "verify [FILE…]", Short: "Verify that the audit log has not been tampered with",
+		Long: `Recompute the hash chain of the cluster's audit log, or of exported files (- is standard input).
+
+The command prints the last link of the chain. Store the link where the cluster's administrators
+cannot change it, and pass it to --expect later to prove that the log was not rewritten.`,
 		RunE: func(cmd *cobra.Command, files []string) error {
 			v := &audit.Verifier{}
 			if err := verifyTrail(cmd, c, files, v, x); err != nil {
 				return err
 			}
 			if x.expect != "" && !x.met {
-				return fmt.Errorf("%w: none of entries %d to %d is %s", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
+				return fmt.Errorf("%w: entries %d to %d do not include the link %s", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
 			}
 			x.print(cmd.OutOrStdout(), v)
 			return nil
 		},
 	}
-	cmd.Flags().StringVar(&x.expect, "expect", "", "a link that an earlier run has printed, as NUMBER:HASH")
+	cmd.Flags().StringVar(&x.expect, "expect", "", "link printed by an earlier run, as NUMBER:HASH, that the log must contain")
 	return cmd
 }
 
@@ -125,7 +127,7 @@ func verifyTrail(cmd *cobra.Command, c *client, files []string, v *audit.Verifie
 		return err
 	}
 	if v.First.Seq > 1 && !x.excused {
-		return fmt.Errorf("%w: it begins with entry %d, and no entry tells that retention took those before", audit.ErrBroken, v.First.Seq)
+		return fmt.Errorf("%w: the log starts at entry %d, but no retention entry accounts for the earlier entries", audit.ErrBroken, v.First.Seq)
 	}
 	return nil
 }
@@ -159,15 +161,15 @@ func verifyFile(in io.Reader, name string, v *audit.Verifier, x *findings) error
 
 func (x *findings) print(out io.Writer, v *audit.Verifier) {
 	if v.Last.Seq == 0 {
-		fmt.Fprintln(out, "There are no entries.")
+		fmt.Fprintln(out, "The audit log is empty.")
 		return
 	}
-	fmt.Fprintf(out, "Entries %d to %d are whole.\n", v.First.Seq, v.Last.Seq)
+	fmt.Fprintf(out, "Entries %d to %d are intact.\n", v.First.Seq, v.Last.Seq)
 	if v.Again > 0 {
-		fmt.Fprintf(out, "%d came twice, and are the same.\n", v.Again)
+		fmt.Fprintf(out, "Ignored %d identical duplicate entries.\n", v.Again)
 	}
 	if x.dropped > 0 {
-		fmt.Fprintf(out, "They tell of %d more for which there was no room.\n", x.dropped)
+		fmt.Fprintf(out, "The log reports %d events that were dropped for lack of space.\n", x.dropped)
 	}
 	fmt.Fprintf(out, "Last link: %s\n", v.Last)
 }

@@ -20,9 +20,9 @@ import (
 
 func newUser() *cobra.Command {
 	c := &client{}
-	cmd := &cobra.Command{Use: "user", Short: "Create, list, change and delete users"}
+	cmd := &cobra.Command{Use: "user", Short: "Manage users"}
 	addClientFlags(cmd, c)
-	cmd.AddCommand(userCreate(c), userList(c), userPassword(c), userRole(c), userDelete(c))
+	cmd.AddCommand(userCreate(c), withOutput(userList(c)), userPassword(c), userRole(c), destructive("delete user $1", userDelete(c)))
 	return cmd
 }
 
@@ -33,13 +33,13 @@ func apiRole(name string) (string, error) {
 	if r, ok := roles[name]; ok {
 		return r, nil
 	}
-	return "", fmt.Errorf("role %q is neither admin nor reader", name)
+	return "", fmt.Errorf("role must be admin or reader, not %q", name)
 }
 
 func userCreate(c *client) *cobra.Command {
 	var role, password string
 	cmd := &cobra.Command{
-		Use: "create NAME", Short: "Create a user; the password is asked for, or read from standard input", Args: cobra.ExactArgs(1),
+		Use: "create NAME", Short: "Create a user, reading the password from a prompt or standard input", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			r, err := apiRole(role)
 			if err != nil {
@@ -51,7 +51,7 @@ func userCreate(c *client) *cobra.Command {
 			return sendUser(cmd, c, "POST", "/users", map[string]string{"username": args[0], "password": password, "role": r})
 		},
 	}
-	cmd.Flags().StringVar(&role, "role", "reader", "reader (may query and look) or admin")
+	cmd.Flags().StringVar(&role, "role", "reader", "role of the user: reader (read-only) or admin")
 	settings.SecretVar(cmd.Flags(), &password, "new-password", "password of the new user")
 	return cmd
 }
@@ -59,7 +59,7 @@ func userCreate(c *client) *cobra.Command {
 func userPassword(c *client) *cobra.Command {
 	var password string
 	cmd := &cobra.Command{
-		Use: "password NAME", Short: "Change the password of a user; everybody may change the own one", Args: cobra.ExactArgs(1),
+		Use: "password NAME", Short: "Change a user's password (any user can change their own)", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var err error
 			if password, err = newPassword(cmd, password); err != nil {
@@ -96,7 +96,7 @@ func userDelete(c *client) *cobra.Command {
 
 func userList(c *client) *cobra.Command {
 	return &cobra.Command{
-		Use: "list", Short: "List the users with their roles", Args: cobra.NoArgs,
+		Use: "list", Short: "List users and their roles", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var res struct {
 				Users map[string]struct{ Role string }
@@ -104,14 +104,15 @@ func userList(c *client) *cobra.Command {
 			if err := c.do(cmd.Context(), "GET", "/users", nil, &res); err != nil {
 				return err
 			}
+			l := newListing("name", "role")
 			for _, name := range slices.Sorted(maps.Keys(res.Users)) {
 				role := "reader"
 				if res.Users[name].Role == roles["admin"] {
 					role = "admin"
 				}
-				fmt.Fprintf(cmd.OutOrStdout(), "%-20s %s\n", name, role)
+				l.add(name, role)
 			}
-			return nil
+			return l.print(cmd)
 		},
 	}
 }
@@ -146,7 +147,7 @@ func newPassword(cmd *cobra.Command, given string) (string, error) {
 	line, err := bufio.NewReader(cmd.InOrStdin()).ReadString('\n')
 	if line = strings.TrimRight(line, "\r\n"); line == "" {
 		if err == nil || errors.Is(err, io.EOF) {
-			err = errors.New("no password was given: write it to standard input or name a file with --new-password-file")
+			err = errors.New("no password was given; write it to standard input or use --new-password-file")
 		}
 		return "", err
 	}
@@ -155,17 +156,17 @@ func newPassword(cmd *cobra.Command, given string) (string, error) {
 
 func askPassword(out io.Writer, fd int) (string, error) {
 	var typed [2]string
-	for i, prompt := range []string{"New password: ", "Again: "} {
+	for i, prompt := range []string{"New password: ", "Confirm password: "} {
 		fmt.Fprint(out, prompt)
 		b, err := term.ReadPassword(fd)
 		fmt.Fprintln(out)
 		if err != nil {
-			return "", fmt.Errorf("reading the password: %w", err)
+			return "", fmt.Errorf("could not read the password: %w", err)
 		}
 		typed[i] = string(b)
 	}
 	if typed[0] != typed[1] {
-		return "", errors.New("the two passwords differ")
+		return "", errors.New("the passwords do not match")
 	}
 	return typed[0], nil
 }

@@ -32,10 +32,10 @@ func TestUserCommands(t *testing.T) {
 	ann := []string{"ALLUVIUM_USER=ann", "ALLUVIUM_PASSWORD=first"}
 	f("first\n", "added", nil, "user", "create", "ann")
 	f("", "!no password", nil, "user", "create", "bob")
-	f("x\n", "!neither admin nor reader", nil, "user", "create", "bob", "--role", "king")
-	f("", "ann                  reader\n", nil, "user", "list")
+	f("x\n", "!must be admin or reader", nil, "user", "create", "bob", "--role", "king")
+	f("", "ann    reader\n", nil, "user", "list")
 	f("", "", ann, "table", "list")
-	f("", "!administrators", ann, "user", "delete", "admin")
+	f("", "!administrators", ann, "user", "delete", "--yes", "admin")
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("second\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -43,9 +43,9 @@ func TestUserCommands(t *testing.T) {
 	f("", "updated", ann, "user", "password", "ann", "--new-password-file", file)
 	f("", "!wrong", ann, "table", "list")
 	f("", "", []string{"ALLUVIUM_USER=ann", "ALLUVIUM_PASSWORD=", "ALLUVIUM_PASSWORD_FILE=" + file}, "table", "list")
-	f("", "every user of this machine can read --password", nil, "user", "role", "ann", "admin", "--password", testPassword)
-	f("", "deleted", nil, "user", "delete", "admin")
-	f("", "!no other administrator", []string{"ALLUVIUM_USER=ann", "ALLUVIUM_PASSWORD=second"}, "user", "delete", "ann")
+	f("", "--password on the command line is visible", nil, "user", "role", "ann", "admin", "--password", testPassword)
+	f("", "deleted", nil, "user", "delete", "--yes", "admin")
+	f("", "!no other administrator", []string{"ALLUVIUM_USER=ann", "ALLUVIUM_PASSWORD=second"}, "user", "delete", "--yes", "ann")
 	checkFolder(t, filepath.Join(in.dir, "data"))
 }
 

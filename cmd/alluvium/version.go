@@ -23,7 +23,7 @@ func newVersion() *cobra.Command {
 			}
 		},
 	}
-	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the processor and which loops use its vector instructions")
+	cmd.Flags().BoolVarP(&verbose, "verbose", "v", false, "also print the CPU model and the SIMD kernels in use")
 	return cmd
 }
 
@@ -33,7 +33,7 @@ func printKernels(w io.Writer) {
 	for _, c := range simd.Choices() {
 		fmt.Fprintf(w, "  %-20s %-7s", c.Name, c.Level)
 		if c.Level != simd.Plain && c.Gain > 0 {
-			fmt.Fprintf(w, " %.1f × as fast as plain", c.Gain)
+			fmt.Fprintf(w, " %.1f× faster than scalar code", c.Gain)
 		}
 		fmt.Fprintln(w)
 	}

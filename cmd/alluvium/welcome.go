@@ -35,18 +35,18 @@ func startStandalone(out io.Writer, live demo.LiveOptions) func(context.Context,
 			api.show(&credentials{ca: filepath.Join(cfg.ClusterCerts, certs.CAFile)})
 		}
 		if err := demoDashboard(ctx, api); err != nil {
-			cfg.Logger.Warn("the demo has no dashboard", "err", err)
+			cfg.Logger.Warn("could not create the demo dashboard", "err", err)
 		}
 		_, port, _ := net.SplitHostPort(n.Addr("pg-addr"))
 		fmt.Fprintf(out, `
-Alluvium runs, and reads a stream of orders into the table web_transactions.
+Alluvium is running and ingesting a stream of orders into the table web_transactions.
 
-  in the browser  %s
-  a dashboard     %s/ui/dashboards/%s
+  console         %s
+  dashboard       %s/ui/dashboards/%s
   SQL             bin/alluvium sql --port %s    (or psql -h 127.0.0.1 -p %s -U admin alluvium)
   more examples   bin/alluvium demo
 
-Ctrl-C ends it. Its rows stay in %s.
+Press Ctrl-C to stop. The data is stored in %s.
 
 `, base, base, webTransactions, port, port, cfg.DataDir)
 		return n, nil
@@ -71,7 +71,7 @@ func demoDashboard(ctx context.Context, api *client) error {
 	}
 	i := slices.IndexFunc(all, func(e *demo.Example) bool { return e.Name == webTransactions })
 	if i < 0 {
-		return errors.New("no example " + webTransactions)
+		return errors.New("missing example " + webTransactions)
 	}
 	err = api.do(ctx, http.MethodPut, "/v1/dashboards/"+webTransactions+"?version=0", all[i].Dashboard, nil)
 	var refused *apiError

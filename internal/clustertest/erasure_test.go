@@ -50,7 +50,7 @@ func TestErasure(t *testing.T) {
 	// Others go on writing and asking meanwhile. Key 1 gets records that would be completed by her row.
 	stop := background(t, e.goOn)
 	began := time.Now()
-	receipt, err := e.run("privacy", "erase", "--refresh-views", "email="+ann)
+	receipt, err := e.run("privacy", "erase", "--yes", "--refresh-views", "email="+ann)
 	files := e.filesOfAnn()
 	stop()
 	if err != nil || len(files) > 0 {

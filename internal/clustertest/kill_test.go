@@ -161,13 +161,13 @@ func verify(t *testing.T, c *Cluster, l *Ledger) {
 	if n != l.Records.Load() || sum != l.Price.Load() || distinct != n {
 		t.Errorf("table holds %d rows, price %d, %d distinct; produced %d, price %d", n, sum, distinct, l.Records.Load(), l.Price.Load())
 	}
-	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"), "table", "audit", "kills",
+	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"), "table", "verify", "kills",
 		"--controller", "http://"+c.Role("controller")[0].Addresses["http"])
 	cmd.Env = append(os.Environ(), "ALLUVIUM_PASSWORD="+Password)
 	out, err := cmd.CombinedOutput()
 	t.Logf("audit:\n%s", out)
 	if err != nil {
-		t.Errorf("table audit: %v", err)
+		t.Errorf("table verify: %v", err)
 	}
 	for p, next := range l.Next {
 		var rows int64

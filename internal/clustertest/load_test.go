@@ -86,7 +86,7 @@ func (l *loads) killLoop() {
 		next := orders.Write(l.t, dir, 1+l.rng.IntN(4), 3000)
 		args := []string{dir}
 		if i%3 == 2 {
-			args = append(args, "--replace")
+			args = append(args, "--replace", "--yes")
 		} else {
 			next.Rows, next.Sum = next.Rows+now.Rows, next.Sum+now.Sum
 		}
@@ -177,7 +177,7 @@ func (l *loads) load(args []string) (kills, runs int) {
 		if err == nil {
 			return kills, runs
 		}
-		if text := out.String(); text != "" && !strings.Contains(text, "goes on from here") && cmd.ProcessState.ExitCode() != -1 && !strings.Contains(text, "refused") {
+		if text := out.String(); text != "" && !strings.Contains(text, "to resume, run") && cmd.ProcessState.ExitCode() != -1 && !strings.Contains(text, "refused") {
 			l.t.Fatalf("ingest %v: %v\n%s", args, err, text)
 		}
 	}
@@ -207,7 +207,7 @@ func (l *loads) liveIndexes() {
 	const byCity = "SELECT count(*) FROM orders WHERE city = 'city 7'"
 	dir := l.t.TempDir()
 	large := NewOrders(3).Write(l.t, dir, 3, 100_000) // scans of small segments are as cheap as indexes
-	cmd, out := l.command("--replace", "--rows-per-segment", "100000", dir)
+	cmd, out := l.command("--replace", "--yes", "--rows-per-segment", "100000", dir)
 	if err := cmd.Wait(); err != nil {
 		l.t.Fatalf("%v\n%s", err, out)
 	}

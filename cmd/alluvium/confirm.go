@@ -1,0 +1,83 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+)
+
+var (
+	errConfirmationRequired = errors.New("standard input is not a terminal; add --yes to confirm")
+	errNotConfirmed         = errors.New("canceled; nothing was changed")
+)
+
+func addYesFlag(cmd *cobra.Command) {
+	cmd.Flags().BoolP("yes", "y", false, "do not ask for confirmation")
+}
+
+// destructive makes a command ask for confirmation before it runs, unless --yes or --dry-run is
+// set, and returns the command. The action completes the sentence "This will …"; $1 and $2 in it
+// stand for the command's arguments.
+func destructive(action string, cmd *cobra.Command) *cobra.Command {
+	addYesFlag(cmd)
+	run := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if !boolFlag(cmd, "dry-run") {
+			expanded := os.Expand(action, func(n string) string { return args[n[0]-'1'] })
+			if err := confirm(cmd, expanded); err != nil {
+				return err
+			}
+		}
+		return run(cmd, args)
+	}
+	return cmd
+}
+
+// boolFlag reports whether the command has the named flag and the flag is true.
+func boolFlag(cmd *cobra.Command, name string) bool {
+	set, err := cmd.Flags().GetBool(name)
+	return err == nil && set
+}
+
+// confirm returns nil if --yes is set or the user agrees to the action at a terminal.
+func confirm(cmd *cobra.Command, action string) error {
+	if boolFlag(cmd, "yes") {
+		return nil
+	}
+	in, ok := cmd.InOrStdin().(*os.File)
+	if !ok || !term.IsTerminal(int(in.Fd())) {
+		return fmt.Errorf("this would %s, but %w", action, errConfirmationRequired)
+	}
+	return prompt(cmd.Context(), in, cmd.ErrOrStderr(), action)
+}
+
+func prompt(ctx context.Context, in io.Reader, out io.Writer, action string) error {
+	fmt.Fprintf(out, "This will %s. Continue? [y/N] ", action)
+	return interruptible(ctx, func() error {
+		line, _ := bufio.NewReader(in).ReadString('\n') // A read error counts as "no".
+		if answer := strings.ToLower(strings.TrimSpace(line)); answer != "y" && answer != "yes" {
+			return errNotConfirmed
+		}
+		return nil
+	})
+}
+
+// interruptible runs read, which blocks on standard input, and returns early if ctx is canceled.
+// main traps SIGINT, so Ctrl-C would otherwise have no effect until the read returns.
+func interruptible(ctx context.Context, read func() error) error {
+	done := make(chan error, 1)
+	go func() { done <- read() }()
+	select {
+	case err := <-done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,233 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/ingest/file"
+)
+
+// runCLI runs a command line in this process, without a terminal, and returns its standard output.
+func runCLI(t *testing.T, line string) (string, error) {
+	t.Helper()
+	var out strings.Builder
+	root := newRoot()
+	root.SetIn(strings.NewReader("y\n"))
+	root.SetOut(&out)
+	root.SetErr(io.Discard)
+	root.SetArgs(strings.Fields(line))
+	err := root.ExecuteContext(t.Context())
+	return out.String(), err
+}
+
+// stubController answers every request with body. It returns its host:port and a request counter.
+func stubController(t *testing.T, body string) (string, *atomic.Int32) {
+	var requests atomic.Int32
+	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		requests.Add(1)
+		io.WriteString(w, body)
+	}))
+	t.Cleanup(srv.Close)
+	return srv.Listener.Addr().String(), &requests
+}
+
+var shellWord = regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`)
+
+// invocations returns the arguments of each alluvium command in a shell script.
+func invocations(script string) (out [][]string) {
+	for line := range strings.Lines(strings.ReplaceAll(script, "\\\n", " ")) {
+		if strings.HasPrefix(strings.TrimSpace(line), "#") {
+			continue
+		}
+		inCommand := false
+		for _, word := range shellWord.FindAllString(line, -1) {
+			switch {
+			case word == "|" || word == "&&" || word == ">" || word == "<":
+				inCommand = false
+			case inCommand:
+				out[len(out)-1] = append(out[len(out)-1], strings.Trim(word, `'"`))
+			case word == "alluvium":
+				out, inCommand = append(out, nil), true
+			}
+		}
+	}
+	return out
+}
+
+func TestExamples(t *testing.T) {
+	paths := map[string]bool{}
+	walkCommands(newRoot(), func(cmd *cobra.Command) {
+		path := cmd.CommandPath()
+		paths[path] = true
+		if cmd.Hidden {
+			return
+		}
+		if cmd.Parent() == cmd.Root() && cmd.GroupID == "" {
+			t.Errorf("%s is not in commandGroups", path)
+		}
+		shown := false
+		for _, args := range invocations(cmd.Example) {
+			target, rest, err := newRoot().Find(args)
+			if err == nil {
+				err = errors.Join(target.ParseFlags(rest), target.ValidateArgs(target.Flags().Args()), target.ValidateRequiredFlags(), target.ValidateFlagGroups())
+			}
+			if err != nil {
+				t.Errorf("%s: example %q: %v", path, args, err)
+			}
+			shown = shown || strings.HasPrefix(target.CommandPath()+" ", path+" ")
+		}
+		if !shown {
+			t.Errorf("%s has no example", path)
+		}
+	})
+	for path := range commandExamples {
+		if !paths[path] {
+			t.Errorf("commandExamples names the unknown command %q", path)
+		}
+	}
+}
+
+func TestUnknownSubcommandFails(t *testing.T) {
+	walkCommands(newRoot(), func(cmd *cobra.Command) {
+		if !cmd.HasSubCommands() {
+			return
+		}
+		line := strings.TrimPrefix(cmd.CommandPath(), "alluvium") + " lst"
+		if _, err := runCLI(t, line); err == nil || !strings.Contains(err.Error(), `unknown command "lst"`) {
+			t.Errorf("%s: error %v", line, err)
+		}
+	})
+	if out, err := runCLI(t, "table"); err != nil || !strings.Contains(out, "verify") || strings.Contains(out, "audit") {
+		t.Errorf("table: error %v, output\n%s", err, out)
+	}
+}
+
+func TestVersionFlag(t *testing.T) {
+	want, _ := runCLI(t, "version")
+	if got, err := runCLI(t, "--version"); err != nil || got != want {
+		t.Errorf("got %q, %v, want %q", got, err, want)
+	}
+}
+
+func TestListings(t *testing.T) {
+	addr, _ := stubController(t, `{"tables":[{"name":"orders","type":"OFFLINE","segments":2,"rows":1500,"bytes":2000}]}`)
+	for line, want := range map[string]string{
+		"table list":         "NAME TYPE SEGMENTS ROWS SIZE orders OFFLINE 2 1,500 2.0 kB",
+		"table list -o json": `[ { "name": "orders", "rows": 1500, "segments": 2, "size": 2000, "type": "OFFLINE" } ]`,
+	} {
+		if out, err := runCLI(t, line+" --controller "+addr); err != nil || strings.Join(strings.Fields(out), " ") != want {
+			t.Errorf("%s: error %v, output\n%s", line, err, out)
+		}
+	}
+	addr, _ = stubController(t, `{}`)
+	for _, line := range []string{
+		"table list", "user list", "job list", "job show j", "task show j", "instance list", "tenant list", "backup list", "controller list",
+		"table verify t", "table audit t", "table seek t largest --dry-run", "table purge t --where true --dry-run", "rebalance t --dry-run",
+	} {
+		var rows []map[string]any
+		out, err := runCLI(t, line+" --output json --controller "+addr)
+		if err != nil || json.Unmarshal([]byte(out), &rows) != nil || rows == nil {
+			t.Errorf("%s: error %v, output\n%s", line, err, out)
+		}
+	}
+	if _, err := runCLI(t, "table list -o yaml --controller "+addr); err == nil {
+		t.Error("an unknown output format was accepted")
+	}
+}
+
+func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
+	addr, requests := stubController(t, `{}`)
+	for _, line := range []string{
+		"table delete t", "table purge t --where true", "table give-up t s", "table seek t largest", "table resume t --from largest",
+		"schema delete s", "user delete u", "backup delete b", "instance remove i", "controller remove c", "controller replace c d",
+		"privacy erase id=1", "ingest --table t --replace missing.csv",
+	} {
+		line += " --controller " + addr
+		requests.Store(0)
+		if _, err := runCLI(t, line); !errors.Is(err, errConfirmationRequired) || requests.Load() > 0 {
+			t.Errorf("%s: error %v after %d requests", line, err, requests.Load())
+		}
+		if _, err := runCLI(t, line+" --yes"); errors.Is(err, errConfirmationRequired) {
+			t.Errorf("%s --yes: %v", line, err)
+		}
+	}
+	for answer, want := range map[string]error{"y\n": nil, "YES\n": nil, "\n": errNotConfirmed, "n\n": errNotConfirmed, "": errNotConfirmed} {
+		if err := prompt(t.Context(), strings.NewReader(answer), io.Discard, "delete it"); !errors.Is(err, want) {
+			t.Errorf("answer %q: got %v, want %v", answer, err, want)
+		}
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	blocked, w := io.Pipe()
+	defer w.Close()
+	if err := prompt(ctx, blocked, io.Discard, "delete it"); !errors.Is(err, context.Canceled) {
+		t.Errorf("interrupted prompt: %v", err)
+	}
+}
+
+func TestHostPortAddresses(t *testing.T) {
+	dsn, err := (&sqlFlags{user: "ann", password: "x", database: "db"}).address([]string{"[::1]:5"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	restore, _, _ := newRoot().Find([]string{"restore"})
+	if err := restore.ParseFlags([]string{"--s3-endpoint", "minio:9000"}); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range [][2]string{
+		{nodeURL("db:9000", nil), "http://db:9000"},
+		{nodeURL("db:9000", &credentials{ca: "ca.crt"}), "https://db:9000"},
+		{nodeURL("https://db/", nil), "https://db"},
+		{endpointURL("localhost:4566"), "http://localhost:4566"},
+		{restore.Flag("s3-endpoint").Value.String(), "https://minio:9000"},
+		{dsn, "postgres://ann:x@[::1]:5/db?application_name=alluvium+sql"},
+	} {
+		if c[0] != c[1] {
+			t.Errorf("got %s, want %s", c[0], c[1])
+		}
+	}
+}
+
+func TestRenamedFlagKeepsOldName(t *testing.T) {
+	const size = "size --rows-per-second 1000 "
+	t.Setenv("ALLUVIUM_COPIES", "7")
+	for flags, want := range map[string]string{"--copies 5": "5 replicas", "--replicas 5": "5 replicas", "": "7 replicas"} {
+		if out, err := runCLI(t, size+flags); err != nil || !strings.Contains(out, want) {
+			t.Errorf("%q: error %v, output\n%s", flags, err, out)
+		}
+	}
+}
+
+func TestSpoolStdin(t *testing.T) {
+	for _, c := range []struct {
+		input  string
+		format file.Format
+		name   string // "" if the input is rejected
+	}{
+		{"a,b\n1,2\n", "", "stdin.csv"}, {"\n {\"a\":1}", "", "stdin.json"}, {"PAR1", "", "stdin.parquet"}, {"Obj\x01", "", "stdin.avro"},
+		{"[a],b\n", file.CSV, "stdin.csv"}, {"\x1f\x8b", file.JSON, "stdin.json"}, {"\x1f\x8b", "", ""}, {"", "", ""},
+	} {
+		path, err := spoolStdin(t.Context(), strings.NewReader(c.input), t.TempDir(), c.format)
+		if c.name == "" {
+			if err == nil {
+				t.Errorf("%q was accepted", c.input)
+			}
+			continue
+		}
+		if got, _ := os.ReadFile(path); err != nil || filepath.Base(path) != c.name || string(got) != c.input {
+			t.Errorf("%q: error %v, file %s with %q", c.input, err, path, got)
+		}
+	}
+}

@@ -263,7 +263,7 @@ func (t *importedTable) noteWarnings(warnings []string) {
 	var keys []string
 	for _, w := range warnings {
 		path, rest, _ := strings.Cut(w, ": ")
-		if rest != "has no effect in Alluvium" && rest != "unknown key, it has no effect" {
+		if rest != "has no effect in Alluvium" && rest != "unknown key has no effect" {
 			t.note("%s", w)
 		} else if _, key, quoted := strings.Cut(path, `["`); quoted {
 			keys = append(keys, strings.TrimSuffix(key, `"]`))

@@ -67,7 +67,7 @@ func TestFromPinot(t *testing.T) {
 	f("import pinot http://pinot:9000 --table orders", "orders: already exists")
 	f("import pinot", "--controller is required")
 	f("tenant list", "shop")
-	f("table audit orders", "0 1 0 0 0 0 0 0 0 3 ok", "1 1 0 0 0 0 0 0 0 3 ok")
+	f("table audit orders", "0 1 0 0 0 0 0 0 0 - 3 ok", "1 1 0 0 0 0 0 0 0 - 3 ok")
 
 	// A copy that failed is taken up, and a hybrid table and one of two topics are copied.
 	pinot.noFiles.Store(true)

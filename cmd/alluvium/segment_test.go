@@ -80,7 +80,7 @@ func TestSegmentBuildInfersTheTable(t *testing.T) {
 	dir := t.TempDir()
 	out := mustSegment(t, "build", "--out", dir, salesCSV(t, dir))
 	files := segFiles(t, dir)
-	if len(files) != 1 || !strings.Contains(out, "schema from the files:") || !strings.Contains(out, files[0]+": 600 rows") {
+	if len(files) != 1 || !strings.Contains(out, "inferred schema:") || !strings.Contains(out, files[0]+": 600 rows") {
 		t.Fatalf("files %v\n%s", files, out)
 	}
 	if out := mustSegment(t, "verify", files[0]); !strings.Contains(out, "ok, 600 documents, 3 columns") {

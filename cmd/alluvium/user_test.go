@@ -35,7 +35,7 @@ func TestUserCommands(t *testing.T) {
 	f("x\n", "!must be admin or reader", nil, "user", "create", "bob", "--role", "king")
 	f("", "ann    reader\n", nil, "user", "list")
 	f("", "", ann, "table", "list")
-	f("", "!administrators", ann, "user", "delete", "--yes", "admin")
+	f("", "!CREATEROLE", ann, "user", "delete", "--yes", "admin")
 	file := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(file, []byte("second\n"), 0o600); err != nil {
 		t.Fatal(err)

@@ -11,21 +11,21 @@ import (
 )
 
 // help is what \? prints.
-const help = `Statements end with a semicolon; Ctrl-C cancels the one that runs.
-  \d [NAME]        relations, or the columns, indexes and definition of one
-  \dt \dv \di      tables, views, indexes          \dn  schemas
-  \df [NAME]       functions                       \du  users
-  \l               databases
-  \chart [bars|columns|off]   draw answers; without a word, the latest one
-  \watch [SECONDS] run the latest query again and again (2 s)
-  \g               run the latest query again
-  \x               a line per value, on or off
-  \timing          how long statements take, on or off
-  \format FORMAT   table, csv, tsv or json
-  \i FILE          run the statements of a file
-  \copy …          COPY with a file of this machine: \copy t from 'a.csv' csv header
-  \conninfo        which server this is
-  \q               leave
+const help = `End statements with a semicolon. Press Ctrl-C to cancel the running statement.
+  \d [NAME]                  list relations, or describe one
+  \dt, \dv, \di              list tables, views or indexes
+  \dn, \du, \l               list schemas, users or databases
+  \df [NAME]                 list functions
+  \chart [bars|columns|off]  show results as charts; with no argument, chart the last result
+  \watch [SECONDS]           rerun the last query at an interval (default 2 seconds)
+  \g                         rerun the last query
+  \x                         toggle expanded display
+  \timing                    toggle statement timing
+  \format FORMAT             set the output format: table, csv, tsv or json
+  \i FILE                    run the statements in a file
+  \copy …                    run COPY with a local file, such as \copy t from 'a.csv' csv header
+  \conninfo                  show connection information
+  \q                         quit
 `
 
 // command runs a backslash command that stands behind text, which becomes the latest query.
@@ -75,7 +75,7 @@ func (s *Shell) command(ctx context.Context, text, command string) (rest string,
 		if q, ok := described(name, arg); ok {
 			return text, s.query(ctx, q)
 		}
-		return text, s.refuse("there is no command \\" + words[0] + "; \\? lists them")
+		return text, s.refuse("invalid command \\" + words[0] + "; type \\? for help")
 	}
 	return text, nil
 }
@@ -111,7 +111,7 @@ func (s *Shell) setFormat(f string) error {
 		s.Format = f
 		return nil
 	}
-	return s.refuse("\\format takes table, csv, tsv or json")
+	return s.refuse("\\format requires table, csv, tsv or json")
 }
 
 // drawn turns charts on or off; without a word it draws the latest query once.
@@ -121,14 +121,14 @@ func (s *Shell) drawn(ctx context.Context, arg string) error {
 		s.chart = ""
 	case "bars", "columns":
 		s.chart = arg
-		fmt.Fprintf(s.out, "Answers are drawn as %s; \\chart off shows them as tables.\n", arg)
+		fmt.Fprintf(s.out, "Chart mode is %s. Use \\chart off to show results as tables.\n", arg)
 	case "":
 		was := s.chart
 		defer func() { s.chart = was }()
 		s.chart = "auto"
 		return s.query(ctx, s.last)
 	default:
-		return s.refuse("\\chart takes bars, columns or off")
+		return s.refuse("\\chart requires bars, columns or off")
 	}
 	return nil
 }
@@ -139,12 +139,12 @@ func (s *Shell) watch(ctx context.Context, arg string) error {
 	if arg != "" {
 		sec, err := strconv.ParseFloat(strings.TrimSpace(arg), 64)
 		if err != nil || sec <= 0 {
-			return s.refuse("\\watch takes a number of seconds")
+			return s.refuse("\\watch requires a positive number of seconds")
 		}
 		pause = time.Duration(sec * float64(time.Second))
 	}
 	if s.last == "" {
-		return s.refuse("\\watch runs the latest query, and there is none")
+		return s.refuse("\\watch requires a previous query")
 	}
 	s.interrupted.Store(false)
 	for {

@@ -103,7 +103,7 @@ func (s *Shell) copyFile(ctx context.Context, arg string) error {
 	text, path, ok := takeFile(arg)
 	way := copies(text)
 	if !ok || way == copyNot {
-		return s.refuse(`\copy is written as COPY: \copy TABLE FROM 'FILE' (FORMAT csv, HEADER), or \copy (QUERY) TO 'FILE'`)
+		return s.refuse(`usage: \copy TABLE FROM 'FILE' (FORMAT csv, HEADER), or \copy (QUERY) TO 'FILE'`)
 	}
 	return s.statement(ctx, text, func(ctx context.Context) error {
 		if way == copyIn {

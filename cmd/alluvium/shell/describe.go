@@ -19,7 +19,7 @@ func (s *Shell) describe(ctx context.Context, arg string) error {
 	case err != nil:
 		return s.refuse(err.Error())
 	case len(found) == 0:
-		return s.refuse("there is no relation " + arg)
+		return s.refuse("relation does not exist: " + arg)
 	}
 	for _, r := range found {
 		if s.Format == "table" {

@@ -85,7 +85,7 @@ func (s *Shell) Close(ctx context.Context) error { return s.conn.Close(ctx) }
 var errQuit = errors.New("quit")
 
 // ErrScript is returned by Run when StopOnError is set and a statement failed.
-var ErrScript = errors.New("the script ended at an error")
+var ErrScript = errors.New("the script stopped because of an error")
 
 // Lines gives lines of input. Prompt is "" for a script. It returns io.EOF at the end, and
 // ErrAborted when the user gives a line up.
@@ -137,7 +137,7 @@ func (s *Shell) word(line string, within bool) (done bool, err error) {
 		return false, nil
 	case within:
 		if !s.StopOnError {
-			fmt.Fprintln(s.err, `The statement goes on until a semicolon. Ctrl-C gives it up, \q leaves, \? lists commands.`)
+			fmt.Fprintln(s.err, `End the statement with a semicolon, or press Ctrl-C to discard it. Type \? for help or \q to quit.`)
 		}
 		return false, nil
 	case word == "help":
@@ -224,7 +224,7 @@ func (s *Shell) statement(ctx context.Context, text string, send func(context.Co
 			if err := s.connect(ctx); err != nil {
 				return fmt.Errorf("the connection was lost: %w", err)
 			}
-			fmt.Fprintln(s.err, "The connection was lost and made anew.")
+			fmt.Fprintln(s.err, "The connection was lost. Reconnected.")
 		}
 		if s.StopOnError {
 			return ErrScript

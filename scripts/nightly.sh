@@ -36,6 +36,7 @@ run "answers beside PostgreSQL (100,000 random statements)" scripts/compare-post
 run "change data capture with the Debezium connector" scripts/debezium.sh
 run "PostgreSQL's regression suite" scripts/pg-regress.sh
 run "optimizer oracle (30 minutes, fresh seeds)" scripts/compare-postgres.sh oracle 15m
+run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/modeltest -model-time 30m
 run "raw sketches and cells of H3 beside the libraries of Java" scripts/sketches/run.sh
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
 run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/clustertest -long

@@ -98,7 +98,7 @@ var rules = []rule{
 }
 
 // exempt are trees that compose or test everything.
-var exempt = []string{"cmd/", "bench", "internal/clustertest", "internal/deploytest", "deploy/sbom", "internal/importrules", "internal/node", "docs/", "examples/"}
+var exempt = []string{"cmd/", "bench", "internal/clustertest", "internal/deploytest", "deploy/sbom", "internal/importrules", "internal/modeltest", "internal/node", "docs/", "examples/"}
 
 // forbidden is said outright because a tree pattern above would let it pass.
 var forbidden = map[string][]string{

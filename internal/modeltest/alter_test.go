@@ -1,0 +1,126 @@
+package modeltest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+const dependentObjectsStillExist = "2BP01"
+
+// alter executes the ALTER TABLE that plan returns for the table's columns. plan may modify them.
+func (r *runner) alter(st step, plan func(columns []column) (action string, a *alteration)) error {
+	session := r.session(st)
+	view, ok := r.view(session)
+	if !ok {
+		return nil
+	}
+	action, a := plan(slices.Clone(view.columns))
+	if a == nil {
+		return nil
+	}
+	return r.write(st, session, statement{
+		sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a},
+		rejections: []string{sqlerr.FeatureNotSupported, dependentObjectsStillExist},
+	})
+}
+
+// alterColumn is alter for an action on one of the random columns.
+func (r *runner) alterColumn(st step, plan func(columns []column, i int) (action string, a *alteration)) error {
+	return r.alter(st, func(columns []column) (string, *alteration) {
+		c, ok := pickColumn(st.seed, columns, isRandom)
+		if !ok {
+			return "", nil
+		}
+		return plan(columns, slices.Index(columns, c))
+	})
+}
+
+func (r *runner) addColumn(st step) error {
+	return r.alter(st, func(columns []column) (string, *alteration) {
+		c := r.newColumn(st.number, st.seed)
+		action := fmt.Sprintf("ADD COLUMN %s %s", c.name, c.typ.name)
+		if r.hasStream() || st.seed.chance("default", 40) {
+			return action, &alteration{columns: append(columns, c)}
+		}
+		v := constant(st.seed, c)
+		c.hasDefault = true
+		return action + " DEFAULT " + quote(v), &alteration{append(columns, c), func(old row) row { return old.with(c.id, v) }}
+	})
+}
+
+func (r *runner) dropColumn(st step) error {
+	return r.alterColumn(st, func(columns []column, i int) (string, *alteration) {
+		action := "DROP COLUMN " + columns[i].name
+		return action, &alteration{columns: slices.Delete(columns, i, i+1)}
+	})
+}
+
+func (r *runner) renameColumn(st step) error {
+	return r.alterColumn(st, func(columns []column, i int) (string, *alteration) {
+		old := columns[i].name
+		columns[i].name = fmt.Sprint("c", st.number)
+		return fmt.Sprintf("RENAME COLUMN %s TO %s", old, columns[i].name), &alteration{columns: columns}
+	})
+}
+
+// retypeColumn widens a type, casts a column to text, or maps its values to another type.
+func (r *runner) retypeColumn(st step) error {
+	return r.alterColumn(st, func(columns []column, i int) (string, *alteration) {
+		c, from := &columns[i], columns[i].typ
+		a, using := &alteration{columns: columns}, ""
+		switch {
+		case len(from.widensTo) > 0 && st.seed.chance("widen", 70):
+			c.typ = typeNamed(pick(st.seed, "wider", from.widensTo...))
+		case c.hasDefault: // The default would have to be converted too.
+			return "", nil
+		case !from.castDiffers && st.seed.chance("text", 50):
+			c.typ, using = textType, fmt.Sprintf(" USING %s::text", c.name)
+			a.rewrite = func(old row) row { return old }
+		default:
+			c.typ = r.pickType(st.seed)
+			id, v := c.id, constant(st.seed, *c)
+			using = fmt.Sprintf(" USING CASE WHEN %s IS NOT NULL THEN %s END", c.name, c.typ.literal(v))
+			a.rewrite = func(old row) row {
+				if old.get(id) == null {
+					return old
+				}
+				return old.with(id, v)
+			}
+		}
+		if a.rewrite != nil && (c.strategy == "MIN" || c.strategy == "MAX") {
+			return "", nil
+		}
+		return fmt.Sprintf("ALTER COLUMN %s TYPE %s%s", c.name, c.typ.name, using), a
+	})
+}
+
+// index changes how a column is stored. No query may notice, so the model stays as it is.
+func (r *runner) index(st step) error {
+	s, columns := st.seed, r.committed.columns
+	kind := pick(s, "kind", "inverted", "inverted", "range", "bloom", "json_index", "text_index", "no_dictionary", "sorted_by", "btree", "star-tree")
+	c, ok := pickColumn(s, columns, func(c column) bool {
+		switch kind {
+		case "json_index":
+			return c.typ.name == "json" || c.typ.name == "jsonb"
+		case "text_index":
+			return c.typ == textType || c.typ.name == "varchar(9)"
+		case "star-tree":
+			return isComparable(c)
+		}
+		return isRandom(c) || s.chance("any column", 40)
+	})
+	if !ok {
+		return nil
+	}
+	sql := fmt.Sprintf("ALTER TABLE %s SET (%s = '%s')", r.name, kind, c.name)
+	switch kind {
+	case "btree":
+		sql = fmt.Sprintf("CREATE INDEX ON %s (%s)", r.name, c.name)
+	case "star-tree":
+		sql = fmt.Sprintf("CREATE MATERIALIZED VIEW %s_view%d WITH (refresh = live) AS SELECT %s AS k, count(*), sum(n) FROM %[1]s GROUP BY 1", r.name, st.number, c.name)
+	}
+	st.op = &operation{name: "index " + kind}
+	return r.write(st, otherSession, statement{sql: sql, rejections: []string{sqlerr.FeatureNotSupported, sqlerr.InvalidParameter}})
+}

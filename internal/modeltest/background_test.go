@@ -1,0 +1,236 @@
+package modeltest
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// requestSeal asks the node to seal the table's consuming segments, if it has any.
+func (r *runner) requestSeal() error {
+	consuming, err := r.value(otherSession, "SELECT count(*) FROM system.segments WHERE state = 'CONSUMING' AND "+r.segmentsOfTable())
+	if err != nil || consuming == "0" {
+		return err
+	}
+	var commit struct{ ForceCommitJobID string }
+	if err := r.cluster.request("POST /tables/"+r.name+"/forceCommit", "", &commit); err != nil {
+		return err
+	}
+	return poll(func() error {
+		var status struct{ SegmentsYetToBeCommitted []string }
+		err := r.cluster.request("GET /tables/forceCommitStatus/"+commit.ForceCommitJobID, "", &status)
+		if err == nil && len(status.SegmentsYetToBeCommitted) > 0 {
+			return fmt.Errorf("%w: segments %v are not sealed", errPending, status.SegmentsYetToBeCommitted)
+		}
+		return err
+	})
+}
+
+func (r *runner) seal(step) error {
+	r.comment("POST /tables/%s/forceCommit", r.name)
+	r.coverage["seal"]++
+	return r.requestSeal()
+}
+
+// runTask runs a minion task to its end. ran is false if the task found nothing to do.
+func (r *runner) runTask(kind string, settings map[string]string) (ran bool, err error) {
+	// Tasks take only segments that are in the deep store.
+	if err := r.await("SELECT count(*) = 0 FROM system.segments WHERE state IN ('ENDED', 'COMMITTED') AND " + r.segmentsOfTable()); err != nil {
+		return false, err
+	}
+	name := r.name
+	if r.model == hybridModel {
+		name += "_REALTIME"
+	}
+	body, err := json.Marshal(map[string]any{"type": kind, "table": name, "settings": settings})
+	if err != nil {
+		return false, err
+	}
+	var task struct {
+		Job *struct{ ID, Status, Error string }
+	}
+	if err := r.cluster.request("POST /v1/tasks", string(body), &task); err != nil || task.Job == nil {
+		return false, err
+	}
+	r.comment("POST /v1/tasks %s", body)
+	r.disturb(change{})
+	return true, poll(func() error {
+		switch err := r.cluster.request("GET /v1/jobs/"+task.Job.ID, "", task.Job); {
+		case err != nil || task.Job.Status == "DONE":
+			return err
+		case task.Job.Status == "RUNNING":
+			return fmt.Errorf("%w: %s is still running: %s", errPending, kind, task.Job.Error)
+		}
+		return fmt.Errorf("%s is %s: %s", kind, task.Job.Status, task.Job.Error)
+	})
+}
+
+// runInvisibleTask runs a task that must not change the result of any query.
+func (r *runner) runInvisibleTask(st step, kind string, settings map[string]string) error {
+	ran, err := r.runTask(kind, settings)
+	if ran {
+		r.coverage[st.op.name]++
+	}
+	return err
+}
+
+// mergeLevel returns the settings of a merge whose one bucket covers all rows. The level's name is
+// new, so that it also takes segments that were merged before.
+func mergeLevel(st step, mergeType string) map[string]string {
+	level := fmt.Sprint("level", st.number)
+	return map[string]string{level + ".mergeType": mergeType, level + ".bucketTimePeriod": "36500d", level + ".bufferTimePeriod": "0s"}
+}
+
+func (r *runner) merge(st step) error {
+	if !r.hasTimeColumn {
+		return r.runInvisibleTask(st, "MergeRollupTask", nil)
+	}
+	return r.runInvisibleTask(st, "MergeRollupTask", mergeLevel(st, "concat"))
+}
+
+func (r *runner) refresh(st step) error { return r.runInvisibleTask(st, "RefreshSegmentTask", nil) }
+
+// move moves the current day of a hybrid table to its OFFLINE table.
+func (r *runner) move(st step) error {
+	today := timeText(retainedYear, r.movedDays, 0)
+	if !slices.ContainsFunc(r.committed.rows, func(row row) bool { return row.get(timeColumn) >= today }) {
+		return nil
+	}
+	if err := r.seal(st); err != nil {
+		return err
+	}
+	r.movedDays++
+	r.coverage[st.op.name]++
+	return poll(func() error { // The task waits for a heartbeat that reports the new consuming segments.
+		ran, err := r.runTask("RealtimeToOfflineSegmentsTask", map[string]string{"bucketTimePeriod": "1d", "bufferTimePeriod": "1d"})
+		if err == nil && !ran {
+			return fmt.Errorf("%w: the task finds no rows to move", errPending)
+		}
+		return err
+	})
+}
+
+// reindex waits until the server has built the table's current indexes for all sealed segments.
+func (r *runner) reindex(st step) error {
+	r.comment("wait until GET /segments/%s/needReload reports false", r.name)
+	r.coverage[st.op.name]++
+	return poll(func() error {
+		var status struct{ NeedReload bool }
+		err := r.cluster.request("GET /segments/"+r.name+"/needReload", "", &status)
+		if err == nil && status.NeedReload {
+			return fmt.Errorf("%w: the segments are not reindexed", errPending)
+		}
+		return err
+	})
+}
+
+// hasPendingChanges reports whether an open transaction refers to rows or columns of the model.
+func (r *runner) hasPendingChanges() bool { return r.tx != nil && len(r.tx.changes) > 0 }
+
+// readRows returns the committed rows of the node, after background work that may have changed them.
+func (r *runner) readRows() (rows []row, err error) {
+	// A commit makes the broker catch up with the controller, which has finished the work.
+	if _, err := execute(r.sessions[otherSession], "SELECT pg_advisory_xact_lock(1)"); err != nil {
+		return nil, err
+	}
+	columns := r.committed.columns
+	result, err := r.exec(otherSession, selectRows(r.name, columns, everyRow).sql)
+	for _, values := range result {
+		next := row{values: map[int]string{}}
+		for i, c := range columns {
+			next.values[c.id] = values[i]
+		}
+		rows = append(rows, r.renew(next))
+	}
+	return rows, err
+}
+
+// rollup may combine rows that agree in every column but n. It must preserve their sum.
+func (r *runner) rollup(st step) error {
+	if r.hasPendingChanges() {
+		return nil
+	}
+	if err := r.seal(st); err != nil {
+		return err
+	}
+	if ran, err := r.runTask("MergeRollupTask", mergeLevel(st, "rollup")); err != nil || !ran {
+		return err
+	}
+	rows, err := r.readRows()
+	if err != nil {
+		return err
+	}
+	dimensions := filter(r.committed.columns, func(c column) bool { return c.id != numberColumn })
+	sums := func(rows []row) (result []string) {
+		for key, group := range groupBy(rows, func(r row) string { return r.format(dimensions) }) {
+			_, sum, _ := strings.Cut(countAndSum(group), "|")
+			result = append(result, key+" has the sum "+sum)
+		}
+		return result
+	}
+	if len(rows) < len(r.committed.rows) {
+		r.coverage[st.op.name]++
+	}
+	err = compareBags(sums(rows), sums(r.committed.rows))
+	r.committed.rows = rows
+	return err
+}
+
+// expire runs retention once. It may remove expired rows, and must neither remove another row nor
+// expose a superseded one.
+func (r *runner) expire(st step) error {
+	if r.hasPendingChanges() {
+		return nil
+	}
+	days := int(time.Since(time.Date(cutoffYear, 1, 1, 0, 0, 0, 0, time.UTC)).Hours() / 24)
+	if _, err := r.exec(otherSession, fmt.Sprintf("ALTER TABLE %s SET (retention = '%d days')", r.name, days)); err != nil {
+		return err
+	}
+	r.disturb(change{})
+	if err := r.request("POST /periodictask/run?taskname=RetentionManager", "", nil); err != nil {
+		return err
+	}
+	if _, err := r.exec(otherSession, fmt.Sprintf("ALTER TABLE %s SET (retention = '')", r.name)); err != nil {
+		return err
+	}
+	rows, err := r.readRows()
+	if err != nil {
+		return err
+	}
+	columns, cutoff := r.committed.columns, timeText(cutoffYear, 0, 0)
+	got := project(rows, columns)
+	present := groupBy(rows, func(r row) string { return r.format(columns) })
+	remaining := filter(r.committed.rows, func(old row) bool {
+		if old.get(timeColumn) >= cutoff {
+			return true
+		}
+		if r.hasStream() && r.hasKey() {
+			r.frozenKeys[old.get(idColumn)] = true
+		}
+		key := old.format(columns)
+		if len(present[key]) == 0 {
+			return old.tombstone
+		}
+		present[key] = present[key][1:]
+		return true
+	})
+	if len(remaining) < len(r.committed.rows) {
+		r.coverage[st.op.name]++
+	}
+	r.committed.rows = remaining
+	return compareBags(got, project(r.committed.visible(), columns))
+}
+
+// restart stops the node and starts it again. An open transaction is lost.
+func (r *runner) restart(st step) error {
+	r.comment("restart the node")
+	r.disconnect()
+	r.tx = nil
+	if err := r.cluster.awaitRestart(); err != nil {
+		return err
+	}
+	r.coverage[st.op.name]++
+	return r.connect()
+}

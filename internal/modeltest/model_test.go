@@ -1,0 +1,124 @@
+package modeltest
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/node"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+var (
+	modelTime  = flag.Duration("model-time", 0, "run programs for this long, starting at -seed, or at a fresh seed if that is 0")
+	firstSeed  = flag.Uint64("seed", 0, "run only the program with this seed; with -model-time, start at it")
+	shrinkTime = flag.Duration("shrink-time", 2*time.Minute, "how long to shrink each failing program")
+	logNode    = flag.Bool("log-node", false, "print the warnings of the node")
+)
+
+const (
+	// batchSize is the number of programs that run at the same time. Programs mostly wait for
+	// background work, and a batch shares the cost of starting and restarting the node.
+	batchSize = 26
+	// shortPrograms is the number of programs in the short form, whose seeds start at 1.
+	shortPrograms = batchSize
+	// maxFindings ends a run, because further findings are usually the same bug.
+	maxFindings = 3
+)
+
+func TestModel(t *testing.T) {
+	testutil.Slow(t)
+	if os.Getenv("GOGC") == "" {
+		t.Setenv("GOGC", "100") // Otherwise the controller makes the process collect garbage far more often.
+	}
+	cfg := nodeConfig(t)
+	run := func(programs []program) []outcome { return runBatch(t, cfg, programs) }
+
+	first, count := uint64(1), shortPrograms
+	switch {
+	case *firstSeed != 0:
+		first, count = *firstSeed, 1
+	case *modelTime > 0:
+		first = 1 + rand.Uint64N(1<<40)
+	}
+	deadline := time.Now().Add(*modelTime)
+	done, findings, coverage := 0, 0, map[string]int{}
+	for findings < maxFindings && (done < count || time.Now().Before(deadline)) {
+		programs := make([]program, batchSize)
+		if *modelTime == 0 {
+			programs = programs[:min(batchSize, count-done)]
+		}
+		for i := range programs {
+			programs[i] = generate(first + uint64(done+i))
+		}
+		for i, o := range run(programs) {
+			for name, n := range o.coverage {
+				coverage[name] += n
+			}
+			if o.err == nil {
+				continue
+			}
+			t.Errorf("seed %d (%s): %v", programs[i].seed, programs[i].model, o.err)
+			if findings++; findings <= maxFindings {
+				s := &shrinker{run: run, deadline: time.Now().Add(*shrinkTime), program: programs[i], outcome: o}
+				s.shrink()
+				t.Logf("reproduction of -seed %d:\n%s\n%v", programs[i].seed, strings.Join(s.outcome.script, "\n"), s.outcome.err)
+			}
+		}
+		done += len(programs)
+	}
+	t.Logf("%d programs from seed %d: %s", done, first, join(slices.Sorted(maps.Keys(coverage)), ", ", func(name string) string {
+		return fmt.Sprint(name, " ", coverage[name])
+	}))
+}
+
+// runBatch runs programs at the same time on a new cluster.
+func runBatch(t *testing.T, cfg node.Config, programs []program) []outcome {
+	cfg.DataDir = t.TempDir()
+	defer os.RemoveAll(cfg.DataDir) // A long run would otherwise fill the disk.
+	c := &cluster{config: cfg}
+	defer c.close()
+	if err := c.start(programs); err != nil {
+		t.Fatal(err)
+	}
+	outcomes := make([]outcome, len(programs))
+	var wg sync.WaitGroup
+	for i, p := range programs {
+		wg.Go(func() { outcomes[i] = c.run(p, tableName(i)) })
+	}
+	wg.Wait()
+	return outcomes
+}
+
+// TestShrinker uses a fake failure that needs a seal after a certain row.
+func TestShrinker(t *testing.T) {
+	p := generate(1)
+	inserts := filter(p.steps, func(st step) bool { return st.op == opInsert })
+	culprit := inserts[0].rows[0]
+	run := func(programs []program) []outcome {
+		outcomes := make([]outcome, len(programs))
+		for i, p := range programs {
+			inserted := false
+			for k, st := range p.steps {
+				if inserted = inserted || slices.Contains(st.rows, culprit); inserted && st.op == opSeal {
+					outcomes[i] = outcome{steps: k + 1, err: errors.New("failure")}
+					break
+				}
+			}
+		}
+		return outcomes
+	}
+	s := &shrinker{run: run, deadline: time.Now().Add(testutil.Timeout), program: p, outcome: run([]program{p})[0]}
+	s.shrink()
+	if got := s.program; len(got.columns) != 0 || len(got.steps) != 2 || len(got.steps[0].rows) != 1 {
+		t.Errorf("got %+v, want one row and a seal", got)
+	}
+}

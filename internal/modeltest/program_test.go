@@ -1,0 +1,217 @@
+package modeltest
+
+import (
+	"fmt"
+	"slices"
+)
+
+type tableModel string
+
+const (
+	appendModel   tableModel = "append"
+	keyedModel    tableModel = "keyed"
+	upsertModel   tableModel = "upsert"
+	partialModel  tableModel = "partial_upsert"
+	dedupModel    tableModel = "dedup"
+	temporalModel tableModel = "temporal"
+	hybridModel   tableModel = "hybrid"
+)
+
+// A definition holds the properties of a table that no step changes.
+type definition struct {
+	model tableModel
+	// partitions is the number of partitions of the table's topic, or 0 if SQL writes the table.
+	partitions int
+	// flushRows seals a stream's segments at this size, unless it is 0.
+	flushRows       int
+	hasTimeColumn   bool
+	compareByNumber bool
+	// jsonTypesOnly restricts the columns to types that stream records and files can contain.
+	jsonTypesOnly bool
+	keys          int // number of distinct keys
+}
+
+func (d definition) hasStream() bool { return d.partitions > 0 }
+func (d definition) hasKey() bool    { return d.model != appendModel && d.model != hybridModel }
+func (d definition) supersedes() bool {
+	return d.model == upsertModel || d.model == partialModel
+}
+func (d definition) hasTombstones() bool { return d.hasStream() && d.supersedes() }
+
+func (d definition) comparisonColumn() (id int, ok bool) {
+	if d.compareByNumber {
+		return numberColumn, true
+	}
+	return timeColumn, d.hasTimeColumn
+}
+
+func (d definition) pickType(s seed) *columnType {
+	return pick(s, "type", filter(columnTypes, func(t *columnType) bool { return t.toJSON != nil || !d.jsonTypesOnly })...)
+}
+
+func (d definition) newColumn(id int, s seed) column {
+	name := fmt.Sprint("c", id)
+	return column{id: id, name: name, field: name, typ: d.pickType(s), nullPercent: pick(s, "nulls", 0, 20, 50, 90)}
+}
+
+type program struct {
+	seed uint64
+	definition
+	columns []column // without the three that every table has
+	steps   []step
+}
+
+type step struct {
+	op   *operation
+	seed seed
+	// number is unique in the program. A column that the step adds takes it as its ID.
+	number int
+	// concurrent selects the second session, which never runs a transaction.
+	concurrent bool
+	rows       []seed
+}
+
+// An operation is one kind of step. Its run function does nothing if the step is not possible in
+// the current state, which happens mostly after shrinking.
+type operation struct {
+	name    string
+	weight  int
+	applies func(definition) bool
+	run     func(*runner, step) error
+}
+
+func always(definition) bool         { return true }
+func writtenBySQL(d definition) bool { return !d.hasStream() }
+
+var (
+	opInsert   = &operation{"insert", 30, always, (*runner).insert}
+	opIndex    = &operation{"index", 5, always, (*runner).index}
+	opSeal     = &operation{"seal", 14, always, (*runner).seal}
+	opMerge    = &operation{"merge", 5, always, (*runner).merge}
+	opRestart  = &operation{"restart", 3, always, (*runner).restart}
+	opBegin    = &operation{"begin", 12, always, (*runner).begin}
+	opEnd      = &operation{"end", 0, always, (*runner).end}
+	opScan     = &operation{"scan", 0, always, (*runner).scan}
+	opQuery    = &operation{"query", 0, always, (*runner).query}
+	operations = []*operation{
+		opInsert, opIndex, opSeal, opMerge, opRestart, opBegin, opEnd, opScan, opQuery,
+		{"modify", 16, writtenBySQL, (*runner).modify},
+		{"race", 3, writtenBySQL, (*runner).race},
+		{"load", 10, func(d definition) bool { return d.model == appendModel && !d.hasStream() && d.jsonTypesOnly }, (*runner).load},
+		{"add column", 4, always, (*runner).addColumn},
+		{"drop column", 2, always, (*runner).dropColumn},
+		{"rename column", 2, always, (*runner).renameColumn},
+		{"retype column", 5, always, (*runner).retypeColumn},
+		{"reindex", 3, always, (*runner).reindex},
+		{"refresh", 2, func(d definition) bool { return d.model != temporalModel }, (*runner).refresh},
+		{"rollup", 8, func(d definition) bool { return d.model == appendModel && d.hasTimeColumn }, (*runner).rollup},
+		{"retention", 3, func(d definition) bool { return d.hasTimeColumn && d.model != hybridModel }, (*runner).expire},
+		{"move", 12, func(d definition) bool { return d.model == hybridModel }, (*runner).move},
+	}
+)
+
+// tableKinds are the combinations of a model and a source. Consecutive seeds cycle through them.
+var tableKinds = []struct {
+	model  tableModel
+	stream bool
+}{
+	{appendModel, false}, {upsertModel, true}, {temporalModel, false}, {keyedModel, false},
+	{partialModel, true}, {appendModel, true}, {upsertModel, false}, {hybridModel, true},
+	{appendModel, false}, {dedupModel, true}, {temporalModel, false}, {partialModel, false},
+	{dedupModel, false},
+}
+
+func newDefinition(number uint64) definition {
+	s, kind := seed(number), tableKinds[number%uint64(len(tableKinds))]
+	d := definition{model: kind.model, keys: pick(s, "keys", 3, 8, 8, 100), jsonTypesOnly: kind.stream}
+	if kind.stream {
+		d.partitions, d.flushRows = pick(s, "partitions", 1, 1, 2), pick(s, "flush", 0, 0, 0, 25)
+	} else if d.model == appendModel {
+		d.jsonTypesOnly = s.chance("files", 40)
+	}
+	d.hasTimeColumn = d.model == hybridModel || d.model != temporalModel && s.chance("time", 80)
+	d.compareByNumber = d.supersedes() && s.chance("compare", 50)
+	return d
+}
+
+// A generator appends steps to a program.
+type generator struct {
+	program
+	// choices contains each enabled operation as often as its weight.
+	choices []*operation
+	draws   int
+}
+
+func generate(number uint64) program {
+	s := seed(number)
+	g := &generator{program: program{seed: number, definition: newDefinition(number)}}
+	for i := range 1 + s.intn("columns", 6) {
+		c := g.newColumn(firstRandomColumn+i, g.draw())
+		if g.model == partialModel {
+			c.strategy = pick(g.draw(), "strategy", "", "", "IGNORE", "FORCE_OVERWRITE")
+			if c.typ == intType || c.typ == bigintType {
+				c.strategy = pick(g.draw(), "strategy", "", "MAX", "MIN")
+			}
+		}
+		g.columns = append(g.columns, c)
+	}
+	// Swarm testing: a program that lacks some operations combines the others more often.
+	for _, op := range operations {
+		if op.applies(g.definition) && (op == opInsert || op == opSeal || s.chance(op.name, 75)) {
+			g.choices = append(g.choices, slices.Repeat([]*operation{op}, op.weight)...)
+		}
+	}
+	for range s.intn("indexes", 5) {
+		g.add(opIndex, false)
+	}
+	g.add(opInsert, false)
+	for range 20 {
+		g.addAction(false)
+	}
+	return g.program
+}
+
+func (g *generator) draw() seed {
+	g.draws++
+	return seed(g.seed).derive("draw").nth(g.draws)
+}
+
+func (g *generator) add(op *operation, concurrent bool) {
+	s := g.draw()
+	st := step{op: op, seed: s, number: g.draws + firstRandomColumn, concurrent: concurrent}
+	if op == opInsert || op.name == "load" {
+		for i := range pick(s, "rows", 1, 2, 3, 5, 8, 12, 60) {
+			st.rows = append(st.rows, s.derive("row").nth(i))
+		}
+	}
+	g.steps = append(g.steps, st)
+}
+
+// addAction appends a random operation and the reads that check it.
+func (g *generator) addAction(inTransaction bool) {
+	s := g.draw()
+	switch op := pick(s, "operation", g.choices...); {
+	case inTransaction && (op == opBegin || op == opRestart):
+		return
+	case op == opBegin:
+		g.add(opBegin, false)
+		for range 2 + s.intn("length", 4) {
+			g.addAction(true)
+		}
+		g.add(opEnd, false)
+	case op == opMerge && !g.hasTimeColumn:
+		// Without time buckets, only a long run of segments is merged.
+		for range 9 {
+			g.add(opInsert, true)
+			g.add(opSeal, true)
+		}
+		g.add(opMerge, true)
+	default:
+		g.add(op, s.chance("concurrent", 40))
+	}
+	// Queries come first because a scan of the whole table warms caches.
+	for range 3 {
+		g.add(opQuery, g.draw().chance("concurrent", 20))
+	}
+	g.add(opScan, false)
+}

@@ -1,0 +1,189 @@
+package modeltest
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// A transaction is the model of the main session's open transaction.
+//
+// The model does not predict serialization failures. It permits one after any concurrent activity,
+// requires one if the changes conflict, and otherwise expects all changes to be applied.
+type transaction struct {
+	// snapshot is the state that REPEATABLE READ sees. It is nil under READ COMMITTED.
+	snapshot *table
+	changes  []change
+	// mayFail is true after a concurrent commit or background work.
+	mayFail bool
+	// mustFail is true if both sessions have altered the table.
+	mustFail bool
+	// unspecified is true if the documentation does not say what the transaction sees. The program
+	// then skips the transaction's remaining statements and only checks the outcome of COMMIT.
+	unspecified bool
+}
+
+func (r *runner) session(st step) int {
+	if st.concurrent {
+		return otherSession
+	}
+	return mainSession
+}
+
+func (r *runner) inTransaction(session int) bool { return session == mainSession && r.tx != nil }
+
+// mayFail reports whether err is a serialization failure that the session must expect.
+func (r *runner) mayFail(session int, err error) bool {
+	return r.inTransaction(session) && r.tx.mayFail && len(r.tx.changes) > 0 && hasState(err, sqlerr.SerializationFailure)
+}
+
+// view returns the table as a session sees it. ok is false if that is unspecified.
+func (r *runner) view(session int) (_ table, ok bool) {
+	switch {
+	case !r.inTransaction(session):
+		return r.committed, true
+	case r.tx.unspecified:
+		return table{}, false
+	case r.tx.snapshot != nil:
+		return r.tx.snapshot.apply(r.hasKey(), r.tx.changes...)
+	}
+	return r.committed.apply(r.hasKey(), r.tx.changes...)
+}
+
+func (r *runner) begin(st step) error {
+	if r.tx != nil {
+		return nil
+	}
+	level := pick(st.seed, "isolation", "READ COMMITTED", "REPEATABLE READ")
+	if _, err := r.exec(mainSession, "BEGIN ISOLATION LEVEL "+level); err != nil {
+		return err
+	}
+	r.tx = &transaction{}
+	if level == "READ COMMITTED" {
+		return nil
+	}
+	r.tx.snapshot = new(r.committed)
+	return r.scan(st) // The first read takes the snapshot.
+}
+
+func (r *runner) end(st step) error {
+	if r.tx == nil {
+		return nil
+	}
+	if st.seed.chance("rollback", 15) {
+		return r.rollBack()
+	}
+	tx := r.tx
+	r.tx = nil
+	_, err := r.exec(mainSession, "COMMIT")
+	if hasState(err, sqlerr.SerializationFailure) && tx.mayFail && len(tx.changes) > 0 {
+		r.comment("fails with 40001")
+		r.coverage["serialization failure"]++
+		return nil
+	}
+	if err != nil || len(tx.changes) == 0 {
+		return err
+	}
+	if _, ok := r.committed.apply(r.hasKey(), tx.changes...); !ok || tx.mustFail {
+		return wrongResult("the transaction committed although it conflicts with a concurrent one")
+	}
+	r.coverage["commit"]++
+	return r.commit(mainSession, tx.changes...)
+}
+
+func (r *runner) rollBack() error {
+	r.tx = nil
+	_, err := r.exec(mainSession, "ROLLBACK")
+	return err
+}
+
+// A statement is a write or a schema change, and its effect on the model.
+type statement struct {
+	sql string
+	change
+	// wantError is the SQLSTATE with which the statement must fail, if any.
+	wantError string
+	// rejections are the SQLSTATEs with which the node may reject the statement as unsupported.
+	rejections []string
+}
+
+// write executes a statement and applies it to the model.
+func (r *runner) write(st step, session int, s statement) error {
+	_, err := r.exec(session, s.sql)
+	inTransaction := r.inTransaction(session)
+	switch {
+	case err == nil && s.wantError != "":
+		return wrongResult("the statement must fail with " + s.wantError)
+	case err == nil:
+		r.coverage[st.op.name]++
+		if !inTransaction {
+			return r.commit(session, s.change)
+		}
+		r.tx.changes = append(r.tx.changes, s.change)
+		return nil
+	case s.wantError != "" && hasState(err, s.wantError), hasState(err, s.rejections...), r.mayFail(session, err):
+		r.comment("fails with %s", sqlState(err))
+		r.coverage[fmt.Sprintf("%s (%s)", st.op.name, sqlState(err))]++
+		if inTransaction {
+			return r.rollBack()
+		}
+		return nil
+	}
+	return err
+}
+
+// commit applies committed changes to the model.
+func (r *runner) commit(session int, changes ...change) error {
+	writesRows := false
+	for _, c := range changes {
+		r.committed, _ = r.committed.apply(r.hasKey(), c)
+		r.disturb(c)
+		if c.alteration != nil && r.model != temporalModel {
+			r.alterSnapshots(c.alteration)
+		}
+		writesRows = writesRows || len(c.added)+len(c.removed) > 0
+	}
+	if r.model != temporalModel || !writesRows {
+		return nil
+	}
+	version, err := r.value(session, "SHOW last_commit")
+	if err != nil {
+		return err
+	}
+	now, err := r.value(session, "SELECT clock_timestamp()")
+	r.script[len(r.script)-1] += fmt.Sprintf(" -- version %s, before %s", version, now)
+	r.remember("FOR SYSTEM_TIME AS OF VERSION " + version)
+	r.remember("FOR SYSTEM_TIME AS OF TIMESTAMPTZ " + quote(now))
+	return err
+}
+
+// alterSnapshots gives snapshots the current columns. Their values after a rewrite are unspecified.
+func (r *runner) alterSnapshots(a *alteration) {
+	if a.rewrite != nil {
+		r.history = nil
+	}
+	for i := range r.history {
+		r.history[i].columns = a.columns
+	}
+}
+
+// disturb informs the open transaction, if there is one, of a concurrent change.
+func (r *runner) disturb(c change) {
+	tx := r.tx
+	if tx == nil {
+		return
+	}
+	tx.mayFail = true
+	alters := slices.ContainsFunc(tx.changes, func(c change) bool { return c.alteration != nil })
+	if c.alteration != nil {
+		tx.unspecified, tx.mustFail = true, tx.mustFail || alters
+		for i := range tx.changes {
+			tx.changes[i].added = c.alteration.convert(tx.changes[i].added)
+		}
+	}
+	truncates := slices.ContainsFunc(tx.changes, func(c change) bool { return c.truncates })
+	if len(c.added)+len(c.removed) > 0 && (alters || truncates || r.model == temporalModel && len(tx.changes) > 0) {
+		tx.unspecified = true
+	}
+}

@@ -177,7 +177,7 @@ func (b *filterBuilder) rangeCost(p *predRange, rows float64) float64 {
 func (b *filterBuilder) buildRange(p *predRange, rows float64) filterNode {
 	share := b.sp.selectivity(p)
 	c := b.sp.Cols[p.col]
-	if rangeIndexCost(c, p.r, b.sp.Docs) >= b.rangeScanCost(p, rows) {
+	if c.Ranges == nil || rangeIndexCost(c, p.r, b.sp.Docs) >= b.rangeScanCost(p, rows) {
 		return &rangeNode{pred: p, share: share}
 	}
 	return &rangeIndexNode{

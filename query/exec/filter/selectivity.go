@@ -188,6 +188,8 @@ func (sp *Filter) rangeShare(p *predRange) float64 {
 		return 0
 	case !(hi > lo):
 		return 1
+	case math.IsInf(hi-lo, 0): // Interpolation would divide infinity by infinity.
+		return unknownShare
 	}
 	whole := 1.0 // whole numbers: a range of one value is not empty
 	if c.Type.Kind() == schema.KindFloat32 || c.Type.Kind() == schema.KindFloat64 {

@@ -127,6 +127,9 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 		return nil, sqlerr.Unsupported("reading table " + l.leaf.Table.Name + " in a transaction that has written to it").
 			WithHint("Rows of a table with a stream take the place of others when they are committed.")
 	}
+	if err := l.checkOwnDeletes(); err != nil {
+		return nil, err
+	}
 	return l.withOwn(route), nil
 }
 

@@ -3,10 +3,12 @@ package scatter
 import (
 	"slices"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/routing"
 	"github.com/alluviumdb/alluvium/broker/session"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -41,6 +43,27 @@ func (l *leafRun) withOwn(route *routing.Route) *routing.Route {
 		out.Parts = append(slices.Clip(out.Parts), routing.Assignment{Instance: first, Private: true})
 	}
 	return &out
+}
+
+// checkOwnDeletes fails if the transaction has deleted rows of a segment that the leaf no longer
+// reads. A merge has then copied those rows to another segment, where the transaction would see them
+// again. Its commit would fail for the same reason.
+func (l *leafRun) checkOwnDeletes() error {
+	own, table := l.own(), l.src.st.Tables[l.leaf.Table.ID]
+	if table == nil || len(own.Dead) == 0 {
+		return nil
+	}
+	blocks := make(map[string]bool, len(own.Blocks))
+	for _, b := range own.Blocks {
+		blocks[b.Id] = true
+	}
+	for _, d := range own.Dead {
+		if seg := table.Segment(d.Segment); !blocks[d.Segment] && (seg == nil || !api.Visible(seg)) {
+			return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent compaction of table %q", l.leaf.Table.Name).
+				WithDetail("Segment %s, in which the transaction has changed rows, was replaced or deleted.", d.Segment)
+		}
+	}
+	return nil
 }
 
 // ownBlocks names blocks that the transaction has written, as fragments do.

@@ -130,3 +130,21 @@ func TestTasksUnderQueries(t *testing.T) {
 		t.Errorf("%+v", left)
 	}
 }
+
+// A merge copies the rows that an open transaction has deleted to a new segment.
+func TestMergeDoesNotUndoUncommittedDelete(t *testing.T) {
+	testutil.Slow(t)
+	c := sharedCluster(t)
+	conn, other := c.connect(), c.connect()
+	mustAnswer(t, conn, "CREATE TABLE merged_below (id int)", "CREATE TABLE")
+	mustAnswer(t, conn, "INSERT INTO merged_below VALUES (1), (2)", "INSERT 0 2")
+	c.do("POST", "/tables/merged_below/forceCommit", nil, nil)
+	awaitAnswer(t, conn, "SELECT sum(rows) FROM system.segments WHERE table_name LIKE 'merged_below%' AND state = 'DURABLE'", "2")
+	mustAnswer(t, conn, "ALTER TABLE merged_below ADD s text", "ALTER TABLE")
+	segment := answer(other, "SELECT DISTINCT _segment FROM merged_below")
+
+	mustAnswer(t, conn, "BEGIN; DELETE FROM merged_below WHERE id = 1", "BEGIN\nDELETE 1")
+	c.task("/v1/tasks", `{"type":"RefreshSegmentTask","table":"merged_below"}`)
+	awaitAnswer(t, other, "SELECT count(*) FROM merged_below WHERE _segment = '"+segment+"'", "0")
+	mustAnswer(t, conn, "SELECT id FROM merged_below", "ERROR 40001")
+}

@@ -1,7 +1,6 @@
 package ddl
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
@@ -260,6 +259,9 @@ func (t *Table) remove(i int) {
 	t.Schema.Checks = slices.DeleteFunc(t.Schema.Checks, func(k schema.Check) bool { return plan.ReferencesColumn(name, k.Expression) })
 	t.forgetKeys(name)
 	t.forget(name)
+	upsert, _ := t.config["upsertConfig"].(map[string]any)
+	strategies, _ := upsert["partialUpsertStrategies"].(map[string]any)
+	delete(strategies, name)
 }
 
 // numberedOr says which kind of column f is that has no default of its own.
@@ -298,7 +300,8 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 				WithHint("Add a column of the new type and fill it with UPDATE.")
 		}
 		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
-			return sqlerr.New(sqlerr.DatatypeMismatch, "column %q cannot be of type %s: %w", f.Name, next.Type, errors.Join(err)).
+			return sqlerr.Unsupported("a type change that rewrites a time column or a column of a stream table").
+				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
 				WithHint("Its rows cannot be written anew. Make a new table from a query that casts the column, and rename it.")
 		}
 		if t.keyed(f.Name) {

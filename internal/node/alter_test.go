@@ -35,6 +35,19 @@ func TestAlterConflictsWithConcurrentWrites(t *testing.T) {
 	mustAnswer(t, ddl, "SELECT count(*), sum(s) FROM altered", "6|6")
 }
 
+func TestDropColumnWithPartialUpsertStrategy(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	mustAnswer(t, conn, `CREATE TABLE strategies (id int PRIMARY KEY, a int, b int)
+		WITH (mode = partial_upsert, config = '{"upsertConfig":{"partialUpsertStrategies":{"a":"MAX","b":"MAX"}}}')`, "CREATE TABLE")
+	mustAnswer(t, conn, "ALTER TABLE strategies DROP a", "ERROR 0A000") // The upsert config cannot change.
+}
+
+func TestRewriteOfTimeColumnIsUnsupported(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	mustAnswer(t, conn, "CREATE TABLE retyped_time (at timestamp) WITH (time_column = at)", "CREATE TABLE")
+	mustAnswer(t, conn, "ALTER TABLE retyped_time ALTER at TYPE date", "ERROR 0A000")
+}
+
 func TestWriteToDisabledTableIsNotRetryable(t *testing.T) {
 	n := sharedNode(t)
 	conn := connect(t, n)

@@ -160,6 +160,11 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 	if l.Status == pb.LoadStatus_LOAD_COMMITTED {
 		return changed("The file is in table: "+typedName(tab)+" already, by load "+strconv.FormatUint(l.Id, 10), nil), nil
 	}
+	if l.TableVersion > tab.Version { // The segments would lack a column that ALTER TABLE has just filled.
+		const reason = "the table was changed while the file was being received"
+		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // else it expires
+		return nil, conflict("%s: send the file again", reason)
+	}
 	l, names, unused, err := c.buildLoad(ctx, tab, l, load)
 	if err != nil {
 		return nil, err

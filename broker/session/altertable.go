@@ -68,7 +68,7 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 		}
 		return s.bindDefinition(ctx, t, k.Table)
 	})
-	written := s.writtenInSnapshot(k.ID) // before anybody looks at the rows
+	unchanged := s.requireUnchanged(k.Table) // before anybody looks at the rows
 	if err == nil {
 		err = s.prove(ctx, k, t.Prove)
 	}
@@ -106,13 +106,13 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 	}
 	switch {
 	case addsKeys:
-		return tag, s.addKeys(ctx, r, k.Table, written, t, carryOut)
+		return tag, s.addKeys(ctx, r, k.Table, unchanged, t, carryOut)
 	case rewrites || len(t.Prove) > 0 && s.gathers():
-		// A row that another transaction commits before this one was neither converted nor
-		// validated, so the log must reject this commit. A row that is committed later is rejected
-		// because of its schema version.
+		// A row that a transaction or a file load commits before this transaction was neither
+		// converted nor validated, so the log must reject this commit. A later transaction is
+		// rejected because of its schema version, and this commit aborts the loads that are open.
 		return tag, s.asOne(ctx, func() error {
-			if err := s.change(ctx, Change{Table: k.ID, Keys: &pb.KeyWrites{Written: written, Still: true}}); err != nil {
+			if err := s.change(ctx, unchanged); err != nil {
 				return err
 			}
 			return carryOut()
@@ -126,16 +126,22 @@ func (s *Session) alterTableOnce(ctx context.Context, r *Result, p *Prepared) (s
 	return tag, s.proveAgain(ctx, r, k, t.Prove)
 }
 
-// writtenInSnapshot returns how many committed rows of a table the session's next query sees at
-// least. Under REPEATABLE READ that excludes the rows committed after the snapshot was taken.
-func (s *Session) writtenInSnapshot(table uint32) uint64 {
-	written := s.written(table)
+// requireUnchanged returns a change that makes the commit fail if the table gains rows that the
+// session's next query may not see. Under REPEATABLE READ those include the rows that were committed
+// since the snapshot was taken.
+func (s *Session) requireUnchanged(t *schema.Table) Change {
+	read := s.tableVersion(t.ID)
 	if s.tx.reading != nil {
-		if then, fixed := s.tx.reading.Written(table); fixed {
-			return min(written, then)
+		if index, written, fixed := s.tx.reading.Version(t.ID); fixed {
+			read.Index, read.Written = min(read.Index, index), min(read.Written, written)
 		}
 	}
-	return written
+	c := Change{Table: t.ID, Keys: &pb.KeyWrites{Written: read.Written, Still: true}}
+	// Written does not count the rows of file loads.
+	if t.Type == schema.Offline && t.Temporal() == nil {
+		c.Read = read
+	}
+	return c
 }
 
 // checkSeesAllRows rejects a statement that must convert or validate every row of a table when the

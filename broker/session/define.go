@@ -198,7 +198,7 @@ func (s *Session) publishAll(ctx context.Context, t *Transaction) error {
 			}
 		}
 	}
-	if validation := s.readValidation(); validation != nil {
+	if validation := s.readValidation(t); validation != nil {
 		cmds = slices.Insert(cmds, 0, validation)
 	}
 	if len(cmds) > len(t.definitions()) {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -20,9 +19,9 @@ func newKeysIn(t *ddl.Table, old *schema.Table) []schema.Unique {
 	})
 }
 
-// addKeys gives a table that may have rows further unique and foreign keys, if its rows allow it. The log refuses
-// the change when others have committed rows since there were so many of them as written says.
-func (s *Session) addKeys(ctx context.Context, r *Result, old *schema.Table, written uint64, t *ddl.Table, carryOut func() error) error {
+// addKeys gives a table that may have rows further unique and foreign keys, if its rows allow it. unchanged is
+// the result of requireUnchanged.
+func (s *Session) addKeys(ctx context.Context, r *Result, old *schema.Table, unchanged Change, t *ddl.Table, carryOut func() error) error {
 	return s.asOne(ctx, func() error {
 		for _, u := range newKeysIn(t, old) {
 			if err := s.noTwins(r, old, u); err != nil {
@@ -44,7 +43,7 @@ func (s *Session) addKeys(ctx context.Context, r *Result, old *schema.Table, wri
 		if err != nil {
 			return err
 		}
-		if err := s.change(ctx, append(changes, Change{Table: old.ID, Keys: &pb.KeyWrites{Written: written, Still: true}})...); err != nil {
+		if err := s.change(ctx, append(changes, unchanged)...); err != nil {
 			return err
 		}
 		return carryOut()

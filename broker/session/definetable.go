@@ -378,7 +378,7 @@ func (s *Session) createIndex(ctx context.Context, r *Result, p *Prepared) (stri
 	if err := s.checkSeesAllRows(ctx, k, "CREATE UNIQUE INDEX"); err != nil {
 		return tag, err
 	}
-	return tag, s.addKeys(ctx, r, k.Table, s.writtenInSnapshot(k.ID), t, carryOut)
+	return tag, s.addKeys(ctx, r, k.Table, s.requireUnchanged(k.Table), t, carryOut)
 }
 
 // readIndexParts refuses an index of what is no expression over a row.

@@ -56,10 +56,25 @@ func (s *Session) noteKeyRead(read *pb.TableRead) {
 	}
 }
 
-// readValidation returns the command that validates the reads of a serializable transaction, or
-// nil if none is needed. A transaction that writes nothing needs none, because its snapshot is a
-// prefix of the log and every serializable writer takes effect at its own log entry.
-func (s *Session) readValidation() *pb.Command {
+// readValidation returns the command that validates the reads of a transaction, or nil if none is
+// needed. Schema changes that depend on all rows of a table need it at every isolation level.
+func (s *Session) readValidation(t *Transaction) *pb.Command {
+	reads := s.serializableReads()
+	for i := range t.changes {
+		if read := t.changes[i].Read; read != nil {
+			reads = append(reads, read)
+		}
+	}
+	if len(reads) == 0 {
+		return nil
+	}
+	return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: &pb.ValidateReads{Tables: reads}}}
+}
+
+// serializableReads returns the read set of a serializable transaction. A transaction that writes
+// nothing is not validated, because its snapshot is a prefix of the log and every serializable
+// writer takes effect at its own log entry.
+func (s *Session) serializableReads() []*pb.TableRead {
 	if !s.serializable() {
 		return nil
 	}
@@ -71,10 +86,7 @@ func (s *Session) readValidation() *pb.Command {
 			}
 		}
 	}
-	if len(reads) == 0 {
-		return nil
-	}
-	return &pb.Command{Body: &pb.Command_ValidateReads{ValidateReads: &pb.ValidateReads{Tables: reads}}}
+	return reads
 }
 
 // importSnapshot carries out SET TRANSACTION SNAPSHOT.

@@ -46,6 +46,7 @@ type Change struct {
 	Held     []*pb.DeadRows // rows that the transaction counts on
 	Block    *pb.WriteBlock
 	Keys     *pb.KeyWrites // beside Block: of its rows, and of others of the statement; or alone
+	Read     *pb.TableRead // with Keys: the commit fails if the table has changed since this version
 
 	// Of a temporal table: Looked tells that the statement has looked at it as of the commit Base to
 	// make the rows of Block. Rollback is the commit that the table is to be as of again; beside Truncate it

@@ -33,15 +33,15 @@ func (r *Reading) State(now func() (*clusterview.State, error)) *clusterview.Sta
 	return r.state
 }
 
-// Written returns how many rows SQL had committed to a table when the state was fixed. ok is false
-// if the state is not fixed yet.
-func (r *Reading) Written(table uint32) (rows uint64, ok bool) {
+// Version returns the log index at which the state was fixed, and how many rows SQL had committed
+// to a table by then. ok is false if the state is not fixed yet.
+func (r *Reading) Version(table uint32) (index, written uint64, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.state == nil {
-		return 0, false
+		return 0, 0, false
 	}
-	return r.state.Tables[table].Written(), true
+	return r.state.Index, r.state.Tables[table].Written(), true
 }
 
 // Behind returns the error that came with the state.

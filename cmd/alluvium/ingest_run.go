@@ -159,10 +159,13 @@ func (in *ingestion) begin(ctx context.Context) (loadState, error) {
 	if err != nil || l.Status != "OPEN" || l.Version == in.table.Version {
 		return l, err
 	}
-	fmt.Fprintf(in.out, "table %s was changed since load %d began: all segments are built anew\n", in.table.Name, l.ID)
 	if err := in.c.abort(ctx, in.half(), l.ID, errTableChanged); err != nil {
 		return l, err
 	}
+	if l.Version > in.table.Version { // The segments could lack a column that ALTER TABLE has just filled.
+		return l, fmt.Errorf("table %s was changed while the load was starting: run the command again", in.table.Name)
+	}
+	fmt.Fprintf(in.out, "table %s was changed since load %d began: all segments are built anew\n", in.table.Name, l.ID)
 	return in.c.begin(ctx, in.half(), in.req)
 }
 

@@ -113,6 +113,11 @@ func (t *tx) changeTable(c *pb.ChangeTable) (proto.Message, error) {
 	if len(c.ConfigJson) > 0 {
 		tab.ConfigJson, tab.Secrets = c.ConfigJson, c.Secrets
 	}
+	if c.Proved && t.cmd.Version >= withLoadAborts {
+		if err := t.abortFileLoads(tab.Id, "ALTER TABLE rewrote or validated the rows of the table during the load"); err != nil {
+			return nil, err
+		}
+	}
 	t.takeKeys(tab, c.Keys)
 	t.define(tab, c.Change)
 	return tab, nil

@@ -337,6 +337,20 @@ func (t *tx) abortLoad(c *pb.AbortLoad) (proto.Message, error) {
 	return l, nil
 }
 
+// abortFileLoads aborts the open loads that bring new rows to a table. Their segments are built for
+// the columns that the table had when they began.
+func (t *tx) abortFileLoads(tableID uint32, reason string) error {
+	for _, l := range slices.Collect(t.TableLoads(tableID)) {
+		if l.Status != pb.LoadStatus_LOAD_OPEN || l.Mode == pb.LoadMode_LOAD_SWAP || l.Mode == pb.LoadMode_LOAD_REREAD {
+			continue
+		}
+		if _, err := t.abortLoad(&pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // tidyLoads notes that nothing of finished loads is left over.
 func (t *tx) tidyLoads(c *pb.TidyLoads) (proto.Message, error) {
 	for _, id := range c.Loads {

@@ -67,6 +67,9 @@ const withLateRows = 8
 // withLocks is the version that adds locks and the validation of serializable transactions.
 const withLocks = 8
 
+// withLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
+const withLoadAborts = 8
+
 // commands lists every command with the version that it came with, and behind
 // it the versions that changed what applying it does. All that is new since the
 // last release shares one number.
@@ -83,7 +86,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"delete_schema":      {1},
 	"create_table":       {1, withReplicas},
 	"update_table":       {1, withReplicas},
-	"change_table":       {withReplicas},
+	"change_table":       {withReplicas, withLoadAborts},
 	"batch":              {withReplicas},
 	"delete_table":       {1},
 	"propose_partitions": {1, withReplicas},

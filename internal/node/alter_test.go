@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
@@ -33,6 +34,27 @@ func TestAlterConflictsWithConcurrentWrites(t *testing.T) {
 	mustAnswer(t, ddl, "ALTER TABLE altered ALTER s TYPE int USING s::int", "ALTER TABLE")
 	mustAnswer(t, writer, "COMMIT", "ERROR 40001")
 	mustAnswer(t, ddl, "SELECT count(*), sum(s) FROM altered", "6|6")
+}
+
+func TestAlterConflictsWithFileLoads(t *testing.T) {
+	c := sharedCluster(t)
+	conn := c.connect()
+	mustAnswer(t, conn, "CREATE TABLE altered_loaded (id int, s text)", "CREATE TABLE")
+	const rewrite = "ALTER TABLE altered_loaded ALTER s TYPE int USING s::int"
+	for i, change := range []string{rewrite, "ALTER TABLE altered_loaded ADD c int DEFAULT 7", "ALTER TABLE altered_loaded ADD CHECK (id < 0)"} {
+		mustAnswer(t, conn, "TRUNCATE altered_loaded", "TRUNCATE TABLE")
+		mustAnswer(t, conn, "BEGIN; "+change, "BEGIN\nALTER TABLE")
+		uploadCSV(t, c.Addr("controller-addr"), "altered_loaded_OFFLINE", fmt.Sprintf("id,s\n%d,5\n", i))
+		mustAnswer(t, conn, "COMMIT", "ERROR 40001")
+		awaitAnswer(t, conn, "SELECT s FROM altered_loaded", "5")
+	}
+
+	var load struct{ ID uint64 }
+	c.do("POST", "/v1/tables/altered_loaded/loads", []byte(`{"key":"open","mode":"append"}`), &load)
+	mustAnswer(t, conn, rewrite, "ALTER TABLE")
+	if status, body := c.try("POST", fmt.Sprintf("/v1/tables/altered_loaded/loads/%d/commit?segments=0", load.ID), nil); status != http.StatusConflict {
+		t.Errorf("the commit of a load that began before the rewrite returned %d %s, want a conflict", status, body)
+	}
 }
 
 func TestDropColumnWithPartialUpsertStrategy(t *testing.T) {

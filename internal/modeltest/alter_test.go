@@ -20,10 +20,11 @@ func (r *runner) alter(st step, plan func(columns []column) (action string, a *a
 	if a == nil {
 		return nil
 	}
-	return r.write(st, session, statement{
-		sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a},
-		rejections: []string{sqlerr.FeatureNotSupported, dependentObjectsStillExist},
-	})
+	rejections := []string{sqlerr.FeatureNotSupported, dependentObjectsStillExist}
+	if a.rewrite != nil { // An index of the column may not support the new type.
+		rejections = append(rejections, sqlerr.InvalidParameter)
+	}
+	return r.write(st, session, statement{sql: "ALTER TABLE " + r.name + " " + action, change: change{alteration: a}, rejections: rejections})
 }
 
 // alterColumn is alter for an action on one of the random columns.

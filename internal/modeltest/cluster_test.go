@@ -184,13 +184,17 @@ func (c *cluster) send(line, contentType, body string, out any) error {
 	})
 }
 
+// pollTimeout is longer than testutil.Timeout because the programs of a batch queue for the server's
+// segment builder, which yields to their queries.
+const pollTimeout = 5 * testutil.Timeout
+
 // errPending marks an error after which poll tries again.
 var errPending = errors.New("timed out")
 
 // poll is testutil.Eventually for goroutines that report a failure as an error.
 func poll(check func() error) error {
-	deadline := time.Now().Add(testutil.Timeout)
-	for interval := 2 * time.Millisecond; ; interval = min(2*interval, 200*time.Millisecond) {
+	deadline := time.Now().Add(pollTimeout)
+	for interval := 2 * time.Millisecond; ; interval = min(2*interval, 500*time.Millisecond) {
 		if err := check(); !errors.Is(err, errPending) || time.Now().After(deadline) {
 			return err
 		}

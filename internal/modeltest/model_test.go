@@ -27,9 +27,9 @@ var (
 const (
 	// batchSize is the number of programs that run at the same time. Programs mostly wait for
 	// background work, and a batch shares the cost of starting and restarting the node.
-	batchSize = 26
+	batchSize = 13
 	// shortPrograms is the number of programs in the short form, whose seeds start at 1.
-	shortPrograms = batchSize
+	shortPrograms = 2 * batchSize
 	// maxFindings ends a run, because further findings are usually the same bug.
 	maxFindings = 3
 )

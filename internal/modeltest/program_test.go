@@ -82,30 +82,34 @@ type operation struct {
 
 func always(definition) bool         { return true }
 func writtenBySQL(d definition) bool { return !d.hasStream() }
+func takesFiles(d definition) bool {
+	return d.model == appendModel && !d.hasStream() && d.jsonTypesOnly
+}
 
 var (
-	opInsert   = &operation{"insert", 30, always, (*runner).insert}
-	opIndex    = &operation{"index", 5, always, (*runner).index}
-	opSeal     = &operation{"seal", 14, always, (*runner).seal}
-	opMerge    = &operation{"merge", 5, always, (*runner).merge}
-	opRestart  = &operation{"restart", 3, always, (*runner).restart}
-	opBegin    = &operation{"begin", 12, always, (*runner).begin}
-	opEnd      = &operation{"end", 0, always, (*runner).end}
-	opScan     = &operation{"scan", 0, always, (*runner).scan}
-	opQuery    = &operation{"query", 0, always, (*runner).query}
-	operations = []*operation{
-		opInsert, opIndex, opSeal, opMerge, opRestart, opBegin, opEnd, opScan, opQuery,
-		{"modify", 16, writtenBySQL, (*runner).modify},
+	opInsert    = &operation{"insert", 30, always, (*runner).insert}
+	opLoad      = &operation{"load", 15, takesFiles, (*runner).load}
+	opModify    = &operation{"modify", 16, writtenBySQL, (*runner).modify}
+	opAdd       = &operation{"add column", 4, always, (*runner).addColumn}
+	opRetype    = &operation{"retype column", 5, always, (*runner).retypeColumn}
+	opIndex     = &operation{"index", 5, always, (*runner).index}
+	opSeal      = &operation{"seal", 14, always, (*runner).seal}
+	opMerge     = &operation{"merge", 5, always, (*runner).merge}
+	opRestart   = &operation{"restart", 3, always, (*runner).restart}
+	opBegin     = &operation{"begin", 12, always, (*runner).begin}
+	opEnd       = &operation{"end", 0, always, (*runner).end}
+	opSavepoint = &operation{"savepoint", 0, always, (*runner).savepoint}
+	opScan      = &operation{"scan", 0, always, (*runner).scan}
+	opQuery     = &operation{"query", 0, always, (*runner).query}
+	operations  = []*operation{
+		opInsert, opLoad, opModify, opAdd, opRetype, opIndex, opSeal, opMerge, opRestart, opBegin, opEnd, opSavepoint, opScan, opQuery,
 		{"race", 3, writtenBySQL, (*runner).race},
-		{"load", 10, func(d definition) bool { return d.model == appendModel && !d.hasStream() && d.jsonTypesOnly }, (*runner).load},
-		{"add column", 4, always, (*runner).addColumn},
 		{"drop column", 2, always, (*runner).dropColumn},
 		{"rename column", 2, always, (*runner).renameColumn},
-		{"retype column", 5, always, (*runner).retypeColumn},
 		{"reindex", 3, always, (*runner).reindex},
 		{"refresh", 2, func(d definition) bool { return d.model != temporalModel }, (*runner).refresh},
 		{"rollup", 8, func(d definition) bool { return d.model == appendModel && d.hasTimeColumn }, (*runner).rollup},
-		{"retention", 3, func(d definition) bool { return d.hasTimeColumn && d.model != hybridModel }, (*runner).expire},
+		{"retention", 6, func(d definition) bool { return d.hasTimeColumn && d.model != hybridModel }, (*runner).expire},
 		{"move", 12, func(d definition) bool { return d.model == hybridModel }, (*runner).move},
 	}
 )
@@ -179,7 +183,7 @@ func (g *generator) draw() seed {
 func (g *generator) add(op *operation, concurrent bool) {
 	s := g.draw()
 	st := step{op: op, seed: s, number: g.draws + firstRandomColumn, concurrent: concurrent}
-	if op == opInsert || op.name == "load" {
+	if op == opInsert || op == opLoad {
 		for i := range pick(s, "rows", 1, 2, 3, 5, 8, 12, 60) {
 			st.rows = append(st.rows, s.derive("row").nth(i))
 		}
@@ -190,9 +194,17 @@ func (g *generator) add(op *operation, concurrent bool) {
 // addAction appends a random operation and the reads that check it.
 func (g *generator) addAction(inTransaction bool) {
 	s := g.draw()
-	switch op := pick(s, "operation", g.choices...); {
-	case inTransaction && (op == opBegin || op == opRestart):
+	op := pick(s, "operation", g.choices...)
+	if inTransaction && !g.hasStream() && s.chance("write", 50) { // Transactions conflict only if they write.
+		op = pick(s, "write", opInsert, opInsert, opModify, opModify, opAdd, opRetype)
+	}
+	switch {
+	case inTransaction && op == opRestart:
 		return
+	case inTransaction && op == opBegin:
+		g.add(opSavepoint, false)
+		g.addAction(true)
+		g.add(opSavepoint, false)
 	case op == opBegin:
 		g.add(opBegin, false)
 		for range 2 + s.intn("length", 4) {

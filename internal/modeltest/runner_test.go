@@ -265,7 +265,7 @@ func (r *runner) newRead(s seed, from string, columns []column) (query, func(tab
 
 func (r *runner) check(session int, q query, rows []row) error {
 	result, err := r.exec(session, q.sql)
-	if r.mayFail(session, err) {
+	if r.mayFail(session, err) && r.hasPendingChanges() {
 		r.comment("fails with %s", sqlState(err))
 		return r.rollBack()
 	}

@@ -15,6 +15,8 @@ type transaction struct {
 	// snapshot is the state that REPEATABLE READ sees. It is nil under READ COMMITTED.
 	snapshot *table
 	changes  []change
+	// savepoint is the number of changes at the savepoint, or nil if there is none.
+	savepoint *int
 	// mayFail is true after a concurrent commit or background work.
 	mayFail bool
 	// mustFail is true if both sessions have altered the table.
@@ -35,7 +37,7 @@ func (r *runner) inTransaction(session int) bool { return session == mainSession
 
 // mayFail reports whether err is a serialization failure that the session must expect.
 func (r *runner) mayFail(session int, err error) bool {
-	return r.inTransaction(session) && r.tx.mayFail && len(r.tx.changes) > 0 && hasState(err, sqlerr.SerializationFailure)
+	return r.inTransaction(session) && r.tx.mayFail && hasState(err, sqlerr.SerializationFailure)
 }
 
 // view returns the table as a session sees it. ok is false if that is unspecified.
@@ -65,6 +67,22 @@ func (r *runner) begin(st step) error {
 	}
 	r.tx.snapshot = new(r.committed)
 	return r.scan(st) // The first read takes the snapshot.
+}
+
+// savepoint sets a savepoint, or rolls back to the one that is set.
+func (r *runner) savepoint(st step) error {
+	if r.tx == nil || r.tx.unspecified {
+		return nil
+	}
+	sql := "SAVEPOINT s"
+	if r.tx.savepoint == nil {
+		r.tx.savepoint = new(len(r.tx.changes))
+	} else {
+		sql, r.tx.changes, r.tx.savepoint = "ROLLBACK TO s", r.tx.changes[:*r.tx.savepoint], nil
+		r.coverage[st.op.name]++
+	}
+	_, err := r.exec(mainSession, sql)
+	return err
 }
 
 func (r *runner) end(st step) error {

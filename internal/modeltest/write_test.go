@@ -30,16 +30,21 @@ func timeText(year, day, hour int) string {
 }
 
 // newRows returns the rows of a step. The rows of one step draw on a narrow range of each column's
-// values, so that segments differ in their statistics and rows often agree in most columns.
+// values, so that segments differ in their statistics.
 func (r *runner) newRows(st step, columns []column) (rows []row) {
 	year, day := pick(st.seed, "year", expiredYear, retainedYear), 0
 	if r.model == hybridModel { // A row for a day that was moved would be late.
 		year, day = retainedYear, r.movedDays
 	}
+	similar := st.seed.chance("similar", 35) // Each row deviates from a shared row in one column.
 	for _, s := range st.rows {
 		values := map[int]string{}
+		varying, _ := pickColumn(s, columns, nil)
 		for _, c := range columns {
 			batch, cell := st.seed.nth(c.id), s.nth(c.id)
+			if similar && c.id != varying.id && (c.id != idColumn || !r.hasKey()) {
+				cell = batch.derive("shared")
+			}
 			draw := func(n int) int {
 				return (batch.intn("first", n) + cell.intn("offset", pick(batch, "range", 1, 2, n, n))) % n
 			}

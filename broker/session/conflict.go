@@ -230,9 +230,6 @@ func (c *onConflict) replace(s *Session, r *Result, k *intake, params []column.V
 	}
 	c.excluded = others
 	defer func() { c.excluded = nil }()
-	if c.own != nil {
-		c.own.begin(others)
-	}
 	if err := c.seen(s, r, k.table); err != nil {
 		return nil, err
 	}

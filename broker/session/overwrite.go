@@ -17,9 +17,12 @@ import (
 type overwriting struct {
 	how     []schema.Strategy // by column; "" takes the new value
 	keys    []int
-	compare []int          // columns that tell which row is newer; none for the order of arrival
-	fresh   *column.Batch  // rows whose keys are there
-	places  map[string]int // of them, by key
+	compare []int // columns that tell which row is newer; none for the order of arrival
+
+	// The rows that latest received, grouped by key and in their order.
+	incoming *column.Batch
+	groups   [][]int
+	groupOf  map[string]int
 }
 
 // prepareOverwriting returns what becomes of rows with keys that are there by the rule of the table, nil
@@ -72,44 +75,57 @@ func (o *overwriting) key(dst []byte, b *column.Batch, row int) []byte {
 	return rel.AppendRowKey(dst, cols, row)
 }
 
-// latest makes one row of those with the same key, in their order; nil leaves rows as they are, and so
-// does a batch without such rows.
+// latest combines the rows of each key into the row to insert if the key is new. It returns rows
+// itself if o is nil or no key occurs twice.
 func (o *overwriting) latest(rows *column.Batch) *column.Batch {
 	if o == nil {
 		return rows
 	}
-	var groups [][]int          // rows of one key that count
-	var values [][]column.Value // of each group
-	at := make(map[string]int, rows.N)
+	o.incoming, o.groups, o.groupOf = rows, nil, make(map[string]int, rows.N)
 	var buf []byte
 	for i := range rows.N {
 		buf = o.key(buf[:0], rows, i)
-		g, again := at[string(buf)]
-		if !again {
-			at[string(buf)] = len(groups)
-			groups, values = append(groups, []int{i}), append(values, o.values(rows, i))
-			continue
-		}
-		if now, newer := segment.Newer(values[g], o.values(rows, i)); newer {
-			groups[g], values[g] = append(groups[g], i), now
+		if g, again := o.groupOf[string(buf)]; again {
+			o.groups[g] = append(o.groups[g], i)
+		} else {
+			o.groupOf[string(buf)], o.groups = len(o.groups), append(o.groups, []int{i})
 		}
 	}
-	if len(groups) == rows.N {
+	if len(o.groups) == rows.N {
 		return rows
 	}
-	out := &column.Batch{N: len(groups)}
+	newer := make([][]int, len(o.groups))
+	for g, group := range o.groups {
+		newer[g] = o.withoutLate(o.values(rows, group[0]), group[1:])
+	}
+	out := &column.Batch{N: len(o.groups)}
 	for c, v := range rows.Cols {
-		one := column.New(v.Type, len(groups))
-		for _, g := range groups {
-			x := v.Value(g[0])
-			for _, i := range g[1:] {
-				x = o.merged(c, x, v.Value(i))
-			}
-			one.Append(x)
+		one := column.New(v.Type, out.N)
+		for g, group := range o.groups {
+			one.Append(o.mergeAll(c, v.Value(group[0]), newer[g]))
 		}
 		out.Cols = append(out.Cols, one)
 	}
 	return out
+}
+
+// withoutLate returns the incoming rows that take effect when they are applied, in their order, to
+// a row with the given comparison values.
+func (o *overwriting) withoutLate(values []column.Value, rows []int) (newer []int) {
+	for _, i := range rows {
+		if now, ok := segment.Newer(values, o.values(o.incoming, i)); ok {
+			newer, values = append(newer, i), now
+		}
+	}
+	return newer
+}
+
+// mergeAll returns the value of column c after the incoming rows have been merged into old.
+func (o *overwriting) mergeAll(c int, old column.Value, rows []int) column.Value {
+	for _, i := range rows {
+		old = o.merged(c, old, o.incoming.Cols[c].Value(i))
+	}
+	return old
 }
 
 func (o *overwriting) merged(c int, old, fresh column.Value) column.Value {
@@ -119,42 +135,29 @@ func (o *overwriting) merged(c int, old, fresh column.Value) column.Value {
 	return segment.Merged(o.how[c], old, fresh)
 }
 
-// begin notes the rows that over is about.
-func (o *overwriting) begin(fresh *column.Batch) {
-	o.fresh, o.places = fresh, make(map[string]int, fresh.N)
-	var buf []byte
-	for i := range fresh.N {
-		buf = o.key(buf[:0], fresh, i)
-		o.places[string(buf)] = i
-	}
-}
-
 // over implements replacement.over: found has the segment and number of rows of the table, and their
-// columns. Those that a late row would change stay.
+// columns. It applies the incoming rows one by one instead of their combination, because a row that is
+// older than the stored one must not contribute any value. A row that has only late rows stays.
 func (o *overwriting) over(found *column.Batch) *column.Batch {
 	old := &column.Batch{N: found.N, Cols: found.Cols[2:]}
-	with := make([]int, found.N)
+	newer := make([][]int, found.N)
 	var buf []byte
 	for i := range found.N {
 		buf = o.key(buf[:0], old, i)
-		at, known := o.places[string(buf)]
-		if with[i] = -1; !known {
-			continue
-		}
-		if _, newer := segment.Newer(o.values(old, i), o.values(o.fresh, at)); newer {
-			with[i] = at
+		if g, known := o.groupOf[string(buf)]; known {
+			newer[i] = o.withoutLate(o.values(old, i), o.groups[g])
 		}
 	}
 	out := &column.Batch{}
 	for c, v := range found.Cols {
 		next := column.New(v.Type, found.N)
-		for i, at := range with {
+		for i, rows := range newer {
 			switch {
-			case at < 0:
+			case len(rows) == 0:
 			case c < 2:
 				next.AppendFrom(v, i)
 			default:
-				next.Append(o.merged(c-2, v.Value(i), o.fresh.Cols[c-2].Value(at)))
+				next.Append(o.mergeAll(c-2, v.Value(i), rows))
 			}
 		}
 		out.Cols = append(out.Cols, next)

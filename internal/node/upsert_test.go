@@ -89,6 +89,15 @@ func TestUpsertTable(t *testing.T) {
 	written.compare(t, c.connect())
 }
 
+// A row that is older than the stored one is ignored even if its statement has a newer row too.
+func TestPartialUpsertIgnoresLateRowOfStatement(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	mustAnswer(t, conn, "CREATE TABLE late_partial (id int PRIMARY KEY, n int, s text) WITH (mode = partial_upsert, compare_by = n)", "CREATE TABLE")
+	mustAnswer(t, conn, "INSERT INTO late_partial VALUES (1, 5, 'stored')", "INSERT 0 1")
+	mustAnswer(t, conn, "INSERT INTO late_partial VALUES (1, 4, 'late'), (1, 6, NULL), (2, 1, 'first'), (2, 2, NULL)", "INSERT 0 2")
+	mustAnswer(t, conn, "SELECT * FROM late_partial ORDER BY id", "1|6|stored\n2|2|first")
+}
+
 // stateOf is a row of a table of states as the test knows it.
 type stateOf struct{ n, at int64 }
 

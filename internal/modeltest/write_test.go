@@ -79,6 +79,9 @@ func (r *runner) insert(st step) error {
 	if r.hasStream() {
 		return r.produce(st)
 	}
+	if r.hasKey() && r.inTransaction(r.session(st)) && r.tx.snapshot != nil && r.tx.mayFail {
+		return nil // INSERT looks for its keys in the latest state, which the transaction cannot read.
+	}
 	return r.writePlanned(st, r.planInsert)
 }
 

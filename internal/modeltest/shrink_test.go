@@ -79,6 +79,8 @@ func withoutRows(rows []seed) reduction {
 // with one reduction each, and then a batch that accumulates the successful ones.
 func (s *shrinker) try(reductions []reduction) {
 	reductions = filter(reductions, func(reduce reduction) bool { return reduce(s.program).size() < s.program.size() })
+	// The largest reductions come first, because two that exclude each other end the accumulation.
+	slices.SortStableFunc(reductions, func(a, b reduction) int { return a(s.program).size() - b(s.program).size() })
 	for batch := range slices.Chunk(reductions, batchSize) {
 		if time.Now().After(s.deadline) {
 			return

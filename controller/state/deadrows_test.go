@@ -124,6 +124,9 @@ func TestHistory(t *testing.T) {
 		t.Fatalf("%v", two)
 	}
 	from(first)
+	// Retention may have chosen the segment before it was retired.
+	m.must(&pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{TableId: tab, Segments: []string{"two"}, Keep: true, Reason: ReasonRetention}}})
+	from(first)
 	m.must(drop) // a second time: for good
 	from(retired)
 }

@@ -321,6 +321,9 @@ func (t *tx) assignSegments(c *pb.AssignSegments) (proto.Message, error) {
 	return nil, nil
 }
 
+// ReasonRetention is the reason of a DeleteSegments command that expires segments.
+const ReasonRetention = "retention"
+
 // deleteSegments drops sealed segments, by retention or by hand.
 func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 	var gone []*pb.Segment
@@ -328,6 +331,9 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 		seg := t.Segment(name)
 		if seg == nil || seg.TableId != c.TableId {
 			continue
+		}
+		if c.Reason == ReasonRetention && seg.RetiredMicros != 0 && t.cmd.Version >= withIdempotentExpiry {
+			continue // A concurrent retention pass or a merge was first, and snapshots still read the segment.
 		}
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || seg.Status == pb.SegmentStatus_SEGMENT_ENDED && !c.Lost && seg.RetiredMicros == 0 {
 			return nil, conflict("segment %s is not committed yet and cannot be deleted", name)

@@ -70,6 +70,9 @@ const withLocks = 8
 // withLoadAborts is the version in which a schema change that depends on all rows aborts open loads.
 const withLoadAborts = 8
 
+// withIdempotentExpiry is the version in which retention leaves a retired segment to snapshots.
+const withIdempotentExpiry = 8
+
 // commands lists every command with the version that it came with, and behind
 // it the versions that changed what applying it does. All that is new since the
 // last release shares one number.
@@ -111,7 +114,7 @@ var commands = map[protoreflect.Name][]uint32{
 	"publish_segment":    {1},
 	"durable_segment":    {1},
 	"assign_segments":    {1},
-	"delete_segments":    {1},
+	"delete_segments":    {1, withIdempotentExpiry},
 	"purge_segments":     {1},
 	"put_user":           {1, 2, WithErasure}, // 2: an administrator stays; then one with a password
 	"put_setting":        {1},

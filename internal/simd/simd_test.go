@@ -54,7 +54,7 @@ func TestSummary(t *testing.T) {
 	}
 	f("plain", AVX512)
 	f("avx2", AVX2, map[Level]time.Duration{Plain: 3, AVX2: 1}, map[Level]time.Duration{Plain: 3})
-	f("avx2 but b plain", AVX2, map[Level]time.Duration{Plain: 3, AVX2: 1}, map[Level]time.Duration{Plain: 3, AVX2: 9})
+	f("avx2 except b plain", AVX2, map[Level]time.Duration{Plain: 3, AVX2: 1}, map[Level]time.Duration{Plain: 3, AVX2: 9})
 	f("avx2", AVX2, map[Level]time.Duration{Plain: 3, AVX2: 2, AVX512: 1})
 	f("plain", Plain, map[Level]time.Duration{Plain: 3, AVX2: 1})
 }

@@ -41,6 +41,7 @@ var rules = []rule{
 	{"internal/vfs", []string{"internal/invariants"}},
 	{"internal/invariants", nil},
 	{"internal/testutil", nil},
+	{"internal/workload", nil},
 	{"internal/testutil/codecs", []string{"api/...", "internal/audit"}},
 	{"internal/obs", nil},
 	{"internal/auth", nil},
@@ -98,7 +99,7 @@ var rules = []rule{
 }
 
 // exempt are trees that compose or test everything.
-var exempt = []string{"cmd/", "bench", "internal/clustertest", "internal/deploytest", "deploy/sbom", "internal/importrules", "internal/node", "docs/", "examples/"}
+var exempt = []string{"cmd/", "bench", "internal/clustertest", "internal/simulation", "internal/deploytest", "deploy/sbom", "internal/importrules", "internal/node", "docs/", "examples/"}
 
 // forbidden is said outright because a tree pattern above would let it pass.
 var forbidden = map[string][]string{

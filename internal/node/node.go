@@ -121,6 +121,8 @@ type Config struct {
 	Flags       map[string]string
 	CommandLine []string
 	Logger      *slog.Logger
+	// Platform has no flag. Only the simulation sets it.
+	Platform Platform
 }
 
 // Node is a process: roles that are started and stopped together.
@@ -239,7 +241,7 @@ func (n *Node) fail(err error) {
 
 // listen opens a TCP listener.
 func (n *Node) listen(name, addr string) (net.Listener, error) {
-	l, err := net.Listen("tcp", addr)
+	l, err := n.cfg.Platform.listen(addr)
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w", name, err)
 	}

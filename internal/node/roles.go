@@ -88,7 +88,7 @@ func (n *Node) startController(ctx context.Context) (*controller.Controller, err
 	meter := metering.New(time.Now)
 	c, err := controller.New(controller.Config{
 		ID: inst.Id, DataDir: controllerDir(n.cfg.DataDir),
-		HTTPListener: httpL, GRPCListener: grpcL, RaftListener: n.tls.Roles(raftL), Dial: n.tls.Dialer(),
+		HTTPListener: httpL, GRPCListener: grpcL, RaftListener: n.tls.Roles(raftL), Dial: n.dialer(),
 		AdvertiseHTTP: n.advertise(httpL), AdvertiseGRPC: n.advertise(grpcL), AdvertiseRaft: raftAddr,
 		Keys: n.keys, KeyCheck: n.cfg.Encryption.CheckEvery, TempFS: n.temp,
 		DeepStore: deep, Meter: meter, AuditSinks: n.auditSinks(), Peers: peers, Others: append(others, n.cfg.Join...), Secret: n.cfg.Secret, AdminPassword: n.cfg.AdminPassword, Demo: n.cfg.Demo, Version: obs.BuildVersion(),
@@ -158,7 +158,7 @@ func StartBroker(_ context.Context, cfg Config) (*Node, error) {
 	if err != nil {
 		return n.started1(nil, err)
 	}
-	d := scatter.NewDialer(cfg.Secret, api.Over(n.tls.Dialer()))
+	d := scatter.NewDialer(cfg.Secret, api.Over(n.dialer()))
 	n.onClose(func(context.Context) { d.Close() })
 	return n.started1(n.startBroker(client, d))
 }
@@ -170,7 +170,7 @@ func (n *Node) dialControllers() (*api.Client, error) {
 	if n.cfg.Secret == "" {
 		return nil, errNoSecret("this role proves it to the controllers")
 	}
-	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.Over(n.tls.Dialer()))
+	c, err := api.Dial(n.cfg.Controllers, n.cfg.Secret, api.Over(n.dialer()))
 	if err != nil {
 		return nil, err
 	}
@@ -201,7 +201,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	n.report(meter, ctl.Propose)
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
-		OnlyTLS: n.tls.Required(), Dial: n.tls.Dialer(), PeerTLS: n.tls.ToRoles(),
+		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.ToRoles(),
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		Memory: n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,
 	})
@@ -290,8 +290,8 @@ func (n *Node) startServer(ctx context.Context, ctl api.Controller) (*server.Ser
 	meter := metering.New(time.Now)
 	n.report(meter, ctl.Propose)
 	s, err := server.New(server.Config{
-		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.tls.Dialer(),
-		OpenSource: n.references().Open, LeaveStream: n.references().Leave,
+		Instance: inst, DataDir: filepath.Join(n.cfg.DataDir, "server"), Controller: ctl, DeepStore: deep, Dial: n.dialer(),
+		FS: n.cfg.Platform.ServerFS, OpenSource: n.sourceOpener(), LeaveStream: n.references().Leave,
 		StreamUsage: stream.Usage, ScrubInterval: n.cfg.ScrubInterval, ScrubBytes: n.cfg.ScrubBytes,
 		BlockMemoryBytes: n.cfg.BlockMemoryBytes, BlockDiskBytes: n.cfg.BlockDiskBytes,
 		Keys: n.keys, DecryptedBytes: n.cfg.Encryption.DecryptedBytes,
@@ -342,7 +342,7 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear), nil
+	return crypt.Store(n.keys, n.cfg.Platform.wrapDeepStore(deep), n.cfg.Encryption.AcceptClear), nil
 }
 
 // s3Options say how this process reaches S3.

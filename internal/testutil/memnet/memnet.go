@@ -70,10 +70,19 @@ func Dial(_ context.Context, addr string) (net.Conn, error) {
 	if l == nil {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
 	}
-	up, down, client := newPipe(), newPipe(), loopback(firstPort-1)
-	l.backlog = append(l.backlog, &conn{in: up, out: down, local: l.addr, remote: client})
+	client, server := newConnPair(loopback(firstPort-1), l.addr)
+	l.backlog = append(l.backlog, server)
 	l.changed.Signal()
-	return &conn{in: down, out: up, local: client, remote: l.addr}, nil
+	return client, nil
+}
+
+// Pipe returns the two ends of a connection between the addresses a and b. Unlike those of
+// net.Pipe, its writes never block.
+func Pipe(a, b net.Addr) (net.Conn, net.Conn) { return newConnPair(a, b) }
+
+func newConnPair(a, b net.Addr) (*conn, *conn) {
+	up, down := newPipe(), newPipe()
+	return &conn{in: down, out: up, local: a, remote: b}, &conn{in: up, out: down, local: b, remote: a}
 }
 
 // DialContext is Dial with the signature of net.Dialer.DialContext.

@@ -1,0 +1,185 @@
+package simulation
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+)
+
+// Endpoints of the network that are not nodes.
+const (
+	clientHost    = "client"
+	streamHost    = "stream"
+	deepStoreHost = "deep-store"
+)
+
+// baseLatency bounds the random latency of a healthy link.
+const baseLatency = 2 * time.Millisecond
+
+// network carries traffic between named hosts and applies the active link faults. As with TCP, a
+// cut link loses nothing: it holds data back until it heals or an endpoint gives up.
+type network struct {
+	mu        sync.Mutex
+	faults    []*linkFault
+	healed    chan struct{} // closed and replaced whenever a fault ends
+	listeners map[string]listener
+}
+
+// linkFault affects the directions for which matches is true. A delay of zero cuts them.
+type linkFault struct {
+	matches func(from, to string) bool
+	delay   time.Duration
+}
+
+type listener struct {
+	owner *process
+	net.Listener
+}
+
+func newNetwork() *network {
+	return &network{healed: make(chan struct{}), listeners: map[string]listener{}}
+}
+
+func (n *network) inject(fault *linkFault) (heal func()) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.faults = append(n.faults, fault)
+	return func() {
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.faults = slices.DeleteFunc(n.faults, func(f *linkFault) bool { return f == fault })
+		close(n.healed)
+		n.healed = make(chan struct{})
+	}
+}
+
+// transmit waits for as long as a message takes from one host to another.
+func (n *network) transmit(ctx context.Context, from, to string) error {
+	for {
+		cut, latency := false, rand.N(baseLatency)
+		n.mu.Lock()
+		healed := n.healed
+		for _, f := range n.faults {
+			switch {
+			case !f.matches(from, to):
+			case f.delay == 0:
+				cut = true
+			default:
+				latency += rand.N(f.delay)
+			}
+		}
+		n.mu.Unlock()
+		var arrived <-chan time.Time
+		if !cut {
+			arrived, healed = time.After(latency), nil
+		}
+		select {
+		case <-arrived:
+			return nil
+		case <-healed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// roundTrip waits for a request and its response.
+func (n *network) roundTrip(ctx context.Context, from, to string) error {
+	if err := n.transmit(ctx, from, to); err != nil {
+		return err
+	}
+	return n.transmit(ctx, to, from)
+}
+
+// process is one run of a node, or the clients. Killing it closes its listeners and connections.
+type process struct {
+	net  *network
+	host string
+	ip   netip.Addr
+	// ctx ends when the process is killed.
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+func (n *network) newProcess(host string, ip netip.Addr) *process {
+	ctx, cancel := context.WithCancel(context.Background())
+	return &process{net: n, host: host, ip: ip, ctx: ctx, cancel: cancel}
+}
+
+func (p *process) kill() {
+	p.cancel()
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	for _, l := range p.net.listeners {
+		if l.owner == p {
+			l.Close()
+		}
+	}
+}
+
+func (p *process) listen(addr string) (net.Listener, error) {
+	l := memnet.ListenAt(addr)
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	p.net.listeners[addr] = listener{p, l}
+	return l, nil
+}
+
+func (p *process) dialContext(ctx context.Context, _, addr string) (net.Conn, error) {
+	return p.dial(ctx, addr)
+}
+
+// dial connects to addr through a relay that applies the link faults.
+func (p *process) dial(ctx context.Context, addr string) (net.Conn, error) {
+	refused := &net.OpError{Op: "dial", Net: "tcp", Err: syscall.ECONNREFUSED}
+	target := p.net.owner(addr)
+	if target == nil {
+		return nil, refused
+	}
+	if err := p.net.roundTrip(ctx, p.host, target.host); err != nil {
+		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: err}
+	}
+	if target = p.net.owner(addr); p.ctx.Err() != nil { // the target may have restarted
+		return nil, refused
+	}
+	far, err := memnet.Dial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	conn, near := memnet.Pipe(net.TCPAddrFromAddrPort(netip.AddrPortFrom(p.ip, 1)), far.RemoteAddr())
+	go p.relay(near, far, target)
+	go target.relay(far, near, p)
+	return conn, nil
+}
+
+// owner returns the process that listened at addr last, or nil.
+func (n *network) owner(addr string) *process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.listeners[addr].owner
+}
+
+// relay copies what p sends on src to dst, which leads to peer. The end of the connection crosses
+// the link like data.
+func (p *process) relay(src, dst net.Conn, peer *process) {
+	defer dst.Close()
+	stop := context.AfterFunc(p.ctx, func() { src.Close() })
+	defer stop()
+	buf := make([]byte, 32<<10)
+	for {
+		n, err := src.Read(buf)
+		if p.net.transmit(peer.ctx, p.host, peer.host) != nil || err != nil {
+			return
+		}
+		if _, err := dst.Write(buf[:n]); err != nil {
+			return
+		}
+	}
+}

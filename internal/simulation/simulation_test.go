@@ -1,0 +1,180 @@
+package simulation
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/workload"
+)
+
+var (
+	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
+	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
+	rounds      = flag.Int("sim-rounds", 8, "rounds of overlapping faults for each seed")
+	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
+)
+
+// restoreKeepsSQLWrites enables the check that a restore yields a consistent state with all SQL
+// writes that were acknowledged recoveryPointObjective before the cluster was lost.
+const restoreKeepsSQLWrites = false
+
+const recoveryPointObjective = 10 * time.Second
+
+// Environment variables that TestSimulation passes to the process of a seed.
+const (
+	seedEnv = "ALLUVIUM_SIMULATION_SEED"
+	logEnv  = "ALLUVIUM_SIMULATION_LOG"
+)
+
+// seedTimeout bounds the real time of one seed. When it expires, the seed prints all stacks.
+const seedTimeout = 10 * time.Minute
+
+// TestSimulation runs each seed in a process of its own. That way a panic or a hang in a node is
+// also reported with its seed and fault history, and no process-wide state crosses synctest bubbles.
+func TestSimulation(t *testing.T) {
+	if value := os.Getenv(seedEnv); value != "" {
+		var seed uint64
+		_, err := fmt.Sscan(value, &seed)
+		must(t, err)
+		testutil.VirtualTime(t, func(t *testing.T) { simulate(t, seed) })
+		return
+	}
+	testutil.Slow(t)
+	first, workers := max(*firstSeed, 1), 1
+	if *duration > 0 {
+		workers = runtime.GOMAXPROCS(0)
+		if *firstSeed == 0 {
+			first = 1 + rand.Uint64N(1e9)
+		}
+	}
+	var started, failed atomic.Uint64
+	var wg sync.WaitGroup
+	deadline := time.Now().Add(*duration)
+	for range workers {
+		wg.Go(func() {
+			for more := true; more; more = time.Now().Before(deadline) {
+				if err := runSeed(t, first+started.Add(1)-1); err != nil {
+					failed.Add(1)
+					t.Error(err)
+				}
+			}
+		})
+	}
+	wg.Wait()
+	t.Logf("simulated %d seeds (%d to %d), of which %d failed", started.Load(), first, first+started.Load()-1, failed.Load())
+}
+
+// runSeed runs one seed in a child process. It keeps the log of the nodes if the seed fails.
+func runSeed(t *testing.T, seed uint64) error {
+	scratch, err := os.MkdirTemp(scratchRoot(), "alluvium-simulation-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(scratch)
+	logPath := filepath.Join(os.TempDir(), fmt.Sprintf("%s-seed-%d.log", filepath.Base(scratch), seed))
+	args := []string{fmt.Sprint("-sim-rounds=", *rounds), "-sim-faults=" + *faultFilter}
+	cmd := exec.CommandContext(t.Context(), os.Args[0],
+		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v", "-test.timeout=" + seedTimeout.String()})...)
+	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch)
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("seed %d failed (%w):\n%s\nThe log of the nodes is in %s. To repeat the seed, pass -sim-seed=%d %q", seed, err, out, logPath, seed, args)
+	}
+	t.Logf("seed %d: %s", seed, summaryPattern.Find(out))
+	return os.Remove(logPath)
+}
+
+var summaryPattern = regexp.MustCompile(`simulated .*`)
+
+// scratchRoot prefers a file system in memory, on which the syncs of the Raft logs cost no time.
+func scratchRoot() string {
+	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
+		return "/dev/shm"
+	}
+	return os.TempDir()
+}
+
+func simulate(t *testing.T, seed uint64) {
+	ctx, began := t.Context(), time.Now()
+	logFile, err := os.Create(os.Getenv(logEnv))
+	must(t, err)
+	t.Cleanup(func() { logFile.Close() })
+	log := slog.New(slog.NewTextHandler(logFile, nil))
+	// record writes the history to the output at once, so that it survives a panic, and to the log.
+	record := func(format string, args ...any) {
+		line := fmt.Sprintf(format, args...)
+		fmt.Println(time.Now().Format("15:04:05.000"), line)
+		log.Info("SIMULATION: " + line)
+	}
+
+	c := startCluster(t, seed, log)
+	runner, err := workload.New(ctx, c, workload.Config{
+		Seed: seed, Brokers: len(c.role("broker")), Interval: 500 * time.Millisecond,
+		SegmentRows: 100 + c.rng.IntN(900), MaxFaultDuration: time.Minute, Logf: record,
+		Errorf: func(format string, args ...any) {
+			record("VIOLATION: "+format, args...)
+			t.Fail()
+		},
+	})
+	must(t, err)
+	defer runner.Stop()
+
+	runner.Start(ctx)
+	schedule := workload.NewSchedule(selectFaults(t, c.faults(ctx)), seed)
+	for range *rounds {
+		must(t, runner.RunRound(ctx, schedule))
+	}
+	runner.Stop()
+	must(t, runner.Verify(ctx))
+
+	loseAndRestore(ctx, c, runner, record)
+	record("simulated %v with %s", time.Since(began).Round(time.Second), runner.Summary())
+}
+
+// loseAndRestore destroys all machines under load and restores the cluster from the deep store.
+func loseAndRestore(ctx context.Context, c *cluster, runner *workload.Runner, record func(string, ...any)) {
+	runner.Start(ctx)
+	// The streams may have been trimmed. Wait until the segments with those records are sealed.
+	time.Sleep(30*time.Second + time.Duration(c.rng.Int64N(int64(5*time.Second))))
+	record("lose every machine, and restore")
+	lostAt := time.Now()
+	runner.ExpectOutage()
+	c.killAll()
+	runner.Stop()
+	must(c.t, c.restore(ctx))
+	must(c.t, runner.VerifyRestoredStreams(ctx))
+	if restoreKeepsSQLWrites {
+		must(c.t, runner.VerifyRestoredTables(ctx, lostAt.Add(-recoveryPointObjective)))
+	}
+}
+
+func selectFaults(t *testing.T, faults []workload.Fault) []workload.Fault {
+	pattern, err := regexp.Compile(*faultFilter)
+	must(t, err)
+	faults = slices.DeleteFunc(faults, func(f workload.Fault) bool { return !pattern.MatchString(f.Victims[0] + ": " + f.Name) })
+	if len(faults) == 0 {
+		t.Fatalf("no fault matches %q", *faultFilter)
+	}
+	return faults
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,219 @@
+package workload
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// Conn is a SQL session on one broker. It is not safe for concurrent use.
+type Conn interface {
+	// Exec runs a statement whose result columns are all integers. An error from the broker has a
+	// method SQLState() string.
+	Exec(ctx context.Context, sql string) (Result, error)
+	// Close drops the connection.
+	Close()
+}
+
+// Result is the outcome of a statement. NULL is returned as 0.
+type Result struct {
+	Rows     [][]int64
+	Affected int64
+}
+
+// DialFunc opens a network connection, like net.Dialer.DialContext.
+type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// Connect logs in as the user admin over the PostgreSQL wire protocol.
+func Connect(ctx context.Context, dial DialFunc, addr, password string) (Conn, error) {
+	cfg, err := pgconn.ParseConfig("postgres://admin:" + password + "@" + addr + "/alluvium?sslmode=disable")
+	if err != nil {
+		return nil, err
+	}
+	cfg.DialFunc = pgconn.DialFunc(dial)
+	cfg.LookupFunc = func(_ context.Context, host string) ([]string, error) { return []string{host}, nil }
+	conn, err := pgconn.ConnectConfig(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	return pgConn{conn}, nil
+}
+
+type pgConn struct{ conn *pgconn.PgConn }
+
+func (c pgConn) Exec(ctx context.Context, sql string) (Result, error) {
+	results, err := c.conn.Exec(ctx, sql).ReadAll()
+	if err != nil {
+		return Result{}, err
+	}
+	last := results[len(results)-1]
+	out := Result{Affected: last.CommandTag.RowsAffected()}
+	for _, values := range last.Rows {
+		row := make([]int64, len(values))
+		for i, value := range values {
+			if value == nil {
+				continue
+			}
+			if row[i], err = strconv.ParseInt(string(value), 10, 64); err != nil {
+				return Result{}, err
+			}
+		}
+		out.Rows = append(out.Rows, row)
+	}
+	return out, nil
+}
+
+func (c pgConn) Close() { c.conn.Conn().Close() }
+
+// sqlState returns the SQLSTATE of an error, or "" if the broker did not respond.
+func sqlState(err error) string {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState()
+	}
+	return ""
+}
+
+// statementTimeout is how long a client waits for a connection or a result.
+const statementTimeout = 10 * time.Second
+
+// client is the state of one goroutine that reads or writes through one broker.
+type client struct {
+	runner *Runner
+	broker int
+	rng    *rand.Rand
+	conns  map[connKey]Conn
+	// positions are the highest stream positions that the current connection has returned, by
+	// partition. A restarted broker may return lower ones, so a broken connection resets them.
+	positions map[int]int64
+	// final is set once writers have stopped: every record of a stream must then be visible.
+	final bool
+	// recoveryPoint is set after a restore, which may lose writes that were acknowledged later.
+	recoveryPoint time.Time
+}
+
+type connKey struct {
+	broker       int
+	linearizable bool
+}
+
+// horizon returns the time before which acknowledged writes must be visible to a linearizable read
+// that starts now.
+func (c *client) horizon() time.Time {
+	if !c.recoveryPoint.IsZero() {
+		return c.recoveryPoint
+	}
+	return time.Now()
+}
+
+// exec runs a statement on the client's broker with the default read consistency.
+func (c *client) exec(ctx context.Context, format string, args ...any) (Result, error) {
+	return c.execOn(ctx, connKey{broker: c.broker}, fmt.Sprintf(format, args...))
+}
+
+// read is exec for a query that must succeed as long as at most one node is faulty.
+func (c *client) read(ctx context.Context, format string, args ...any) ([][]int64, error) {
+	before := c.runner.phase.Load()
+	res, err := c.exec(ctx, format, args...)
+	if err != nil && ctx.Err() == nil && before.promisesReads(c.broker) && c.runner.phase.Load().promisesReads(c.broker) {
+		return nil, violationf("a read failed with at most one faulty node: %v", err)
+	}
+	return res.Rows, err
+}
+
+// readLinearizable runs a query that sees every earlier commit. It fails while the broker cannot
+// reach a majority of the controllers.
+func (c *client) readLinearizable(ctx context.Context, format string, args ...any) ([][]int64, error) {
+	res, err := c.execOn(ctx, connKey{broker: c.broker, linearizable: true}, fmt.Sprintf(format, args...))
+	return res.Rows, err
+}
+
+// otherBroker returns the connection key of a broker that is not the client's own.
+func (c *client) otherBroker(linearizable bool) connKey {
+	return connKey{broker: (c.broker + 1) % c.runner.cfg.Brokers, linearizable: linearizable}
+}
+
+func (c *client) execOn(ctx context.Context, key connKey, sql string) (Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
+	defer cancel()
+	conn, err := c.connect(ctx, key)
+	if err != nil {
+		return Result{}, fmt.Errorf("connecting to broker %d: %w", key.broker, err)
+	}
+	res, err := conn.Exec(ctx, sql)
+	if err == nil {
+		return res, nil
+	}
+	err = fmt.Errorf("%.120s: %w", sql, err)
+	switch state := sqlState(err); state {
+	case "", "57P01": // the connection is broken, or the broker is shutting down
+		c.disconnect(key)
+	case "XX000", "XX001":
+		return Result{}, violationf("internal error: %v", err)
+	}
+	return Result{}, err
+}
+
+func (c *client) connect(ctx context.Context, key connKey) (Conn, error) {
+	if conn := c.conns[key]; conn != nil {
+		return conn, nil
+	}
+	conn, err := c.runner.cluster.Connect(ctx, key.broker)
+	if err != nil {
+		return nil, err
+	}
+	if key.linearizable {
+		if _, err := conn.Exec(ctx, "SET read_consistency = linearizable"); err != nil {
+			conn.Close()
+			return nil, err
+		}
+	}
+	c.conns[key] = conn
+	return conn, nil
+}
+
+// transaction runs statements one by one in a transaction block, and passes each result to check.
+func (c *client) transaction(ctx context.Context, statements []string, check func(Result) error) error {
+	err := func() error {
+		if _, err := c.exec(ctx, "BEGIN"); err != nil {
+			return err
+		}
+		for _, sql := range statements {
+			res, err := c.exec(ctx, "%s", sql)
+			if err != nil {
+				return err
+			}
+			if err := check(res); err != nil {
+				return fmt.Errorf("%s: %w", sql, err)
+			}
+		}
+		_, err := c.exec(ctx, "COMMIT")
+		return err
+	}()
+	if key := (connKey{broker: c.broker}); err != nil && c.conns[key] != nil {
+		if _, err := c.exec(ctx, "ROLLBACK"); err != nil {
+			c.disconnect(key)
+		}
+	}
+	return err
+}
+
+func (c *client) disconnect(key connKey) {
+	if conn := c.conns[key]; conn != nil {
+		conn.Close()
+		delete(c.conns, key)
+	}
+	clear(c.positions)
+}
+
+func (c *client) close() {
+	for key := range c.conns {
+		c.disconnect(key)
+	}
+}

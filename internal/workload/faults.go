@@ -1,0 +1,130 @@
+package workload
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// Fault is a kind of failure or disruptive operation.
+type Fault struct {
+	Name string
+	// Victims are the nodes or services that the fault can affect. Broker i is named "broker-i".
+	Victims []string
+	// Destructive marks a fault that destroys a replica. Two replicas survive only one such fault, so
+	// a round has at most one.
+	Destructive bool
+	// Exclusive marks a fault that needs a healthy cluster and therefore has a round to itself.
+	Exclusive bool
+	// Inject starts the fault and returns the function that ends it. Neither may wait for the cluster
+	// to recover unless the fault is exclusive, because other faults can prevent that.
+	Inject func(victim string) (heal func())
+}
+
+// phase describes what the cluster promises at the moment.
+type phase struct {
+	// available is true if at most one node has been faulty since the cluster last converged.
+	available bool
+	victim    string
+}
+
+func (p *phase) promisesReads(broker int) bool {
+	return p.available && p.victim != fmt.Sprintf("broker-%d", broker)
+}
+
+// MaxOverlap is the largest number of faults that are active at the same time.
+const MaxOverlap = 3
+
+// injection is a fault in the schedule of a round. The times are relative to the round's start.
+type injection struct {
+	fault      Fault
+	victim     string
+	start, end time.Duration
+}
+
+// Schedule generates rounds of faults from a seed. It cycles through the faults in random order, so
+// that a long enough run injects each of them.
+type Schedule struct {
+	faults  []Fault
+	rng     *rand.Rand
+	pending []Fault
+	cycles  int
+}
+
+// NewSchedule returns the schedule for a seed.
+func NewSchedule(faults []Fault, seed uint64) *Schedule {
+	return &Schedule{faults: faults, rng: rand.New(rand.NewPCG(seed, 1))}
+}
+
+// Covered reports whether every fault has been scheduled at least once.
+func (s *Schedule) Covered() bool { return s.cycles > 1 || s.cycles == 1 && len(s.pending) == 0 }
+
+// nextRound returns up to MaxOverlap faults with different victims. All of them start before the
+// first one ends.
+func (s *Schedule) nextRound(maxDuration time.Duration) []injection {
+	if len(s.pending) == 0 {
+		s.pending = slices.Clone(s.faults)
+		s.rng.Shuffle(len(s.pending), func(i, j int) { s.pending[i], s.pending[j] = s.pending[j], s.pending[i] })
+		s.cycles++
+	}
+	var round []injection
+	var lastStart time.Duration
+	for size := 1 + s.rng.IntN(MaxOverlap); len(round) < size && len(s.pending) > 0; s.pending = s.pending[1:] {
+		next := injection{fault: s.pending[0], start: randomDuration(s.rng, maxDuration/8)}
+		next.victim = next.fault.Victims[s.rng.IntN(len(next.fault.Victims))]
+		if slices.ContainsFunc(round, next.conflictsWith) {
+			break
+		}
+		round, lastStart = append(round, next), max(lastStart, next.start)
+	}
+	for i := range round {
+		// Most faults are short, like a restart. Some outlast leases and grace periods.
+		limit := (maxDuration - lastStart) >> (2 * s.rng.IntN(2))
+		round[i].end = lastStart + 1 + randomDuration(s.rng, limit)
+	}
+	return round
+}
+
+func (a injection) conflictsWith(b injection) bool {
+	return a.victim == b.victim || a.fault.Exclusive || b.fault.Exclusive || a.fault.Destructive && b.fault.Destructive
+}
+
+// RunRound injects the next round of faults, ends them, and waits until the cluster has converged.
+func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
+	round := schedule.nextRound(r.cfg.MaxFaultDuration)
+	r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim})
+	type event struct {
+		at  time.Duration
+		run func()
+	}
+	var events []event
+	for _, in := range round {
+		var heal func()
+		events = append(events, event{in.start, func() {
+			r.cfg.Logf("inject %s: %s", in.victim, in.fault.Name)
+			heal = in.fault.Inject(in.victim)
+		}}, event{in.end, func() {
+			r.cfg.Logf("heal   %s: %s", in.victim, in.fault.Name)
+			heal()
+		}})
+	}
+	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	var elapsed time.Duration
+	for _, e := range events {
+		sleep(ctx, e.at-elapsed)
+		elapsed = e.at
+		e.run()
+	}
+	if err := r.AwaitConvergence(ctx); err != nil {
+		return err
+	}
+	r.cfg.Logf("converged")
+	return nil
+}
+
+// ExpectOutage allows reads to fail until the cluster has converged again. Call it before a fault
+// that is not part of a round.
+func (r *Runner) ExpectOutage() { r.phase.Store(&phase{}) }

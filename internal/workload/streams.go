@@ -1,0 +1,170 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+)
+
+// Records of a stream are numbered from 1 in each partition, and their content follows from their
+// number. A result is therefore determined by one position per partition, and the checkers verify
+// that it is exactly the result for some prefix of the partition.
+
+// maxBrokerSkew is how long a stream position that one broker has returned may remain invisible
+// through another broker while at most one node is faulty.
+const maxBrokerSkew = 2 * time.Second
+
+// topic produces the records of one table and tracks the positions that reads have returned.
+type topic struct {
+	cluster Cluster
+	table   string
+	options string
+	record  func(partition int, seq int64) string
+
+	mu       sync.Mutex
+	produced []int64         // by partition, including records in flight
+	observed [][]observation // by partition, in ascending order of both fields
+}
+
+type observation struct {
+	at       time.Time
+	position int64
+}
+
+func newTopic(cluster Cluster, cfg Config, table string, record func(partition int, seq int64) string) *topic {
+	options := fmt.Sprintf("%s, replication = 2, stream.flush_rows = %d, stream.flush_time = '20s'",
+		cluster.CreateTopic(table, cfg.Brokers), cfg.SegmentRows)
+	return &topic{cluster: cluster, table: table, options: options, record: record,
+		produced: make([]int64, cfg.Brokers), observed: make([][]observation, cfg.Brokers)}
+}
+
+func (t *topic) name() string { return t.table }
+
+// write appends records to the partition that has the number of the client's broker, so that each
+// partition has one producer.
+func (t *topic) write(_ context.Context, c *client) error {
+	records := make([]string, 1+c.rng.IntN(30))
+	t.mu.Lock()
+	for i := range records {
+		t.produced[c.broker]++
+		records[i] = t.record(c.broker, t.produced[c.broker])
+	}
+	t.mu.Unlock()
+	if err := t.cluster.Produce(t.table, c.broker, records); err != nil {
+		return violationf("the producer failed, so the content of the stream is unknown: %v", err)
+	}
+	return nil
+}
+
+// checkPositions checks the positions, by partition, of a read that began at started.
+func (t *topic) checkPositions(c *client, started time.Time, positions map[int]int64) error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for partition, produced := range t.produced {
+		position, history := positions[partition], t.observed[partition]
+		switch {
+		case position > produced:
+			return violationf("partition %d is at record %d, but only %d were produced", partition, position, produced)
+		case position < c.positions[partition]:
+			return violationf("partition %d went back from record %d to %d", partition, c.positions[partition], position)
+		case c.final && position < produced:
+			return fmt.Errorf("partition %d is at record %d of %d", partition, position, produced)
+		}
+		c.positions[partition] = position
+		if c.runner.phase.Load().promisesReads(c.broker) {
+			for i := len(history) - 1; i >= 0 && history[i].position > position; i-- {
+				if age := started.Sub(history[i].at); age > maxBrokerSkew {
+					return violationf("partition %d is at record %d, but a read returned %d already %v earlier", partition, position, history[i].position, age)
+				}
+			}
+		}
+		if len(history) == 0 || history[len(history)-1].position < position {
+			t.observed[partition] = append(history, observation{time.Now(), position})
+		}
+	}
+	return nil
+}
+
+// events is an append-only stream table. Each record must be present exactly once.
+type events struct{ *topic }
+
+func newEvents(cluster Cluster, cfg Config) events {
+	return events{newTopic(cluster, cfg, "events", func(partition int, seq int64) string {
+		return fmt.Sprintf(`{"part":%d,"seq":%d,"label":"label-%d"}`, partition, seq, seq%7)
+	})}
+}
+
+func (e events) setup() []string {
+	return []string{"CREATE TABLE events (part int, seq bigint, label text) WITH (" + e.options + ")"}
+}
+
+func (e events) check(ctx context.Context, c *client) error {
+	started := time.Now()
+	rows, err := c.read(ctx, "SELECT part, count(*), max(seq), sum(seq)::bigint FROM events GROUP BY part")
+	if err != nil {
+		return err
+	}
+	positions := map[int]int64{}
+	for _, row := range rows {
+		partition, count, last, sum := int(row[0]), row[1], row[2], row[3]
+		if count != last || sum != last*(last+1)/2 {
+			return violationf("partition %d has %d rows with the sum %d, which are not records 1 to %d", partition, count, sum, last)
+		}
+		positions[partition] = last
+	}
+	return e.checkPositions(c, started, positions)
+}
+
+// devices is an upsert stream table. Each key must have exactly its latest record.
+type devices struct{ *topic }
+
+// devicesPerPartition is the number of keys that the records of a partition cycle through.
+const devicesPerPartition = 40
+
+func newDevices(cluster Cluster, cfg Config) devices {
+	return devices{newTopic(cluster, cfg, "devices", func(partition int, seq int64) string {
+		return fmt.Sprintf(`{"id":%d,"seq":%d}`, int64(partition)*devicesPerPartition+seq%devicesPerPartition, seq)
+	})}
+}
+
+func (d devices) setup() []string {
+	return []string{"CREATE TABLE devices (id int PRIMARY KEY, seq bigint) WITH (mode = upsert, compare_by = seq, " + d.options + ")"}
+}
+
+func (d devices) check(ctx context.Context, c *client) error {
+	started := time.Now()
+	rows, err := c.read(ctx, "SELECT id, seq FROM devices")
+	if err != nil {
+		return err
+	}
+	latest, err := byUniqueKey(rows)
+	if err != nil {
+		return err
+	}
+	positions := map[int]int64{}
+	for id, seq := range latest {
+		partition := int(id / devicesPerPartition)
+		positions[partition] = max(positions[partition], seq)
+	}
+	for partition, last := range positions {
+		for seq := max(1, last-devicesPerPartition+1); seq <= last; seq++ {
+			if id := int64(partition)*devicesPerPartition + seq%devicesPerPartition; latest[id] != seq {
+				return violationf("key %d has record %d instead of %d in a partition that is at record %d", id, latest[id], seq, last)
+			}
+		}
+	}
+	return d.checkPositions(c, started, positions)
+}
+
+// byUniqueKey maps the first column of rows to the second. A repeated key is a violation.
+func byUniqueKey(rows [][]int64) (map[int64]int64, error) {
+	values := make(map[int64]int64, len(rows))
+	for _, row := range rows {
+		if other, exists := values[row[0]]; exists {
+			return nil, violationf("key %d appears twice, with the values %d and %d", row[0], other, row[1])
+		}
+		values[row[0]] = row[1]
+	}
+	return values, nil
+}

@@ -1,0 +1,371 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// isAborted reports whether an error guarantees that the write was not committed.
+func isAborted(err error) bool { return sqlState(err) == "40001" }
+
+// ledger is an append-only table. Each INSERT is present completely and exactly once if it was
+// acknowledged, absent if it was aborted, and does not disappear once a read has returned it.
+type ledger struct {
+	mu      sync.Mutex
+	batches []ledgerBatch // the index is the value of the column "batch"
+}
+
+type ledgerBatch struct {
+	rows int64
+	// confirmed is when the batch was acknowledged or first read. It is zero until then.
+	confirmed time.Time
+	aborted   bool
+}
+
+const (
+	// largeBatchRows is enough for a broker to stage the rows on servers. Smaller batches travel
+	// through the Raft log.
+	largeBatchRows = 100
+	// ledgerWindow is the number of batches that a read covers, except in the final check.
+	ledgerWindow = 300
+)
+
+func (*ledger) name() string { return "ledger" }
+
+func (*ledger) setup() []string {
+	return []string{"CREATE TABLE ledger (batch int, line int, memo text) WITH (replication = 2)"}
+}
+
+func (l *ledger) write(ctx context.Context, c *client) error {
+	rows := 1 + c.rng.Int64N(3)
+	if c.rng.IntN(5) == 0 {
+		rows = largeBatchRows
+	}
+	l.mu.Lock()
+	id := len(l.batches)
+	l.batches = append(l.batches, ledgerBatch{rows: rows})
+	l.mu.Unlock()
+	_, err := c.exec(ctx, "INSERT INTO ledger SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", id, rows)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	batch := &l.batches[id]
+	batch.aborted = isAborted(err)
+	if err == nil && batch.confirmed.IsZero() {
+		batch.confirmed = time.Now()
+	}
+	return err
+}
+
+func (l *ledger) check(ctx context.Context, c *client) error {
+	l.mu.Lock()
+	first, end := 0, len(l.batches)
+	l.mu.Unlock()
+	if !c.final && end > ledgerWindow {
+		if c.rng.IntN(2) == 0 {
+			end = ledgerWindow + c.rng.IntN(end-ledgerWindow)
+		}
+		first = end - ledgerWindow
+	}
+	horizon := c.horizon()
+	rows, err := c.readLinearizable(ctx, "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch", first, end)
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	present := map[int]bool{}
+	for _, row := range rows {
+		id, count, sum := int(row[0]), row[1], row[2]
+		batch := &l.batches[id]
+		switch {
+		case batch.aborted:
+			return violationf("batch %d is visible although it failed with 40001", id)
+		case count != batch.rows || sum != count*(count+1)/2:
+			return violationf("batch %d has %d rows with the sum %d instead of lines 1 to %d", id, count, sum, batch.rows)
+		case batch.confirmed.IsZero():
+			batch.confirmed = time.Now()
+		}
+		present[id] = true
+	}
+	for id := first; id < end; id++ {
+		if at := l.batches[id].confirmed; !present[id] && !at.IsZero() && at.Before(horizon) {
+			return violationf("batch %d is missing although it was committed %v ago", id, time.Since(at))
+		}
+	}
+	return nil
+}
+
+// bank moves money between the accounts of two tables. Every snapshot has each account once and the
+// same total, and a materialized view of one table equals its query.
+type bank struct{}
+
+const (
+	accountsPerTable = 10
+	openingBalance   = 1000
+)
+
+func (bank) name() string { return "bank" }
+
+func (bank) setup() []string {
+	var statements []string
+	for i, table := range []string{"checking", "savings"} {
+		statements = append(statements,
+			"CREATE TABLE "+table+" (id int PRIMARY KEY, branch int, balance bigint) WITH (replication = 2)",
+			fmt.Sprintf("INSERT INTO %s SELECT n, n %% 3, %d FROM generate_series(%d, %d) n", table, openingBalance, i*accountsPerTable, (i+1)*accountsPerTable-1))
+	}
+	return append(statements, `CREATE MATERIALIZED VIEW branches WITH (refresh = live) AS
+		SELECT branch, count(*) AS accounts, sum(balance) AS total FROM checking GROUP BY branch`)
+}
+
+func (bank) write(ctx context.Context, c *client) error {
+	amount := 1 + c.rng.IntN(100)
+	var updates []string
+	for _, change := range []int{-amount, amount} {
+		id, table := c.rng.IntN(2*accountsPerTable), "checking"
+		if id >= accountsPerTable {
+			table = "savings"
+		}
+		updates = append(updates, fmt.Sprintf("UPDATE %s SET balance = balance + %d WHERE id = %d", table, change, id))
+	}
+	return c.transaction(ctx, updates, expectOneRow)
+}
+
+func expectOneRow(res Result) error {
+	if res.Affected != 1 {
+		return violationf("the statement affected %d rows instead of 1", res.Affected)
+	}
+	return nil
+}
+
+func (b bank) check(ctx context.Context, c *client) error {
+	// The view's rows get negative keys and share the statement's snapshot with the accounts.
+	rows, err := c.read(ctx, `SELECT id, balance, branch FROM checking UNION ALL SELECT id, balance, branch FROM savings
+		UNION ALL SELECT -1 - branch, total::bigint, accounts FROM branches`)
+	if err != nil {
+		return err
+	}
+	if _, err := byUniqueKey(rows); err != nil {
+		return err
+	}
+	type aggregate struct{ accounts, total int64 }
+	var all aggregate
+	view, query := map[int64]aggregate{}, map[int64]aggregate{}
+	for _, row := range rows {
+		id, balance := row[0], row[1]
+		if id < 0 {
+			view[-1-id] = aggregate{row[2], balance}
+			continue
+		}
+		all = aggregate{all.accounts + 1, all.total + balance}
+		if branch := row[2]; id < accountsPerTable {
+			query[branch] = aggregate{query[branch].accounts + 1, query[branch].total + balance}
+		}
+	}
+	if want := (aggregate{2 * accountsPerTable, 2 * accountsPerTable * openingBalance}); all != want {
+		return violationf("the bank has %+v instead of %+v: %v", all, want, rows)
+	}
+	if !maps.Equal(view, query) {
+		return violationf("the materialized view has %+v, but its query returns %+v", view, query)
+	}
+	return nil
+}
+
+// counters increments rows with INSERT ... ON CONFLICT. Keys stay unique, and no increment is lost
+// or applied twice.
+type counters struct {
+	mu   sync.Mutex
+	keys [4]struct {
+		attempts int64       // increments that were not aborted, including those in flight
+		acks     []time.Time // in ascending order
+	}
+}
+
+func (*counters) name() string { return "counters" }
+
+func (*counters) setup() []string {
+	return []string{"CREATE TABLE counters (id int PRIMARY KEY, n bigint) WITH (replication = 2)"}
+}
+
+func (w *counters) write(ctx context.Context, c *client) error {
+	id := c.rng.IntN(len(w.keys))
+	key := &w.keys[id]
+	w.mu.Lock()
+	key.attempts++
+	w.mu.Unlock()
+	_, err := c.exec(ctx, "INSERT INTO counters VALUES (%d, 1) ON CONFLICT (id) DO UPDATE SET n = counters.n + 1", id)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err == nil {
+		key.acks = append(key.acks, time.Now())
+	} else if isAborted(err) {
+		key.attempts--
+	}
+	return err
+}
+
+func (w *counters) check(ctx context.Context, c *client) error {
+	horizon := c.horizon()
+	rows, err := c.readLinearizable(ctx, "SELECT id, n FROM counters")
+	if err != nil {
+		return err
+	}
+	values, err := byUniqueKey(rows)
+	if err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for id, key := range w.keys {
+		acked := len(key.acks)
+		for acked > 0 && !key.acks[acked-1].Before(horizon) {
+			acked--
+		}
+		if n := values[int64(id)]; n < int64(acked) || n > key.attempts {
+			return violationf("counter %d is %d after %d acknowledged and %d attempted increments", id, n, acked, key.attempts)
+		}
+	}
+	return nil
+}
+
+// queue inserts a row through one broker and deletes it through another. The DELETE must find the
+// row, and the row must not come back.
+type queue struct {
+	lastID  atomic.Int64
+	deleted sync.Map // id to the time.Time at which its DELETE was acknowledged
+}
+
+func (*queue) name() string { return "queue" }
+
+func (*queue) setup() []string {
+	return []string{"CREATE TABLE queue (id bigint, broker int) WITH (replication = 2)"}
+}
+
+func (q *queue) write(ctx context.Context, c *client) error {
+	id := q.lastID.Add(1)
+	if _, err := c.exec(ctx, "INSERT INTO queue VALUES (%d, %d)", id, c.broker); err != nil {
+		return err
+	}
+	res, err := c.execOn(ctx, c.otherBroker(false), fmt.Sprintf("DELETE FROM queue WHERE id = %d", id))
+	if err != nil {
+		return err
+	}
+	q.deleted.Store(id, time.Now())
+	if err := expectOneRow(res); err != nil {
+		return fmt.Errorf("deleting row %d through the other broker: %w", id, err)
+	}
+	return nil
+}
+
+func (q *queue) check(ctx context.Context, c *client) error {
+	horizon := c.horizon()
+	rows, err := c.readLinearizable(ctx, "SELECT id, broker FROM queue")
+	if err != nil {
+		return err
+	}
+	for _, row := range rows {
+		if at, ok := q.deleted.Load(row[0]); ok && at.(time.Time).Before(horizon) {
+			return violationf("row %d is visible although it was deleted %v ago", row[0], time.Since(at.(time.Time)))
+		}
+	}
+	_, err = byUniqueKey(rows)
+	return err
+}
+
+// prices is a bitemporal table in which every commit sets all keys to one new price. The current
+// state is that of a single commit, and a past version always has the price that was committed.
+type prices struct {
+	lastPrice atomic.Int64
+
+	mu      sync.Mutex
+	commits []priceCommit // acknowledged, in the order of acknowledgement
+}
+
+type priceCommit struct {
+	price, version int64
+	acked          time.Time
+}
+
+const priceKeys = 3
+
+func (*prices) name() string { return "prices" }
+
+func (p *prices) setup() []string {
+	return []string{`CREATE TABLE prices (id int, price bigint, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt))
+		WITH SYSTEM VERSIONING WITH (replication = 2)`, p.put(0)}
+}
+
+func (*prices) put(price int64) string {
+	values := make([]string, priceKeys)
+	for id := range values {
+		values[id] = fmt.Sprintf("(%d, %d, '2024-01-01', '2025-01-01')", id, price)
+	}
+	return "PUT INTO prices VALUES " + strings.Join(values, ", ")
+}
+
+func (p *prices) write(ctx context.Context, c *client) error {
+	price := p.lastPrice.Add(1)
+	if _, err := c.exec(ctx, "%s", p.put(price)); err != nil {
+		return err
+	}
+	res, err := c.exec(ctx, "SHOW last_commit")
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.commits = append(p.commits, priceCommit{price, res.Rows[0][0], time.Now()})
+	return nil
+}
+
+func (p *prices) check(ctx context.Context, c *client) error {
+	horizon := c.horizon()
+	rows, err := c.read(ctx, "SELECT id, price FROM prices")
+	if err != nil {
+		return err
+	}
+	if _, err := commonPrice(rows); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	commits := p.commits
+	p.mu.Unlock()
+	for len(commits) > 0 && !commits[len(commits)-1].acked.Before(horizon) {
+		commits = commits[:len(commits)-1]
+	}
+	if len(commits) == 0 {
+		return nil
+	}
+	for _, commit := range []priceCommit{commits[len(commits)-1], commits[c.rng.IntN(len(commits))]} {
+		rows, err := c.readLinearizable(ctx, "SELECT id, price FROM prices FOR SYSTEM_TIME AS OF VERSION %d", commit.version)
+		if err != nil {
+			return err
+		}
+		price, err := commonPrice(rows)
+		if err != nil {
+			return fmt.Errorf("version %d: %w", commit.version, err)
+		}
+		if price != commit.price {
+			return violationf("version %d has the price %d instead of %d", commit.version, price, commit.price)
+		}
+	}
+	return nil
+}
+
+// commonPrice returns the price of rows, which must be the same for all keys.
+func commonPrice(rows [][]int64) (int64, error) {
+	byKey, err := byUniqueKey(rows)
+	if err != nil {
+		return 0, err
+	}
+	for id := range int64(priceKeys) {
+		if price, ok := byKey[id]; !ok || price != byKey[0] {
+			return 0, violationf("the rows %v are not those of one commit", rows)
+		}
+	}
+	return byKey[0], nil
+}

@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 . scripts/steps.sh
 
-all_suites=(sources models demo examples docs pgclients identity api deploy peers cluster)
+all_suites=(sources models demo examples docs pgclients identity api deploy peers simulation cluster)
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -113,6 +113,9 @@ suite_peers() {
   bin/alluvium-bench tpcds --quick --runs 1 --peer duckdb --maker "$(scripts/tpcds.sh)" "${common[@]}"
   bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb "${common[@]}"
 }
+
+# Whole clusters in virtual time under overlapping faults, with fresh seeds.
+suite_simulation() { go test -vet=off -count=1 -timeout 20m -v ./internal/simulation -sim-time 5m; }
 
 # Clusters of real processes that are killed, upgraded, restored and partitioned.
 suite_cluster() { CLUSTER_S3=versitygw go_test -timeout 30m -v ./internal/clustertest; }

@@ -13,6 +13,7 @@ run() {
   local start=$SECONDS
   if "$@" > "$log" 2>&1; then
     echo "- $name: ok ($((SECONDS - start)) s)" >> "$out"
+    sed -n 's/.*\(simulated [0-9]* seeds.*\)/      \1/p' "$log" >> "$out"
   else
     { echo "- $name: FAILED ($((SECONDS - start)) s)"; tail -40 "$log" | sed 's/^/      /'; } >> "$out"
     failed=1
@@ -25,6 +26,7 @@ run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=.
 run "make fuzz (60 s each)" make fuzz
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200
 run "replicas in virtual time (5000 seeds)" go test -timeout 60m ./server -run Simulated -sim-runs 5000
+run "whole-cluster simulation (one hour, fresh seeds)" go test -count=1 -timeout 90m -v ./internal/simulation -sim-time 1h
 run "segments cut and restored (60 seeds)" go test -timeout 30m ./segment/mutable -seeds 60
 run "keys of partitions (20,000)" go test -timeout 60m ./segment/upsert -run Partitions -runs 20000
 run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/temporal -run Resolve -programmes 20000

@@ -5,185 +5,171 @@ package clustertest
 import (
 	"context"
 	"fmt"
-	"maps"
-	"math/rand/v2"
+	"net"
 	"os"
-	"sync"
-	"sync/atomic"
+	"path/filepath"
+	"strconv"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/workload"
 )
 
-// fault is something that befalls one process, or the deep store when role is "".
-type fault struct {
-	name, role string
-	begin, end func(t *testing.T, victim string)
-}
-
-func faultsOf(c *Cluster) []fault {
-	return []fault{
-		{"kill -9", "server", c.Kill, c.Start},
-		{"cut off", "server", c.CutOff, func(t *testing.T, _ string) { c.Connect(t) }},
-		{"kill -9", "controller", c.Kill, c.Start},
-		{"freeze", "server", c.Freeze, c.Thaw},
-		{"kill -9", "broker", c.Kill, c.Start},
-		{"full disk", "server", c.FillDisk, c.EmptyDisk},
-		{"freeze", "controller", c.Freeze, c.Thaw},
-		{"deep store away", "", func(t *testing.T, _ string) { c.StopDeepStore(t) }, func(t *testing.T, _ string) { c.StartDeepStore(t) }},
-		{"cut off", "controller", c.CutOff, func(t *testing.T, _ string) { c.Connect(t) }},
-		{"freeze", "broker", c.Freeze, c.Thaw},
-	}
-}
-
-// clockFaults put the wall clock of one machine wrong.
-func clockFaults(c *Cluster) []fault {
-	right := func(t *testing.T, victim string) { c.StepClock(t, victim, 0) }
-	var out []fault
-	for _, role := range []string{"server", "controller", "broker"} {
-		for what, by := range map[string]time.Duration{"clock an hour ahead": time.Hour, "clock ten minutes behind": -10 * time.Minute} {
-			out = append(out, fault{what, role, func(t *testing.T, victim string) { c.StepClock(t, victim, by) }, right})
-		}
-	}
-	return out
-}
-
-// TestChaos injects one fault at a time into a cluster with two replicas, under ingestion and query
-// load. It checks that no query fails, that no broker's row count decreases, and that the table
-// finally holds exactly the acknowledged records. Every kind of fault is injected at least once.
-// The long form runs for 4 minutes; CHAOS_TIME sets another duration.
+// TestChaos runs the workloads and checkers of package workload against real processes and Kafka,
+// under up to three faults at once. Every kind of fault is injected at least once. The long form
+// runs for 4 minutes. CHAOS_TIME sets another duration, and CHAOS_SEED repeats a schedule of faults.
 //
-// The test does not run in parallel with others, because it asserts that replicas are at most
-// replicasApart behind each other, which only holds while they get enough CPU time.
+// The test does not run in parallel with others, because the checkers bound how far replicas may be
+// behind each other, which only holds while they get enough CPU time.
 func TestChaos(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("cutting processes off needs root")
 	}
-	length := scale(0, 4*time.Minute)
+	var err error
+	length, seed := scale(0, 4*time.Minute), uint64(time.Now().UnixNano())
 	if v := os.Getenv("CHAOS_TIME"); v != "" {
-		var err error
 		length, err = time.ParseDuration(v)
 		must(t, err)
 	}
+	if v := os.Getenv("CHAOS_SEED"); v != "" {
+		seed, err = strconv.ParseUint(v, 10, 64)
+		must(t, err)
+	}
+	t.Logf("seed %d", seed)
 	settings, clocks := []string{Apart}, os.Getenv("CHAOS_CLOCKS") == "1"
 	if clocks {
 		settings = append(settings, SteppableClocks(t)...)
 	}
-	c := Up(t, settings...)
-	t.Cleanup(func() { c.Connect(t) })
-	var ledger Ledger
-	stopProducer := startProducer(t, createKillTable(t, c, `"replication":"1"`, `"replication":"2"`), 1000, &ledger)
-	waitRows(t, c, 5000, time.Minute)
-	w := &watcher{c: c, ledger: &ledger, counts: counts{of: map[int]int64{}}}
-	nothing := "nothing yet"
-	w.now.Store(&nothing)
-	var watchers []func(context.Context)
-	for i := range 4 {
-		watchers = append(watchers, func(ctx context.Context) { w.watch(ctx, t, i) })
-	}
-	stopQueries := background(t, watchers...)
-
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	rng := rand.New(rand.NewPCG(seed, 1))
-	faults := faultsOf(c)
+	c, ctx := Up(t, settings...), t.Context()
+	t.Cleanup(func() { c.ReconnectAll(t) })
+	faults := processFaults(t, c)
 	if clocks {
-		faults = append(faults, clockFaults(c)...)
+		faults = append(faults, clockFaults(t, c)...)
 	}
-	for i, end := 0, time.Now().Add(length); i < len(faults) || time.Now().Before(end); i++ {
-		w.suffer(t, faults[i%len(faults)], rng)
-	}
-	stopQueries()
-	stopProducer()
-	t.Logf("%d records; %d queries, %d failed", ledger.Records.Load(), w.asked.Load(), w.failed.Load())
-	verify(t, c, &ledger)
-}
 
-// watcher asks for the count all the time.
-type watcher struct {
-	c             *Cluster
-	ledger        *Ledger
-	asked, failed atomic.Int64
-	now           atomic.Pointer[string] // what fails at the moment
-	counts        counts
-}
-
-// counts are the highest counts that queries have seen. Replicas are a fetch apart: what
-// one broker has shown it never takes back, another one may be that much behind.
-type counts struct {
-	mu   sync.Mutex
-	of   map[int]int64 // by the process of a broker
-	all  int64
-	aged [2]int64 // all, as of one to two seconds ago, and since
-	at   time.Time
-}
-
-const replicasApart = time.Second
-
-// before returns what a query that begins now must see at least: of each broker, and of
-// all that are not among them.
-func (c *counts) before() (of map[int]int64, others int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if now := time.Now(); now.Sub(c.at) > replicasApart {
-		c.aged, c.at = [2]int64{c.aged[1], c.all}, now
-	}
-	return maps.Clone(c.of), c.aged[0]
-}
-
-func (c *counts) note(pid int, n int64) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.of[pid], c.all = max(c.of[pid], n), max(c.all, n)
-}
-
-func (w *watcher) suffer(t *testing.T, f fault, rng *rand.Rand) {
-	victim := ""
-	if f.role != "" {
-		ps := w.c.Role(f.role)
-		victim = ps[rng.IntN(len(ps))].Name
-	}
-	what := f.name + " " + victim
-	t.Logf("%s after %d records", what, w.ledger.Records.Load())
-	w.now.Store(&what)
-	f.begin(t, victim)
-	time.Sleep(time.Duration(2000+rng.IntN(6000)) * time.Millisecond)
-	f.end(t, victim)
-	w.whole(t)
-}
-
-// whole waits until every segment is served by two servers again: only then may the
-// next one fail.
-func (w *watcher) whole(t *testing.T) {
-	t.Helper()
-	until(t, "every segment has two replicas", func() error {
-		var segments int64
-		var lacking string
-		err := w.c.Query(t.Context(), `SELECT count(*), coalesce(string_agg(segment_name, ' ') FILTER (WHERE online_replicas < 2), '')
-			FROM system.segments WHERE table_name = 'kills_REALTIME'`, &segments, &lacking)
-		if err != nil || segments > 0 && lacking == "" {
-			return err
-		}
-		return fmt.Errorf("after %s, of %d segments these have fewer: %s", *w.now.Load(), segments, lacking)
+	runner, err := workload.New(ctx, &chaosCluster{Cluster: c, t: t, producers: map[string]*kgo.Client{}}, workload.Config{
+		Seed: seed, Brokers: len(c.Role("broker")), Interval: 250 * time.Millisecond, SegmentRows: 1000, MaxFaultDuration: 15 * time.Second,
+		Logf:   func(format string, args ...any) { t.Logf(time.Now().UTC().Format("15:04:05.000 ")+format, args...) },
+		Errorf: func(format string, args ...any) { c.Errorf(t, format, args...) },
 	})
+	must(t, err)
+	runner.Start(ctx)
+	defer runner.Stop()
+	schedule := workload.NewSchedule(faults, seed)
+	for end := time.Now().Add(length); !schedule.Covered() || time.Now().Before(end); {
+		must(t, runner.RunRound(ctx, schedule))
+	}
+	runner.Stop()
+	t.Log(runner.Summary())
+	must(t, runner.Verify(ctx))
+	auditTable(t, c, "events")
 }
 
-func (w *watcher) watch(ctx context.Context, t *testing.T, first int) {
-	for ; ctx.Err() == nil; time.Sleep(20 * time.Millisecond) {
-		of, least := w.counts.before()
-		var n int64
-		broker, err := w.c.QueryFrom(ctx, first, "SELECT count(*) FROM kills", &n)
-		if ctx.Err() != nil {
-			return
-		}
-		w.asked.Add(1)
-		if err != nil {
-			w.failed.Add(1)
-			w.c.Errorf(t, "a query failed while one node did (%s): %v", *w.now.Load(), err)
-			continue
-		}
-		if least = max(least, of[broker.PID]); n < least {
-			w.c.Errorf(t, "count(*) = %d of %s after %d (%s)", n, broker.Name, least, *w.now.Load())
-		}
-		w.counts.note(broker.PID, n)
+// chaosCluster implements workload.Cluster.
+type chaosCluster struct {
+	*Cluster
+	t         *testing.T
+	producers map[string]*kgo.Client // by table; complete before the first Produce
+}
+
+func (c *chaosCluster) Connect(ctx context.Context, broker int) (workload.Conn, error) {
+	return workload.Connect(ctx, new(net.Dialer).DialContext, c.Role("broker")[broker].Addresses["pg"], Password)
+}
+
+func (c *chaosCluster) CreateTopic(table string, partitions int) string {
+	topic := CreateTopic(c.t, int32(partitions))
+	producer, err := kgo.NewClient(kgo.SeedBrokers(topic.Broker), kgo.DefaultProduceTopic(topic.Name), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	must(c.t, err)
+	c.t.Cleanup(producer.Close)
+	c.producers[table] = producer
+	return fmt.Sprintf("stream = kafka, stream.brokers = '%s', stream.topic = '%s'", topic.Broker, topic.Name)
+}
+
+func (c *chaosCluster) Produce(table string, partition int, values []string) error {
+	records := make([]*kgo.Record, len(values))
+	for i, value := range values {
+		records[i] = &kgo.Record{Partition: int32(partition), Value: []byte(value)}
 	}
+	ctx, cancel := context.WithTimeout(context.Background(), testutil.Timeout)
+	defer cancel()
+	return c.producers[table].ProduceSync(ctx, records...).FirstErr()
+}
+
+func (c *chaosCluster) Ready(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	for _, p := range c.Processes() {
+		if err := call(ctx, "GET", "http://"+p.Addresses["http"]+"/health/readiness", nil, nil); err != nil {
+			return fmt.Errorf("%s is not ready: %w", p.Name, err)
+		}
+	}
+	return nil
+}
+
+// faultOf returns a fault of the processes of a role that lasts from begin to end.
+func faultOf(t *testing.T, c *Cluster, role, name string, begin, end func(t *testing.T, victim string)) workload.Fault {
+	fault := workload.Fault{Name: name, Inject: func(victim string) func() {
+		begin(t, victim)
+		return func() { end(t, victim) }
+	}}
+	for _, p := range c.Role(role) {
+		fault.Victims = append(fault.Victims, p.Name)
+	}
+	return fault
+}
+
+func processFaults(t *testing.T, c *Cluster) []workload.Fault {
+	// A restart does not wait for readiness, which another fault may prevent.
+	spawn := func(t *testing.T, name string) {
+		c.script(t, "spawn", name)
+		c.reload(t)
+	}
+	terminate := func(t *testing.T, name string) {
+		c.signal(t, name, syscall.SIGTERM)
+		c.waitExit(t, name)
+	}
+	wipe := faultOf(t, c, "server", "wiped disk", func(t *testing.T, name string) {
+		c.Kill(t, name)
+		entries, err := filepath.Glob(filepath.Join(c.Dir, name, "data", "*"))
+		must(t, err)
+		for _, entry := range entries {
+			must(t, os.RemoveAll(entry))
+		}
+	}, spawn)
+	wipe.Destructive = true
+	faults := []workload.Fault{
+		wipe,
+		faultOf(t, c, "server", "SIGTERM", terminate, spawn),
+		faultOf(t, c, "server", "full disk", c.FillDisk, c.EmptyDisk),
+		faultOf(t, c, "minion", "kill -9", c.Kill, spawn),
+		{Name: "outage", Victims: []string{"deep-store"}, Inject: func(string) func() {
+			c.StopDeepStore(t)
+			return func() { c.StartDeepStore(t) }
+		}},
+	}
+	for _, role := range []string{"controller", "broker", "server"} {
+		faults = append(faults,
+			faultOf(t, c, role, "kill -9", c.Kill, spawn),
+			faultOf(t, c, role, "freeze", c.Freeze, c.Thaw),
+			faultOf(t, c, role, "cut off", c.CutOff, c.Reconnect))
+	}
+	return faults
+}
+
+// clockFaults step the wall clock of one process.
+func clockFaults(t *testing.T, c *Cluster) []workload.Fault {
+	stepTo := func(offset time.Duration) func(*testing.T, string) {
+		return func(t *testing.T, victim string) { c.StepClock(t, victim, offset) }
+	}
+	var faults []workload.Fault
+	for _, role := range []string{"server", "controller", "broker"} {
+		faults = append(faults,
+			faultOf(t, c, role, "clock an hour ahead", stepTo(time.Hour), stepTo(0)),
+			faultOf(t, c, role, "clock ten minutes behind", stepTo(-10*time.Minute), stepTo(0)))
+	}
+	return faults
 }

@@ -32,18 +32,26 @@ func (c *Cluster) signal(t *testing.T, name string, s syscall.Signal) {
 	}
 }
 
-// CutOff drops every packet that a process sends, so that it reaches nobody and
-// nobody hears from it. Connect ends that for all.
+// CutOff drops every packet that a process sends, until Reconnect or ReconnectAll is called.
 func (c *Cluster) CutOff(t *testing.T, name string) {
 	t.Helper()
 	uid := strings.TrimSpace(c.output(t, "user", name))
 	nft(t, "add table inet "+table,
-		"add chain inet "+table+" out { type filter hook output priority 0 ; }",
-		"add rule inet "+table+" out meta skuid "+uid+" drop")
+		"add chain inet "+table+" "+chain(name)+" { type filter hook output priority 0 ; }",
+		"add rule inet "+table+" "+chain(name)+" meta skuid "+uid+" drop")
 }
 
-// Connect lets everybody reach everybody again.
-func (c *Cluster) Connect(t *testing.T) {
+// chain names the nft chain that cuts one process off.
+func chain(process string) string { return strings.ReplaceAll(process, "-", "_") }
+
+// Reconnect ends CutOff for one process.
+func (c *Cluster) Reconnect(t *testing.T, name string) {
+	t.Helper()
+	nft(t, "flush chain inet "+table+" "+chain(name))
+}
+
+// ReconnectAll ends CutOff for all processes.
+func (c *Cluster) ReconnectAll(t *testing.T) {
 	t.Helper()
 	nft(t, "add table inet "+table, "delete table inet "+table)
 }

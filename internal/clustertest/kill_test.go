@@ -161,19 +161,24 @@ func verify(t *testing.T, c *Cluster, l *Ledger) {
 	if n != l.Records.Load() || sum != l.Price.Load() || distinct != n {
 		t.Errorf("table holds %d rows, price %d, %d distinct; produced %d, price %d", n, sum, distinct, l.Records.Load(), l.Price.Load())
 	}
-	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"), "table", "audit", "kills",
-		"--controller", "http://"+c.Role("controller")[0].Addresses["http"])
-	cmd.Env = append(os.Environ(), "ALLUVIUM_PASSWORD="+Password)
-	out, err := cmd.CombinedOutput()
-	t.Logf("audit:\n%s", out)
-	if err != nil {
-		t.Errorf("table audit: %v", err)
-	}
+	auditTable(t, c, "kills")
 	for p, next := range l.Next {
 		var rows int64
 		must(t, c.Query(context.Background(), fmt.Sprintf("SELECT count(*) FROM kills WHERE _partition = %d", p), &rows))
 		if rows != next {
 			t.Errorf("partition %d: %d rows, the stream has %d records", p, rows, next)
 		}
+	}
+}
+
+func auditTable(t *testing.T, c *Cluster, table string) {
+	t.Helper()
+	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"), "table", "audit", table,
+		"--controller", "http://"+c.Role("controller")[0].Addresses["http"])
+	cmd.Env = append(os.Environ(), "ALLUVIUM_PASSWORD="+Password)
+	out, err := cmd.CombinedOutput()
+	t.Logf("audit:\n%s", out)
+	if err != nil {
+		t.Errorf("table audit: %v", err)
 	}
 }

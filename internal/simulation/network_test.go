@@ -20,8 +20,9 @@ const (
 	deepStoreHost = "deep-store"
 )
 
-// baseLatency bounds the random latency of a healthy link.
-const baseLatency = 2 * time.Millisecond
+// randomLatency returns the latency of a healthy link. Few distinct values let one step of the
+// virtual clock deliver many messages.
+func randomLatency() time.Duration { return time.Duration(rand.IntN(3)) * time.Millisecond }
 
 // network carries traffic between named hosts and applies the active link faults. As with TCP, a
 // cut link loses nothing: it holds data back until it heals or an endpoint gives up.
@@ -63,7 +64,7 @@ func (n *network) inject(fault *linkFault) (heal func()) {
 // transmit waits for as long as a message takes from one host to another.
 func (n *network) transmit(ctx context.Context, from, to string) error {
 	for {
-		cut, latency := false, rand.N(baseLatency)
+		cut, latency := false, randomLatency()
 		n.mu.Lock()
 		healed := n.healed
 		for _, f := range n.faults {
@@ -76,6 +77,9 @@ func (n *network) transmit(ctx context.Context, from, to string) error {
 			}
 		}
 		n.mu.Unlock()
+		if !cut && latency == 0 {
+			return nil
+		}
 		var arrived <-chan time.Time
 		if !cut {
 			arrived, healed = time.After(latency), nil

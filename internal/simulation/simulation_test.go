@@ -89,12 +89,13 @@ func runSeed(t *testing.T, seed uint64) error {
 	args := []string{fmt.Sprint("-sim-rounds=", *rounds), "-sim-faults=" + *faultFilter}
 	cmd := exec.CommandContext(t.Context(), os.Args[0],
 		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v", "-test.timeout=" + seedTimeout.String()})...)
-	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch)
+	// Virtual time leaves little to run in parallel, so seeds use one core each.
+	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch, "GOMAXPROCS=1", "GOGC=200")
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		return fmt.Errorf("seed %d failed (%w):\n%s\nThe log of the nodes is in %s. To repeat the seed, pass -sim-seed=%d %q", seed, err, out, logPath, seed, args)
 	}
-	t.Logf("seed %d: %s", seed, summaryPattern.Find(out))
+	t.Logf("seed %d: %s, in %v of CPU time", seed, summaryPattern.Find(out), cmd.ProcessState.UserTime().Round(time.Second))
 	return os.Remove(logPath)
 }
 
@@ -123,8 +124,8 @@ func simulate(t *testing.T, seed uint64) {
 
 	c := startCluster(t, seed, log)
 	runner, err := workload.New(ctx, c, workload.Config{
-		Seed: seed, Brokers: len(c.role("broker")), Interval: 500 * time.Millisecond,
-		SegmentRows: 100 + c.rng.IntN(900), MaxFaultDuration: time.Minute, Logf: record,
+		Seed: seed, Brokers: len(c.role("broker")), Interval: 1500 * time.Millisecond,
+		SegmentRows: 50 + c.rng.IntN(300), MaxFaultDuration: time.Minute, Logf: record,
 		Errorf: func(format string, args ...any) {
 			record("VIOLATION: "+format, args...)
 			t.Fail()

@@ -8,5 +8,5 @@
 // recur. CONTRIBUTING.md describes the flags.
 //
 // The virtual clock stands still while a goroutine waits for a sync.Mutex. Code that holds a mutex
-// across a network call therefore hangs the simulation, which then prints all stacks.
+// across a network call therefore hangs the simulation, which then logs all stacks.
 package simulation

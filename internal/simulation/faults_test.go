@@ -39,20 +39,7 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	add("server", "full disk", false, fillDisk)
 	add("server", "drain", false, func(m *machine) func() { return c.drain(ctx, m) })
 
-	for _, link := range []struct{ role, peers string }{
-		{"controller", "controller"}, {"controller", "broker"}, {"broker", "controller"}, {"broker", "server"},
-		{"server", "controller"}, {"server", "broker"}, {"server", "server"}, {"server", streamHost}, {"server", deepStoreHost},
-	} {
-		// Each link gets one kind of fault per seed, which keeps a cycle through all faults short.
-		kind := linkFaultKinds[c.rng.IntN(len(linkFaultKinds))]
-		add(link.role, fmt.Sprintf(kind.name, link.peers), false, func(m *machine) func() {
-			return c.net.inject(&linkFault{delay: kind.delay, matches: func(from, to string) bool {
-				return kind.outbound && from == m.name && strings.HasPrefix(to, link.peers) ||
-					kind.inbound && to == m.name && strings.HasPrefix(from, link.peers)
-			}})
-		})
-	}
-	return append(faults,
+	faults = append(faults,
 		workload.Fault{Name: "outage", Victims: []string{deepStoreHost}, Inject: func(string) func() {
 			c.deepStoreDown.Store(true)
 			return func() { c.deepStoreDown.Store(false) }
@@ -65,6 +52,22 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 			c.replaceServers(ctx)
 			return func() {}
 		}})
+	faults = append(faults, faults...) // or the many link faults would dominate
+
+	for _, link := range []struct{ role, peers string }{
+		{"controller", "controller"}, {"controller", "broker"}, {"broker", "controller"}, {"broker", "server"},
+		{"server", "controller"}, {"server", "broker"}, {"server", "server"}, {"server", streamHost}, {"server", deepStoreHost},
+	} {
+		for _, kind := range linkFaultKinds {
+			add(link.role, fmt.Sprintf(kind.name, link.peers), false, func(m *machine) func() {
+				return c.net.inject(&linkFault{delay: kind.delay, matches: func(from, to string) bool {
+					return kind.outbound && from == m.name && strings.HasPrefix(to, link.peers) ||
+						kind.inbound && to == m.name && strings.HasPrefix(from, link.peers)
+				}})
+			})
+		}
+	}
+	return faults
 }
 
 var linkFaultKinds = []struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -11,7 +12,9 @@ import (
 	"path/filepath"
 	"regexp"
 	"runtime"
+	"runtime/pprof"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -24,7 +27,7 @@ import (
 var (
 	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
 	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
-	rounds      = flag.Int("sim-rounds", 8, "rounds of overlapping faults for each seed")
+	rounds      = flag.Int("sim-rounds", 6, "rounds of overlapping faults for each seed")
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
 
@@ -40,17 +43,20 @@ const (
 	logEnv  = "ALLUVIUM_SIMULATION_LOG"
 )
 
-// seedTimeout bounds the real time of one seed. When it expires, the seed prints all stacks.
-const seedTimeout = 10 * time.Minute
-
 // TestSimulation runs each seed in a process of its own. That way a panic or a hang in a node is
 // also reported with its seed and fault history, and no process-wide state crosses synctest bubbles.
 func TestSimulation(t *testing.T) {
 	if value := os.Getenv(seedEnv); value != "" {
-		var seed uint64
-		_, err := fmt.Sscan(value, &seed)
+		seed, err := strconv.ParseUint(value, 10, 64)
 		must(t, err)
-		testutil.VirtualTime(t, func(t *testing.T) { simulate(t, seed) })
+		logFile, err := os.Create(os.Getenv(logEnv))
+		must(t, err)
+		t.Cleanup(func() { logFile.Close() })
+		tick := startWatchdog(logFile)
+		testutil.VirtualTime(t, func(t *testing.T) {
+			go tick(t.Context())
+			simulate(t, seed, slog.New(slog.NewTextHandler(logFile, nil)))
+		})
 		return
 	}
 	testutil.Slow(t)
@@ -88,7 +94,7 @@ func runSeed(t *testing.T, seed uint64) error {
 	logPath := filepath.Join(os.TempDir(), fmt.Sprintf("%s-seed-%d.log", filepath.Base(scratch), seed))
 	args := []string{fmt.Sprint("-sim-rounds=", *rounds), "-sim-faults=" + *faultFilter}
 	cmd := exec.CommandContext(t.Context(), os.Args[0],
-		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v", "-test.timeout=" + seedTimeout.String()})...)
+		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v"})...)
 	// Virtual time leaves little to run in parallel, so seeds use one core each.
 	cmd.Env = append(os.Environ(), fmt.Sprint(seedEnv, "=", seed), logEnv+"="+logPath, "TMPDIR="+scratch, "GOMAXPROCS=1", "GOGC=200")
 	out, err := cmd.CombinedOutput()
@@ -109,12 +115,33 @@ func scratchRoot() string {
 	return os.TempDir()
 }
 
-func simulate(t *testing.T, seed uint64) {
+// stallTimeout is how much real time one virtual second may take.
+const stallTimeout = 2 * time.Minute
+
+// startWatchdog ends the process and writes all stacks to log if the virtual clock stands still. It
+// must be called outside the synctest bubble, and tick must run inside.
+func startWatchdog(log io.Writer) (tick func(context.Context)) {
+	var advanced atomic.Bool
+	go func() {
+		for range time.Tick(stallTimeout) {
+			if !advanced.Swap(false) {
+				fmt.Println("the virtual clock stands still; the log of the nodes ends with all stacks")
+				if err := pprof.Lookup("goroutine").WriteTo(log, 2); err != nil {
+					fmt.Println(err)
+				}
+				os.Exit(1)
+			}
+		}
+	}()
+	return func(ctx context.Context) {
+		for ; ctx.Err() == nil; time.Sleep(time.Second) {
+			advanced.Store(true)
+		}
+	}
+}
+
+func simulate(t *testing.T, seed uint64, log *slog.Logger) {
 	ctx, began := t.Context(), time.Now()
-	logFile, err := os.Create(os.Getenv(logEnv))
-	must(t, err)
-	t.Cleanup(func() { logFile.Close() })
-	log := slog.New(slog.NewTextHandler(logFile, nil))
 	// record writes the history to the output at once, so that it survives a panic, and to the log.
 	record := func(format string, args ...any) {
 		line := fmt.Sprintf(format, args...)

@@ -127,6 +127,18 @@ func (c *client) read(ctx context.Context, format string, args ...any) ([][]int6
 	return res.Rows, err
 }
 
+// write is exec for a statement that cannot conflict with another one. It must succeed unless more
+// than one node is faulty, or the fault is recent.
+func (c *client) write(ctx context.Context, format string, args ...any) error {
+	before := c.runner.phase.Load()
+	promised := before.promisesWrites(c.broker)
+	_, err := c.exec(ctx, format, args...)
+	if err != nil && ctx.Err() == nil && promised && c.runner.phase.Load() == before {
+		return violationf("a write failed %v after the fault of one node: %v", time.Since(before.since), err)
+	}
+	return err
+}
+
 // readLinearizable runs a query that sees every earlier commit. It fails while the broker cannot
 // reach a majority of the controllers.
 func (c *client) readLinearizable(ctx context.Context, format string, args ...any) ([][]int64, error) {

@@ -29,6 +29,17 @@ type phase struct {
 	// available is true if at most one node has been faulty since the cluster last converged.
 	available bool
 	victim    string
+	// since is when the latest fault began or ended.
+	since time.Time
+	// busy names the workload that runs faster during this round, if any.
+	busy string
+}
+
+// writeRecoveryTime is how long writes may fail after a fault of one node.
+const writeRecoveryTime = 10 * time.Second
+
+func (p *phase) promisesWrites(broker int) bool {
+	return p.promisesReads(broker) && time.Since(p.since) > writeRecoveryTime
 }
 
 func (p *phase) promisesReads(broker int) bool {
@@ -95,7 +106,9 @@ func (a injection) conflictsWith(b injection) bool {
 // RunRound injects the next round of faults, ends them, and waits until the cluster has converged.
 func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 	round := schedule.nextRound(r.cfg.MaxFaultDuration)
-	r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim})
+	workloads := r.workloads()
+	busy := workloads[r.rng.IntN(len(workloads))].name()
+	r.cfg.Logf("round with busy workload %s", busy)
 	type event struct {
 		at  time.Duration
 		run func()
@@ -114,8 +127,11 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
 	var elapsed time.Duration
 	for _, e := range events {
-		sleep(ctx, e.at-elapsed)
+		if !r.Failed() {
+			sleep(ctx, e.at-elapsed)
+		}
 		elapsed = e.at
+		r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim, since: time.Now(), busy: busy})
 		e.run()
 	}
 	if err := r.AwaitConvergence(ctx); err != nil {

@@ -52,7 +52,7 @@ func (m *migrations) write(ctx context.Context, c *client) error {
 		case strings.HasPrefix(step.sql, "SELECT") && fmt.Sprint(res.Rows) != "[[1 0] [2 3]]":
 			return violationf("%s has the rows %v", table, res.Rows)
 		}
-		sleep(ctx, randomDuration(c.rng, c.runner.cfg.Interval))
+		sleep(ctx, randomDuration(c.rng, c.runner.interval(m.name())))
 	}
 	m.leftovers.Delete(c.broker)
 	m.dropped.Store(id, time.Now())

@@ -4,7 +4,8 @@
 // (internal/clustertest) share the same checkers.
 //
 // A statement may fail during a fault, and a failed write may or may not have been committed. A
-// result must never be wrong. With a single faulty node, reads must not fail either.
+// result must never be wrong. With a single faulty node, reads must not fail either, and writes
+// must resume within ten seconds.
 package workload
 
 import (
@@ -12,6 +13,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -85,7 +87,8 @@ type Runner struct {
 
 // loop is the progress of one client.
 type loop struct {
-	name string
+	name     string
+	workload string
 
 	mu          sync.Mutex
 	lastSuccess time.Time // when the latest successful operation started
@@ -100,8 +103,7 @@ const maxReportedViolations = 5
 
 // New creates the topics and tables of all workloads and waits until they are replicated.
 func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
-	r := &Runner{cluster: cluster, cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), stop: func() {}}
-	r.ExpectOutage()
+	r := newRunner(cluster, cfg)
 	r.streams = []workload{newEvents(cluster, cfg), newDevices(cluster, cfg)}
 	r.tables = []workload{&ledger{}, bank{}, &counters{}, &queue{}, &prices{}, &migrations{}}
 	if err := poll(ctx, func() error { return cluster.Ready(ctx) }); err != nil {
@@ -123,9 +125,13 @@ func New(ctx context.Context, cluster Cluster, cfg Config) (*Runner, error) {
 	return r, r.AwaitConvergence(ctx)
 }
 
-func (r *Runner) workloads() []workload {
-	return append(append([]workload{}, r.streams...), r.tables...)
+func newRunner(cluster Cluster, cfg Config) *Runner {
+	r := &Runner{cluster: cluster, cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), stop: func() {}}
+	r.ExpectOutage()
+	return r
 }
+
+func (r *Runner) workloads() []workload { return slices.Concat(r.streams, r.tables) }
 
 func (r *Runner) newClient(broker int) *client {
 	return &client{runner: r, broker: broker, rng: rand.New(rand.NewPCG(r.rng.Uint64(), 0)),
@@ -136,15 +142,15 @@ func (r *Runner) newClient(broker int) *client {
 func (r *Runner) Start(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
-	start := func(name string, broker int, count *atomic.Int64, operation func(context.Context, *client) error) {
-		c, l := r.newClient(broker), &loop{name: fmt.Sprintf("%s on broker %d", name, broker)}
+	start := func(w workload, role string, broker int, count *atomic.Int64, operation func(context.Context, *client) error) {
+		c, l := r.newClient(broker), &loop{name: fmt.Sprintf("%s %s on broker %d", w.name(), role, broker), workload: w.name()}
 		r.loops = append(r.loops, l)
 		wg.Go(func() { r.runLoop(ctx, l, c, count, operation) })
 	}
 	for _, w := range r.workloads() {
 		for broker := range r.cfg.Brokers {
-			start(w.name()+" writer", broker, &r.writes, w.write)
-			start(w.name()+" reader", broker, &r.reads, w.check)
+			start(w, "writer", broker, &r.writes, w.write)
+			start(w, "reader", broker, &r.reads, w.check)
 		}
 	}
 	rng := rand.New(rand.NewPCG(r.rng.Uint64(), 0))
@@ -161,7 +167,7 @@ func (r *Runner) Stop() { r.stop() }
 
 func (r *Runner) runLoop(ctx context.Context, l *loop, c *client, count *atomic.Int64, operation func(context.Context, *client) error) {
 	defer c.close()
-	for sleep(ctx, randomDuration(c.rng, 2*r.cfg.Interval)) {
+	for sleep(ctx, randomDuration(c.rng, 2*r.interval(l.workload))) {
 		started := time.Now()
 		err := operation(ctx, c)
 		l.mu.Lock()
@@ -180,11 +186,27 @@ func (r *Runner) runLoop(ctx context.Context, l *loop, c *client, count *atomic.
 	}
 }
 
+// busySpeedup is how much more often the clients of a round's busy workload run. Races need dense
+// operations, which would be too expensive for all workloads at once.
+const busySpeedup = 8
+
+func (r *Runner) interval(workload string) time.Duration {
+	if r.phase.Load().busy == workload {
+		return r.cfg.Interval / busySpeedup
+	}
+	return r.cfg.Interval
+}
+
 // runSealLoop seals the tables that are written with SQL, which would otherwise take hours to get a
 // sealed segment.
 func (r *Runner) runSealLoop(ctx context.Context, rng *rand.Rand) {
-	tables := []string{"ledger", "checking", "savings", "counters", "queue", "prices"}
 	for sleep(ctx, randomDuration(rng, 6*time.Second)) {
+		tables := []string{"ledger", "checking", "savings", "counters", "queue", "prices"}
+		if busy := r.phase.Load().busy; slices.Contains(tables, busy) {
+			tables = []string{busy}
+		} else if busy == (bank{}).name() {
+			tables = []string{"checking", "savings"}
+		}
 		callCtx, cancel := context.WithTimeout(ctx, statementTimeout)
 		if r.cluster.Call(callCtx, "POST", "/tables/"+tables[rng.IntN(len(tables))]+"/forceCommit", nil, nil) != nil {
 			r.failures.Add(1)
@@ -227,7 +249,7 @@ func (r *Runner) AwaitConvergence(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("the cluster did not converge: %w", err)
 	}
-	r.phase.Store(&phase{available: true})
+	r.phase.Store(&phase{available: true, since: time.Now()})
 	return nil
 }
 

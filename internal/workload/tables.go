@@ -50,7 +50,7 @@ func (l *ledger) write(ctx context.Context, c *client) error {
 	id := len(l.batches)
 	l.batches = append(l.batches, ledgerBatch{rows: rows})
 	l.mu.Unlock()
-	_, err := c.exec(ctx, "INSERT INTO ledger SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", id, rows)
+	err := c.write(ctx, "INSERT INTO ledger SELECT %d, n, repeat('x', 200) || n FROM generate_series(1, %d) n", id, rows)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	batch := &l.batches[id]
@@ -144,8 +144,8 @@ func expectOneRow(res Result) error {
 
 func (b bank) check(ctx context.Context, c *client) error {
 	// The view's rows get negative keys and share the statement's snapshot with the accounts.
-	rows, err := c.read(ctx, `SELECT id, balance, branch FROM checking UNION ALL SELECT id, balance, branch FROM savings
-		UNION ALL SELECT -1 - branch, total::bigint, accounts FROM branches`)
+	rows, err := c.read(ctx, "SELECT id, balance, branch FROM checking UNION ALL SELECT id, balance, branch FROM savings "+
+		"UNION ALL SELECT -1 - branch, total::bigint, accounts FROM branches")
 	if err != nil {
 		return err
 	}
@@ -309,16 +309,20 @@ func (*prices) put(price int64) string {
 
 func (p *prices) write(ctx context.Context, c *client) error {
 	price := p.lastPrice.Add(1)
-	if _, err := c.exec(ctx, "%s", p.put(price)); err != nil {
+	if _, err := c.exec(ctx, "SET LOCAL commit_message = '%d'; %s", price, p.put(price)); err != nil {
 		return err
 	}
-	res, err := c.exec(ctx, "SHOW last_commit")
+	// SHOW last_commit may return a later commit of another session.
+	rows, err := c.readLinearizable(ctx, "SELECT commit FROM system.commits WHERE message = '%d'", price)
 	if err != nil {
 		return err
 	}
+	if len(rows) != 1 {
+		return violationf("the price %d was acknowledged once and has the commits %v", price, rows)
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.commits = append(p.commits, priceCommit{price, res.Rows[0][0], time.Now()})
+	p.commits = append(p.commits, priceCommit{price, rows[0][0], time.Now()})
 	return nil
 }
 

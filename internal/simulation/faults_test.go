@@ -3,6 +3,7 @@ package simulation
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -36,6 +37,7 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	add("server", "wiped disk", true, c.loseDisk)
 	add("server", "stale disk", true, c.revertDisk)
 	add("server", "power loss", false, c.losePower)
+	add("server", "repeated short pauses", false, c.stutter)
 	add("server", "full disk", false, fillDisk)
 	add("server", "drain", false, func(m *machine) func() { return c.drain(ctx, m) })
 
@@ -95,6 +97,20 @@ func (c *cluster) crash(m *machine) (heal func()) {
 // running.
 func (c *cluster) pause(m *machine) (heal func()) {
 	return c.net.inject(&linkFault{matches: func(from, to string) bool { return from == m.name || to == m.name }})
+}
+
+// stutter pauses a node again and again, each time too briefly for its peers to give up on it.
+func (c *cluster) stutter(m *machine) (heal func()) {
+	ctx, cancel := context.WithCancel(c.t.Context())
+	go func() {
+		for ctx.Err() == nil {
+			resume := c.pause(m)
+			time.Sleep(rand.N(time.Second))
+			resume()
+			time.Sleep(rand.N(time.Second))
+		}
+	}()
+	return cancel
 }
 
 // losePower discards what the node has not synced. Its peers are not told that it is gone.

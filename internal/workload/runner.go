@@ -200,12 +200,15 @@ func (r *Runner) interval(workload string) time.Duration {
 // runSealLoop seals the tables that are written with SQL, which would otherwise take hours to get a
 // sealed segment.
 func (r *Runner) runSealLoop(ctx context.Context, rng *rand.Rand) {
-	for sleep(ctx, randomDuration(rng, 6*time.Second)) {
-		tables := []string{"ledger", "checking", "savings", "counters", "queue", "prices"}
+	for {
+		tables, pause := []string{"ledger", "checking", "savings", "counters", "queue", "prices"}, 6*time.Second
 		if busy := r.phase.Load().busy; slices.Contains(tables, busy) {
-			tables = []string{busy}
+			tables, pause = []string{busy}, 2*time.Second
 		} else if busy == (bank{}).name() {
-			tables = []string{"checking", "savings"}
+			tables, pause = []string{"checking", "savings"}, time.Second
+		}
+		if !sleep(ctx, randomDuration(rng, pause)) {
+			return
 		}
 		callCtx, cancel := context.WithTimeout(ctx, statementTimeout)
 		if r.cluster.Call(callCtx, "POST", "/tables/"+tables[rng.IntN(len(tables))]+"/forceCommit", nil, nil) != nil {

@@ -125,8 +125,11 @@ func (bank) setup() []string {
 func (bank) write(ctx context.Context, c *client) error {
 	amount := 1 + c.rng.IntN(100)
 	var updates []string
-	for _, change := range []int{-amount, amount} {
-		id, table := c.rng.IntN(2*accountsPerTable), "checking"
+	// The accounts differ. A READ COMMITTED transaction that has lost a conflict on a row sees both
+	// its own version and the winner's until its COMMIT fails (docs/known-limitations.md).
+	accounts := c.rng.Perm(2 * accountsPerTable)
+	for i, change := range []int{-amount, amount} {
+		id, table := accounts[i], "checking"
 		if id >= accountsPerTable {
 			table = "savings"
 		}

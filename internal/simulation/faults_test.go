@@ -33,6 +33,7 @@ func (c *cluster) faults(ctx context.Context) []workload.Fault {
 	}
 	add("minion", "kill -9", false, c.crash)
 	add("minion", "pause", false, c.pause)
+	add("broker", "lost responses of controllers", false, c.loseResponses)
 	add("controller", "wiped disk", true, c.loseDisk)
 	add("server", "wiped disk", true, c.loseDisk)
 	add("server", "stale disk", true, c.revertDisk)
@@ -111,6 +112,13 @@ func (c *cluster) stutter(m *machine) (heal func()) {
 		}
 	}()
 	return cancel
+}
+
+// loseResponses makes a node retry requests that the controllers have already executed.
+func (c *cluster) loseResponses(m *machine) (heal func()) {
+	return c.net.inject(&linkFault{resetRate: 0.03, matches: func(from, to string) bool {
+		return to == m.name && strings.HasPrefix(from, "controller")
+	}})
 }
 
 // losePower discards what the node has not synced. Its peers are not told that it is gone.

@@ -33,10 +33,14 @@ type network struct {
 	listeners map[string]listener
 }
 
-// linkFault affects the directions for which matches is true. A delay of zero cuts them.
+// linkFault affects the directions for which matches is true. It cuts them unless delay or
+// resetRate is set.
 type linkFault struct {
 	matches func(from, to string) bool
-	delay   time.Duration
+	// delay bounds the random latency that is added to each message.
+	delay time.Duration
+	// resetRate is the probability that a message is lost and its connection closed.
+	resetRate float64
 }
 
 type listener struct {
@@ -64,12 +68,14 @@ func (n *network) inject(fault *linkFault) (heal func()) {
 // transmit waits for as long as a message takes from one host to another.
 func (n *network) transmit(ctx context.Context, from, to string) error {
 	for {
-		cut, latency := false, randomLatency()
+		cut, reset, latency := false, false, randomLatency()
 		n.mu.Lock()
 		healed := n.healed
 		for _, f := range n.faults {
 			switch {
 			case !f.matches(from, to):
+			case f.resetRate > 0:
+				reset = reset || rand.Float64() < f.resetRate
 			case f.delay == 0:
 				cut = true
 			default:
@@ -77,6 +83,9 @@ func (n *network) transmit(ctx context.Context, from, to string) error {
 			}
 		}
 		n.mu.Unlock()
+		if !cut && reset {
+			return syscall.ECONNRESET
+		}
 		if !cut && latency == 0 {
 			return nil
 		}

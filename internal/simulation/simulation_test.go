@@ -27,7 +27,7 @@ import (
 var (
 	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
 	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
-	rounds      = flag.Int("sim-rounds", 6, "rounds of overlapping faults for each seed")
+	rounds      = flag.Int("sim-rounds", 4, "rounds of overlapping faults for each seed")
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
 

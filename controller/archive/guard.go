@@ -9,7 +9,6 @@ import (
 	"path"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/alluviumdb/alluvium/controller/state"
@@ -40,7 +39,9 @@ type Guard struct {
 	own      func() string
 	log      *slog.Logger
 
-	mu         sync.Mutex // guards the fields below
+	// lock guards the fields below. It is held across requests to the deep store, so it is a channel:
+	// a waiter can give up, and does not stop the simulation's virtual clock as a mutex would.
+	lock       chan struct{}
 	refreshed  time.Time
 	refreshErr error                  // cached, so that pending deletions do not each repeat a failing read
 	others     map[string]cachedState // by cluster ID
@@ -55,7 +56,7 @@ type cachedState struct {
 // NewGuard wraps store. archives is the same store with decryption, if the cluster encrypts. own
 // returns the ID of this cluster, or "" while it is unknown.
 func NewGuard(store, archives objstore.Store, own func() string, log *slog.Logger) *Guard {
-	return &Guard{Store: store, archives: archives, own: own, log: log, others: map[string]cachedState{}}
+	return &Guard{Store: store, archives: archives, own: own, log: log, lock: make(chan struct{}, 1), others: map[string]cachedState{}}
 }
 
 // Delete implements objstore.Store. It succeeds without deleting an object that another cluster
@@ -81,8 +82,12 @@ func (g *Guard) otherUser(ctx context.Context, key string) (string, error) {
 	if strings.HasPrefix(key, prefix+own+"/") {
 		return "", nil
 	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
+	select {
+	case g.lock <- struct{}{}:
+	case <-ctx.Done():
+		return "", ctx.Err()
+	}
+	defer func() { <-g.lock }()
 	if time.Since(g.refreshed) >= listingTTL {
 		err := g.refresh(ctx, own)
 		if err != nil && ctx.Err() != nil {

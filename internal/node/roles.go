@@ -349,7 +349,8 @@ func (n *Node) openDeepStore(ctx context.Context) (objstore.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	archives := crypt.Store(n.keys, n.cfg.Platform.wrapDeepStore(deep), n.cfg.Encryption.AcceptClear)
+	deep = n.cfg.Platform.wrapDeepStore(deep)
+	archives := crypt.Store(n.keys, deep, n.cfg.Encryption.AcceptClear)
 	guarded := archive.NewGuard(deep, archives, func() string { return n.clusterID() }, n.log)
 	return crypt.Store(n.keys, guarded, n.cfg.Encryption.AcceptClear), nil
 }

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/workload"
 )
@@ -108,8 +109,9 @@ func runSeed(t *testing.T, seed uint64) error {
 var summaryPattern = regexp.MustCompile(`simulated .*`)
 
 // scratchRoot prefers a file system in memory, on which the syncs of the Raft logs cost no time.
+// Containers often limit it to 64 MiB, which the Raft logs would fill.
 func scratchRoot() string {
-	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
+	if used, total := resource.DiskBytes("/dev/shm"); total-used >= 1<<30 {
 		return "/dev/shm"
 	}
 	return os.TempDir()

@@ -125,14 +125,18 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 		}})
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Compare(a.at, b.at) })
+	beginPhase := func() {
+		r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim, since: time.Now(), busy: busy})
+	}
 	var elapsed time.Duration
 	for _, e := range events {
 		if !r.Failed() {
 			sleep(ctx, e.at-elapsed)
 		}
 		elapsed = e.at
-		r.phase.Store(&phase{available: len(round) == 1, victim: round[0].victim, since: time.Now(), busy: busy})
+		beginPhase()
 		e.run()
+		beginPhase() // a slow step may have disrupted the cluster only at its end
 	}
 	if err := r.AwaitConvergence(ctx); err != nil {
 		return err

@@ -184,6 +184,8 @@ func (r *runner) expire(st step) error {
 	if r.hasPendingChanges() {
 		return nil
 	}
+	r.cluster.retention.Lock()
+	defer r.cluster.retention.Unlock()
 	days := int(time.Since(time.Date(cutoffYear, 1, 1, 0, 0, 0, 0, time.UTC)).Hours() / 24)
 	if _, err := r.exec(otherSession, fmt.Sprintf("ALTER TABLE %s SET (retention = '%d days')", r.name, days)); err != nil {
 		return err

@@ -34,6 +34,11 @@ type cluster struct {
 	producer *kgo.Client
 	http     *http.Client
 
+	// retention is held while a table has a retention period. A retention pass covers all tables and
+	// skips one that another pass is expiring, so overlapping passes could delete a program's segments
+	// after the program has read its remaining rows.
+	retention sync.Mutex
+
 	mu      sync.Mutex
 	running int // programs that have not finished
 	waiting []chan error

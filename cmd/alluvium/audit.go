@@ -14,8 +14,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/ledger"
 )
 
-// tableAudit proves that every record is in the table exactly once: the ledger
-// of the cluster's state, and per partition the rows that queries count.
+// tableAudit returns the command "table verify". For each partition, it checks the controller's
+// ledger and compares it with the number of rows that queries return.
 func tableAudit(c *client) *cobra.Command {
 	return &cobra.Command{
 		Use: "verify TABLE", Short: "Verify that each stream record was ingested exactly once", Args: cobra.ExactArgs(1),
@@ -56,7 +56,7 @@ type auditDoc struct {
 	HidesRows  bool               `json:"hidesRows"`
 }
 
-// sqlAnswer is Pinot's response as far as it is needed here, with rows of type R.
+// sqlAnswer is the subset of Pinot's query response that the CLI reads, with rows of type R.
 type sqlAnswer[R any] struct {
 	ResultTable struct {
 		Rows []R `json:"rows"`
@@ -66,7 +66,7 @@ type sqlAnswer[R any] struct {
 	} `json:"exceptions"`
 }
 
-// querySQL runs a statement by way of the controller.
+// querySQL runs a statement through the controller.
 func querySQL[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
 	body, err := json.Marshal(map[string]string{"sql": sql})
 	if err != nil {
@@ -82,7 +82,7 @@ func querySQL[R any](cmd *cobra.Command, c *client, sql string) ([]R, error) {
 	return a.ResultTable.Rows, nil
 }
 
-// unchecked says what the audit does not prove.
+// unchecked describes what the command does not verify.
 func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) string {
 	if hidesRows {
 		return "not checked: row counts (queries exclude superseded rows), consuming segments, " +
@@ -98,7 +98,8 @@ func unchecked(parts []ledger.Partition, counted map[uint32]uint64, hidesRows bo
 		grouped(int64(consuming)))
 }
 
-// countByPartition leaves out the rows of files, which have no partition.
+// countByPartition counts the rows of each partition. Rows loaded from files have no partition
+// and are excluded.
 func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]uint64, error) {
 	rows, err := querySQL[[2]uint64](cmd, c, fmt.Sprintf(`SELECT _partition, count(*) FROM "%s" WHERE _partition >= 0 GROUP BY _partition LIMIT 100000`,
 		strings.ReplaceAll(table, `"`, `""`)))
@@ -112,14 +113,14 @@ func countByPartition(cmd *cobra.Command, c *client, table string) (map[uint32]u
 	return out, nil
 }
 
-// addStopped marks each partition whose consumer reports that it stopped: what it
-// has is sound, but the records behind do not come.
+// addStopped adds a fault to each partition whose consumer has stopped. The ledger of such a
+// partition is consistent, but its later records are not ingested.
 func (d *auditDoc) addStopped(cmd *cobra.Command, c *client, table string) error {
 	rows, err := querySQL[[2]any](cmd, c, fmt.Sprintf(
 		`SELECT "partition", error FROM system.consumers WHERE table_name = '%s' AND state LIKE 'STOPPED%%' LIMIT 100000`,
 		strings.ReplaceAll(table, "'", "''")))
 	if err != nil {
-		return fmt.Errorf("looking for stopped partitions: %w", err)
+		return fmt.Errorf("could not list stopped partitions: %w", err)
 	}
 	for _, r := range rows {
 		number, _ := r[0].(float64)
@@ -135,7 +136,7 @@ func (d *auditDoc) addStopped(cmd *cobra.Command, c *client, table string) error
 	return nil
 }
 
-// printAudit prints the account and fails when it does not balance. The rows
+// printAudit prints the results and fails if a partition has a fault or a gap. The rows
 // of consuming segments are counted but not in the ledger yet, so a partition
 // may hold more rows than its sealed segments, never fewer, unless hidesRows is true.
 func printAudit(cmd *cobra.Command, parts []ledger.Partition, counted map[uint32]uint64, hidesRows bool) error {

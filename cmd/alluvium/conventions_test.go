@@ -163,6 +163,11 @@ func TestDestructiveCommandsNeedConfirmation(t *testing.T) {
 			t.Errorf("%s --yes: %v", line, err)
 		}
 	}
+	for _, line := range []string{"controller recover", "controller recover-quorum"} {
+		if _, err := runCLI(t, line); !errors.Is(err, errConfirmationRequired) {
+			t.Errorf("%s: error %v", line, err)
+		}
+	}
 	for answer, want := range map[string]error{"y\n": nil, "YES\n": nil, "\n": errNotConfirmed, "n\n": errNotConfirmed, "": errNotConfirmed} {
 		if err := prompt(t.Context(), strings.NewReader(answer), io.Discard, "delete it"); !errors.Is(err, want) {
 			t.Errorf("answer %q: got %v, want %v", answer, err, want)

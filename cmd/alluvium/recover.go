@@ -44,7 +44,7 @@ from the other controllers when it starts.`,
 	}
 	cmd.Flags().StringVar(&cfg.DataDir, "data-dir", "data", "data directory of the stopped process")
 	keyFlags(cmd, &cfg.Encryption)
-	return cmd
+	return destructive("discard all changes to the cluster state after the damaged log entry", cmd)
 }
 
 func printRecovery(cmd *cobra.Command, rec *raft.Recovery) {

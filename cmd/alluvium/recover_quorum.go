@@ -60,7 +60,7 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 	settings.SecretVar(fs, &cfg.Secret, "cluster-secret", "the cluster secret, which decrypts the credentials in the deep store")
 	keyFlags(cmd, &cfg.Encryption)
 	acceptClearFlag(cmd, &cfg.Encryption)
-	return cmd
+	return destructive("make this the only controller of the cluster and discard all changes after the recovery point", cmd)
 }
 
 func printQuorumRecovery(out io.Writer, rec *controller.QuorumRecovery, dryRun bool) {

@@ -98,7 +98,7 @@ func (c *Cluster) destroy(t *testing.T, p Process) {
 func (c *Cluster) recoverQuorum(t *testing.T, p Process, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(filepath.Join(c.Root, "bin/alluvium"),
-		append([]string{"controller", "recover-quorum", "--data-dir", filepath.Join(c.Dir, p.Name, "data")}, args...)...)
+		append([]string{"controller", "recover-quorum", "--yes", "--data-dir", filepath.Join(c.Dir, p.Name, "data")}, args...)...)
 	cmd.Env = append(slices.Clip(c.env), "ALLUVIUM_CLUSTER_SECRET_FILE="+filepath.Join(c.Dir, "cluster-secret"),
 		"AWS_ACCESS_KEY_ID=alluvium", "AWS_SECRET_ACCESS_KEY=alluvium-secret", "AWS_REGION=us-east-1")
 	out, err := cmd.CombinedOutput()

@@ -237,6 +237,15 @@ func TestStreamSecretsStaySecret(t *testing.T) {
 			}
 		}
 	}
+	_, definition := ask(t, n, "controller-addr", "POST /sql", func(r *http.Request) {
+		const body = `{"sql":"SHOW CREATE TABLE plain"}`
+		admin(r)
+		r.Body, r.ContentLength = io.NopCloser(strings.NewReader(body)), int64(len(body))
+	})
+	if !strings.Contains(definition, "sasl.jaas.config") {
+		t.Errorf("SHOW CREATE TABLE does not show the stream settings: %s", definition)
+	}
+	seen += definition
 	seen += allSystemTables(t, n)
 	if at := strings.Index(seen, password); at >= 0 {
 		t.Errorf("the password is shown: %s", seen[max(0, at-300):at+50])

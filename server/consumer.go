@@ -290,6 +290,10 @@ func (c *consumer) run(ctx context.Context) {
 			wait.reset()
 		}
 		c.closeReader()
+		if errors.Is(err, errNoTable) { // the table was dropped, and reconcile is about to stop this consumer
+			c.pause(ctx, wait.next())
+			continue
+		}
 		if errors.Is(err, ingest.ErrUnknownPartition) {
 			c.releaseUnknownFloor()
 			c.setState(consumerNoPartition, err)

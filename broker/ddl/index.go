@@ -142,7 +142,7 @@ func (t *Table) indexColumn(x *Index, name string) error {
 	switch {
 	case key == "":
 		return noMethod(x.Method)
-	case x.Unique && (f.Type.List || f.Type.ID == schema.TypeJSONB):
+	case x.Unique && !f.Type.Keyable() && f.Type.ID != schema.TypeJSON:
 		return sqlerr.Unsupported("a unique index on a column of type " + f.Type.String())
 	case methodFor(x.Method, f.Type) == "range" && !x.Unique && f.Type.ID == schema.TypeJSONB:
 		return sqlerr.Unsupported("a B-tree index on a column of type " + f.Type.String())

@@ -33,7 +33,7 @@ func (t *Table) keyFields(names []*pg.Node, f *schema.Field, what string, loc in
 			return nil, sqlerr.New(sqlerr.DuplicateColumn, "column %q appears twice in %s", name, what).At(loc)
 		}
 		switch f := &t.Schema.Fields[t.Schema.Index(name)]; {
-		case f.Type.List || f.Type.ID == schema.TypeJSONB:
+		case !f.Type.Keyable() && f.Type.ID != schema.TypeJSON: // PostgreSQL cannot compare json either
 			return nil, sqlerr.Unsupported("a key column of type " + f.Type.String()).At(loc)
 		case !f.Type.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "column %q of type %s cannot be part of %s", f.Name, f.Type, what).At(loc)

@@ -34,7 +34,7 @@ func (s *Session) readKeyRule(ctx context.Context, t *schema.Table, x *schema.Un
 			return nil, err
 		}
 		switch typ := e.expr.Type(); {
-		case typ.List || typ.ID == schema.TypeJSONB:
+		case !typ.Keyable() && typ.ID != schema.TypeJSON:
 			return nil, sqlerr.Unsupported("a unique index on an expression of type " + typ.String())
 		case !typ.Keyable():
 			return nil, sqlerr.New(sqlerr.UndefinedObject, "%s of type %s cannot be part of a unique index", part, typ)

@@ -36,7 +36,7 @@ func TestGuardKeepsFilesOfOtherClusters(t *testing.T) {
 	for seg := range h.st.Segments() {
 		shared = "segments/t/" + seg.Name + "-00000001.seg"
 	}
-	if err := NewWriter(store, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, h); err != nil {
+	if err := NewWriter(store, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, time.Now(), h); err != nil {
 		t.Fatal(err)
 	}
 
@@ -78,7 +78,7 @@ func TestGuardCachesStatesAndFailures(t *testing.T) {
 		defer files.Close()
 		h := &history{st: state.New(), log: map[uint64][]byte{}}
 		h.apply(t, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: &pb.Bootstrap{ClusterId: "original"}}})
-		if err := NewWriter(files, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, h); err != nil {
+		if err := NewWriter(files, "original", "secret", vfs.OS, t.TempDir()).Write(ctx, h.st, time.Now(), h); err != nil {
 			t.Fatal(err)
 		}
 		store := &countingStore{Store: files}

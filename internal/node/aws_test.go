@@ -102,7 +102,7 @@ func TestKinesisOfAnotherAccount(t *testing.T) {
 	fake.ExpireSessions()
 	fake.Refuse("GetRecords", "")
 	allRows()
-	until("SELECT note LIKE '%%kinesis:SubscribeToShard is missing%%'" + reads)
+	until("SELECT note LIKE '%%missing permission kinesis:SubscribeToShard%%'" + reads)
 	if got := fake.Consumers("clicks"); len(got) != 1 {
 		t.Errorf("consumers %v", got)
 	}

@@ -128,7 +128,7 @@ func TestRolesOverHTTP(t *testing.T) {
 	f("admin", "POST /v1/apply", files, 200, `"changed":true`)
 	f("admin", "POST /v1/apply", files, 200, `"changed":false`)
 	f("admin", "GET /v1/roles/staff", "", 200, `{"on":"table","name":"a","columns":["x"],"privileges":["SELECT"]}`)
-	f("admin", "PUT /v1/roles/staff", `{"memberOf": ["ann"]}`, 409, "circle")
+	f("admin", "PUT /v1/roles/staff", `{"memberOf": ["ann"]}`, 409, "circular")
 	f("admin", "PUT /v1/roles/ops", `{"login": true, "password": "PW", "memberOf": ["alluvium_operator"]}`, 200, "")
 	f("admin", "PUT /v1/roles/x", `{"grants": [{"on": "table", "name": "nope", "privileges": ["select"]}]}`, 400, "nope")
 	f("admin", "PUT /v1/roles/x", `{"grants": [{"on": "table", "name": "a", "privileges": ["keys"]}]}`, 400, "keys")

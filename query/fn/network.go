@@ -116,7 +116,7 @@ func parseMAC(s string, t schema.Type) ([]byte, error) {
 func castToShortMAC(c *castArgs) error {
 	return c.each(func(i int) error {
 		b := c.v.Bytes(i)
-		if b[3] != 0xff || b[4] != 0xfe {
+		if len(b) != 8 || b[3] != 0xff || b[4] != 0xfe {
 			return sqlerr.New(sqlerr.NumericOutOfRange, "macaddr8 value %s is out of range for type macaddr", formatMAC(nil, b)).
 				WithHint("The fourth and fifth bytes must be ff and fe.")
 		}

@@ -108,7 +108,7 @@ func TestUpgrade(t *testing.T) {
 	untilWithin(t, time.Minute, "the old release says what it needs", func() error {
 		var refused *RefusedError
 		err := call(t.Context(), "GET", "http://"+c.process(t, "controller-2").Addresses["http"]+"/health", nil, nil)
-		if errors.As(err, &refused) && strings.Contains(refused.Body, "needs release release-2 or later") {
+		if errors.As(err, &refused) && strings.Contains(refused.Body, "requires release release-2 or later") {
 			return nil
 		}
 		return fmt.Errorf("its health check returns %v", err)

@@ -78,6 +78,15 @@ func TestModel(t *testing.T) {
 	t.Logf("%d programs from seed %d: %s", done, first, join(slices.Sorted(maps.Keys(coverage)), ", ", func(name string) string {
 		return fmt.Sprint(name, " ", coverage[name])
 	}))
+	if done < shortPrograms || findings > 0 {
+		return
+	}
+	// A step may be rejected as unsupported, so a product that rejected every step would match the model.
+	for _, op := range []*operation{opInsert, opModify, opAdd, opRetype, opIndex, opSeal, opMerge, opRestart, opQuery} {
+		if coverage[op.name] == 0 {
+			t.Errorf("no %q step had an effect in %d programs", op.name, done)
+		}
+	}
 }
 
 // runBatch runs programs at the same time on a new cluster.

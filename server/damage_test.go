@@ -164,7 +164,9 @@ func testScrubReports(t *testing.T) {
 	eventually(t, "the damage is in the health and in the heartbeat", func() bool {
 		h, _ := c.srv.Health()
 		return strings.Contains(h["segments"], "the object is damaged") && slices.ContainsFunc(c.srv.heartbeat().Segments,
-			func(r *pb.SegmentReport) bool { return r.Name == seg.Name && strings.Contains(r.Error, "it is missing") })
+			func(r *pb.SegmentReport) bool {
+				return r.Name == seg.Name && strings.Contains(r.Error, "it is missing")
+			})
 	})
 	whole, err := os.ReadFile(c.srv.path(seg.TableId, seg.Name))
 	if err != nil {

@@ -451,7 +451,7 @@ func (t *importedTable) positions(ctx context.Context) (offsets, error) {
 		}
 	}
 	if len(lowest) == 0 {
-		return nil, errors.New("Pinot is not consuming any partition of the table, so its offsets are unknown")
+		return nil, errors.New("the offsets are unknown because Pinot is not consuming any partition of the table")
 	}
 	return lowest, nil
 }

@@ -99,7 +99,7 @@ func (d *jsonDecoder) compile(w *ingest.WriterSchema) (valueReader, error) {
 	case w.Format == formatAvro:
 		return d.avroRows(w)
 	case w.Format == formatProtobuf && d.changes != nil:
-		return nil, errors.New("Debezium change events are supported in Avro and JSON, not in Protobuf")
+		return nil, errors.New("change events from Debezium are supported in Avro and JSON, not in Protobuf")
 	case w.Format == formatProtobuf:
 		return d.protobufRows(w)
 	}

@@ -127,7 +127,7 @@ test("alarms look at what is measured, and the page explains them and the settin
   const measured = fs.readFileSync(path.join(deploy, "autoscaling", "aws", "alluvium_metrics.py"), "utf8");
   for (const [id, { Properties: alarm }] of all("CloudWatch::Alarm")) {
     if (alarm.Namespace === "Alluvium") assert.ok(measured.includes(`"${alarm.MetricName}":`), id);
-    assert.ok(docs.includes(`| \`${alarm.AlarmDescription.split(" ")[3]}\` |`), id);
+    assert.ok(docs.includes(`| \`${alarm.AlarmDescription.split(" ")[4]}\` |`), id);
     assert.equal(alarm.AlarmActions.length, 1, id);
   }
   for (const key of Object.keys(settings({}))) assert.ok(key === "arm" || docs.includes(`\`${key}\``), key);

@@ -82,9 +82,9 @@ func TestModel(t *testing.T) {
 		return
 	}
 	// A step may be rejected as unsupported, so a product that rejected every step would match the model.
-	for _, op := range []*operation{opInsert, opModify, opAdd, opRetype, opIndex, opSeal, opMerge, opRestart, opQuery} {
-		if coverage[op.name] == 0 {
-			t.Errorf("no %q step had an effect in %d programs", op.name, done)
+	for _, step := range []string{opInsert.name, opModify.name, opAdd.name, opRetype.name, "index inverted", opSeal.name, opMerge.name, opRestart.name, opQuery.name} {
+		if coverage[step] == 0 {
+			t.Errorf("no %q step had an effect in %d programs", step, done)
 		}
 	}
 }

@@ -32,12 +32,14 @@ var _ session.Definer = (*definer)(nil)
 // Define implements session.Definer.
 func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
+	before := d.src.b.view.State()
 	res, err := d.src.b.cfg.Controller.Define(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	if res.Index > 0 {
 		_, err = d.src.b.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= res.Index && !st.Arriving() })
+		d.src.b.view.WaitForNewSchemas(ctx, before)
 	}
 	return res, err
 }

@@ -145,6 +145,24 @@ func testSchemaChangeForcesTheNextSegment(t *testing.T) {
 	eventually(t, "no fault", func() bool { h, ready := c.srv.Health(); return ready && h["segments"] == "ok" })
 }
 
+func TestOutdatedSegmentTakesNoRecords(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 50)
+		c.holds(50)
+		c.link.down.Store(true)
+		c.call("PUT", "/schemas/events", []byte(widerSchema))
+		eventually(t, "a proposal to end the segment", func() bool { return c.link.proposed.Load() != nil })
+		c.stream.Add(0, `{"user":"a","city":"after","n":50}`)
+		time.Sleep(endTimeout) // In virtual time: the consumer has the chance to take the record.
+		c.link.down.Store(false)
+		c.holds(51)
+		if got := c.cities(); got != "after:1" {
+			t.Errorf("got cities %q, want after:1", got)
+		}
+	})
+}
+
 func mustRemove(t *testing.T, paths ...string) {
 	t.Helper()
 	for _, p := range paths {

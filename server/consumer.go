@@ -368,7 +368,7 @@ func (c *consumer) consume(ctx context.Context) (done bool, err error) {
 				c.rest(ctx)
 				return false, nil
 			}
-			if c.mustWait(ctx) || c.early(ctx) || c.awaitsKeys(ctx) {
+			if c.waitIfOutdated(ctx) || c.mustWait(ctx) || c.early(ctx) || c.awaitsKeys(ctx) {
 				continue
 			}
 		}
@@ -439,7 +439,7 @@ func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 	fctx, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	c.interrupt.Store(&cancel)
-	if c.goal == nil && (c.fixed.Load() != nil || c.answered()) {
+	if c.goal == nil && (c.fixed.Load() != nil || c.answered() || c.outdated()) {
 		return nil, nil
 	}
 	start, heard := time.Now(), c.heard()
@@ -462,7 +462,27 @@ func (c *consumer) fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		c.fix(seg)
 		return nil, nil
 	}
+	if c.outdated() {
+		c.parts = append(c.parts, b) // Needed if another replica ends the segment after these records.
+		return nil, nil
+	}
 	return b, nil
+}
+
+// outdated reports whether the table's schema has changed since a stream segment was opened. Such a
+// segment takes no more records, because its decoder would discard the values of new columns. The
+// controller ends the segments of the write partition itself.
+func (c *consumer) outdated() bool {
+	return c.seg.Partition != api.WritePartition && c.rt.table().Schema.Version > c.seg.SchemaVersion
+}
+
+// waitIfOutdated pauses the consumer briefly if its segment is outdated, and reports whether it did.
+func (c *consumer) waitIfOutdated(ctx context.Context) bool {
+	if !c.outdated() {
+		return false
+	}
+	c.pause(ctx, 100*time.Millisecond)
+	return true
 }
 
 // endReachedInState returns the segment of a write partition if the log has ended it at the

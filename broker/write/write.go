@@ -224,7 +224,12 @@ func (w *Writer) Publish(_ context.Context, cmds []*pb.Command) error {
 		cmd = cmds[0]
 	}
 	cmd.Key = uuid.NewString()
-	return w.propose(cmd)
+	before := w.view.State()
+	if err := w.propose(cmd); err != nil {
+		return err
+	}
+	w.view.WaitForNewSchemas(w.ctx, before)
+	return nil
 }
 
 // commit numbers a commit, so that the log takes it once however often it is sent.

@@ -19,7 +19,7 @@ import (
 
 var (
 	modelTime  = flag.Duration("model-time", 0, "run programs for this long, starting at -seed, or at a fresh seed if that is 0")
-	firstSeed  = flag.Uint64("seed", 0, "run only the program with this seed; with -model-time, start at it")
+	firstSeed  = flag.Uint64("seed", 0, "run only the program with this seed, which -v prints; with -model-time, start at it")
 	shrinkTime = flag.Duration("shrink-time", 2*time.Minute, "how long to shrink each failing program")
 	logNode    = flag.Bool("log-node", false, "print the warnings of the node")
 )
@@ -64,6 +64,9 @@ func TestModel(t *testing.T) {
 				coverage[name] += n
 			}
 			if o.err == nil {
+				if *firstSeed != 0 && *modelTime == 0 {
+					t.Log(strings.Join(o.script, "\n"))
+				}
 				continue
 			}
 			t.Errorf("seed %d (%s): %v", programs[i].seed, programs[i].model, o.err)

@@ -66,5 +66,8 @@ func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) 
 	if err := markFolder(cfg.DataDir, keys); err != nil {
 		return nil, err
 	}
+	if err := markConfiguredSecret(cfg); err != nil {
+		return nil, err
+	}
 	return controller.Found(ctx, controllerDir(cfg.DataDir), st, deep, box)
 }

@@ -11,15 +11,20 @@ import (
 	"strings"
 )
 
-// secretFile holds the cluster secret of a data folder that was given none.
-const secretFile = "cluster-secret"
+const (
+	// secretFile holds the cluster secret that a controller generated because none was configured.
+	secretFile = "cluster-secret"
+	// configuredSecretMarker is an empty file in a data directory that has been used with a
+	// configured cluster secret. A generated secret would silently replace that one, and the deep
+	// store would then hold credentials that are encrypted with two different secrets.
+	configuredSecretMarker = "cluster-secret-configured"
+)
 
-// ownSecret makes sure that a process with a controller has a cluster secret:
-// without one of its own it takes that of its data folder, which is made at the
-// first start. Controllers that are to find each other must be given one.
+// ownSecret ensures that a process with a controller has a cluster secret. If none is configured,
+// it uses the one in the data directory, which the first start generates.
 func (n *Node) ownSecret() error {
 	if n.cfg.Secret != "" {
-		return nil
+		return markConfiguredSecret(n.cfg)
 	}
 	if len(n.cfg.Peers) > 1 || len(n.cfg.Join) > 0 {
 		return errNoSecret("the controllers need it to authenticate to each other")
@@ -27,6 +32,10 @@ func (n *Node) ownSecret() error {
 	path := filepath.Join(n.cfg.DataDir, secretFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
+		if marker := filepath.Join(n.cfg.DataDir, configuredSecretMarker); fileExists(marker) {
+			return fmt.Errorf("the cluster secret is missing: this data directory was used with a configured secret. "+
+				"Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET. If the secret is lost, delete %s to generate a new one", marker)
+		}
 		b, err = makeSecret(path)
 	}
 	if err != nil {
@@ -37,6 +46,20 @@ func (n *Node) ownSecret() error {
 		return fmt.Errorf("cluster secret: %s is empty; remove it to generate a new one", path)
 	}
 	return nil
+}
+
+// markConfiguredSecret creates configuredSecretMarker if cfg has a secret.
+func markConfiguredSecret(cfg Config) error {
+	marker := filepath.Join(cfg.DataDir, configuredSecretMarker)
+	if cfg.Secret == "" || fileExists(marker) {
+		return nil
+	}
+	return os.WriteFile(marker, nil, 0o600)
+}
+
+func fileExists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
 }
 
 // makeSecret writes a new secret.

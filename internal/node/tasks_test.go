@@ -69,16 +69,6 @@ func (c *batchCluster) orphans() {
 	c.eventually("SELECT count(*) FROM sales", 12)
 }
 
-func (c *batchCluster) visibleSegments() int {
-	c.t.Helper()
-	conn := c.connect()
-	var n int
-	if err := conn.QueryRow(c.t.Context(), "SELECT count(DISTINCT _segment) FROM sales").Scan(&n); err != nil {
-		c.t.Fatal(err)
-	}
-	return n
-}
-
 // Segments of a batch table are merged, rolled up, written anew and purged while
 // queries run: each sees all rows as they were before or after.
 func TestTasksUnderQueries(t *testing.T) {
@@ -95,9 +85,10 @@ func TestTasksUnderQueries(t *testing.T) {
 
 	stop := c.watch(840)
 	const merge = `{"type":"MergeRollupTask","table":"sales","settings":{"1day.mergeType":"%s","1day.bucketTimePeriod":"1d","1day.bufferTimePeriod":"0s"%s}}`
-	if n := c.task("/v1/tasks", fmt.Sprintf(merge, "concat", "")); n != 2 || c.visibleSegments() != 2 {
-		t.Errorf("%d merges, %d segments are left", n, c.visibleSegments())
+	if n := c.task("/v1/tasks", fmt.Sprintf(merge, "concat", "")); n != 2 {
+		t.Errorf("got %d merges, want 2", n)
 	}
+	c.eventually("SELECT count(DISTINCT _segment) FROM sales", 2) // A task does not wait for brokers.
 	if status, body := c.try("POST", "/v1/tables/sales/loads", []byte(`{"key":"all","mode":"append"}`)); status != 200 || !strings.Contains(string(body), `"COMMITTED"`) {
 		t.Errorf("a load whose segments were merged begins anew: %d %s", status, body)
 	}

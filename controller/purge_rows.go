@@ -49,6 +49,8 @@ type purgeParameters struct {
 	Now   int64  `json:"nowMicros"`
 	// Written is how many rows a temporal table had when ERASE was asked for: later ones stay.
 	Written uint64 `json:"written,omitempty"`
+	// Erasure also discards the stored contents of rejected records, which no predicate can match.
+	Erasure bool `json:"erasure,omitempty"`
 }
 
 // purgeProgress says what a purge waits for.
@@ -100,7 +102,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	params, err := json.Marshal(purgeParameters{Where: req.Where, Now: c.cfg.Now().UnixMicro()})
+	params, err := json.Marshal(purgeParameters{Where: req.Where, Now: c.cfg.Now().UnixMicro(), Erasure: req.KeptOut})
 	if err != nil {
 		return nil, err
 	}
@@ -341,7 +343,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		case seg.Rows > 0 || temporal && api.Numbers(seg) > 0: // what has gone before is told again
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.Numbers(seg) > 0: // what has gone before is told again
 			todo = append(todo, seg)
 		}
 	}

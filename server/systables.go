@@ -50,13 +50,14 @@ func appendRow(b *column.Batch, values ...any) {
 	b.N++
 }
 
-// ingestionErrors lists refused records of the segments held here, sealed and
-// consuming.
+// ingestionErrors lists the rejected records of this server's segments. It skips staged and retired
+// segments, which cover the same records as a visible one.
 func (s *Server) ingestionErrors() *column.Batch {
 	b := newRows(schema.Text, schema.Int64, schema.Text, schema.Int64, schema.Text, schema.Text, schema.Text)
+	st := s.view.State()
 	for _, h := range s.set.all() {
 		info := h.snapshot()
-		if info.Meta == nil {
+		if info.Meta == nil || !api.Visible(st.Segment(h.tableID, h.name)) {
 			continue
 		}
 		for _, e := range info.Meta.Errors {

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -261,4 +262,35 @@ func TestDimensionTable(t *testing.T) {
 		write("few/a.csv", "id,wins\n")
 		c.eventually("SELECT count(*) FROM few", 0)
 	}
+}
+
+func TestErasureDiscardsRejectedRecords(t *testing.T) {
+	testutil.Slow(t)
+	t.Parallel()
+	tables := map[string]string{ // name to definition
+		"with_rows":    "(id int) WITH (",
+		"without_rows": "(id int) WITH (",
+		"upserted":     "(id int PRIMARY KEY) WITH (mode = upsert, ",
+	}
+	brokers, produce := topicsOf(t, slices.Collect(maps.Keys(tables))...)
+	c := newBatchCluster(t)
+	conn := c.connect()
+	for name, definition := range tables {
+		mustAnswer(t, conn, fmt.Sprintf("CREATE TABLE %[1]s %[2]s stream = kafka, stream.topic = '%[1]s', stream.brokers = '%[3]s')", name, definition, brokers), "CREATE TABLE")
+		if name != "without_rows" {
+			produce(&kgo.Record{Topic: name, Value: []byte(`{"id":1}`)})
+		}
+		produce(&kgo.Record{Topic: name, Value: []byte(`{"id":"customer 2"}`)})
+	}
+	c.eventually("SELECT count(*) FROM system.ingestion_errors", int64(len(tables)))
+	for name := range tables {
+		c.do("POST", "/v1/tables/"+name+"/purge", []byte(`{"where":"id = 2","keptOut":true}`), nil)
+	}
+	testutil.EventuallyWithin(t, taskTimeout, func() error {
+		if left := answer(conn, "SELECT coalesce(string_agg(table_name, ' '), 'none') FROM system.ingestion_errors"); left != "none" {
+			return fmt.Errorf("rejected records remain in %s", left)
+		}
+		return nil
+	})
+	c.eventually("SELECT (SELECT count(*) FROM with_rows) + (SELECT count(*) FROM upserted)", 2)
 }

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/RoaringBitmap/roaring/v2"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/privacy"
 	"github.com/alluviumdb/alluvium/query/match"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -19,8 +21,9 @@ import (
 // none stay as they are.
 func purge(ctx context.Context, w *Work) error {
 	var how struct {
-		Where string `json:"where"`
-		Now   int64  `json:"nowMicros"`
+		Where   string `json:"where"`
+		Now     int64  `json:"nowMicros"`
+		Erasure bool   `json:"erasure"`
 	}
 	if err := json.Unmarshal(w.Unit.Settings, &how); err != nil {
 		return fmt.Errorf("invalid task settings: %w", err)
@@ -33,6 +36,7 @@ func purge(ctx context.Context, w *Work) error {
 	if err != nil {
 		return fmt.Errorf("predicate: %w", err)
 	}
+	w.erasure = how.Erasure
 	if rule := upsert.RuleOf(def); rule != nil {
 		return w.purgeKeys(ctx, *rule, cond)
 	}
@@ -85,7 +89,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 func (w *Work) without(ctx context.Context, pieces []build.Piece, gone []*roaring.Bitmap) error {
 	for i, seg := range w.Unit.Replaces {
 		w.Progress(uint64(i), uint64(len(w.Unit.Replaces)), "writing "+seg.Name)
-		if gone[i].IsEmpty() {
+		if gone[i].IsEmpty() && !w.mustDiscardRejected(pieces[i]) {
 			w.Unchanged(seg.Name)
 			continue
 		}
@@ -136,7 +140,7 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 		if err != nil {
 			return 0, fmt.Errorf("segment %s: %w", seg.Name, err)
 		}
-		if found.IsEmpty() {
+		if found.IsEmpty() && !w.mustDiscardRejected(piece) {
 			w.Unchanged(seg.Name)
 			return 0, nil
 		}
@@ -146,7 +150,13 @@ func (w *Work) rewrite(ctx context.Context, seg *pb.Segment, version uint32, dro
 		}
 		piece.Drop = found
 	}
-	return purged, w.anew(ctx, seg, piece, version, purged > 0)
+	return purged, w.anew(ctx, seg, piece, version, drop != nil)
+}
+
+// mustDiscardRejected reports whether an erasure has to rewrite a segment without matching rows,
+// because the segment stores the contents of a rejected record.
+func (w *Work) mustDiscardRejected(piece build.Piece) bool {
+	return w.erasure && slices.ContainsFunc(piece.Metadata().Errors, func(e segment.RowError) bool { return e.Sample != privacy.Withheld })
 }
 
 // anew writes a segment without the rows that its piece leaves out. lessens tells that somebody wanted them gone.

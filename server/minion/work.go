@@ -52,6 +52,8 @@ type Work struct {
 	m   *Minion
 	dir string
 	tmp int
+	// erasure is set for the purge of an erasure; see mustDiscardRejected.
+	erasure bool
 
 	mu          sync.Mutex // guards the fields below
 	note        string

@@ -90,7 +90,7 @@ func (s *Session) target(ctx context.Context, p *Prepared, r *pg.RangeVar, need 
 func streamHint(t *schema.Table) string {
 	u := t.Config.Upsert
 	if u == nil {
-		return "Send the rows to the stream, or write to a table that has no stream."
+		return "To add rows, send them to the stream. To delete rows, run \"alluvium table purge\"."
 	}
 	gone := ""
 	if u.Deleted != "" {

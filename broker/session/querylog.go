@@ -101,7 +101,7 @@ func (l *queryLog) stats() []QueryStat {
 	out := make([]QueryStat, 0, len(l.shapes))
 	for _, s := range l.shapes {
 		q := s.QueryStat
-		q.P50, q.P99 = s.times.quantile(0.5), s.times.quantile(0.99)
+		q.P50, q.P99 = min(s.times.quantile(0.5), s.Total), min(s.times.quantile(0.99), s.Total)
 		out = append(out, q)
 	}
 	slices.SortFunc(out, func(a, b QueryStat) int { return cmp.Or(cmp.Compare(b.Work, a.Work), cmp.Compare(b.Total, a.Total)) })

@@ -141,7 +141,8 @@ func tablePurge(c *client) *cobra.Command {
 				return err
 			}
 			if len(res.HeldBy) > 0 {
-				fmt.Fprintf(noteWriter(cmd), "warning: the rows remain in %s; also purge those tables and delete those backups\n", strings.Join(res.HeldBy, ", "))
+				fmt.Fprintf(noteWriter(cmd), "warning: the rows remain in %s\n"+
+					"Also purge each listed table and delete each listed backup. For a cluster that no longer exists, delete state/CLUSTER_ID/ in the deep store.\n", strings.Join(res.HeldBy, ", "))
 			}
 			if res.Job == nil {
 				l := newListing("segment", "rows")

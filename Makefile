@@ -120,6 +120,7 @@ fuzz-short:
 fuzz:
 	scripts/fuzz.sh 60s
 
+# Rewrites the results in docs/benchmarks.md and the README's chart. Run it on an idle machine.
 bench: bench-tools
 	scripts/bench.sh
 

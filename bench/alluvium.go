@@ -8,6 +8,9 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
+// selfName is the name of the engine under test in results.
+const selfName = "Alluvium"
+
 // alluvium is this store as an engine: a process of its own, asked over the
 // PostgreSQL wire.
 type alluvium struct {
@@ -32,7 +35,7 @@ func startAlluvium(ctx context.Context, flags ...string) (*alluvium, error) {
 	return &alluvium{s, conn}, nil
 }
 
-func (a *alluvium) name() string { return "Alluvium" }
+func (a *alluvium) name() string { return selfName }
 func (a *alluvium) pid() int     { return a.cmd.Process.Pid }
 
 func (a *alluvium) close() {

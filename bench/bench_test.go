@@ -1,12 +1,8 @@
 package bench
 
 import (
-	"encoding/xml"
-	"errors"
-	"io"
 	"math"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -40,28 +36,6 @@ func TestQuantile(t *testing.T) {
 	g.add(8)
 	if math.Abs(g.value()-4) > 1e-12 {
 		t.Fatal(g.value())
-	}
-}
-
-func TestPlotIsXML(t *testing.T) {
-	p := plot{Title: "a < b", Unit: "ms", Rows: []string{"q1", "q2"},
-		Series: []series{{"x & y", []float64{0.5, 20}}, {"z", []float64{math.NaN(), 3}}}}
-	d := xml.NewDecoder(strings.NewReader(string(p.svg())))
-	dots := 0
-	for {
-		token, err := d.Token()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if e, ok := token.(xml.StartElement); ok && e.Name.Local == "circle" {
-			dots++
-		}
-	}
-	if dots != 2+3 {
-		t.Fatalf("%d dots", dots)
 	}
 }
 

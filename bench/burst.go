@@ -26,7 +26,6 @@ type BurstOptions struct {
 	Partitions []int
 	Cores      float64 // of each server where there are several
 	Kafka      string  // "" starts kfake in a process of its own
-	Docs       string
 }
 
 const (
@@ -79,7 +78,7 @@ func Burst(ctx context.Context, w io.Writer, o BurstOptions) error {
 	takes := time.Duration(burstTarget / best * float64(time.Second))
 	fmt.Fprintf(&b, "\nAt %.0f rows/s, the burst of %d rows would take %s; %s is the aim, which is %.0f rows/s.\n", best, burstTarget,
 		takes.Round(time.Second), burstTargetTime, burstTarget/burstTargetTime.Seconds())
-	return publish(w, o.Docs, "burst", b.Bytes())
+	return writeAll(w, b.Bytes())
 }
 
 // fillIndices produces records of indices as fast as it goes, and returns how long that took.

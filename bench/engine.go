@@ -2,6 +2,8 @@ package bench
 
 import (
 	"context"
+	"math"
+	"time"
 
 	"github.com/alluviumdb/alluvium/bench/data"
 )
@@ -93,15 +95,25 @@ type engine interface {
 	close()
 }
 
-// measure runs a query once under the eye of the memory meter, then runs times
-// by the clock.
-func measure(ctx context.Context, e engine, q *query, runs int) (b block, err error) {
+// runsWithin returns how many runs of firstMillis each fill budget, between 1 and runs. A budget
+// of 0 means no limit.
+func runsWithin(budget time.Duration, firstMillis float64, runs int) int {
+	if budget <= 0 {
+		return runs
+	}
+	return int(min(math.Ceil(ms(budget)/firstMillis), float64(runs)))
+}
+
+// measure runs a query once to warm up and to measure its memory, and then times up to runs more
+// runs, as many as budget allows.
+func measure(ctx context.Context, e engine, q *query, runs int, budget time.Duration) (b block, err error) {
 	meter := startMeter(e.pid())
-	_, err = e.run(ctx, q, 1)
+	first, err := e.run(ctx, q, 1)
 	b.PeakBytes, b.AnonBytes = meter.stop()
 	if err != nil {
 		return b, err
 	}
+	runs = runsWithin(budget, first[0], runs)
 	before := cpuTime(e.pid())
 	if b.Millis, err = e.run(ctx, q, runs); err != nil {
 		return b, err

@@ -11,9 +11,13 @@ import (
 // Hits measures 43 queries of ClickBench's shapes over a generated table of
 // page views.
 func Hits(ctx context.Context, w io.Writer, o Options) error {
-	s := &suite{Name: "hits", Title: "Web analytics, 43 queries over 105 columns", Tables: []data.Table{hits.Table()}}
-	for _, q := range hits.Queries(o.Rows) {
+	return runSuite(ctx, w, hitsSuite(o.Rows), &o)
+}
+
+func hitsSuite(rows int) *suite {
+	s := &suite{Name: "hits", Title: "Web analytics", Tables: []data.Table{hits.Table()}}
+	for _, q := range hits.Queries(rows) {
 		s.Queries = append(s.Queries, query{Name: q.Name, SQL: q.SQL, Check: q.Check, ClickHouse: q.ClickHouse})
 	}
-	return runSuite(ctx, w, s, &o)
+	return s
 }

@@ -73,15 +73,16 @@ func Ingest(ctx context.Context, w io.Writer, o IngestOptions) error {
 		return err
 	}
 	peak := memory(s.cmd.Process.Pid).Peak
-	fmt.Fprintf(w, "| rows | partitions | broker | wall s | rows/s | CPU s of the store | rows per CPU-second | idle MB | peak MB | ready ms |\n|---|---|---|---|---|---|---|---|---|---|\n")
-	fmt.Fprintf(w, "| %d | %d | %s | %.2f | %.0f | %.2f | %.0f | %d | %d | %d |\n", o.Rows, o.Partitions, brokerName(o.Kafka),
-		wall.Seconds(), float64(o.Rows)/wall.Seconds(), cpu, float64(o.Rows)/cpu, idle>>20, peak>>20, s.startedIn.Milliseconds())
+	fmt.Fprint(w, "| Broker | Records | Partitions | Rows/s | Rows per CPU second | Idle MB | Peak MB | Startup ms |\n|---|--:|--:|--:|--:|--:|--:|--:|\n")
+	rows := float64(o.Rows)
+	fmt.Fprintf(w, "| %s | %s | %d | %s | %s | %d | %d | %d |\n", brokerName(o.Kafka), withCommas(rows), o.Partitions,
+		withCommas(rows/wall.Seconds()), withCommas(rows/cpu), idle>>20, peak>>20, s.startedIn.Milliseconds())
 	return nil
 }
 
 func brokerName(addr string) string {
 	if addr == "" {
-		return "kfake"
+		return "kfake (in-memory Kafka)"
 	}
 	return "Apache Kafka"
 }
@@ -210,8 +211,8 @@ func Freshness(ctx context.Context, w io.Writer, o FreshnessOptions) error {
 		return err
 	}
 	slices.Sort(lags)
-	fmt.Fprintf(w, "| rate rows/s | broker | probes | p50 ms | p90 ms | p99 ms | max ms |\n|---|---|---|---|---|---|---|\n")
-	fmt.Fprintf(w, "| %d | %s | %d | %.2f | %.2f | %.2f | %.2f |\n", o.Rate, stream.name, len(lags),
+	fmt.Fprint(w, "| Broker | Background rows/s | Probes | p50 ms | p90 ms | p99 ms | Max ms |\n|---|--:|--:|--:|--:|--:|--:|\n")
+	fmt.Fprintf(w, "| %s | %s | %d | %.2f | %.2f | %.2f | %.2f |\n", stream.name, withCommas(float64(o.Rate)), len(lags),
 		ms(quantile(lags, 0.5)), ms(quantile(lags, 0.9)), ms(quantile(lags, 0.99)), ms(lags[len(lags)-1]))
 	return nil
 }

@@ -26,7 +26,6 @@ import (
 type KernelOptions struct {
 	// Peers is the folder of loops.c, CC the compiler.
 	Peers, CC string
-	Docs      string
 }
 
 // The measures of the kernels' data, as in loops.c: it lies in the second-level
@@ -77,7 +76,7 @@ func Kernels(ctx context.Context, w io.Writer, o KernelOptions) error {
 		fmt.Fprintf(&b, "| **geometric mean** | | | | **%.2f** |\n", mean.value())
 	}
 	fmt.Fprint(&b, note)
-	return publish(w, o.Docs, "kernels", b.Bytes())
+	return writeAll(w, b.Bytes())
 }
 
 // bestRate returns the best of several samples in million rows a second, since

@@ -19,7 +19,6 @@ type LatestOptions struct {
 	Clients    int
 	Rate       int // records a second while queries run
 	Length     time.Duration
-	Docs       string
 }
 
 const (
@@ -80,7 +79,7 @@ func writeLatest(ctx context.Context, w io.Writer, a *alluvium, o LatestOptions,
 	fmt.Fprintf(&b, "%s. %d rows of %d keys in %d sealed and %d consuming segments.\n\n", machine(), o.Rows, o.Keys, sealed, consuming)
 	fmt.Fprintf(&b, "| clients | records/s meanwhile | QPS | p50 ms | p99 ms | max ms | errors |\n|---|---|---|---|---|---|---|\n")
 	fmt.Fprintf(&b, "| %d | %.0f | %.0f | %.2f | %.2f | %.2f | %s |\n", o.Clients, rate, r.QPS, ms(r.P50), ms(r.P99), ms(r.Max), showErrors(r))
-	if err := publish(w, o.Docs, "latest", b.Bytes()); err != nil {
+	if err := writeAll(w, b.Bytes()); err != nil {
 		return err
 	}
 	if r.Errors > 0 {

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	"github.com/alluviumdb/alluvium/bench/answer"
-	"github.com/alluviumdb/alluvium/bench/ssb"
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
@@ -16,7 +15,6 @@ import (
 type LevelOptions struct {
 	Rows, Rounds, Runs int
 	Cache              string
-	Docs               string
 }
 
 // levelRun is a store whose loops use vector instructions up to a level.
@@ -52,7 +50,7 @@ func levelNames() []string {
 // Levels measures the queries of Flat with each level of vector instructions that
 // the processor has, and without any. The answers must be the same.
 func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
-	s := flat("levels", "", append(append([]ssb.Query{}, ssb.Queries...), ssb.Dashboard...))
+	s := flatSuite()
 	d, err := openDataset(o.Cache, s.Tables[0], o.Rows)
 	if err != nil {
 		return err
@@ -83,7 +81,7 @@ func Levels(ctx context.Context, w io.Writer, o LevelOptions) error {
 		}
 		slices.Reverse(turns) // who comes first finds other data in the caches
 	}
-	return publish(w, o.Docs, "levels", levelTable(runs, s.Queries, o))
+	return writeAll(w, levelTable(runs, s.Queries, o))
 }
 
 // compareLevels runs a query in each store in turn.
@@ -101,7 +99,7 @@ func compareLevels(ctx context.Context, runs []*levelRun, q *query, round, times
 				return fmt.Errorf("%s answers otherwise with %s than with %s: %w", q.Name, r.name, runs[0].name, err)
 			}
 		}
-		b, err := measure(ctx, r.store, q, times)
+		b, err := measure(ctx, r.store, q, times, 0)
 		if err != nil {
 			return fmt.Errorf("%s: %s: %w", r.name, q.Name, err)
 		}

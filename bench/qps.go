@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"math"
-	"path/filepath"
 	"time"
 
 	"github.com/alluviumdb/alluvium/bench/ssb"
@@ -21,20 +19,13 @@ type QPSOptions struct {
 	// Alone has each query computed by itself, though all clients ask the same.
 	Alone bool
 	Cache string
-	Docs  string
 }
 
 // workload is a query that many clients send.
 type workload struct {
-	name, short, sql string
-	keys             int
-	// pinot holds the figures of Apache Pinot by the number of clients.
-	pinot map[int]pinotLoad
+	name, sql string
+	keys      int
 }
-
-// pinotLoad is what Apache Pinot 1.5.1 reached over HTTP on a machine with two
-// cores, which its clients shared: queries a second, and times in ms.
-type pinotLoad struct{ qps, p50, p99 float64 }
 
 // workloads returns d01 with one and with many keys, d02 and d03.
 func workloads(rows int) []workload {
@@ -42,23 +33,25 @@ func workloads(rows int) []workload {
 	for _, q := range ssb.Dashboard {
 		sql[q.Name] = q.SQL
 	}
-	point := map[int]pinotLoad{1: {209, 4.0, 32}, 8: {601, 11.5, 96}, 32: {1261, 23, 96}}
 	return []workload{
-		{"d01", "d01", sql["d01"], 0, point},
-		{"d01, a key each", "d01 k", "SELECT count(*) AS cnt, sum(lo_revenue) AS revenue, max(lo_orderdate) AS last_order FROM lineorder_flat WHERE lo_custkey = $1",
-			ssb.Customers(rows), point},
-		{"d02", "d02", sql["d02"], 0, map[int]pinotLoad{1: {3.0, 300, 437}, 8: {2.7, 2887, 3061}, 32: {3.2, 6469, 10064}}},
-		{"d03", "d03", sql["d03"], 0, map[int]pinotLoad{1: {29, 32, 68}, 8: {43, 176, 298}, 32: {45, 677, 862}}},
+		{"Lookup of one key (d01)", sql["d01"], 0},
+		{"Lookup of a random key", "SELECT count(*) AS cnt, sum(lo_revenue) AS revenue, max(lo_orderdate) AS last_order FROM lineorder_flat WHERE lo_custkey = $1",
+			ssb.Customers(rows)},
+		{"Top 10 customers (d02)", sql["d02"], 0},
+		{"Daily totals (d03)", sql["d03"], 0},
 	}
 }
-
-// protocols are all protocols of a load.
-var protocols = []string{protoHTTP, protoSimple, protoPrepared}
 
 // QPS measures how many queries a second many clients get answered, over HTTP
 // and the PostgreSQL wire. The clients run on the same machine, in a process of
 // their own.
 func QPS(ctx context.Context, w io.Writer, o QPSOptions) error {
+	fmt.Fprintf(w, "%s.\n\n", machine())
+	return measureQPS(ctx, w, o, []string{protoHTTP, protoSimple, protoPrepared})
+}
+
+// measureQPS writes a table with a row per workload, number of clients and protocol.
+func measureQPS(ctx context.Context, w io.Writer, o QPSOptions, protocols []string) error {
 	d, err := openDataset(o.Cache, ssb.Table(), o.Rows)
 	if err != nil {
 		return err
@@ -71,75 +64,38 @@ func QPS(ctx context.Context, w io.Writer, o QPSOptions) error {
 	if _, err := a.load(ctx, d); err != nil {
 		return err
 	}
-	q := qpsReport{opts: &o, plot: plot{Title: "Queries a second", Unit: "QPS"}}
-	for _, proto := range protocols {
-		q.plot.Series = append(q.plot.Series, series{Name: proto})
-	}
 	settings, notes := a.plainly(ctx)
 	if o.Alone {
 		settings = append(settings, [2]string{"shared_work", "off"})
-		notes = append(notes, "`shared_work = off`: each query is computed by itself.")
 	}
-	q.head()
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "%s rows, %v per measurement.\n\n", withCommas(float64(o.Rows)), o.Length)
+	fmt.Fprint(&b, "| Query | Protocol | Clients | Queries/s | CPU ms per query | p50 ms | p99 ms | Errors |\n|---|---|--:|--:|--:|--:|--:|--:|\n")
+	failed := 0
 	for _, l := range workloads(o.Rows) {
 		for _, clients := range o.Clients {
-			if err := q.measure(ctx, a, l, clients, settings); err != nil {
-				return fmt.Errorf("%s, %d clients: %w", l.name, clients, err)
+			for _, proto := range protocols {
+				before := cpuTime(a.pid())
+				r, err := runLoad(ctx, loadJob{Protocol: proto, Addr: a.addr(proto), Clients: clients, Warm: o.Length / 10,
+					Length: o.Length, SQL: l.sql, Keys: l.keys, Settings: settings})
+				if err != nil {
+					return fmt.Errorf("%s, %d clients, %s: %w", l.name, clients, proto, err)
+				}
+				failed += r.Errors
+				cpu := ms(cpuTime(a.pid())-before) / float64(max(r.Asked, 1))
+				fmt.Fprintf(&b, "| %s | %s | %d | %s | %.3f | %.1f | %.1f | %s |\n", l.name, proto, clients,
+					withCommas(r.QPS), cpu, ms(r.P50), ms(r.P99), showErrors(r))
 			}
 		}
 	}
-	return q.publish(w, notes)
-}
-
-// qpsReport collects the figures of a run.
-type qpsReport struct {
-	opts   *QPSOptions
-	text   bytes.Buffer
-	plot   plot
-	failed int
-}
-
-func (q *qpsReport) head() {
-	fmt.Fprintf(&q.text, "%s. %d rows; %v each; the clients share the cores.\n\n", machine(), q.opts.Rows, q.opts.Length)
-	fmt.Fprint(&q.text, "| query | protocol | clients | QPS | CPU µs a query² | p50 ms | p99 ms | max ms | errors | Pinot¹ QPS | p50 | p99 | × Pinot |\n"+
-		"|---|---|---|---|---|---|---|---|---|---|---|---|---|\n")
-}
-
-// measure runs a workload over each protocol.
-func (q *qpsReport) measure(ctx context.Context, a *alluvium, l workload, clients int, settings [][2]string) error {
-	q.plot.Rows = append(q.plot.Rows, fmt.Sprintf("%s ×%d", l.short, clients))
-	for i, proto := range protocols {
-		before := cpuTime(a.pid())
-		r, err := runLoad(ctx, loadJob{Protocol: proto, Addr: a.addr(proto), Clients: clients, Warm: q.opts.Length / 10,
-			Length: q.opts.Length, SQL: l.sql, Keys: l.keys, Settings: settings})
-		if err != nil {
-			return fmt.Errorf("%s: %w", proto, err)
-		}
-		q.failed += r.Errors
-		q.plot.Series[i].Values = append(q.plot.Series[i].Values, r.QPS)
-		cost := (cpuTime(a.pid()) - before) / time.Duration(max(r.Asked, 1))
-		writeLoad(&q.text, l, proto, clients, r, cost, q.opts.Rows)
-	}
-	return nil
-}
-
-func (q *qpsReport) publish(w io.Writer, notes []string) error {
-	fmt.Fprintf(&q.text, "\n¹ Apache Pinot 1.5.1 over HTTP, measured on another machine of this kind with 12M rows; of d01 with one key.\n"+
-		"² Processor time of the store's process.\n")
 	for _, n := range notes {
-		fmt.Fprintf(&q.text, "\n%s\n", n)
+		fmt.Fprintf(&b, "\n%s\n", n)
 	}
-	if docs := q.opts.Docs; docs != "" {
-		if err := writePlot(filepath.Join(filepath.Dir(docs), "plots", "qps.svg"), q.plot); err != nil {
-			return err
-		}
-		fmt.Fprint(&q.text, "\n![Queries a second](plots/qps.svg)\n")
-	}
-	if err := publish(w, q.opts.Docs, "qps", q.text.Bytes()); err != nil {
+	if err := writeAll(w, b.Bytes()); err != nil {
 		return err
 	}
-	if q.failed > 0 {
-		return fmt.Errorf("qps: %w (%d)", errFailed, q.failed)
+	if failed > 0 {
+		return fmt.Errorf("qps: %w (%d)", errFailed, failed)
 	}
 	return nil
 }
@@ -166,24 +122,9 @@ func (s *store) addr(proto string) string {
 	return s.pg
 }
 
-func writeLoad(w io.Writer, l workload, proto string, clients int, r loadResult, cost time.Duration, rows int) {
-	p, ok := l.pinot[clients]
-	ok = ok && rows == ssb.PinotRows
-	fmt.Fprintf(w, "| %s | %s | %d | %.0f | %.0f | %.2f | %.2f | %.2f | %s | %s | %s | %s | %s |\n", l.name, proto, clients, r.QPS, cost.Seconds()*1e6,
-		ms(r.P50), ms(r.P99), ms(r.Max), showErrors(r), whole(p.qps, ok), whole(p.p50, ok), whole(p.p99, ok), number(r.QPS/p.qps, ok))
-}
-
 func showErrors(r loadResult) string {
 	if r.Errors == 0 {
 		return "0"
 	}
 	return fmt.Sprintf("%d: %s", r.Errors, r.Error)
-}
-
-// whole prints a figure that was measured roughly.
-func whole(v float64, ok bool) string {
-	if !ok {
-		return "–"
-	}
-	return fmt.Sprintf("%g", math.Round(v*10)/10)
 }

@@ -25,8 +25,8 @@ type RemoteOptions struct {
 	Latency           time.Duration
 	// Length is how long each engine repeats each query, cold and then warm.
 	Length time.Duration
-	// Python and Peers are as in Options, Docs too.
-	Python, Peers, Docs string
+	// Python and Peers are as in Options.
+	Python, Peers string
 }
 
 const week = 7
@@ -118,7 +118,7 @@ func Remote(ctx context.Context, w io.Writer, o RemoteOptions) error {
 	if err != nil {
 		return err
 	}
-	return publish(w, o.Docs, "remote", append(r.preamble(version), table...))
+	return writeAll(w, append(r.preamble(version), table...))
 }
 
 func duckThreads() int { return max(32, 4*runtime.NumCPU()) }

@@ -6,17 +6,14 @@ import (
 	"io"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/internal/simd"
 )
 
-// writeSuite prints a suite's report and, when asked to, puts it with its plot
-// into the documents.
+// writeSuite prints the full report of one suite as Markdown.
 func writeSuite(w io.Writer, s *suite, r *result, o *Options) error {
 	var b bytes.Buffer
 	t := table{suite: s, result: r}
@@ -25,42 +22,12 @@ func writeSuite(w io.Writer, s *suite, r *result, o *Options) error {
 	t.variants(&b)
 	t.loads(&b)
 	t.remarks(&b)
-	if o.Docs != "" {
-		plot := filepath.Join(filepath.Dir(o.Docs), "plots", s.Name+".svg")
-		if err := writePlot(plot, t.plot()); err != nil {
-			return err
-		}
-		fmt.Fprintf(&b, "\n![%s, ms per query](plots/%s.svg)\n", s.Title, s.Name)
-	}
-	return publish(w, o.Docs, s.Name, b.Bytes())
+	return writeAll(w, b.Bytes())
 }
 
-// publish prints a section and, when docs names a file, replaces the lines
-// between its markers there.
-func publish(w io.Writer, docs, section string, body []byte) error {
-	if _, err := w.Write(body); err != nil || docs == "" {
-		return err
-	}
-	raw, err := os.ReadFile(docs)
-	if err != nil {
-		return err
-	}
-	out, err := replaceSection(raw, section, body)
-	if err != nil {
-		return fmt.Errorf("%s: %w", docs, err)
-	}
-	return os.WriteFile(docs, out, 0o644)
-}
-
-// replaceSection puts body between <!-- bench:NAME --> and <!-- /bench:NAME -->.
-func replaceSection(doc []byte, name string, body []byte) ([]byte, error) {
-	begin, end := fmt.Sprintf("<!-- bench:%s -->\n", name), fmt.Sprintf("<!-- /bench:%s -->", name)
-	before, rest, ok1 := bytes.Cut(doc, []byte(begin))
-	_, after, ok2 := bytes.Cut(rest, []byte(end))
-	if !ok1 || !ok2 {
-		return nil, fmt.Errorf("no lines %q and %q", strings.TrimSpace(begin), end)
-	}
-	return bytes.Join([][]byte{before, []byte(begin), []byte("\n"), bytes.TrimSpace(body), []byte("\n\n"), []byte(end), after}, nil), nil
+func writeAll(w io.Writer, text []byte) error {
+	_, err := w.Write(text)
+	return err
 }
 
 // machine describes where figures were taken.
@@ -82,15 +49,6 @@ func busy() string {
 type table struct {
 	suite  *suite
 	result *result
-}
-
-// pinot returns Pinot's figure for a query, if it is for this number of rows.
-func (t *table) pinot(query string) (float64, bool) {
-	if t.result.Rows != t.suite.PinotRows {
-		return 0, false
-	}
-	v, ok := t.suite.Pinot[query]
-	return v, ok
 }
 
 func (t *table) preamble(o *Options) string {
@@ -123,22 +81,22 @@ func number(v float64, ok bool) string {
 
 // queries writes one line per query with all engines.
 func (t *table) queries(w io.Writer) {
-	self := t.result.engine("Alluvium")
+	self := t.result.engine(selfName)
 	fmt.Fprint(w, "| query | Alluvium ms | p99 | CPU ms | anon MB |")
 	rule := "|---|---|---|---|---|"
-	peers := t.peers()
+	peers := t.result.peers()
 	for _, p := range peers {
-		fmt.Fprintf(w, " %s |", p.name)
+		fmt.Fprintf(w, " %s |", p.Name)
 		rule += "---|"
 	}
-	fmt.Fprintf(w, " best peer | ratio | CPU ratio² |\n%s---|---|---|\n", rule)
+	fmt.Fprintf(w, " best peer | ratio | CPU ratio¹ |\n%s---|---|---|\n", rule)
 	means := make([]geomean, len(peers)+4)
 	for _, q := range t.suite.Queries {
 		ours, ok := cell(self, q.Name)
 		fmt.Fprintf(w, "| %s | %s |%s", q.Name, number(ours, ok), details(self, q.Name))
 		best := math.Inf(1)
 		for i, p := range peers {
-			v, ok := p.median(q.Name)
+			v, ok := cell(p, q.Name)
 			fmt.Fprintf(w, " %s |", number(v, ok))
 			if ok {
 				best = min(best, v)
@@ -182,7 +140,7 @@ func (t *table) cpuRatio(query string) (float64, bool) {
 	for i := range t.result.Engines {
 		e := &t.result.Engines[i]
 		switch b := e.Blocks[query]; {
-		case e.Name == "Alluvium":
+		case e.Name == selfName:
 			ours = b.CPUMillis
 		case b.CPUMillis > 0:
 			least = min(least, b.CPUMillis)
@@ -200,55 +158,20 @@ func details(e *engineResult, query string) string {
 	return fmt.Sprintf(" %.2f | %.2f | %d |", p99(b.Millis), b.CPUMillis, b.AnonBytes>>20)
 }
 
-// peerColumn is a column of figures to compare with.
-type peerColumn struct {
-	name   string
-	median func(query string) (float64, bool)
-}
-
-func (t *table) peers() (out []peerColumn) {
-	for i := range t.result.Engines {
-		e := &t.result.Engines[i]
-		if e.Name != "Alluvium" {
-			out = append(out, peerColumn{e.Name, func(q string) (float64, bool) { return cell(e, q) }})
-		}
-	}
-	if t.result.Rows == t.suite.PinotRows && t.suite.Pinot != nil {
-		out = append(out, peerColumn{"Pinot¹", t.pinot})
-	}
-	return out
-}
-
 // variants writes a table per variant that was measured.
 func (t *table) variants(w io.Writer) {
 	for i := range t.result.Variants {
 		v := &t.result.Variants[i]
-		peer, peerName := t.peerOf(v.Name)
-		fmt.Fprintf(w, "\n%s:\n\n| query | ms | p99 | CPU ms | anon MB | %s |\n|---|---|---|---|---|---|\n", v.Name, peerName)
-		var ours, theirs geomean
+		fmt.Fprintf(w, "\n%s:\n\n| query | ms | p99 | CPU ms | anon MB |\n|---|---|---|---|---|\n", v.Name)
+		var mean geomean
 		for _, q := range t.suite.Queries {
-			m, ok := cell(v, q.Name)
-			if !ok {
-				continue
-			}
-			p, known := peer[q.Name]
-			fmt.Fprintf(w, "| %s | %s |%s %s |\n", q.Name, number(m, ok), details(v, q.Name), number(p, known))
-			ours.add(m)
-			if known {
-				theirs.add(p)
+			if m, ok := cell(v, q.Name); ok {
+				fmt.Fprintf(w, "| %s | %s |%s\n", q.Name, number(m, ok), details(v, q.Name))
+				mean.add(m)
 			}
 		}
-		fmt.Fprintf(w, "| **geometric mean** | **%s** | | | | %s |\n", number(ours.value(), ours.n > 0), number(theirs.value(), theirs.n > 0))
+		fmt.Fprintf(w, "| **geometric mean** | **%s** | | | |\n", number(mean.value(), mean.n > 0))
 	}
-}
-
-func (t *table) peerOf(name string) (map[string]float64, string) {
-	for _, v := range t.suite.Variants {
-		if v.Name == name && v.Peer != nil && t.result.Rows == t.suite.PinotRows {
-			return v.Peer, v.PeerName
-		}
-	}
-	return nil, "peer"
 }
 
 // loads writes what loading cost.
@@ -290,14 +213,8 @@ func (t *table) remarks(w io.Writer) {
 	for _, f := range t.result.Failures {
 		fmt.Fprintf(w, "- %s, %s %s\n", f.Query, f.Engine, f.Text)
 	}
-	if t.suite.Notes != "" {
-		fmt.Fprintf(w, "\n%s\n", t.suite.Notes)
-	}
-	if t.result.Rows == t.suite.PinotRows && t.suite.Pinot != nil {
-		fmt.Fprintf(w, "\n¹ Apache Pinot 1.5.1 was measured on another machine of this kind, on the same number of rows.\n")
-	}
-	if len(t.peers()) > 0 {
-		fmt.Fprintf(w, "\n² Processor time against that of the peer which needs the least; other work on the machine hardly changes it.\n")
+	if len(t.result.peers()) > 0 {
+		fmt.Fprintf(w, "\n¹ CPU time relative to the peer that uses the least. Other load on the machine barely affects it.\n")
 	}
 	if t.suite.Remark != nil {
 		if text := t.suite.Remark(t.result); text != "" {
@@ -307,33 +224,4 @@ func (t *table) remarks(w io.Writer) {
 	for _, n := range t.result.Notes {
 		fmt.Fprintf(w, "\n%s\n", n)
 	}
-}
-
-// plot returns the medians as a plot.
-func (t *table) plot() plot {
-	p := plot{Title: t.suite.Title, Unit: "ms"}
-	for _, q := range t.suite.Queries {
-		p.Rows = append(p.Rows, q.Name)
-	}
-	add := func(name string, median func(string) (float64, bool)) {
-		s := series{Name: name}
-		for _, q := range t.suite.Queries {
-			v, ok := median(q.Name)
-			if !ok {
-				v = math.NaN()
-			}
-			s.Values = append(s.Values, v)
-		}
-		p.Series = append(p.Series, s)
-	}
-	self := t.result.engine("Alluvium")
-	add("Alluvium", func(q string) (float64, bool) { return cell(self, q) })
-	for _, c := range t.peers() {
-		add(c.name, c.median)
-	}
-	for i := range t.result.Variants {
-		v := &t.result.Variants[i]
-		add(v.Name, func(q string) (float64, bool) { return cell(v, q) })
-	}
-	return p
 }

@@ -25,7 +25,6 @@ type ScaleOptions struct {
 	// State are the gigabytes that the cluster holds when a server joins.
 	State []int
 	Rate  int // records a second while a server joins
-	Docs  string
 }
 
 const (
@@ -53,7 +52,7 @@ func Scale(ctx context.Context, w io.Writer, o ScaleOptions) error {
 			return err
 		}
 	}
-	return publish(w, o.Docs, "scale", b.Bytes())
+	return writeAll(w, b.Bytes())
 }
 
 func fillTopic(ctx context.Context, broker, topic string, rows int) error {

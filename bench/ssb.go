@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/bench/data"
@@ -22,19 +23,21 @@ func Dash(ctx context.Context, w io.Writer, o Options) error {
 
 // Flat measures the queries of SSB and Dash on one table that is loaded once.
 func Flat(ctx context.Context, w io.Writer, o Options) error {
-	all := append(append([]ssb.Query{}, ssb.Queries...), ssb.Dashboard...)
-	return runSuite(ctx, w, flat("flat", "Star schema benchmark and dashboards, flat table", all), &o)
+	return runSuite(ctx, w, flatSuite(), &o)
+}
+
+func flatSuite() *suite {
+	return flat("flat", "SSB flat and dashboards", slices.Concat(ssb.Queries, ssb.Dashboard))
 }
 
 func flat(name, title string, queries []ssb.Query) *suite {
-	s := &suite{Name: name, Title: title, Tables: []data.Table{ssb.Table()}, Pinot: ssb.Pinot, PinotRows: ssb.PinotRows}
+	s := &suite{Name: name, Title: title, Tables: []data.Table{ssb.Table()}}
 	for _, q := range queries {
 		s.Queries = append(s.Queries, query{Name: q.Name, SQL: q.SQL, ClickHouse: ssb.ClickHouse[q.Name]})
 	}
 	s.Variants = []variant{
 		{Name: "Alluvium with star-tree", Settings: [][2]string{{"star_tree", "on"}}, Config: ssb.StarTreeConfig(),
-			Queries: func(name string) bool { return strings.HasPrefix(name, "q") },
-			Peer:    ssb.PinotStarTree, PeerName: "Pinot with star-tree¹"},
+			Queries: func(name string) bool { return strings.HasPrefix(name, "q") }},
 		{Name: "Alluvium with result cache", Settings: [][2]string{{"result_cache", "on"}}},
 	}
 	return s
@@ -43,11 +46,20 @@ func flat(name, title string, queries []ssb.Query) *suite {
 // Joined measures the queries of SSB over its five tables, beside the same over
 // the flat one.
 func Joined(ctx context.Context, w io.Writer, o Options) error {
-	s := &suite{Name: "ssb-joined", Title: "Star schema benchmark, five tables joined", Tables: append(ssb.Tables(o.Rows), ssb.Table()), Remark: joinedRatio}
+	s := joinedSuite(o.Rows)
+	s.Tables, s.Remark = append(s.Tables, ssb.Table()), joinedRatio
 	for i, q := range ssb.Joined {
-		s.Queries = append(s.Queries, query{Name: q.Name, SQL: q.SQL}, query{Name: q.Name + flatSuffix, SQL: ssb.Queries[i].SQL})
+		s.Queries = append(s.Queries, query{Name: q.Name + flatSuffix, SQL: ssb.Queries[i].SQL})
 	}
 	return runSuite(ctx, w, s, &o)
+}
+
+func joinedSuite(rows int) *suite {
+	s := &suite{Name: "ssb-joined", Title: "SSB joined", Tables: ssb.Tables(rows)}
+	for _, q := range ssb.Joined {
+		s.Queries = append(s.Queries, query{Name: q.Name, SQL: q.SQL})
+	}
+	return s
 }
 
 // flatSuffix marks the queries of Joined that ask the flat table.

@@ -3,10 +3,20 @@ package bench
 import (
 	"math"
 	"slices"
+	"strconv"
 	"time"
 )
 
 func ms(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
+// withCommas rounds a non-negative number to an integer with thousands separators.
+func withCommas(v float64) string {
+	text := strconv.FormatFloat(v, 'f', 0, 64)
+	for i := len(text) - 3; i > 0; i -= 3 {
+		text = text[:i] + "," + text[i:]
+	}
+	return text
+}
 
 // quantile returns the q-quantile of sorted values.
 func quantile[T any](sorted []T, q float64) T {

@@ -9,7 +9,9 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/alluviumdb/alluvium/bench/answer"
 	"github.com/alluviumdb/alluvium/bench/data"
@@ -21,6 +23,8 @@ type Options struct {
 	// Rounds is how often each engine comes back to each query, Runs the number
 	// of timed runs then.
 	Rounds, Runs int
+	// Budget, if positive, reduces Runs for slow queries: a round stops after about this long.
+	Budget time.Duration
 	// Python is the interpreter with the peers' packages, Peers the folder of
 	// their runners.
 	Python, Peers string
@@ -35,8 +39,6 @@ type Options struct {
 	ReusePeers bool
 	// Answers is a file for DuckDB's answers, which tests compare with; empty for none.
 	Answers string
-	// Docs is a Markdown file whose section of this benchmark is replaced.
-	Docs string
 }
 
 // suite is a set of queries over generated tables.
@@ -45,13 +47,11 @@ type suite struct {
 	// Tables have Rows of their own, or as many as the options say.
 	Tables []data.Table
 	// Made are tables whose files are there.
-	Made    []*dataset
-	Queries []query
-	// Pinot holds medians of Apache Pinot for a table of PinotRows rows.
-	Pinot     map[string]float64
-	PinotRows int
-	Variants  []variant
-	Notes     string
+	Made     []*dataset
+	Queries  []query
+	Variants []variant
+	// Unsupported names the peers whose runners cannot run the suite.
+	Unsupported []string
 	// Remark returns a line about the figures; nil for none.
 	Remark func(*result) string
 }
@@ -65,9 +65,6 @@ type variant struct {
 	Config []byte
 	// Queries limits the variant to queries whose names it holds; nil means all.
 	Queries func(name string) bool
-	// Peer holds figures to compare with, PeerName says whose.
-	Peer     map[string]float64
-	PeerName string
 }
 
 // patience is how long a query may take until it counts as failed.
@@ -94,6 +91,8 @@ type failure struct {
 // result is what a suite measured.
 type result struct {
 	Name     string         `json:"name"`
+	Title    string         `json:"title"`
+	Queries  []string       `json:"queries"`
 	Rows     int            `json:"rows"`
 	Machine  string         `json:"machine"`
 	Source   int64          `json:"source_bytes"`
@@ -119,29 +118,54 @@ func (r *result) engine(name string) *engineResult {
 	return nil
 }
 
+// peers returns the results of all engines except Alluvium.
+func (r *result) peers() (out []*engineResult) {
+	for i := range r.Engines {
+		if r.Engines[i].Name != selfName {
+			out = append(out, &r.Engines[i])
+		}
+	}
+	return out
+}
+
 // errFailed is returned when an engine failed a query or answers differed.
-var errFailed = errors.New("queries failed or answers differ")
+var errFailed = errors.New("queries failed or results differ")
+
+// err returns errFailed if a query failed or returned a different result than DuckDB.
+func (r *result) err() error {
+	if n := len(r.Failures); n > 0 {
+		return fmt.Errorf("%s: %w (%d)", r.Name, errFailed, n)
+	}
+	return nil
+}
 
 // runSuite measures a suite and writes its report; answers that differ fail it
 // after the report was written.
 func runSuite(ctx context.Context, w io.Writer, s *suite, o *Options) error {
-	r := runner{suite: s, opts: o, result: &result{Name: s.Name, Machine: machine()}}
+	r, err := measureSuite(ctx, s, o)
+	if err != nil {
+		return err
+	}
+	if err := writeSuite(w, s, r, o); err != nil {
+		return err
+	}
+	return r.err()
+}
+
+// measureSuite loads a suite's tables into each engine, compares the query results and times the
+// queries. Failed queries and differing results are recorded in the result, not returned.
+func measureSuite(ctx context.Context, s *suite, o *Options) (*result, error) {
+	r := runner{suite: s, opts: o, result: &result{Name: s.Name, Title: s.Title, Machine: machine()}}
 	defer r.close()
+	for _, q := range s.Queries {
+		r.result.Queries = append(r.result.Queries, q.Name)
+	}
 	for _, step := range []func(context.Context) error{r.open, r.reuse, r.startPeers, r.load, r.check, r.measure, r.variants} {
 		if err := step(ctx); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	if err := r.save(); err != nil {
-		return err
-	}
-	if err := writeSuite(w, s, r.result, o); err != nil {
-		return err
-	}
-	if n := len(r.result.Failures); n > 0 {
-		return fmt.Errorf("%s: %w (%d)", s.Name, errFailed, n)
-	}
-	return nil
+	return r.result, r.save()
 }
 
 // runner holds the engines of a run.
@@ -233,12 +257,12 @@ func (r *runner) startPeers(ctx context.Context) error {
 		return nil
 	}
 	for _, kind := range peerKinds {
-		if !wanted(r.opts.Only, kind.name) {
+		if !wanted(r.opts.Only, kind.name) || slices.Contains(r.suite.Unsupported, kind.name) {
 			continue
 		}
 		p, err := startPeer(ctx, kind, r.opts)
 		if errors.Is(err, errNotInstalled) {
-			r.result.note("%s took no part: %v.", kind.name, err)
+			r.result.note("%s was not measured: %v.", kind.name, err)
 			continue
 		}
 		if err != nil {
@@ -302,7 +326,7 @@ func (r *runner) check(ctx context.Context) error {
 		return r.record()
 	}
 	if r.result.Checked == 0 && !r.opts.ReusePeers {
-		r.result.note("Answers were not compared: DuckDB took no part.")
+		r.result.note("Results were not compared, because DuckDB did not run.")
 	}
 	return nil
 }
@@ -332,7 +356,7 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 			same = answer.Same
 		}
 		if err := same(rows, want); err != nil {
-			r.fail(name, q, "answers otherwise than %s: %v", peerKinds[0].name, err)
+			r.fail(name, q, "differs from %s: %v", peerKinds[0].name, err)
 		}
 	}
 }
@@ -371,9 +395,13 @@ func (r *runner) block(ctx context.Context, e engine, q *query, into map[string]
 	if r.failed(e.name(), q.Name) {
 		return nil
 	}
-	b, err := measure(ctx, e, q, r.opts.Runs)
+	b, err := measure(ctx, e, q, r.opts.Runs, r.opts.Budget)
 	if err != nil {
-		return fmt.Errorf("%s: %s: %w", e.name(), q.Name, err)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		r.fail(e.name(), q, "fails: %v", err)
+		return nil
 	}
 	sum := into[q.Name]
 	sum.add(b)
@@ -449,7 +477,7 @@ func (r *runner) sameAnswer(ctx context.Context, self *alluvium, q *query) error
 	}
 	r.result.Checked++
 	if err := answer.Same(got, want); err != nil {
-		r.fail(self.name(), q, "answers otherwise than with other settings: %v", err)
+		r.fail(self.name(), q, "differs from its result with other settings: %v", err)
 	}
 	return nil
 }

@@ -27,7 +27,6 @@ type TemporalOptions struct {
 	Only []string
 	// Scratch is the folder of files and of databases, empty for the system's.
 	Scratch string
-	Docs    string
 }
 
 // historian is a store with the history of the prices.
@@ -75,7 +74,7 @@ func Temporal(ctx context.Context, w io.Writer, o TemporalOptions) error {
 			return err
 		}
 	}
-	return publish(w, o.Docs, "temporal", t.report())
+	return writeAll(w, t.report())
 }
 
 // temporalRun is the measurement of all stores.

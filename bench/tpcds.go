@@ -26,25 +26,32 @@ var dsParameters []byte
 // TPCDS asks the 99 queries of TPC-DS. Maker is a Python interpreter that makes data and
 // texts; scripts/tpcds.sh prints one.
 func TPCDS(ctx context.Context, w io.Writer, maker string, o Options) error {
-	dir, err := filepath.Abs(filepath.Join(o.Cache, fmt.Sprintf("tpcds-%g", o.Scale)))
+	s, err := tpcdsSuite(ctx, maker, &o)
 	if err != nil {
-		return err
-	}
-	if _, err := os.Stat(dir); err != nil {
-		cmd := exec.CommandContext(ctx, maker, filepath.Join(o.Peers, "tpcds_data.py"), dir, fmt.Sprint(o.Scale))
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("making the data of TPC-DS: %w\n%s", err, out)
-		}
-	}
-	s := &suite{Name: "tpcds", Title: fmt.Sprintf("TPC-DS, scale factor %g", o.Scale)}
-	if err := s.addTPCDS(ctx, dir); err != nil {
 		return err
 	}
 	return runSuite(ctx, w, s, &o)
 }
 
+// tpcdsSuite generates the data unless it is cached.
+func tpcdsSuite(ctx context.Context, maker string, o *Options) (*suite, error) {
+	dir, err := filepath.Abs(filepath.Join(o.Cache, fmt.Sprintf("tpcds-%g", o.Scale)))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := os.Stat(dir); err != nil {
+		cmd := exec.CommandContext(ctx, maker, filepath.Join(o.Peers, "tpcds_data.py"), dir, fmt.Sprint(o.Scale))
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return nil, fmt.Errorf("generating the TPC-DS data: %w\n%s", err, out)
+		}
+	}
+	// The ClickHouse runner creates no nullable columns, and the TPC-DS data contains NULLs.
+	s := &suite{Name: "tpcds", Title: fmt.Sprintf("TPC-DS SF %g", o.Scale), Unsupported: []string{"ClickHouse"}}
+	return s, s.addTPCDS(ctx, dir, o.Scale)
+}
+
 // addTPCDS adds tables and queries of a folder that tpcds_data.py made.
-func (s *suite) addTPCDS(ctx context.Context, dir string) error {
+func (s *suite) addTPCDS(ctx context.Context, dir string, scale float64) error {
 	raw, err := os.ReadFile(filepath.Join(dir, "tpcds.json"))
 	if err != nil {
 		return err
@@ -65,8 +72,10 @@ func (s *suite) addTPCDS(ctx context.Context, dir string) error {
 	}
 	slices.SortFunc(s.Made, func(a, b *dataset) int { return a.Rows - b.Rows })
 	var parameters map[string][][2]string
-	if err := json.Unmarshal(dsParameters, &parameters); err != nil {
-		return err
+	if scale < 1 { // The standard parameters are meant for scale factor 1 and above.
+		if err := json.Unmarshal(dsParameters, &parameters); err != nil {
+			return err
+		}
 	}
 	for nr, sql := range doc.Queries {
 		n, err := strconv.Atoi(nr)

@@ -10,13 +10,21 @@ import (
 
 // TPCH measures the 22 queries of TPC-H over its eight tables.
 func TPCH(ctx context.Context, w io.Writer, o Options) error {
-	queries, err := tpch.Queries(o.Scale)
+	s, err := tpchSuite(o.Scale)
 	if err != nil {
 		return err
 	}
-	s := &suite{Name: "tpch", Title: fmt.Sprintf("TPC-H, scale factor %g", o.Scale), Tables: tpch.Tables(o.Scale)}
+	return runSuite(ctx, w, s, &o)
+}
+
+func tpchSuite(scale float64) (*suite, error) {
+	queries, err := tpch.Queries(scale)
+	if err != nil {
+		return nil, err
+	}
+	s := &suite{Name: "tpch", Title: fmt.Sprintf("TPC-H SF %g", scale), Tables: tpch.Tables(scale)}
 	for _, q := range queries {
 		s.Queries = append(s.Queries, query{Name: q.Name, SQL: q.SQL})
 	}
-	return runSuite(ctx, w, s, &o)
+	return s, nil
 }

@@ -19,7 +19,7 @@ type WideOptions struct {
 	Columns, ColumnRows int
 	Values              int
 	Runs                int
-	Cache, Docs         string
+	Cache               string
 }
 
 // Wide measures loading, opening and asking a table of thousands of columns and
@@ -45,7 +45,7 @@ func Wide(ctx context.Context, w io.Writer, o WideOptions) error {
 			return fmt.Errorf("%s: %w", t.title, err)
 		}
 	}
-	return publish(w, o.Docs, "wide", b.Bytes())
+	return writeAll(w, b.Bytes())
 }
 
 // wideTable loads one table, starts the store again and asks: the first answer
@@ -107,7 +107,7 @@ func (a *alluvium) askWide(ctx context.Context, w io.Writer, q wide.Query, runs 
 	if err != nil {
 		return err
 	}
-	b, err := measure(ctx, a, &query{SQL: q.SQL}, runs)
+	b, err := measure(ctx, a, &query{SQL: q.SQL}, runs, 0)
 	if err != nil {
 		return err
 	}

@@ -53,5 +53,13 @@ run "TLS turned on in a running cluster" scripts/tls-check.sh "$(mktemp -d)"
 run "known weaknesses of dependencies and of Go, as of today" scripts/vulncheck.sh
 run "a release, and the same bytes again" scripts/release-check.sh
 run "make integration" make integration
-BENCH_KAFKA=1 scripts/bench.sh > dist/nightly-bench.md || failed=1
+cp docs/benchmarks.md dist/nightly-bench.md
+run "published benchmarks (dist/nightly-bench.md)" scripts/bench.sh --page dist/nightly-bench.md
+benchmarks=(levels latest wide kernels)
+if [ "$(id -u)" = 0 ]; then
+  benchmarks+=(scale)
+fi
+for name in "${benchmarks[@]}"; do
+  run "benchmark $name (dist/nightly-bench-$name.md)" sh -c "bin/alluvium-bench $name > dist/nightly-bench-$name.md"
+done
 exit $failed

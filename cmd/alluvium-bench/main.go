@@ -53,7 +53,7 @@ alluvium binary in the same directory as alluvium-bench.`,
 	root.PersistentFlags().StringVar(&simdLimit, "simd", "auto", "highest SIMD level to use: auto, off, avx2, avx512")
 	root.AddCommand(benchSuites()...)
 	root.AddCommand(
-		benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchKernels(), benchLevels(), benchQPS(),
+		benchAll(), benchIngest(), benchFreshness(), benchMarketplace(), benchInsert(), benchKernels(), benchLevels(), benchQPS(),
 		benchLatest(), benchTemporal(), benchUpsert(), benchBurst(), benchWide(), benchControllers(), benchScale(),
 		benchRemote(), benchLoad(), benchKfake(),
 	)

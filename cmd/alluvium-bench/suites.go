@@ -90,16 +90,20 @@ func benchSuite(use, short string, size sizeFlag, run suiteFunc) *cobra.Command 
 	size.add(f, &o)
 	f.IntVar(&o.Rounds, "rounds", 3, "number of rounds per engine")
 	f.IntVar(&o.Runs, "runs", 7, "timed runs of each query per round")
+	addPeerFlags(f, &o)
+	f.BoolVar(&o.ReusePeers, "reuse-peers", false, "reuse the other engines' results from the last run on the same data")
+	f.StringVar(&o.Answers, "answers", "", "file to write DuckDB's results to, as expected output for tests")
+	f.BoolVar(&quick, "quick", false, "use few rows and runs, to check results rather than measure performance")
+	return cmd
+}
+
+// addPeerFlags adds the flags that select the other engines and locate their files.
+func addPeerFlags(f *pflag.FlagSet, o *bench.Options) {
 	f.StringVar(&o.Python, "python", "python3", "Python interpreter with duckdb, chdb and tableauhyperapi installed")
 	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the scripts that run the other engines")
 	f.StringSliceVar(&o.Only, "peer", nil, "engines to compare with: duckdb, clickhouse, hyper or none (default: all)")
 	f.StringVar(&o.Cache, "cache", benchCache(), "directory for generated data and results")
 	f.StringVar(&o.Scratch, "scratch", "", "directory for the other engines' databases (default: the system temporary directory)")
-	f.BoolVar(&o.ReusePeers, "reuse-peers", false, "reuse the other engines' results from the last run on the same data")
-	f.StringVar(&o.Answers, "answers", "", "file to write DuckDB's results to, as expected output for tests")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section; the plot is written next to it")
-	f.BoolVar(&quick, "quick", false, "use few rows and runs, to check results rather than measure performance")
-	return cmd
 }
 
 // quicken makes a run small, except where flags say otherwise.
@@ -136,7 +140,6 @@ func benchLevels() *cobra.Command {
 	f.IntVar(&o.Rounds, "rounds", 3, "number of rounds per SIMD level")
 	f.IntVar(&o.Runs, "runs", 7, "timed runs of each query per round")
 	f.StringVar(&o.Cache, "cache", benchCache(), "directory for generated data")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
@@ -150,7 +153,6 @@ func benchKernels() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&o.Peers, "peers", "bench/peers", "directory of the C sources")
 	cmd.Flags().StringVar(&o.CC, "cc", "gcc", "C compiler; the comparison is skipped if it is not installed")
-	cmd.Flags().StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
@@ -172,7 +174,6 @@ func benchQPS() *cobra.Command {
 	f.DurationVar(&o.Length, "length", 5*time.Second, "duration of each measurement")
 	f.BoolVar(&o.Alone, "alone", false, "execute every query separately instead of sharing work between identical queries")
 	f.StringVar(&o.Cache, "cache", benchCache(), "directory for generated data")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section; the plot is written next to it")
 	f.BoolVar(&quick, "quick", false, "use few rows and one-second measurements")
 	return cmd
 }
@@ -201,7 +202,6 @@ func benchLatest() *cobra.Command {
 	f.IntVar(&o.Clients, "clients", 32, "concurrent clients")
 	f.IntVar(&o.Rate, "rate", 5000, "records per second while queries run")
 	f.DurationVar(&o.Length, "length", 10*time.Second, "duration of the measurement")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
@@ -221,7 +221,6 @@ func benchTemporal() *cobra.Command {
 	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the scripts that run the other engines")
 	f.StringSliceVar(&o.Only, "peer", nil, "engines to compare with: duckdb, clickhouse, delta, postgres or none (default: all)")
 	f.StringVar(&o.Scratch, "scratch", "", "directory for files and databases (default: the system temporary directory)")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
@@ -239,7 +238,6 @@ func benchWide() *cobra.Command {
 	f.IntVar(&o.Values, "values", 10_000_000, "number of rows and distinct values in the dictionary table")
 	f.IntVar(&o.Runs, "runs", 7, "warm runs of each query")
 	f.StringVar(&o.Cache, "cache", benchCache(), "directory for generated data")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
@@ -284,6 +282,5 @@ func benchScale() *cobra.Command {
 	f.DurationVar(&o.Length, "length", 10*time.Second, "duration of each query measurement")
 	f.IntSliceVar(&o.State, "state", []int{0, 1}, "data sizes in GB at which to add a server; 10 takes several minutes and 30 GB of disk")
 	f.IntVar(&o.Rate, "rate", 20_000, "records per second while a server joins")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }

@@ -74,7 +74,6 @@ Clusters with several servers require root for cgroups.`,
 	cmd.Flags().IntSliceVar(&o.Partitions, "partitions", []int{4}, "partition counts to measure, such as 4,16")
 	cmd.Flags().Float64Var(&o.Cores, "cores", 1, "CPU cores per server in clusters with several servers")
 	cmd.Flags().StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
-	cmd.Flags().StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 
@@ -103,7 +102,6 @@ twice the size of the table. The data is deleted afterwards.`,
 	f.DurationVar(&o.Length, "length", 20*time.Second, "how long each engine repeats each query, cold and then warm")
 	f.StringVar(&o.Python, "python", "python3", "Python interpreter with duckdb installed; the httpfs extension is installed if it is missing")
 	f.StringVar(&o.Peers, "peers", "bench/peers", "directory of the scripts that run the other engines")
-	f.StringVar(&o.Docs, "docs", "", "Markdown file in which to update this benchmark's section")
 	return cmd
 }
 

@@ -13,7 +13,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// The measured rates of docs/BENCHMARKS.md, which a test compares with that page.
+// Reference rates. docs/operations/sizing.md lists them with the commands that measure them, and a
+// test compares that page with these values.
 const (
 	// Ingestion, from Apache Kafka: rows of demoRecordBytes in a second of processor time.
 	ingestedRows, demoRecordBytes = 1_212_121, 180
@@ -23,7 +24,7 @@ const (
 	measuredRows = 12_000_000
 )
 
-// queryKinds have the processor time of a query over measuredRows, in ms, from "Queries a second".
+// queryKinds have the processor time of a query over measuredRows, in ms.
 var queryKinds = map[string]struct {
 	what  string
 	ms    float64

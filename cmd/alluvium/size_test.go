@@ -39,18 +39,21 @@ func TestSize(t *testing.T) {
 	f("--retention soon --busy 2 --query-kind odd --query-ms NaN", "--rows-per-second is required", `--retention: "soon"`, "--busy must", "--query-kind must", "--query-ms must")
 }
 
-// The rates are those that were measured.
-func TestSizeFollowsBenchmarks(t *testing.T) {
-	page, err := os.ReadFile("../../docs/BENCHMARKS.md")
+func TestSizeRatesAreDocumented(t *testing.T) {
+	page, err := os.ReadFile("../../docs/operations/sizing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, figure := range []string{
-		"| " + rounded(ingestedRows) + " |", "about " + rounded(demoRecordBytes) + " bytes", "| flat, indexed | " + rounded(builtRows),
-		"| d01 | HTTP | " + rounded(1000*queryKinds["lookup"].ms), "–" + rounded(1000*queryKinds["dashboard"].ms), "–" + rounded(1000*queryKinds["heavy"].ms),
+	perRows := " CPU ms per " + rounded(measuredRows) + " rows |"
+	for _, rate := range []string{
+		rounded(demoRecordBytes) + "-byte records from Kafka | " + rounded(ingestedRows) + " rows",
+		"segments | " + rounded(builtRows) + " rows",
+		"(d01, over HTTP) | " + rounded(queryKinds["lookup"].ms) + " CPU ms |",
+		"(d03) | " + rounded(queryKinds["dashboard"].ms) + perRows,
+		"(d02) | " + rounded(queryKinds["heavy"].ms) + perRows,
 	} {
-		if !strings.Contains(string(page), figure) {
-			t.Errorf("docs/BENCHMARKS.md has no %q any more: take its figure into size.go", figure)
+		if !strings.Contains(string(page), rate) {
+			t.Errorf("the reference rates in docs/operations/sizing.md lack %q", rate)
 		}
 	}
 }

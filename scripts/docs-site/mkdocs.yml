@@ -22,6 +22,7 @@ theme:
   features: [content.code.copy, navigation.footer, search.highlight]
 
 markdown_extensions:
+  - md_in_html
   - pymdownx.highlight
   - pymdownx.superfences
   - toc:

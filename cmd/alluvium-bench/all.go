@@ -1,0 +1,75 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/alluviumdb/alluvium/bench"
+)
+
+// benchAll is the command behind `make bench`.
+func benchAll() *cobra.Command {
+	var (
+		o       = bench.AllOptions{Options: bench.Options{Rounds: 1}}
+		quick   bool
+		timeout time.Duration
+	)
+	cmd := &cobra.Command{
+		Use: "all", Short: "Run the published benchmarks and update the benchmark page and its chart", Args: cobra.NoArgs,
+		Long: `Run the published benchmarks and update the benchmark page and its chart.
+
+The page is rewritten after each suite, so a failure or an interruption keeps the results of the
+suites that finished. scripts/bench.sh installs the peers, starts Kafka and runs this command.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if quick {
+				if err := useQuickSizes(cmd); err != nil {
+					return err
+				}
+			}
+			ctx := cmd.Context()
+			if timeout > 0 {
+				var cancel context.CancelFunc
+				ctx, cancel = context.WithTimeout(ctx, timeout)
+				defer cancel()
+			}
+			return bench.All(ctx, cmd.ErrOrStderr(), o)
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&o.Page, "page", "docs/benchmarks.md", "Markdown file to update; the chart is written next to it")
+	f.StringVar(&o.Commit, "commit", "unknown", "commit of the binary under test, to record on the page")
+	f.StringSliceVar(&o.Suites, "suites", nil, "suites to run: ingest, freshness, qps, tpch, flat, ssb-joined, hits, tpcds (default: all); "+
+		"the others keep their last results if the binary is unchanged")
+	f.DurationVar(&timeout, "timeout", 0, "stop after this long and keep the finished suites (default: no limit)")
+	f.Float64Var(&o.TPCHScale, "tpch-sf", 1, "TPC-H scale factor")
+	f.Float64Var(&o.TPCDSScale, "tpcds-sf", 1, "TPC-DS scale factor")
+	f.IntVar(&o.SSBRows, "ssb-rows", 6_000_000, "number of rows in the SSB fact table")
+	f.IntVar(&o.HitsRows, "hits-rows", 2_000_000, "number of rows in the web analytics table")
+	f.IntVar(&o.IngestRows, "ingest-rows", 4_000_000, "number of records in the Kafka backlog")
+	f.IntVar(&o.Runs, "runs", 9, "maximum number of timed runs of each query")
+	f.DurationVar(&o.Budget, "budget", 500*time.Millisecond, "approximate time limit for the timed runs of one query; 0 means no limit")
+	f.DurationVar(&o.Length, "length", 3*time.Second, "duration of each queries-per-second measurement")
+	f.StringVar(&o.Kafka, "kafka", "", "Kafka broker address (default: start an in-memory broker)")
+	f.StringVar(&o.Maker, "maker", ".tools/tpcds/bin/python", "Python interpreter that generates the TPC-DS data (installed by scripts/tpcds.sh)")
+	addPeerFlags(f, &o.Options)
+	f.BoolVar(&quick, "quick", false, "use few rows and runs, to test the command rather than measure performance")
+	return cmd
+}
+
+// useQuickSizes sets small values for the size flags that were not given.
+func useQuickSizes(cmd *cobra.Command) error {
+	for name, value := range map[string]string{
+		"tpch-sf": "0.01", "tpcds-sf": "0.1", "ssb-rows": "60000", "hits-rows": "20000", "ingest-rows": "100000",
+		"runs": "1", "length": "200ms",
+	} {
+		if cmd.Flags().Changed(name) {
+			continue
+		}
+		if err := cmd.Flags().Set(name, value); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -93,7 +93,7 @@ func drawBar(b *bytes.Buffer, series string, ratio float64, x func(float64) floa
 	if ratio > 1 {
 		class, factor, anchor, labelX = "slower", ratio, "end", x(ratio)-5
 	}
-	fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">%s</text>`, seriesRight, y+11, html.EscapeString(series))
+	fmt.Fprintf(b, `<text x="%d" y="%d" text-anchor="end">vs. %s</text>`, seriesRight, y+11, html.EscapeString(series))
 	fmt.Fprintf(b, `<rect class="%s" x="%.1f" y="%d" width="%.1f" height="%d"/>`,
 		class, min(x(1), x(ratio)), y+1, math.Abs(x(ratio)-x(1)), barPitch-3)
 	fmt.Fprintf(b, `<text x="%.1f" y="%d" text-anchor="%s">%.1f× %s</text>`+"\n", labelX, y+11, anchor, factor, class)

@@ -258,11 +258,10 @@ func formatLoad(e *engineResult) string {
 	if e == nil {
 		return "–"
 	}
-	merge := ""
 	if e.Load.MergeSeconds > 0 {
-		merge = fmt.Sprintf(" + %.1f", e.Load.MergeSeconds)
+		return fmt.Sprintf("%.1f + %.1f", e.Load.Seconds, e.Load.MergeSeconds)
 	}
-	return fmt.Sprintf("%.1f%s s, %d MB", e.Load.Seconds, merge, e.Load.Bytes>>20)
+	return fmt.Sprintf("%.1f", e.Load.Seconds)
 }
 
 func writeQueryTimes(w io.Writer, suites []*result) {
@@ -289,7 +288,7 @@ func writeQueryTimes(w io.Writer, suites []*result) {
 func (rr *runResults) chart() *chart {
 	env, suites := rr.Environment, rr.suites()
 	c := &chart{
-		Title:    "Alluvium compared with other engines",
+		Title:    "How much faster or slower Alluvium is than other engines",
 		Subtitle: fmt.Sprintf("Geometric mean of time ratios, log scale. %s, %d cores, %s.", env.Processor, env.Cores, env.Date),
 		Series:   append(peerNames(), fastestPeer),
 	}

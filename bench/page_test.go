@@ -59,7 +59,7 @@ func TestPublish(t *testing.T) {
 		"| TPC-H | 1,000 | 0.25 | – | 0.50 | **1.41** | 1 of 2 |",
 		"- TPC-H q2, Hyper: `fails: 'x' is unknown`",
 		"| TPC-H | q2 | 16.00 | DuckDB | 4.00 | **4.00** |\n| TPC-H | q1 | 1.00 | Hyper | 2.00 | 0.50 |",
-		"| 12.0 s, 0 MB | **2.00** |",
+		"| TPC-H | 6.0 | 3.0 | – | 12.0 | **2.00** |",
 		"| q3 | – | 1.00 | 1.00 | – |",
 		"the ingestion table",
 		"<!-- bench:qps -->\n\nNot measured.",

@@ -3,12 +3,15 @@ package bench
 import (
 	"bytes"
 	"encoding/xml"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/alluviumdb/alluvium/bench/answer"
 )
 
 func timedEngine(name string, loadSeconds float64, millis map[string]float64) engineResult {
@@ -32,7 +35,10 @@ func sampleResults() *runResults {
 				timedEngine("DuckDB", 3, map[string]float64{"q1": 64, "q2": 4, "q3": 1}),
 				timedEngine("Hyper", 12, map[string]float64{"q1": 2, "q3": 1}),
 			},
-			Failures: []failure{{"Hyper", "q2", "fails: `x`\nis unknown"}, {selfName, "q3", "fails: timeout"}},
+			Failures: []failure{
+				{Engine: "Hyper", Query: "q2", Text: "fails: `x`\nis unknown"},
+				{Engine: selfName, Query: "q3", Text: "fails: timeout"},
+			},
 		}},
 	}
 }
@@ -99,6 +105,17 @@ func TestResumeRequiresSameBinary(t *testing.T) {
 		}
 		if got := len(next.suites()); got != want {
 			t.Errorf("binary %q: kept %d suites, want %d", binary, got, want)
+		}
+	}
+}
+
+func TestOnlyInexactPeersMayDiffer(t *testing.T) {
+	one, two := "1", "2"
+	for engine, want := range map[string]error{"Hyper": nil, "ClickHouse": errFailed, selfName: errFailed} {
+		r := runner{suite: &suite{Inexact: []string{"Hyper"}}, result: &result{}, recorded: map[string]answer.Rows{}}
+		r.compare(&query{Name: "q1"}, map[string]answer.Rows{"DuckDB": {{&one}}, engine: {{&two}}})
+		if err := r.result.err(); !errors.Is(err, want) || len(r.result.Failures) != 1 {
+			t.Errorf("%s differs: got %v and %d failures, want %v and 1", engine, err, len(r.result.Failures), want)
 		}
 	}
 }

@@ -52,6 +52,8 @@ type suite struct {
 	Variants []variant
 	// Unsupported names the peers whose runners cannot run the suite.
 	Unsupported []string
+	// Inexact names the peers whose differing results are reported but do not fail the run.
+	Inexact []string
 	// Remark returns a line about the figures; nil for none.
 	Remark func(*result) string
 }
@@ -86,6 +88,8 @@ type failure struct {
 	Engine string `json:"engine"`
 	Query  string `json:"query"`
 	Text   string `json:"text"`
+	// Expected is set for a differing result of a peer in suite.Inexact.
+	Expected bool `json:"expected,omitempty"`
 }
 
 // result is what a suite measured.
@@ -131,9 +135,15 @@ func (r *result) peers() (out []*engineResult) {
 // errFailed is returned when an engine failed a query or answers differed.
 var errFailed = errors.New("queries failed or results differ")
 
-// err returns errFailed if a query failed or returned a different result than DuckDB.
+// err returns errFailed if a query failed or unexpectedly returned a different result than DuckDB.
 func (r *result) err() error {
-	if n := len(r.Failures); n > 0 {
+	n := 0
+	for _, f := range r.Failures {
+		if !f.Expected {
+			n++
+		}
+	}
+	if n > 0 {
 		return fmt.Errorf("%s: %w (%d)", r.Name, errFailed, n)
 	}
 	return nil
@@ -356,13 +366,16 @@ func (r *runner) compare(q *query, answers map[string]answer.Rows) {
 			same = answer.Same
 		}
 		if err := same(rows, want); err != nil {
-			r.fail(name, q, "differs from %s: %v", peerKinds[0].name, err)
+			r.result.Failures = append(r.result.Failures, failure{
+				Engine: name, Query: q.Name, Text: fmt.Sprintf("differs from %s: %v", peerKinds[0].name, err),
+				Expected: slices.Contains(r.suite.Inexact, name),
+			})
 		}
 	}
 }
 
 func (r *runner) fail(engine string, q *query, format string, args ...any) {
-	r.result.Failures = append(r.result.Failures, failure{engine, q.Name, fmt.Sprintf(format, args...)})
+	r.result.Failures = append(r.result.Failures, failure{Engine: engine, Query: q.Name, Text: fmt.Sprintf(format, args...)})
 }
 
 // failed reports whether an engine cannot run a query.

@@ -45,8 +45,13 @@ func tpcdsSuite(ctx context.Context, maker string, o *Options) (*suite, error) {
 			return nil, fmt.Errorf("generating the TPC-DS data: %w\n%s", err, out)
 		}
 	}
-	// The ClickHouse runner creates no nullable columns, and the TPC-DS data contains NULLs.
-	s := &suite{Name: "tpcds", Title: fmt.Sprintf("TPC-DS SF %g", o.Scale), Unsupported: []string{"ClickHouse"}}
+	s := &suite{
+		Name: "tpcds", Title: fmt.Sprintf("TPC-DS SF %g", o.Scale),
+		// The ClickHouse runner creates no nullable columns, and the TPC-DS data contains NULLs.
+		Unsupported: []string{"ClickHouse"},
+		// Hyper keeps fewer digits in intermediate decimal quotients.
+		Inexact: []string{"Hyper"},
+	}
 	return s, s.addTPCDS(ctx, dir, o.Scale)
 }
 

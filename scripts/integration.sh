@@ -114,7 +114,7 @@ suite_peers() {
   bin/alluvium-bench tpch --sf 1 --rounds 1 --runs 1 --peer duckdb "${common[@]}"
   # The command behind `make bench`, with the suites that are not covered above.
   cp docs/benchmarks.md "$work/benchmarks.md"
-  bin/alluvium-bench all --quick --suites ingest,freshness,qps --page "$work/benchmarks.md" "${common[@]}"
+  bin/alluvium-bench all --quick --timeout 5m --suites ingest,freshness,qps --page "$work/benchmarks.md" "${common[@]}"
 }
 
 # Whole clusters in virtual time under overlapping faults, from a fixed seed so that an unrelated

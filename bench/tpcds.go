@@ -108,6 +108,6 @@ func foundDataset(ctx context.Context, table string, rows int, path string) (*da
 	if err != nil {
 		return nil, err
 	}
-	t := data.Table{Schema: inf.Schema, Config: inf.TableJSON, SortedBy: inf.Schema.Fields[0].Name}
+	t := data.Table{Schema: inf.Schema, Config: inf.TableJSON}
 	return &dataset{Table: t, Rows: rows, Files: []string{path}, Bytes: inputs[0].Bytes}, nil
 }

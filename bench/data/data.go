@@ -22,7 +22,7 @@ type Table struct {
 	New func(rows int) Source
 	// Config is the table config of an OFFLINE table, in Pinot's JSON.
 	Config []byte
-	// SortedBy is the column that every engine with sorted tables sorts by.
+	// SortedBy is the column that the peers sort the table by, or empty for the order of the files.
 	SortedBy string
 	// LowCardinality names the text columns with few values, for engines that
 	// want to be told.

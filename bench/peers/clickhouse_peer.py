@@ -19,7 +19,7 @@ class Engine:
     def open(self, threads, dir):
         self.session = session.Session(os.path.join(dir, "clickhouse"))
         for name, value in [("max_threads", threads), ("max_insert_threads", threads),
-                            ("use_query_condition_cache", 0), ("use_query_cache", 0),
+                            ("use_query_cache", 0),
                             ("join_use_nulls", 1), ("session_timezone", "'UTC'")]:
             self.query(f"SET {name} = {value}")
         self.query("CREATE DATABASE IF NOT EXISTS bench")
@@ -30,7 +30,7 @@ class Engine:
             self.open(threads, dir)
         version = self.query("SELECT version()").strip().strip('"')
         defs = ", ".join(f"{c['name']} {column_type(c)}" for c in columns)
-        self.query(f"CREATE TABLE {table} ({defs}) ENGINE = MergeTree ORDER BY {sorted_by}")
+        self.query(f"CREATE TABLE {table} ({defs}) ENGINE = MergeTree ORDER BY {sorted_by or 'tuple()'}")
         start, cpu = time.perf_counter(), time.process_time()
         for path in files:
             self.query(f"INSERT INTO {table} SELECT * FROM file('{path}', Parquet)")

@@ -21,8 +21,9 @@ class Engine:
         self.con.execute(f"CREATE TABLE {table} AS SELECT * FROM read_parquet({files!r})")
         self.con.execute("CHECKPOINT")
         seconds, cpu = time.perf_counter() - start, time.process_time() - cpu
-        return {"version": duckdb.__version__, "seconds": seconds, "merge_seconds": 0, "cpu_seconds": cpu,
-                "bytes": os.path.getsize(path) - before}
+        size = os.path.getsize(path) - before
+        return {"version": duckdb.__version__, "seconds": seconds, "cpu_seconds": cpu, "bytes": size,
+                "merge_seconds": peer.sort_table(self.con.execute, table, sorted_by, "CHECKPOINT")}
 
     def add(self, table, files):
         self.con.execute(f"INSERT INTO {table} SELECT * FROM read_parquet({files!r})")

@@ -28,9 +28,10 @@ class Engine:
         # As other engines have it, names of queries are not quoted.
         out = ", ".join(f'"{c["name"]}" AS "{c["name"].lower()}"' for c in columns)
         self.con.execute_command(f"CREATE TABLE {table} AS (SELECT {out} FROM external(ARRAY[{names}]))")
-        return {"version": self.version, "seconds": time.perf_counter() - start, "merge_seconds": 0,
-                "cpu_seconds": cpu_seconds(self.pid) - cpu, "bytes": os.path.getsize(self.path) - before,
-                "pid": self.pid}
+        seconds, cpu = time.perf_counter() - start, cpu_seconds(self.pid) - cpu
+        size = os.path.getsize(self.path) - before
+        return {"version": self.version, "seconds": seconds, "cpu_seconds": cpu, "bytes": size, "pid": self.pid,
+                "merge_seconds": peer.sort_table(self.con.execute_command, table, sorted_by)}
 
     def run(self, sql):
         self.con.execute_list_query(sql)

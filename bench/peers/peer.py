@@ -18,6 +18,17 @@ import sys
 import time
 
 
+def sort_table(execute, table, sorted_by, *afterwards):
+    """Rewrites a table in the order of sorted_by, unless that is empty, and returns the seconds it took."""
+    if not sorted_by:
+        return 0
+    start = time.perf_counter()
+    for sql in (f"CREATE TABLE sorted_copy AS (SELECT * FROM {table} ORDER BY {sorted_by})", f"DROP TABLE {table}",
+                f"ALTER TABLE sorted_copy RENAME TO {table}", *afterwards):
+        execute(sql)
+    return time.perf_counter() - start
+
+
 def serve(engine):
     """Answers requests until standard input ends."""
     # Libraries may print; the answers have a descriptor of their own.

@@ -127,19 +127,19 @@ bench: bench-tools
 integration: bench-tools
 	scripts/integration.sh $(SUITES)
 
-# The public corpus of sqllogictest, or any folder of such files: make sqllogic CORPUS=dir.
-# EVERY=20 runs one file of twenty; without CORPUS it is the project's own files.
+# Runs the public sqllogictest corpus, or any directory of such files: make sqllogic CORPUS=dir.
+# EVERY=20 runs every twentieth file. Without CORPUS, it runs the project's own files.
 sqllogic: build
 	scripts/sqllogic.sh $(CORPUS) $(EVERY)
 
-# Faults of every kind for an hour; CHAOS_TIME says otherwise.
+# Injects every kind of fault into a local cluster for CHAOS_TIME (default: one hour).
 chaos: build
 	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/clustertest
 
 vulncheck: build
 	scripts/vulncheck.sh
 
-# The long runs; they take hours.
+# Runs the long test suites, which take hours.
 nightly: bench-tools
 	scripts/nightly.sh
 
@@ -154,18 +154,19 @@ reference:
 release-ui: ui
 	$(if $(NODE_PROBLEM),$(error A release includes the web console: $(NODE_PROBLEM)))
 
-# Archives, packages, bills of materials and checksums in dist/: make release PLATFORMS=linux/arm64 VERSION=1.0.0
+# Writes archives, packages, bills of materials and checksums to dist/:
+# make release PLATFORMS=linux/arm64 VERSION=1.0.0
 release: release-ui
 	scripts/release.sh $(PLATFORMS)
 
-# The container image, of the binary of a release: make image ARCH=arm64 IMAGE=registry/alluvium:1.0.0
+# Builds the container image from a release binary: make image ARCH=arm64 IMAGE=registry/alluvium:1.0.0
 ARCH  ?= $(shell $(GO) env GOARCH)
 IMAGE ?= alluvium
 image: release-ui
 	PACKAGES= scripts/release.sh linux/$(ARCH)
 	docker build --platform linux/$(ARCH) --tag $(IMAGE) --file deploy/container/Dockerfile dist
 
-# What is in deploy/, as far as that goes without AWS, Kubernetes and Docker; part of `make integration`.
+# Tests the files in deploy/ without AWS, Kubernetes or Docker. Part of `make integration`.
 deploy-check: build
 	scripts/deploy-check.sh
 

@@ -322,7 +322,7 @@ func (c *Client) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.Watch
 		silence.Stop()
 		switch {
 		case silent.Load():
-			err = Errorf(http.StatusServiceUnavailable, "the controller has been stalled")
+			err = Errorf(http.StatusServiceUnavailable, "the controller stopped responding")
 		case errors.Is(err, io.EOF):
 			err = Errorf(http.StatusServiceUnavailable, "the controller closed the watch")
 		}

@@ -21,7 +21,7 @@ func Locked(table string, p *pb.TablePause) string {
 	if p.GetCode() != TableLocked {
 		return ""
 	}
-	return fmt.Sprintf("table %s has been locked since %s: %s", table, time.UnixMicro(p.TimeMicros).UTC().Format(time.RFC3339), p.Reason)
+	return fmt.Sprintf("table %q has been locked since %s: %s", table, time.UnixMicro(p.TimeMicros).UTC().Format(time.RFC3339), p.Reason)
 }
 
 // Resting says who wants a table to consume nothing, nil when it consumes.
@@ -36,11 +36,11 @@ func Paused(table string, p *pb.TablePause) string {
 	if p.Code == TableLocked {
 		return Locked(table, p)
 	}
-	how := "is paused"
+	how := "paused"
 	if p.Code == TableDisabled {
-		how = "is disabled"
+		how = "disabled"
 	}
-	text := fmt.Sprintf("table %s %s since %s by %s", table, how,
+	text := fmt.Sprintf("table %q was %s at %s by %s", table, how,
 		time.UnixMicro(p.TimeMicros).UTC().Format(time.RFC3339), cmp.Or(p.User, "the cluster"))
 	if p.Reason != "" {
 		text += ": " + p.Reason
@@ -65,5 +65,5 @@ func Stopped(table string, partitions iter.Seq[*pb.Partition]) string {
 	if n := len(stopped) - 1; n > 0 {
 		more = fmt.Sprintf(" (and %d more)", n)
 	}
-	return fmt.Sprintf("table %s is missing recent rows: partition %s%s is stopped: %s", table, first.Name, more, first.Stop.Reason)
+	return fmt.Sprintf("table %q is missing recent rows: partition %s%s is stopped: %s", table, first.Name, more, first.Stop.Reason)
 }

@@ -80,7 +80,7 @@ func answeredElsewhere(st *clusterview.State, t *pb.Table) error {
 		}
 	}
 	slices.Sort(who)
-	err := sqlerr.New(sqlerr.ObjectNotInState, "table %q belongs to broker tenant %s: %w", t.Name, tenant, sqlerr.ErrTenant)
+	err := sqlerr.New(sqlerr.ObjectNotInState, "table %q belongs to broker tenant %q: %w", t.Name, tenant, sqlerr.ErrTenant)
 	if len(who) == 0 {
 		return err.WithHint("No broker has the tag %s%s.", tenant, api.SuffixBroker)
 	}

@@ -99,7 +99,7 @@ func TestMissing(t *testing.T) {
 		}
 		var e *sqlerr.Error
 		err := src.Missing(ctx, "Theirs_REALTIME")
-		if !errors.As(err, &e) || !errors.Is(err, sqlerr.ErrTenant) || !strings.Contains(e.Message, "tenant x") || !strings.Contains(e.Hint, "Broker_2 (SQL at b2:5433") {
+		if !errors.As(err, &e) || !errors.Is(err, sqlerr.ErrTenant) || !strings.Contains(e.Message, `tenant "x"`) || !strings.Contains(e.Hint, "Broker_2 (SQL at b2:5433") {
 			t.Errorf("a table of others: %+v", e)
 		}
 		if err := src.Missing(ctx, "nobodys"); err != nil {

@@ -63,7 +63,7 @@ func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly boo
 	}
 	m, err := st.Manifest(seal)
 	if size := proto.Size(m); err == nil && size > maxManifestBytes {
-		return nil, invalid("the manifest of table %s is %d MiB, which exceeds the limit of %d MiB: merge its segments first",
+		return nil, invalid("the manifest of table %q is %d MiB, which exceeds the limit of %d MiB: merge its segments first",
 			tab.Name, size>>20, maxManifestBytes>>20)
 	}
 	return m, err

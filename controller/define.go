@@ -167,7 +167,7 @@ func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, e
 	case tab == nil:
 		return nil, notFound("table with id %d does not exist", c.TableId)
 	case c.ExpectedVersion != 0 && tab.Version != c.ExpectedVersion:
-		return nil, conflict("table %s was modified concurrently", tab.Name)
+		return nil, conflict("table %q was modified concurrently", tab.Name)
 	}
 	schemaJSON, configJSON := tab.SchemaJson, tab.ConfigJson
 	if c.Name != "" {

@@ -302,7 +302,7 @@ func (c *Controller) deleteTable(ctx context.Context, name, typ string) error {
 
 func (c *Controller) deleteSchema(ctx context.Context, name string) error {
 	if logicalNamed(c.State(), name) != nil {
-		return conflict("the schema is used by logical table %s: delete the logical table first", name)
+		return conflict("the schema is used by logical table %q: delete the logical table first", name)
 	}
 	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})
 	return err

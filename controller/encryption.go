@@ -302,7 +302,7 @@ func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryp
 		return nil
 	}
 	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !c.models.of(c.State()).Of(who).Can(access.Keys) {
-		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig requires the %s privilege, which user %s does not have", access.Keys, auth.User(ctx))
+		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig requires the %s privilege, which user %q does not have", access.Keys, auth.User(ctx))
 	}
 	if next.Key == was.Key || c.cfg.Keys == nil {
 		return nil

@@ -58,7 +58,7 @@ func (c *Controller) planFed(ctx context.Context, tab *pb.Table, wanted map[uint
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
 		if fed[id] == nil {
-			return nil, nil, conflict("partition %d of table %s has not been consumed yet", id, tab.Name)
+			return nil, nil, conflict("partition %d of table %q has not been consumed yet", id, tab.Name)
 		}
 		r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: id, At: at, Position: fed[id].OffsetText})
 	}

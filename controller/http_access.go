@@ -84,7 +84,7 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(c.madeOf(table.ID), rights.Restricted) {
 			return nil
 		}
-		return forbidden(r, "the SELECT privilege on all rows and columns of table %s", table.Name)
+		return forbidden(r, "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
 		if rights.SeesFigures(table) && !slices.ContainsFunc(c.madeOf(table.ID), hidden) {
@@ -107,19 +107,19 @@ func (c *Controller) require(r *http.Request, a access.Action) error {
 	case auth.IsAdmin(r.Context()) || c.rights(r).Can(a):
 		return nil
 	case a == access.Administer:
-		return api.Errorf(http.StatusForbidden, "permission denied: user %s is not an administrator", auth.User(r.Context()))
+		return api.Errorf(http.StatusForbidden, "permission denied: user %q is not an administrator", auth.User(r.Context()))
 	}
 	return forbidden(r, "the %s privilege", a)
 }
 
 func forbidden(r *http.Request, format string, args ...any) error {
-	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %s does not have", append(args, auth.User(r.Context()))...)
+	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(r.Context()))...)
 }
 
 // mayChangeRole refuses a caller who must not replace a role by another; old is nil for a new one, next for one that goes.
 func (c *Controller) mayChangeRole(r *http.Request, old, next *pb.User) error {
 	if err := c.rights(r).MayChangeRole(old, next); err != nil && !auth.IsAdmin(r.Context()) {
-		return api.Errorf(http.StatusForbidden, "permission denied for user %s: %v", auth.User(r.Context()), err)
+		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(r.Context()), err)
 	}
 	return nil
 }

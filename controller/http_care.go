@@ -181,7 +181,7 @@ func (c *Controller) mixedPartitions(r *http.Request, tab *pb.Table) (any, error
 	}
 	wanted := r.URL.Query().Get("partitionColumn")
 	if _, there := def.Config.Indexing.Partition[wanted]; wanted != "" && !there {
-		return nil, invalid("parameter partitionColumn: %q is not in segmentPartitionConfig of table %s", wanted, tab.Name)
+		return nil, invalid("parameter partitionColumn: %q is not in segmentPartitionConfig of table %q", wanted, tab.Name)
 	}
 	out := map[string]string{}
 	for seg := range c.State().TableSegments(tab.Id) {
@@ -245,7 +245,7 @@ func (c *Controller) rewindTo(r *http.Request) (any, error) {
 	for _, name := range r.URL.Query()["segments"] {
 		seg := c.State().Segment(name)
 		if seg == nil || seg.TableId != tab.Id {
-			return nil, notFound("table %s has no segment %q", tab.Name, name)
+			return nil, notFound("table %q has no segment %q", tab.Name, name)
 		}
 		if old := first[seg.Partition]; old == nil || seg.Sequence < old.Sequence {
 			first[seg.Partition] = seg

@@ -63,7 +63,7 @@ func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
 	switch {
 	case err != nil:
 	case tab.Type != string(schema.Realtime):
-		err = invalid("table %s is an OFFLINE table and has no stream", tab.Name)
+		err = invalid("table %q is an OFFLINE table and has no stream", tab.Name)
 	case tab.Disabled != nil && r.Method != http.MethodGet:
 		err = invalid("%s: enable it first", api.Paused(tab.Name, tab.Disabled))
 	}
@@ -178,7 +178,7 @@ func (c *Controller) resumeStopped(ctx context.Context, tab *pb.Table, from stri
 
 func (c *Controller) endPause(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
 	if len(wanted) > 0 {
-		return nil, invalid("parameter partitions: table %s is paused, and its partitions cannot be resumed individually", tab.Name)
+		return nil, invalid("parameter partitions: table %q is paused, and its partitions cannot be resumed individually", tab.Name)
 	}
 	note := ""
 	if from != schema.ResumeLast {
@@ -281,7 +281,7 @@ func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]stri
 		case at == schema.ResumeLast:
 			return invalid("partition %d: the position is missing or equals the current position", id)
 		case c.fedPartitions(tab)[id] == nil && c.State().Partition(tab.Id, id) == nil:
-			return notFound("table %s has no partition %d", tab.Name, id)
+			return notFound("table %q has no partition %d", tab.Name, id)
 		}
 		out[id] = at
 		return nil
@@ -351,7 +351,7 @@ func (c *Controller) forceCommit(r *http.Request) (any, error) {
 	for _, name := range splitList(q.Get("segments")) {
 		seg := c.State().Segment(name)
 		if seg == nil || seg.TableId != tab.Id || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			return nil, notFound("table %s has no consuming segment %q", tab.Name, name)
+			return nil, notFound("table %q has no consuming segment %q", tab.Name, name)
 		}
 		parts = append(parts, seg.Partition)
 	}

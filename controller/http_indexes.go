@@ -60,7 +60,7 @@ func (c *Controller) cardinalities(tab *pb.Table, wanted []string) (map[string]f
 	}
 	for _, name := range wanted {
 		if _, known := ids[name]; !known && name != "*" {
-			return nil, invalid("parameter columns: table %s has no column %q", tab.Name, name)
+			return nil, invalid("parameter columns: table %q has no column %q", tab.Name, name)
 		}
 	}
 	sum, count := map[string]float64{}, map[string]float64{}

@@ -264,7 +264,7 @@ func (c *Controller) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 			return tab, l, nil
 		}
 	}
-	return nil, nil, notFound("table %s has no load %d", list[0].Name, id)
+	return nil, nil, notFound("table %q has no load %d", list[0].Name, id)
 }
 
 // withStaged shows a load with its segments.

@@ -76,7 +76,7 @@ func (c *Controller) classes(r *http.Request) (*pb.Table, []assign.Class, error)
 		}
 	}
 	if len(out) == 0 {
-		return nil, nil, notFound("table %s has no segments of type %q", tab.Name, want)
+		return nil, nil, notFound("table %q has no segments of type %q", tab.Name, want)
 	}
 	return tab, out, nil
 }
@@ -238,7 +238,7 @@ func (c *Controller) replaceInstance(r *http.Request) (any, error) {
 		parts, out[class.Name] = append(parts, p), doc
 	}
 	if len(parts) == 0 {
-		return nil, notFound("%q is not in any instance partition of table %s", old, tab.Name)
+		return nil, notFound("%q is not in any instance partition of table %q", old, tab.Name)
 	}
 	return out, c.putPartitions(r, tab, parts...)
 }
@@ -275,7 +275,7 @@ func (c *Controller) segmentTiers(r *http.Request) (any, error) {
 		}
 	}
 	if name := r.PathValue("segment"); name != "" && len(out.Segments) == 0 {
-		return nil, notFound("table %s has no segment %q", tab.Name, name)
+		return nil, notFound("table %q has no segment %q", tab.Name, name)
 	}
 	return out, nil
 }

@@ -145,7 +145,7 @@ func testTableState(t *testing.T) {
 		{"PUT", "/tables/nothing/state?state=disable", "", 404, "nothing"},
 		{"PUT", "/tables/events/state?state=disable&type=realtime&comment=repairs", "", 200, "events_REALTIME"},
 		{"GET", "/tables/events_REALTIME/state", "", 200, `"disabled"`},
-		{"GET", "/tables/events/status", "", 200, "table events is disabled"},
+		{"GET", "/tables/events/status", "", 200, `table \"events\" was disabled`},
 		{"GET", "/tables/events/pauseStatus", "", 200, `"reasonCode":"DISABLED","comment":"repairs"`},
 		{"POST", "/tables/events/resumeConsumption", "", 400, "enable it first"},
 		{"POST", "/tenants/DefaultTenant?state=enable&type=server", "", 200, "enable"},

@@ -97,7 +97,7 @@ func (c *Controller) replacement(r *http.Request, tab *pb.Table) (*pb.Load, erro
 	id, err := strconv.ParseUint(text, 10, 64)
 	l := c.State().Load(id)
 	if err != nil || l == nil || l.TableId != tab.Id {
-		return nil, notFound("table %s has no segment replacement %q", tab.Name, text)
+		return nil, notFound("table %q has no segment replacement %q", tab.Name, text)
 	}
 	return l, nil
 }

@@ -343,7 +343,7 @@ func (c *Controller) segment(r *http.Request) (*pb.Table, *pb.Segment, error) {
 			return tab, s, nil
 		}
 	}
-	return nil, nil, notFound("table %s has no segment %q", list[0].Name, name)
+	return nil, nil, notFound("table %q has no segment %q", list[0].Name, name)
 }
 
 func (c *Controller) segmentMetadata(r *http.Request) (any, error) {

@@ -368,7 +368,7 @@ func (c *Controller) deleteSegments(r *http.Request) (any, error) {
 	for i, name := range names {
 		s := segmentCalled(c.State(), tab, name)
 		if s == nil {
-			return nil, notFound("table %s has no segment %q; nothing was deleted", tab.Name, name)
+			return nil, notFound("table %q has no segment %q; nothing was deleted", tab.Name, name)
 		}
 		names[i] = s.Name
 	}

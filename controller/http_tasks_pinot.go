@@ -29,7 +29,7 @@ func (c *Controller) pinotTaskRoutes() []route {
 	names := [][2]string{{"subtaskNames", "comma-separated subtask names"}}
 	return []route{
 		{method: "GET", path: "/tasks/tasktypes", summary: "List background task types", out: []string{}, handle: func(*http.Request) (any, error) { return c.taskTypes(), nil }},
-		{method: "GET", path: "/tasks/summary", summary: "Count running and waiting subtasks by tenant and type", params: [][2]string{{"tenant", "return only this one"}}, out: taskSummary{}, handle: c.taskSummary},
+		{method: "GET", path: "/tasks/summary", summary: "Count running and waiting subtasks by tenant and type", params: [][2]string{{"tenant", "filter by tenant"}}, out: taskSummary{}, handle: c.taskSummary},
 		{method: "GET", path: kind + "/state", summary: "Get the queue state of a task type: IN_PROGRESS or STOPPED", out: "", handle: c.taskTypeState},
 		{method: "GET", path: kind + "/tasks", summary: "List the tasks of a type", out: []string{}, handle: c.tasksOfType},
 		{method: "GET", path: kind + "/tasks/count", summary: "Count the tasks of a type", out: 0, handle: c.countTasks},
@@ -727,7 +727,7 @@ func (c *Controller) executeTask(r *http.Request) (any, error) {
 	case err != nil:
 		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
 	case job == nil:
-		return nil, invalid("task type %s has no work to do for table %s", req.Type, req.Table)
+		return nil, invalid("task type %s has no work to do for table %q", req.Type, req.Table)
 	}
 	if job, err = c.beginJob(r.Context(), job); err != nil {
 		return nil, err

@@ -126,7 +126,7 @@ func (c *Controller) releaseTaskLock(r *http.Request) (any, error) {
 		}
 	}
 	if len(held) == 0 {
-		return nil, notFound("no task of type %s holds a lock on table %s", kind, typedName(tab))
+		return nil, notFound("no task of type %s holds a lock on table %q", kind, typedName(tab))
 	}
 	if err := c.steerTasks(r.Context(), held, pb.JobStatus_JOB_CANCELLED, "its lock was forcibly released"); err != nil {
 		return nil, err

@@ -51,7 +51,7 @@ func (c *Controller) tenantClasses(r *http.Request) (name string, out []tenantCl
 		}
 	}
 	if len(out) == 0 {
-		return "", nil, notFound("no table of tenant %s has segments of type %q", tenant, kind)
+		return "", nil, notFound("no table in tenant %q has segments of type %q", tenant, kind)
 	}
 	return tenant + "_" + kind, out, nil
 }

@@ -233,7 +233,7 @@ func (c *Controller) deleteTenant(r *http.Request) (any, error) {
 		return nil, invalid("parameter type must be server or broker, not %q", kind)
 	}
 	if used := c.tablesOfTenant(name, kind); len(used) > 0 {
-		return nil, conflict("tenant %s has %d tables, including %s: move them to another tenant first", name, len(used), typedName(used[0]))
+		return nil, conflict("tenant %q has %d tables, including %s: move them to another tenant first", name, len(used), typedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
 	var tunes []*pb.TuneInstance

@@ -87,7 +87,7 @@ func (c *Controller) tablesWithout(st *state.State, observed map[string]observat
 			continue
 		}
 		if why := rules.Check(cluster); why != "" {
-			out = append(out, fmt.Sprintf("table %s: %s; its segments are not moved", typedName(tab), why))
+			out = append(out, fmt.Sprintf("table %q: %s; its segments are not moved", typedName(tab), why))
 		}
 	}
 	return out
@@ -231,11 +231,11 @@ func (c *Controller) homeless(ctx context.Context, id string) []string {
 		}
 		rules, err := assign.RulesOf(tab)
 		if err != nil {
-			out = append(out, fmt.Sprintf("could not read the config of table %s: %v", typedName(tab), err))
+			out = append(out, fmt.Sprintf("could not read the config of table %q: %v", typedName(tab), err))
 			continue
 		}
 		if p := cluster.Table(rules, assign.Scope{From: id, Consuming: true}, c.cfg.Now().UnixMicro()); p.Stuck > 0 {
-			out = append(out, fmt.Sprintf("%d segments of table %s cannot be moved: no other server with tag %s can host them", p.Stuck, typedName(tab), rules.Classes[0].Tag))
+			out = append(out, fmt.Sprintf("%d segments of table %q cannot be moved: no other server with tag %s can host them", p.Stuck, typedName(tab), rules.Classes[0].Tag))
 		}
 	}
 	return out

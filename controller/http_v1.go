@@ -346,7 +346,7 @@ func (c *Controller) v1Audit(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if tab.Type == string(schema.Offline) {
-		return nil, invalid("table %s is an OFFLINE table and has no stream offsets to verify", tab.Name)
+		return nil, invalid("table %q is an OFFLINE table and has no stream offsets to verify", tab.Name)
 	}
 	st := c.State()
 	var gaps []*pb.Gap

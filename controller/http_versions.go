@@ -91,7 +91,7 @@ func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb
 		return &pb.TableVersion{TableId: tab.Id, Version: tab.Version, SchemaVersion: tab.SchemaVersion, TimeMicros: tab.CreatedMicros,
 			SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, nil
 	}
-	return nil, notFound("version %d of table %s does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
+	return nil, notFound("version %d of table %q does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
 }
 
 // shownConfig returns the config of a version without secrets, which those of older
@@ -222,9 +222,9 @@ func (c *Controller) renameColumn(r *http.Request) (any, error) {
 	case err != nil:
 		return nil, err
 	case s.Index(old) < 0:
-		return nil, notFound("schema %s has no column %q%s", s.Name, old, didYouMean(old, columnNames(s)))
+		return nil, notFound("schema %q has no column %q%s", s.Name, old, didYouMean(old, columnNames(s)))
 	case s.Index(now) >= 0:
-		return nil, conflict("schema %s already has a column %q", s.Name, now)
+		return nil, conflict("schema %q already has a column %q", s.Name, now)
 	}
 	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, c.cfg.RenameColumns)
 	if err != nil {

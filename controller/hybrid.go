@@ -41,7 +41,7 @@ func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
 	at := s.Index(a.TimeColumn)
 	switch {
 	case a.TimeColumn == "" || b.TimeColumn == "":
-		return invalid("segmentsConfig.timeColumnName is required for hybrid table %s", s.Name)
+		return invalid("segmentsConfig.timeColumnName is required for hybrid table %q", s.Name)
 	case a.TimeColumn != b.TimeColumn:
 		return invalid("segmentsConfig.timeColumnName must be the same in the REALTIME and OFFLINE tables of %s, got %q and %q", s.Name, a.TimeColumn, b.TimeColumn)
 	case tenantOf(a.BrokerTenant) != tenantOf(b.BrokerTenant):
@@ -50,9 +50,9 @@ func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
 	case a.Together() || b.Together():
 		return invalid("upsertConfig and dedupConfig: %s cannot be a hybrid table, because rows cannot replace each other across the REALTIME and OFFLINE tables", s.Name)
 	case a.Temporal != nil || b.Temporal != nil:
-		return invalid("temporalConfig: %s cannot be a hybrid table, because a temporal table depends on row order", s.Name)
+		return invalid("temporalConfig: %s cannot be both temporal and hybrid, because a temporal table needs a single order for all of its rows", s.Name)
 	case at >= 0 && !s.Fields[at].CanDivide():
-		return invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %s",
+		return invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %q",
 			a.TimeColumn, s.Name)
 	}
 	return nil

@@ -119,7 +119,7 @@ func (l *liveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 		}
 	}
 	if len(dropped) > 0 && !l.drop {
-		return conflict("schema %q: dropping column %s of table %s requires force=true; the data stays in the segments, and a rollback restores it",
+		return conflict("schema %q: dropping column %s of table %q requires force=true; the data stays in the segments, and a rollback restores it",
 			next.Name, strings.Join(dropped, ", "), typedName(tab))
 	}
 	for i := range next.Fields {
@@ -234,7 +234,7 @@ func readsAnew(def *schema.Table, next *schema.TableConfig) bool {
 
 func sameTable(tab *pb.Table, d *definition) error {
 	if d.name != tab.Name || string(d.typ) != tab.Type {
-		return invalid("table config: the config is for table %s, not %s", d.table(), typedName(tab))
+		return invalid("table config: the config is for table %q, not %q", d.table(), typedName(tab))
 	}
 	return nil
 }

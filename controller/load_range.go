@@ -22,11 +22,11 @@ func loadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	}
 	i := def.Schema.Index(def.Config.TimeColumn)
 	if i < 0 {
-		return 0, 0, invalid("cannot replace a time range: table %s has no time column", tab.Name)
+		return 0, 0, invalid("cannot replace a time range: table %q has no time column", tab.Name)
 	}
 	f := &def.Schema.Fields[i]
 	if !f.Type.IsTime() && f.Format.Kind != schema.FormatEpoch {
-		return 0, 0, invalid("cannot replace a time range: time column %q of table %s is a string column", f.Name, tab.Name)
+		return 0, 0, invalid("cannot replace a time range: time column %q of table %q is a string column", f.Name, tab.Name)
 	}
 	if lo, err = timeOf(f, from); err != nil {
 		return 0, 0, invalid("from: %v", err)

@@ -47,14 +47,14 @@ func (c *Controller) takesFiles(b *pb.BeginLoad) error {
 	switch {
 	case err != nil:
 	case def.Guarded():
-		return invalid("cannot load files into table %s because they could violate its keys: load a staging table, then INSERT INTO %s SELECT from it", tab.Name, tab.Name)
+		return invalid("cannot load files into table %q because they could violate its keys: load a staging table, then INSERT INTO %s SELECT from it", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case !def.Config.Consumes() || def.Config.Replaces():
-		return conflict("cannot load files into table %s: it is an upsert or dedup table, or is written with SQL", typedName(tab))
+		return conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", typedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
-		return conflict("table %s consumes a stream: files can be appended but cannot replace rows", typedName(tab))
+		return conflict("table %q consumes a stream: files can be appended but cannot replace rows", typedName(tab))
 	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
-		return conflict("table %s has moved rows to its OFFLINE table, so older rows loaded now would be invisible: load the files into the OFFLINE table", typedName(tab))
+		return conflict("table %q has moved rows to its OFFLINE table, so older rows loaded now would be invisible: load the files into the OFFLINE table", typedName(tab))
 	default:
 		b.BesideStream = true
 	}

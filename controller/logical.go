@@ -88,7 +88,7 @@ func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
 	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.object.Id}) {
 		return nil
 	}
-	return api.Errorf(http.StatusForbidden, "permission denied for logical table %s: user %s is neither its owner nor an administrator", t.config.Name, auth.User(ctx))
+	return api.Errorf(http.StatusForbidden, "permission denied for logical table %q: user %q is neither its owner nor an administrator", t.config.Name, auth.User(ctx))
 }
 
 // defineLogical returns the command that makes a logical table with the columns of a schema, or changes an old one.
@@ -176,7 +176,7 @@ func (u *tableUnion) look(name string) {
 	raw, typ := schema.SplitTableName(name)
 	tab := u.st.TableOfType(raw, string(typ))
 	if tab == nil || tab.Name != raw {
-		u.fail("table %s does not exist", name)
+		u.fail("table %q does not exist", name)
 		return
 	}
 	def, err := api.DecodeTable(tab)
@@ -189,9 +189,9 @@ func (u *tableUnion) look(name string) {
 	}
 	for _, f := range u.schema.Fields {
 		if at := def.Schema.Index(f.Name); at < 0 {
-			u.fail("%s has no column %s: add it to schema %s", name, f.Name, raw)
+			u.fail("%s has no column %q: add it to schema %q", name, f.Name, raw)
 		} else if has := def.Schema.Fields[at].Type; has != f.Type {
-			u.fail("column %s of %s has type %s, not %s", f.Name, name, has, f.Type)
+			u.fail("column %q of %s has type %s, not %s", f.Name, name, has, f.Type)
 		}
 	}
 	u.tables[name] = def
@@ -261,7 +261,7 @@ func inOldOrder(s *schema.Schema, old *logicalTable) (*schema.Schema, error) {
 	for _, c := range was.Columns {
 		at := slices.IndexFunc(rest, func(f schema.Field) bool { return f.Name == c.Name && f.Type.String() == c.Type })
 		if at < 0 {
-			return nil, conflict("cannot change the type while logical table %s uses column %s as %s", old.config.Name, c.Name, c.Type)
+			return nil, conflict("cannot change the type while logical table %q uses column %q as %s", old.config.Name, c.Name, c.Type)
 		}
 		out.Fields = append(out.Fields, rest[at])
 		rest = slices.Delete(rest, at, at+1)
@@ -277,7 +277,7 @@ func inLogicalTable(st *state.State, name, typ string) error {
 	for _, t := range logicalTables(st) {
 		for _, tab := range st.TablesNamed(name) {
 			if _, has := t.config.Tables[typedName(tab)]; has && (typ == "" || typ == tab.Type) {
-				return conflict("%s is part of logical table %s: remove it from the logical table first", typedName(tab), t.config.Name)
+				return conflict("%s is part of logical table %q: remove it from the logical table first", typedName(tab), t.config.Name)
 			}
 		}
 	}

@@ -62,10 +62,10 @@ func testLogicalTables(t *testing.T) {
 		{"POST", all, `{}`, 400, "tableName: is missing; physicalTableConfigMap: must list"},
 		{"POST", all, logicalConfig("us"), 400, "must end with _OFFLINE"},
 		{"POST", all, logicalConfig("us_OFFLINE", "eu_REALTIME"), 400, "timeBoundaryConfig: is required"},
-		{"POST", all, logicalConfig("a_OFFLINE", "b_OFFLINE"), 400, "table a_OFFLINE does not exist; table b_OFFLINE does not exist"},
+		{"POST", all, logicalConfig("a_OFFLINE", "b_OFFLINE"), 400, `table \"a_OFFLINE\" does not exist; table \"b_OFFLINE\" does not exist`},
 		{"POST", all, strings.Replace(both, "{}", `{"multiCluster":true}`, 1), 400, "multiCluster: is not supported"},
 		{"POST", all, `{"brokerTenant":"gold",` + both[1:], 400, "not gold"},
-		{"POST", all, strings.Replace(both, "orders", "us", 1), 400, "eu_OFFLINE has no column state"},
+		{"POST", all, strings.Replace(both, "orders", "us", 1), 400, `eu_OFFLINE has no column \"state\"`},
 		{"POST", all, strings.Replace(both, "orders", "eu", 1), 409, "already exists"},
 		{"POST", all, `{"quota":{"maxQueriesPerSecond":"5"},` + both[1:], 200, "quota: has no effect"},
 		{"POST", all, both, 409, "already exists"},
@@ -74,11 +74,11 @@ func testLogicalTables(t *testing.T) {
 		{"GET", "/tables/orders/schema", "", 200, `"schemaName": "orders"`},
 		{"GET", "/tables/livebrokers?tables=orders", "", 200, `{"orders":[`},
 		{"GET", "/v2/brokers/tables", "", 200, `"orders":[{`},
-		{"DELETE", "/tables/eu", "", 409, "part of logical table orders"},
+		{"DELETE", "/tables/eu", "", 409, `part of logical table \"orders\"`},
 		{"DELETE", "/schemas/orders", "", 409, "schema is used by"},
-		{"PUT", "/schemas/orders", logicalSchema("orders", "state"), 400, "eu_OFFLINE has no column state"},
+		{"PUT", "/schemas/orders", logicalSchema("orders", "state"), 400, `eu_OFFLINE has no column \"state\"`},
 		{"PUT", "/schemas/orders", logicalSchema("orders", "note"), 200, ""},
-		{"PUT", "/schemas/orders?force=true", logicalSchema("orders"), 409, "uses column note"},
+		{"PUT", "/schemas/orders?force=true", logicalSchema("orders"), 409, `uses column \"note\"`},
 	})
 	query(`SELECT "id", "day", "note" FROM "eu_OFFLINE"` + "\nUNION ALL " + `SELECT "id", "day", "note" FROM "us_OFFLINE"`)
 	n.ask(t, []asked{

@@ -321,7 +321,7 @@ func (c *Controller) listControllers(status string) *pb.ControllersResponse {
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
 	if n := len(c.node.Voters()); n%2 == 0 {
-		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters, which tolerate no more failures than %d: add or remove one to get an odd number", n, n-1))
+		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters but tolerates only as many failures as a cluster of %d: add or remove one to get an odd number", n, n-1))
 	}
 	return res
 }

@@ -47,21 +47,30 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
 		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
 	reg.MustRegister(silence{c}, desired{c}, recoveryPointCollector{c})
-	for name, f := range map[string]func() float64{
-		"is_leader":           func() float64 { return boolFloat(c.leads()) },
-		"state_index":         func() float64 { return float64(c.State().Index) },
-		"segments_moving":     func() float64 { return float64(c.State().NumUnsettled()) },
-		"segments_doubtful":   func() float64 { return float64(c.doubts.Load().count()) },
-		"tables":              func() float64 { return float64(c.State().NumTables()) },
-		"segments":            func() float64 { return float64(c.State().NumSegments()) },
-		"raft_term":           m.stat(func(s raft.Stats) uint64 { return s.Term }),
-		"raft_commit_index":   m.stat(func(s raft.Stats) uint64 { return s.CommitIndex }),
-		"raft_applied_index":  m.stat(func(s raft.Stats) uint64 { return s.AppliedIndex }),
-		"raft_snapshot_index": m.stat(func(s raft.Stats) uint64 { return s.SnapshotIndex }),
-	} {
+	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
-			Name: name, Help: "Current value of " + name + " on this controller."}, f))
+			Name: name, Help: help}, value))
 	}
+	gauge("is_leader", "Whether this controller is the leader (1) or not (0).",
+		func() float64 { return boolFloat(c.leads()) })
+	gauge("state_index", "Log index of the cluster state on this controller.",
+		func() float64 { return float64(c.State().Index) })
+	gauge("segments_moving", "Number of segments that are being moved, are being replicated or have no replica.",
+		func() float64 { return float64(c.State().NumUnsettled()) })
+	gauge("segments_doubtful", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
+		func() float64 { return float64(c.doubts.Load().count()) })
+	gauge("tables", "Number of tables.",
+		func() float64 { return float64(c.State().NumTables()) })
+	gauge("segments", "Number of segments.",
+		func() float64 { return float64(c.State().NumSegments()) })
+	gauge("raft_term", "Current Raft term of this controller.",
+		m.stat(func(s raft.Stats) uint64 { return s.Term }))
+	gauge("raft_commit_index", "Index of the last Raft log entry that this controller knows to be committed.",
+		m.stat(func(s raft.Stats) uint64 { return s.CommitIndex }))
+	gauge("raft_applied_index", "Index of the last Raft log entry that this controller has applied.",
+		m.stat(func(s raft.Stats) uint64 { return s.AppliedIndex }))
+	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot of this controller.",
+		m.stat(func(s raft.Stats) uint64 { return s.SnapshotIndex }))
 	return m
 }
 

@@ -82,7 +82,7 @@ func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[
 		return nil, err
 	}
 	if def.Config.Together() && slices.ContainsFunc(moves, func(m *pb.OffsetMove) bool { return m.Reread }) {
-		return nil, conflict("offsets were not changed: table %s is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
+		return nil, conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
 	}
 	cmd := &pb.Command{Key: newKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}
 	l, err := c.proposeLoad(ctx, cmd)
@@ -117,7 +117,7 @@ func (c *Controller) planMoves(ctx context.Context, tab *pb.Table, wanted map[ui
 	}
 	for p := range wanted {
 		if open[p] == nil {
-			return nil, nil, conflict("partition %d of table %s has no consuming segment", p, tab.Name)
+			return nil, nil, conflict("partition %d of table %q has no consuming segment", p, tab.Name)
 		}
 	}
 	res, err := c.streamOffsets(ctx, r)

@@ -139,7 +139,7 @@ func testDrain(t *testing.T) {
 	c.join("Server_a_1")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2)
-	c.must("POST", "/v1/instances/Server_a_1/drain", 409, "3 segments of table events_REALTIME cannot be moved: no other server")
+	c.must("POST", "/v1/instances/Server_a_1/drain", 409, `3 segments of table \"events_REALTIME\" cannot be moved: no other server`)
 	c.join("Server_b_1")
 	c.done(c.must("POST", "/v1/instances/Server_a_1/drain", 200, `"kind":"drain"`))
 	if c.held("Server_a_1") != 0 || c.held("Server_b_1") != 3 {

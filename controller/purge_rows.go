@@ -78,7 +78,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if def.Config.Temporal != nil {
-		return nil, invalid("table %s is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
+		return nil, invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
 	if strings.TrimSpace(req.Where) == "" {
 		return nil, invalid("where is required: specify a predicate for the rows to purge")
@@ -91,7 +91,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	if req.DryRun {
 		// The count would answer any question about the table's values.
 		if table, _ := c.protected(tab.Name); !auth.IsAdmin(r.Context()) && !c.rights(r).ReadsWholly(table) {
-			return nil, forbidden(r, "the SELECT privilege on all rows and columns of table %s", table.Name)
+			return nil, forbidden(r, "the SELECT privilege on all rows and columns of table %q", table.Name)
 		}
 		return c.countMatches(r, tab, req.Where)
 	}
@@ -116,7 +116,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
-		return conflict("table %s uses partial upserts, which could copy purged values into new rows: pause it until the purge is done", tab.Name)
+		return conflict("table %q uses partial upserts, which could copy purged values into new rows: pause it until the purge is done", tab.Name)
 	}
 	return c.allKnowErasure("purges of upsert and dedup tables")
 }

@@ -91,10 +91,10 @@ func (c *Controller) checkQuota(tab *pb.Table, size int64) error {
 	}
 	quota := def.Config.Quota.StorageBytes
 	if used := storedBytes(c.State(), tab.Id); quota > 0 && used+size > quota {
-		return api.Errorf(http.StatusForbidden, "table %s uses %d bytes and cannot add %d more: quota.storage is %d", tab.Name, used, size, quota)
+		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes", tab.Name, used, size, quota)
 	}
 	if why := c.overfull(c.State(), tab.Id, size)[tab.Id]; why != "" {
-		return api.Errorf(http.StatusForbidden, "table %s cannot add %d more bytes: after the load, %s", tab.Name, size, why)
+		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: after the load, %s", tab.Name, size, why)
 	}
 	return nil
 }

@@ -169,7 +169,7 @@ func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentReq
 		c.metrics.conflicts.Inc()
 		c.log.Error("replica built a different segment file", "segment", s.Name, "replica", r.InstanceId,
 			"crc", r.Crc, "committed", s.Crc, "bytes", r.Bytes, "committedBytes", s.Bytes)
-		return nil, api.Errorf(http.StatusConflict, "segment %s is committed with crc %08x, %d bytes; this file has crc %08x, %d bytes",
+		return nil, api.Errorf(http.StatusConflict, "segment %s was committed with checksum %08x (%d bytes), but this file has checksum %08x (%d bytes)",
 			s.Name, s.Crc, s.Bytes, r.Crc, r.Bytes)
 	}
 	return out, nil

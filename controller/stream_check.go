@@ -89,7 +89,7 @@ func (c *Controller) askStream(ctx context.Context, config []byte, sample uint32
 // askServers asks one live server after the other until one answers.
 func (c *Controller) askServers(ctx context.Context, ask func(pb.ServerClient) error) error {
 	observed := c.observed(ctx)
-	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is up"))
+	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))
 	for in := range c.State().Instances() {
 		if in.Role != pb.Role_ROLE_SERVER || in.GrpcAddr == "" || !observed[in.Id].alive {
 			continue

@@ -50,7 +50,7 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 			t.Errorf("%s: %d %s, want %d with %q", path, got, body, code, want)
 		}
 	}
-	f("/tables/validate", nil, 200, "the stream was not checked: no server is up")
+	f("/tables/validate", nil, 200, "the stream was not checked: no server is available")
 	in := serverInstance("Server_a_1", 1)
 	in.GrpcAddr = l.Addr().(*net.TCPAddr).String()
 	register(t, n, in)

@@ -22,7 +22,7 @@ func (c *Controller) summaryRoutes() []route {
 	return []route{
 		{method: "GET", path: "/v1/status", summary: "Get a cluster summary: instance status, data size and problems", out: clusterStatus{}, handle: c.getStatus},
 		{method: "GET", path: "/v1/tables", summary: "List tables with their size and problems, with pagination", out: tablePage{}, handle: c.tablePage,
-			params: [][2]string{{"name", "return only this one"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
+			params: [][2]string{{"name", "filter by exact table name"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
 				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default 100"}}},
 		{method: "GET", path: "/v1/instances", summary: "List all instances with their state, health and load", out: instanceInfos{}, handle: c.instanceInfos},
 	}

@@ -10,10 +10,10 @@
 #
 # CLUSTER_DIR (default .cluster) holds data, logs and endpoints.json;
 # CLUSTER_BASE (default 19000) is the first port. CLUSTER_KAFKA=none starts no
-# Kafka broker. CLUSTER_LAYOUT=standalone starts all roles in one process, with a
-# folder as deep store. CLUSTER_S3 names the script that starts the S3 server: s3-local
+# Kafka broker. CLUSTER_LAYOUT=standalone starts all components in one process, with a
+# directory as deep store. CLUSTER_S3 names the script that starts the S3 server: s3-local
 # (default), or versitygw, whose first build takes minutes. CLUSTER_APART=1 (needs root) runs
-# each process as a user of its own and gives servers small disks, for tests of faults.
+# each process as a separate user and gives servers small disks, for fault injection.
 # ALLUVIUM_ADMIN_PASSWORD is the password of user admin (default: admin-local).
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -132,14 +132,14 @@ start() {
 
 # ready NAME waits until a process answers that it is ready.
 ready() {
-  local url why="is not ready after half a minute"
+  local url why="is not ready after 30 seconds"
   url=$(health_url "$1")
   for _ in $(seq 300); do
     curl -fsS -o /dev/null "$url" 2> /dev/null && return 0
-    kill -0 "$(cat "$dir/$1/pid")" 2> /dev/null || { why="has ended"; break; }
+    kill -0 "$(cat "$dir/$1/pid")" 2> /dev/null || { why="has exited"; break; }
     sleep 0.1
   done
-  echo "$1 $why ($url). The end of its log:" >&2
+  echo "$1 $why ($url). Last lines of its log:" >&2
   tail -n 5 "$dir/$1/log" >&2
   return 1
 }
@@ -204,16 +204,16 @@ up() {
   [ -s "$dir/cluster-secret" ] || (umask 077 && head -c 32 /dev/urandom | od -An -tx1 | tr -d ' \n' > "$dir/cluster-secret")
   local kafka=
   if [ "${CLUSTER_KAFKA:-}" != none ]; then
-    say "Kafka starts (the first time Maven fetches it, 45 MB)"
+    say "starting Kafka (Maven downloads 45 MB on first use)"
     scripts/kafka.sh start "$dir/kafka-broker" "$kafka_port" > "$dir/kafka.log" 2>&1 &
     kafka=$!
   fi
   if [ "${CLUSTER_LAYOUT:-}" != standalone ]; then
-    say "the S3 server starts (the first time it is built)"
+    say "starting the S3 server (built on first use)"
     "$s3" start "$dir/s3" "$s3_port" alluvium > "$dir/s3.log" 2>&1 || { cat "$dir/s3.log" >&2; exit 1; }
   fi
   define_all
-  say "$(names | wc -l) processes of the cluster start"
+  say "starting $(names | wc -l) cluster processes"
   for name in $(names); do start "$name"; done
   for name in $(names); do ready "$name"; done
   [ -z "$kafka" ] || { await_kafka "$kafka" && wait "$kafka"; } || { cat "$dir/kafka.log" >&2; exit 1; }

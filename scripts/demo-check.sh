@@ -29,7 +29,7 @@ fail() { echo "FAIL: $*" >&2; tail -50 "$dir/log" >&2; exit 1; }
 # grows BEFORE waits until the table has more rows than BEFORE.
 grows() {
   for _ in $(seq 100); do [ "$(count)" -gt "$1" ] && return 0; sleep 0.1; done
-  fail "the table does not grow beyond $1 rows"
+  fail "the table did not grow beyond $1 rows"
 }
 
 start
@@ -53,5 +53,5 @@ UI_URL="http://127.0.0.1:$http" UI_SHOTS="${UI_SHOTS:-}" node --test --test-conc
 
 kill "$demo"
 code=0; wait "$demo" || code=$?
-[ "$code" = 0 ] || fail "SIGTERM ended the demo with status $code"
+[ "$code" = 0 ] || fail "the demo exited with status $code after SIGTERM"
 echo "demo ok: $before rows before the kill, $SECONDS s"

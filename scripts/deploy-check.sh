@@ -20,7 +20,7 @@ render --values internal/deploytest/testdata/values.yaml > "$work/chart/other.ya
 render --set tls.secret=certs,identitySecret=identity > "$work/chart/tls.yaml"
 KUBECONFIG=/dev/null "$validate" --version 1.27 "$work/chart"
 if render --set server.replica=4 &> /dev/null; then
-  echo "the chart takes a value that it does not know" >&2
+  echo "the chart accepted an unknown value" >&2
   exit 1
 fi
 

@@ -30,7 +30,7 @@ if [ -n "$vault" ]; then
   export ALLUVIUM_TEST_VAULT=http://127.0.0.1:$((port + 1))
   await -H 'X-Vault-Token: root' "$ALLUVIUM_TEST_VAULT/v1/sys/mounts"
 else
-  echo "There is neither vault nor bao: the transit engine is not tried." >&2
+  echo "Skipping the transit engine tests: neither vault nor bao is installed." >&2
 fi
 
 export ALLUVIUM_TEST_BINARY=${ALLUVIUM_TEST_BINARY:-$PWD/bin/alluvium}

@@ -38,7 +38,7 @@ def main(page, lake, endpoint):
             sys.exit(f"{block}\nprints\n{out.getvalue()}\nnot\n{want}")
         ran += 1
     if ran == 0:
-        sys.exit("the page has no Python")
+        sys.exit("the page contains no Python code block")
 
 
 main(*sys.argv[1:])

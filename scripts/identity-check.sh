@@ -91,7 +91,7 @@ wait $slapd || true
 expect "is unavailable" as bob of-bob "$ask"
 password=$("$alluvium" emergency open --data-dir "$dir/data" 2> /dev/null)
 expect emergency=1042 web -u "emergency:$password" "$url/sql" -d "{\"sql\": \"$ask\"}"
-grep -q "break-glass access" "$dir/log" || fail "the emergency way in left no trace"
+grep -q "break-glass access" "$dir/log" || fail "the break-glass login was not logged"
 "$alluvium" emergency close --data-dir "$dir/data"
 expect '"error"' web -u "emergency:$password" "$url/v1/session"
 echo "logins ok: $SECONDS s"

@@ -52,7 +52,7 @@ start() {
   mkdir -p "$libs" "$dir"
   dir=$(cd "$dir" && pwd)
   running "$dir" && { echo "127.0.0.1:$port"; return; }
-  listening "$port" && { echo "port $port is taken" >&2; exit 1; }
+  listening "$port" && { echo "port $port is already in use" >&2; exit 1; }
   install
   config "$dir" "$port" > "$dir/server.properties"
   [ -f "$dir/log/meta.properties" ] ||

@@ -17,7 +17,7 @@ start() {
   mkdir -p "$dir" "$npm"
   dir=$(cd "$dir" && pwd)
   running "$dir" && { echo "http://127.0.0.1:$port"; return; }
-  listening "$port" && { echo "port $port is taken" >&2; exit 1; }
+  listening "$port" && { echo "port $port is already in use" >&2; exit 1; }
   [ -f "$npm/node_modules/kinesis-local/main.js" ] ||
     (cd "$npm" && npm install --silent --no-audit --no-fund "kinesis-local@$version")
   cd "$npm/node_modules/kinesis-local" # it reads files of its own folder

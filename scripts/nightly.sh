@@ -21,7 +21,7 @@ run() {
   rm -f "$log"
 }
 failed=0
-{ echo "# Long runs of $(date -u +%F)"; echo; } > "$out"
+{ echo "# Nightly test results for $(date -u +%F)"; echo; } > "$out"
 run "make race, with the slow tests of all packages" make race RACEFLAGS= PKGS=./...
 run "make fuzz (60 s each)" make fuzz
 run "random tables (200 seeds)" go test -timeout 60m ./query/exec -seeds 200

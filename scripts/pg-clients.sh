@@ -62,7 +62,7 @@ run -f "$work/first.sql" > /dev/null
 dump > "$work/second.sql"
 diff "$work/first.sql" "$work/second.sql"
 grep -q 'CREATE VIEW public.named' "$work/first.sql"
-echo "pg_dump: $(grep -c '^CREATE' "$work/first.sql") definitions are made again as they were"
+echo "pg_dump: $(grep -c '^CREATE' "$work/first.sql") definitions are identical after a dump and restore"
 
 # Clients in other languages, each of which skips itself where it cannot be installed.
 export PORT=$source DBT_SEND_ANONYMOUS_USAGE_STATS=false
@@ -83,7 +83,7 @@ python=.tools/pg-python/bin/python
 packages=('dbt-core<1.12' dbt-postgres 'ibis-framework[postgres]' packaging 'psycopg[binary]' psycopg2-binary asyncpg sqlalchemy pandas pgcli)
 [ -x $python ] || python3 -m venv .tools/pg-python
 $python -c 'import ibis, packaging, psycopg, sqlalchemy, psycopg2, asyncpg, pgcli, dbt.adapters.postgres' 2> /dev/null ||
-  $python -m pip install -q "${packages[@]}" || { echo "no Python clients: they cannot be installed"; exit 0; }
+  $python -m pip install -q "${packages[@]}" || { echo "skipping the Python clients: installation failed"; exit 0; }
 $python $dir/frames.py "$source"
 $python $dir/drivers.py "$source"
 $python $dir/pgcli_check.py "$source"
@@ -120,7 +120,7 @@ $python $dir/compare.py "$source" "$postgres" $dir/statements.sql
 superset=.tools/pg-superset
 $superset/bin/python -c 'import sqlalchemy, psycopg2' 2> /dev/null ||
   { python3 -m venv $superset && $superset/bin/pip install -q 'sqlalchemy<2' psycopg2-binary; } &&
-  scripts/superset.sh $superset/bin/python || { echo "no Superset: it cannot be installed"; exit 0; }
+  scripts/superset.sh $superset/bin/python || { echo "skipping Superset: installation failed"; exit 0; }
 for p in "$source" "$postgres"; do $superset/bin/python $dir/superset.py "$p" > "$work/superset.$p"; done
 diff "$work/superset.$source" "$work/superset.$postgres"
-echo "Superset finds what it finds in PostgreSQL: $(wc -l < "$work/superset.$source") answers"
+echo "Superset: $(wc -l < "$work/superset.$source") results match PostgreSQL"

@@ -137,7 +137,7 @@ def main():
             kind = "fail"
             print(f"{place}: {fault}")
         counts[kind] += 1
-    print(f"{counts.total()} cases beside DuckDB {duckdb.__version__}: " + ", ".join(f"{n} {kind}" for kind, n in counts.most_common()))
+    print(f"{counts.total()} cases compared with DuckDB {duckdb.__version__}: " + ", ".join(f"{n} {kind}" for kind, n in counts.most_common()))
     return counts["fail"] > 0 or counts["agree"] == 0
 
 

@@ -75,7 +75,7 @@ def main():
     for name, *mutation in PITFALLS:
         if len(sys.argv) < 2 or sys.argv[1] in name:
             wrong = outcome(*mutation)
-            print(f"{name}: {wrong or mutation[-1] + ' fails without the cure'}", flush=True)
+            print(f"{name}: {wrong or mutation[-1] + ' fails without the fix'}", flush=True)
             failed = failed or wrong is not None
     return int(failed)
 

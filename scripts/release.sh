@@ -8,7 +8,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 umask 022
 [ $# -gt 0 ] || set -- linux/amd64 linux/arm64 darwin/arm64
-[ -f controller/ui/dist/index.html ] || { echo "the web pages are not built: make ui" >&2; exit 1; }
+[ -f controller/ui/dist/index.html ] || { echo "the web console is not built: run make ui" >&2; exit 1; }
 tar=$(command -v gtar || command -v tar)
 
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct)}

@@ -26,7 +26,7 @@ start() {
   mkdir -p "$dir/data"
   dir=$(cd "$dir" && pwd)
   running "$dir" && { echo "http://127.0.0.1:$port"; return; }
-  listening "$port" && { echo "port $port is taken" >&2; exit 1; }
+  listening "$port" && { echo "port $port is already in use" >&2; exit 1; }
   install
   setsid nohup "$bin" -host "127.0.0.1:$port" -quiet -backend fs -fs.path "$dir/data" -fs.create -initialbucket "$bucket" \
     > "$dir/log" 2>&1 < /dev/null &

@@ -44,7 +44,7 @@ for mode in allow prefer require; do
 done
 for i in 0 1 2; do expect "[[$rows]]" web -u "admin:$ALLUVIUM_ADMIN_PASSWORD" "https://$(at $i)/sql" -d '{"sql": "SELECT count(DISTINCT a) FROM t"}'; done
 PGSSLMODE=disable expect "requires TLS" sql 5 "SELECT 1"
-! grep -hE "rejected (plaintext )?connection" "$dir"/*.log || fail "roles refused each other on the way"
+! grep -hE "rejected (plaintext )?connection" "$dir"/*.log || fail "components rejected connections from each other during the rollout"
 
 serial() { openssl s_client -connect "$(at 0)" < /dev/null 2> /dev/null | openssl x509 -noout -serial; }
 "$alluvium" certs create --ca-dir "$dir/certs" > /dev/null

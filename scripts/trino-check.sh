@@ -5,7 +5,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=$(realpath -m "$1") base=${PINOT_BASE:-18300} env=$PWD/.tools/trino
 if [ ! -d "$env/opt/trino-server" ]; then
-  command -v micromamba > /dev/null || { echo "micromamba is missing, which installs Trino" >&2; exit 1; }
+  command -v micromamba > /dev/null || { echo "micromamba is required to install Trino" >&2; exit 1; }
   micromamba create -y -q -p "$env" -c conda-forge trino-server=434
 fi
 . scripts/pinot-clients/demo.sh

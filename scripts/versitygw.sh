@@ -18,7 +18,7 @@ start() {
   mkdir -p "$dir/data/$bucket" "$dir/meta"
   dir=$(cd "$dir" && pwd)
   running "$dir" && { echo "http://127.0.0.1:$port"; return; }
-  listening "$port" && { echo "port $port is taken" >&2; exit 1; }
+  listening "$port" && { echo "port $port is already in use" >&2; exit 1; }
   ROOT_ACCESS_KEY=${AWS_ACCESS_KEY_ID:-alluvium} ROOT_SECRET_KEY=${AWS_SECRET_ACCESS_KEY:-alluvium-secret} \
     setsid nohup "$bin" --port "127.0.0.1:$port" --quiet posix --sidecar "$dir/meta" "$dir/data" > "$dir/log" 2>&1 < /dev/null &
   echo $! > "$dir/pid"

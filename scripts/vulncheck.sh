@@ -15,7 +15,7 @@ trap 'rm -rf "$work"' EXIT
 binary=${ALLUVIUM:-$work/alluvium}
 [ -n "${ALLUVIUM:-}" ] || go build -ldflags=-w -o "$binary" ./cmd/alluvium
 fail() { echo "NOT SCANNED: $*" >&2; exit 1; }
-module=$(go mod download -json "golang.org/x/vulndb@${VULNDB:-$day}") || fail "the database cannot be fetched: $module"
+module=$(go mod download -json "golang.org/x/vulndb@${VULNDB:-$day}") || fail "could not download the vulnerability database: $module"
 database=$(sed -n 's/^\t"Dir": "\(.*\)",$/\1/p' <<< "$module")
 echo "database: ${database##*@}"
 scan() { "$tool" -mode binary -db "file://$database/data/osv" "$1"; }
@@ -29,15 +29,15 @@ symbols=$work/symbols
 # same functions had in old releases of Go and of gRPC.
 sed -E 's/("goVersion":")go1[0-9.]*"/\1go1.21.0"/; s|("google.golang.org/grpc","Version":")[^"]*|\1v1.50.0|' "$symbols" > "$symbols.old"
 control=$(scan "$symbols.old" || true)
-grep -q '^ *Found in: .*@go1\.21' <<< "$control" || fail "known weaknesses of Go 1.21 are not found"
-grep -q '^  Module: google.golang.org/grpc' <<< "$control" || fail "known weaknesses of gRPC 1.50 are not found"
+grep -q '^ *Found in: .*@go1\.21' <<< "$control" || fail "the scan missed the known vulnerabilities of Go 1.21"
+grep -q '^  Module: google.golang.org/grpc' <<< "$control" || fail "the scan missed the known vulnerabilities of gRPC 1.50"
 
 status=0
 found=$(scan "$symbols") || status=$?
 if [ "${1:-}" = --change ] && [ $status = 3 ] && ! grep -q '^  Module: ' <<< "$found"; then
   named=$(sed -n 's/^toolchain //p' go.mod)
-  echo "WARNING: the Go that has built this binary has $(grep -c '^Vulnerability #' <<< "$found") known weaknesses in what is called." \
-    "The same functions in $named, which go.mod names and Go fetches unless GOTOOLCHAIN forbids it:"
+  echo "WARNING: the Go toolchain that built this binary has $(grep -c '^Vulnerability #' <<< "$found") known vulnerabilities in reachable code." \
+    "Scanning again for $named, the toolchain in go.mod, which Go downloads unless GOTOOLCHAIN prevents it:"
   sed -E 's/("goVersion":")go1[0-9.]*"/\1'"$named"'"/' "$symbols" > "$symbols.old"
   scan "$symbols.old"
   exit

@@ -20,13 +20,13 @@ import (
 // shuts down, because the leader cannot fetch its blocks afterwards.
 
 const (
-	// archiveLookupTimeout bounds the listing and the download that it takes to read one block.
+	// archiveLookupTimeout limits the listing and download needed to read one block.
 	archiveLookupTimeout = 2 * time.Minute
-	// finalCatchUpTimeout is how long a server that shuts down waits to learn of the latest commits.
+	// finalCatchUpTimeout limits the wait for the latest commits at shutdown.
 	finalCatchUpTimeout = time.Second
-	// finalArchiveTimeout is how long it may take to upload their blocks.
+	// finalArchiveTimeout limits the upload of committed blocks at shutdown.
 	finalArchiveTimeout = 10 * time.Second
-	// feederStopTimeout is how long it waits for its feeders to stop committing blocks.
+	// feederStopTimeout limits the wait for feeders to stop committing blocks at shutdown.
 	feederStopTimeout  = 3 * time.Second
 	feederPollInterval = 20 * time.Millisecond
 )
@@ -112,7 +112,7 @@ func (a *archiveReader) read(ctx context.Context, s *Server, b *pb.WriteBlock) (
 	return l.data, l.err
 }
 
-// run reuses the previous listing of the packs until that misses.
+// run reads block b. It tries the cached listing of the packs first, and lists them again on a miss.
 func (l *archiveLookup) run(ctx context.Context, s *Server, b *pb.WriteBlock) (err error) {
 	if l.packs != nil {
 		if l.data, err = l.packs.Read(ctx, b); !errors.Is(err, blockarchive.ErrNotArchived) {
@@ -136,12 +136,12 @@ func (a *archiveReader) reset() {
 }
 
 // archiveBlocks uploads the committed blocks of this server's tables that the leader has not
-// archived yet. It has its own timeout, since running queries may have used up that of the drain.
+// archived yet. It has its own timeout, because running queries may have used up the drain timeout.
 func (s *Server) archiveBlocks(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalArchiveTimeout)
 	defer cancel()
-	// A feeder goes on committing blocks until it notices the drain. One that is stuck, for example on
-	// an unreachable stream, must not use up the time for the upload.
+	// A feeder keeps committing blocks until it notices the drain. A feeder that is stuck, for example
+	// on an unreachable stream, must not use up the time for the upload.
 	deadline := time.Now().Add(feederStopTimeout)
 	for s.feeders.Load() > 0 && time.Now().Before(deadline) && sleep(ctx, feederPollInterval) {
 	}
@@ -150,7 +150,8 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 	}
 	st := s.view.State()
 	// If the controllers do not archive to this deep store, nothing would ever delete the packs. A
-	// standalone or restored cluster is known to, even before its first state has been archived.
+	// standalone or restored cluster always archives to it, so it needs no check, which would fail
+	// until its first state has been archived.
 	if !s.cfg.Standalone && len(predecessors(st)) == 0 {
 		if archived, err := hasObjects(ctx, s.cfg.DeepStore, "state/"+st.ClusterID+"/"); err != nil || !archived {
 			return err

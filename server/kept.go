@@ -92,7 +92,7 @@ func (c *consumer) note() string {
 	c.mu.Unlock()
 	raw, err := json.Marshal(n)
 	if err != nil {
-		panic("server: a note cannot be written: " + err.Error()) // a number and a text
+		panic("server: could not encode journal note: " + err.Error()) // a number and a text
 	}
 	return string(raw)
 }

@@ -195,7 +195,7 @@ func (s *Server) obtain(ctx context.Context, t *clusterview.Table, seg *pb.Segme
 	if peer == nil {
 		return nil
 	}
-	return fmt.Errorf("deep store: %w; other servers: %w", err, peer)
+	return fmt.Errorf("could not fetch the segment from the deep store (%w) or from another server (%w)", err, peer)
 }
 
 // fetch copies a segment from the deep store to its local place, checking its

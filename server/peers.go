@@ -302,7 +302,7 @@ func (c *consumer) further(dir string) error {
 	}
 	j.Close()
 	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
-		return fmt.Errorf("it has %d rows, but this server has %d", at.Rows, c.live.Rows())
+		return fmt.Errorf("its copy has %d rows and is not ahead of this server, which has %d", at.Rows, c.live.Rows())
 	}
 	return nil
 }

@@ -133,7 +133,7 @@ func privateTable(t *clusterview.Table, b *plan.PrivateBlock) (*schema.Table, er
 	}
 	own := &schema.Schema{}
 	if err := json.Unmarshal(b.Schema, own); err != nil {
-		return nil, fmt.Errorf("invalid uncommitted schema of table %s: %w", t.Name, err)
+		return nil, fmt.Errorf("invalid uncommitted schema of table %q: %w", t.Name, err)
 	}
 	cfg := *t.Def.Config
 	cfg.Indexing = cfg.Indexing.For(own)

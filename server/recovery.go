@@ -154,7 +154,7 @@ func (s *Server) discard(path, name string) error {
 	if err := s.cfg.FS.Rename(path, to); err != nil {
 		return err
 	}
-	s.log.Warn("discarded data that the recovered cluster does not know", "path", to)
+	s.log.Warn("discarded data that is not part of the recovered cluster", "path", to)
 	return s.cfg.FS.SyncDir(s.discardedDir())
 }
 

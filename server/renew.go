@@ -67,7 +67,7 @@ func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done b
 	start := e.Start
 	if last := c.lastOf(e.Is); last != nil {
 		if !c.insists(e.Is) {
-			return false, fmt.Errorf("%w; that stream was consumed earlier, and ingestion switches back to it if the change persists", e)
+			return false, fmt.Errorf("%w; the table consumed this stream earlier, and ingestion will switch back to it if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}

@@ -293,7 +293,7 @@ func (p *paced) Read(b []byte) (int, error) {
 func (s *Server) repairObject(ctx context.Context, c *scrubbed, _ error) error {
 	if err := s.checkFile(c.seg); err != nil {
 		if peer := s.fetchPeer(ctx, c.seg); peer != nil {
-			return fmt.Errorf("local file: %w; other servers: %w", err, peer)
+			return fmt.Errorf("could not use the local file (%w) or fetch a copy from another server (%w)", err, peer)
 		}
 	}
 	key, err := s.cfg.DeepStore.Key(c.seg.Uri)

@@ -105,7 +105,7 @@ func testDifferentBuildIsVisible(t *testing.T) {
 	eventually(t, "the conflict is visible", func() bool {
 		h, _ := c.srv.Health()
 		for _, r := range c.srv.heartbeat().Segments {
-			if r.Name == seg.Name && strings.Contains(r.Error, "committed with crc") {
+			if r.Name == seg.Name && strings.Contains(r.Error, "committed with checksum") {
 				return strings.Contains(h["segments"], seg.Name)
 			}
 		}

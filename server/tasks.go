@@ -204,7 +204,7 @@ func (s *Server) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.Seg
 		select {
 		case <-changed:
 		case <-wctx.Done():
-			return fmt.Errorf("the state does not show segment %s as %s", seg.Name, status)
+			return fmt.Errorf("timed out waiting for segment %s to reach status %s in the cluster state", seg.Name, status)
 		}
 	}
 }

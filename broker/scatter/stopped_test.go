@@ -25,7 +25,7 @@ func TestStoppedPartitionIsNamed(t *testing.T) {
 			}
 		}
 		f(nil, "")
-		f(&pb.PartitionStop{Reason: "a gap"}, "table t is missing recent rows: partition 3 is stopped: a gap")
+		f(&pb.PartitionStop{Reason: "a gap"}, `table "t" is missing recent rows: partition 3 is stopped: a gap`)
 		f(nil, "")
 	})
 }

@@ -182,7 +182,7 @@ func (r *Result) outcome(o audit.Outcome) audit.Entry {
 	e.Tables = slices.Compact(slices.Sorted(slices.Values(append(st.Tables, e.Tables...))))
 	e.Snapshot, e.Commit = st.Snapshot.String(), st.Commit
 	if len(st.Missing) > 0 {
-		e.Context, e.Detail = nil, "the answer is partial"
+		e.Context, e.Detail = nil, "the result is partial"
 	}
 	if e.Context != nil {
 		e.Context.NowMicros, e.Context.Temporal = r.fnCtx.NowMicros, st.AllTemporal

@@ -238,7 +238,7 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.s.rights().On(o, id).Has(access.Select) {
-			return fmt.Errorf("column %s is masked for, or not granted to, the creator of the token", rule.Reads[id])
+			return fmt.Errorf("column %s is masked or not readable for the creator of the token", rule.Reads[id])
 		}
 	}
 	return nil

@@ -36,7 +36,7 @@ func (t *importedTable) defineLogical(ctx context.Context, here []string) error 
 	t.noteWarnings(warnings)
 	for _, name := range slices.Concat(logical.Of(schema.Offline), logical.Of(schema.Realtime)) {
 		if raw, _ := schema.SplitTableName(name); !slices.Contains(here, raw) {
-			return fmt.Errorf("its physical table %s does not exist in Alluvium", raw)
+			return fmt.Errorf("its physical table %q does not exist in Alluvium", raw)
 		}
 	}
 	if !t.yes {

@@ -129,7 +129,7 @@ func (m *importer) run(ctx context.Context) error {
 	names := append(slices.Compact(slices.Sorted(slices.Values(theirs.Tables))), logical...) // these need the others
 	for _, name := range m.only {
 		if !slices.Contains(names, name) {
-			return fmt.Errorf("table %s does not exist in Pinot", name)
+			return fmt.Errorf("table %q does not exist in Pinot", name)
 		}
 	}
 	if len(m.only) > 0 {

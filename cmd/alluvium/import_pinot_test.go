@@ -62,7 +62,7 @@ func TestFromPinot(t *testing.T) {
 	}
 	const imports = "import pinot --controller http://pinot:9000 "
 	f(imports+"--table orders --segments --yes", "orders: already exists", "nothing more is copied")
-	f(imports+"--table nothing", "table nothing does not exist")
+	f(imports+"--table nothing", `table "nothing" does not exist`)
 	f(imports+"--into http://pinot:9000", "cannot be both")
 	f("import pinot http://pinot:9000 --table orders", "orders: already exists")
 	f("import pinot", "--controller is required")

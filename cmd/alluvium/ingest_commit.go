@@ -25,9 +25,9 @@ import (
 func (in *ingestion) commitRows(ctx context.Context) error {
 	switch {
 	case in.req.Mode != "append":
-		return fmt.Errorf("table %s is temporal: --replace does not apply, because new rows supersede earlier versions", in.opt.table)
+		return fmt.Errorf("table %q is temporal: --replace does not apply, because new rows supersede earlier versions", in.opt.table)
 	case in.opt.rowsPerSegment > 0 || in.opt.workers > 0:
-		return fmt.Errorf("table %s is temporal: --rows-per-segment and --workers do not apply, because the servers build its segments", in.opt.table)
+		return fmt.Errorf("table %q is temporal: --rows-per-segment and --workers do not apply, because the servers build its segments", in.opt.table)
 	}
 	start := time.Now()
 	token := in.opt.key

@@ -83,7 +83,7 @@ func (in *ingestion) checkDocuments(ctx context.Context, def *schema.Table) erro
 		if same, err := sameDocument(conf, def.Config.Raw, comparableConfig); err != nil {
 			return fmt.Errorf("--table-config: %w", err)
 		} else if !same {
-			return fmt.Errorf("table %s exists with a different config; change it with alluvium apply, or omit --table-config", def.NameWithType())
+			return fmt.Errorf("table %q exists with a different config; change it with alluvium apply, or omit --table-config", def.NameWithType())
 		}
 	}
 	return in.checkSchema(ctx, def.Name)
@@ -107,7 +107,7 @@ func (in *ingestion) checkSchema(ctx context.Context, table string) error {
 		return fmt.Errorf("--schema: %w", err)
 	}
 	if !same {
-		return fmt.Errorf("table %s exists with a different schema; change it with alluvium apply, or omit --schema", table)
+		return fmt.Errorf("table %q exists with a different schema; change it with alluvium apply, or omit --schema", table)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func (in *ingestion) createTable(ctx context.Context) error {
 	}
 	warnings, err := in.c.createOffline(ctx, name, sch, conf)
 	if err != nil {
-		return fmt.Errorf("could not create table %s: %w", name, err)
+		return fmt.Errorf("could not create table %q: %w", name, err)
 	}
 	change{Status: "table " + name + "_OFFLINE created", Warnings: warnings}.print(in.out)
 	return nil
@@ -189,7 +189,7 @@ func (in *ingestion) createTable(ctx context.Context) error {
 // createOfflineHalf adds an OFFLINE table to a REALTIME table, whose schema it shares.
 func (in *ingestion) createOfflineHalf(ctx context.Context, name string, conf json.RawMessage) error {
 	if _, named, _, _, _ := schema.ParsePinotTable(conf); named != name { // targetName has parsed it.
-		return fmt.Errorf("--table-config describes table %s, not %s", named, name)
+		return fmt.Errorf("--table-config describes table %q, not %q", named, name)
 	}
 	if err := in.checkSchema(ctx, name); err != nil {
 		return err
@@ -227,7 +227,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 	}
 	for _, l := range loads {
 		if l.Status != "ABORTED" {
-			return fmt.Errorf("load %d is using table %s", l.ID, in.table.Name)
+			return fmt.Errorf("load %d is using table %q", l.ID, in.table.Name)
 		}
 	}
 	// Old loads are forgotten, their rows are not.
@@ -238,7 +238,7 @@ func (in *ingestion) dropTable(ctx context.Context) error {
 	for _, s := range segments {
 		for _, names := range s {
 			if len(names) > 0 {
-				return fmt.Errorf("table %s is not empty", in.table.Name)
+				return fmt.Errorf("table %q is not empty", in.table.Name)
 			}
 		}
 	}

@@ -90,7 +90,7 @@ func (in *ingestion) attempt(ctx context.Context) error {
 		return in.commitRows(ctx)
 	}
 	if in.opt.sql != "" || in.opt.message != "" {
-		return fmt.Errorf("table %s is not temporal: --sql and --message do not apply", in.opt.table)
+		return fmt.Errorf("table %q is not temporal: --sql and --message do not apply", in.opt.table)
 	}
 	if done, err := in.newFiles(ctx); done || err != nil {
 		return err
@@ -163,7 +163,7 @@ func (in *ingestion) begin(ctx context.Context) (loadState, error) {
 		return l, err
 	}
 	if l.Version > in.table.Version { // The segments could lack a column that ALTER TABLE has just filled.
-		return l, fmt.Errorf("table %s was changed while the load was starting: run the command again", in.table.Name)
+		return l, fmt.Errorf("table %q was changed while the load was starting: run the command again", in.table.Name)
 	}
 	fmt.Fprintf(in.out, "table %s was altered after load %d started; rebuilding all segments\n", in.table.Name, l.ID)
 	return in.c.begin(ctx, in.half(), in.req)

@@ -117,7 +117,7 @@ func (l *loadClient) table(ctx context.Context, name string) (*schema.Table, err
 	}
 	msg := &pb.Table{}
 	if err := (protojson.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(raw, msg); err != nil {
-		return nil, fmt.Errorf("invalid definition of table %s: %w", name, err)
+		return nil, fmt.Errorf("invalid definition of table %q: %w", name, err)
 	}
 	return api.DecodeTable(msg)
 }

@@ -90,7 +90,7 @@ func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err 
 	}
 	s, _, err := schema.ParsePinotSchema(docs.Schema)
 	if err != nil {
-		return nil, fmt.Errorf("invalid schema of table %s: %w", name, err)
+		return nil, fmt.Errorf("invalid schema of table %q: %w", name, err)
 	}
 	for _, doc := range []json.RawMessage{docs.Offline, docs.Realtime} {
 		if len(doc) == 0 || string(doc) == "null" {
@@ -98,7 +98,7 @@ func halvesOf(cmd *cobra.Command, c *client, name string) (halves []*trace, err 
 		}
 		cfg, _, typ, _, err := schema.ParsePinotTable(doc)
 		if err != nil {
-			return nil, fmt.Errorf("invalid config of table %s: %w", name, err)
+			return nil, fmt.Errorf("invalid config of table %q: %w", name, err)
 		}
 		halves = append(halves, &trace{name: name + "_" + string(typ), def: schema.NewTable(0, 0, name, typ, s, cfg), config: doc})
 	}
@@ -125,7 +125,7 @@ func (t *trace) match(values map[string]string, used map[string]bool) (unsearche
 			continue
 		}
 		if !schema.NamesPeople(f.Type) {
-			unsearched = append(unsearched, fmt.Errorf("column %s has type %s; only string, integer and UUID columns can identify a person", f.Name, f.Type))
+			unsearched = append(unsearched, fmt.Errorf("column %q has type %s; only string, integer and UUID columns can identify a person", f.Name, f.Type))
 			continue
 		}
 		stored, err := t.stored(f.Name, value)
@@ -153,7 +153,7 @@ func (t *trace) stored(name string, value column.Value) (column.Value, error) {
 		switch {
 		case rule.Column != name || rule.Treatment == "":
 		case rule.Treatment != schema.TreatHash:
-			return value, fmt.Errorf("column %s is stored with treatment %s and cannot identify a person", name, rule.Treatment)
+			return value, fmt.Errorf("column %q is stored with treatment %s and cannot identify a person", name, rule.Treatment)
 		default:
 			columns, err := privacy.Columns(&schema.TableConfig{Ingestion: schema.Ingestion{Privacy: []schema.Protection{rule}}}, t.def.Schema)
 			if err != nil {

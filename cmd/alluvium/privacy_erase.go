@@ -225,9 +225,9 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 			}
 			r.DeletedBackups = append(r.DeletedBackups, b.Name)
 		case traced:
-			r.Left = append(r.Left, fmt.Sprintf("backup %s of table %s: use --delete-backups to delete it", b.Name, b.Table))
+			r.Left = append(r.Left, fmt.Sprintf("backup %q of table %q: use --delete-backups to delete it", b.Name, b.Table))
 		case !slices.Contains(tables, b.Table):
-			r.Left = append(r.Left, fmt.Sprintf("backup %s: table %s no longer exists, so its columns are unknown; delete the backup, or restore it and erase again", b.Name, b.Table))
+			r.Left = append(r.Left, fmt.Sprintf("backup %q: table %q no longer exists, so its columns are unknown; delete the backup, or restore it and erase again", b.Name, b.Table))
 		}
 	}
 	return nil
@@ -237,7 +237,7 @@ func (r *receipt) seeToBackups(cmd *cobra.Command, c *client, traces []*trace, t
 func (r *receipt) lookAtRefused(cmd *cobra.Command, c *client, person *regexp.Regexp) error {
 	rows, err := querySQL[[2]string](cmd, c, "SELECT DISTINCT table_name, record FROM system.ingestion_errors ORDER BY 1 LIMIT 2000000000")
 	for _, row := range rows {
-		note := fmt.Sprintf("table %s: a rejected record in system.ingestion_errors contains the value and remains until its segment is deleted", row[0])
+		note := fmt.Sprintf("table %q: a rejected record in system.ingestion_errors contains the value and remains until its segment is deleted", row[0])
 		if record, _ := hex.DecodeString(row[1]); person.Match(record) && !slices.Contains(r.Left, note) {
 			r.Left = append(r.Left, note)
 		}

@@ -83,7 +83,7 @@ func (f *roleFlags) server(cmd *cobra.Command) {
 	fs.DurationVar(&f.cfg.ScrubInterval, "scrub-interval", 0, "interval between integrity checks of local and deep store segment files; a negative value disables them (default 5m)")
 	fs.Int64Var(&f.cfg.ScrubBytes, "scrub-bytes", 0, "maximum bytes per second that integrity checks read (default 8 MiB)")
 	fs.IntVar(&f.cfg.Workers, "query-workers", 0, "number of query worker goroutines (default: the number of CPU cores minus 1)")
-	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0, "size of the query cache in bytes; a negative value disables it; decompressed strings may use another 50%, and temporal table keys another 100% (default: 1/8 of memory, with at most 512 MiB for entries other than those keys)")
+	fs.Int64Var(&f.cfg.CacheBytes, "cache-bytes", 0, "size of the query cache in bytes, or negative to disable it; in addition, decompressed strings may use half this size, and temporal table keys the full size (default: 1/8 of memory; at most 512 MiB except for temporal table keys)")
 	fs.Int64Var(&f.cfg.BlockMemoryBytes, "block-cache-memory-bytes", 0, "size of the in-memory cache of blocks read from the deep store (default: 1/8 of memory)")
 	fs.Int64Var(&f.cfg.BlockDiskBytes, "block-cache-disk-bytes", 0, "size of the on-disk cache of blocks read from the deep store; a negative value disables it (default: 1/10 of the disk, at most 10 GiB)")
 	fs.Int64Var(&f.cfg.Encryption.DecryptedBytes, "decrypted-bytes", 0, "size of the cache of decrypted segment columns (default: 1/4 of memory)")

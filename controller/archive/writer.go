@@ -18,7 +18,7 @@ import (
 )
 
 // ErrGone is returned by a Log that no longer has the commands asked for.
-var ErrGone = errors.New("the log starts at a later index")
+var ErrGone = errors.New("the requested entries are no longer in the log")
 
 // Log gives the commands behind the index after, up to the index to, in order.
 type Log interface {

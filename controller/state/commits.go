@@ -78,7 +78,7 @@ func (t *tx) recordWrites(tab *pb.Table, w *pb.TableWrites, first uint64) error 
 		return notFound("commit %d does not exist", w.Rollback)
 	}
 	if w.Rollback > 0 && w.Rollback < tab.Horizon.GetCommit() {
-		return api.Errorf(api.Forgotten, "table %s retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
+		return api.Errorf(api.Forgotten, "table %q retains no history before commit %d and cannot be rolled back to commit %d", tab.Name, tab.Horizon.Commit, w.Rollback)
 	}
 	c := &pb.TableCommit{TableId: tab.Id, FirstSeq: first, EndSeq: t.written(tab.Id), SchemaVersion: tab.SchemaVersion, Rollback: w.Rollback}
 	for _, b := range w.Blocks {
@@ -114,13 +114,13 @@ func (t *tx) beginCommit(c *pb.CommitWrites) (done bool, err error) {
 	if info.HasHead {
 		for _, w := range c.Tables {
 			if last, _ := t.touched.get(tableKey(w.TableId)); last > info.IfHead {
-				return false, api.Errorf(api.HeadMoved, "table %s has commit %d, which is later than %d", t.Table(w.TableId).GetName(), last, info.IfHead)
+				return false, api.Errorf(api.HeadMoved, "table %q was changed by commit %d, which is later than the expected head commit %d", t.Table(w.TableId).GetName(), last, info.IfHead)
 			}
 		}
 	}
 	for _, id := range info.Reads {
 		if last, _ := t.touched.get(tableKey(id)); last > info.Base {
-			return false, conflict("table %s was modified concurrently by commit %d", t.Table(id).GetName(), last)
+			return false, conflict("table %q was modified concurrently by commit %d", t.Table(id).GetName(), last)
 		}
 	}
 	t.made.Author, t.made.Message, t.made.Token, t.made.Streamed = info.Author, info.Message, info.Token, fed(c) && t.cmd.Version >= withHorizons

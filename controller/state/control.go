@@ -23,7 +23,7 @@ func (t *tx) streamed(id uint32) (*pb.Table, error) {
 	case tab == nil:
 		return nil, notFound("table with id %d does not exist", id)
 	case tab.Type != "REALTIME":
-		return nil, invalid("table %s is %s and has no stream", tab.Name, tab.Type)
+		return nil, invalid("table %q is %s and has no stream", tab.Name, tab.Type)
 	}
 	return tab, nil
 }
@@ -78,7 +78,7 @@ func (t *tx) commitSegments(c *pb.CommitSegments) (proto.Message, error) {
 	}
 	segs := t.consumingSegments(tab.Id, c.Partitions)
 	if len(segs) == 0 {
-		return nil, conflict("table %s has no consuming segment in these partitions", tab.Name)
+		return nil, conflict("table %q has no consuming segment in these partitions", tab.Name)
 	}
 	for _, seg := range segs {
 		t.askForEnd(seg, 0)
@@ -126,7 +126,7 @@ func (t *tx) moveOffsets(c *pb.MoveOffsets) (proto.Message, error) {
 	for _, m := range c.Moves {
 		p, seg := t.Partition(tab.Id, m.Partition), t.Segment(m.Segment)
 		if p == nil || seg == nil || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
-			return nil, conflict("partition %d of table %s moved to a new segment concurrently: retry the request", m.Partition, tab.Name)
+			return nil, conflict("partition %d of table %q moved to a new segment concurrently: retry the request", m.Partition, tab.Name)
 		}
 		if m.Reread {
 			again = append(again, m)

@@ -30,11 +30,11 @@ func (t *tx) kill(tab *pb.Table, dead []*pb.DeadRows) error {
 	size := 0
 	for _, d := range dead {
 		if size += len(d.Rows); size > maxDeadBytes {
-			return invalid("table %s: the deleted rows are too scattered for one commit: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
+			return invalid("table %q: the transaction deletes too many non-adjacent rows: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
 		}
 		seg := t.Segment(d.Segment)
 		if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-			return conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+			return conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 		}
 		if err := t.killIn(seg, d); err != nil {
 			return err
@@ -109,7 +109,7 @@ func (t *tx) killFresh(tab *pb.Table, dead []*freshDead) error {
 		seg := t.writeSegment(tab.Id)
 		rows, err := api.ParseDead(d.rows.Rows)
 		if err != nil || seg == nil {
-			return invalid("table %s: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
+			return invalid("table %q: invalid delete bitmap for block %s: %v", tab.Name, d.rows.Segment, err)
 		}
 		t.addDead(seg, roaring.AddOffset64(rows, int64(d.firstSeq-seg.FirstSeq)))
 	}
@@ -160,7 +160,7 @@ func (t *tx) holds(tab *pb.Table, held []*pb.DeadRows) error {
 	for _, d := range held {
 		seg := t.Segment(d.Segment)
 		if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-			return conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+			return conflict("table %q: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
 		}
 		if n := len(seg.Dead); n > 0 && seg.Dead[n-1].Index == t.Index {
 			seg = clone(seg)

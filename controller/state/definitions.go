@@ -187,7 +187,7 @@ func knownColumns(tab *pb.Table, c *pb.ChangeTable) (map[string]uint32, error) {
 			}
 		}
 		if out[next] == 0 {
-			return nil, notFound("table %s has no column %q to rename", tab.Name, old)
+			return nil, notFound("table %q has no column %q to rename", tab.Name, old)
 		}
 	}
 	return out, nil

@@ -24,18 +24,18 @@ func (t *tx) feed(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRange) error {
 		return nil
 	}
 	if !tab.Temporal && !t.takesBoth(tab) {
-		return invalid("table %s does not use transactional stream ingestion", tab.Name)
+		return invalid("table %q does not use transactional stream ingestion", tab.Name)
 	}
 	p.Fed = slices.Clone(p.Fed)
 	for _, r := range ranges {
 		at := slices.IndexFunc(p.Fed, func(f *pb.FedPartition) bool { return f.Partition == r.To.GetPartition() })
 		switch {
 		case r.To == nil:
-			return invalid("a stream range of table %s has no end offset", tab.Name)
+			return invalid("a stream range of table %q has no end offset", tab.Name)
 		case at < 0 && r.From == nil:
 			p.Fed = append(p.Fed, r.To)
 		case at < 0 || r.From == nil || !bytes.Equal(p.Fed[at].Offset, r.From.Offset) || p.Fed[at].Stream != r.From.Stream:
-			return conflict("partition %d of table %s is committed up to offset %s, not %s",
+			return conflict("partition %d of table %q is committed up to offset %s, not %s",
 				r.To.Partition, tab.Name, offsetText(p.Fed, at), r.From.GetOffsetText())
 		default:
 			p.Fed[at] = r.To

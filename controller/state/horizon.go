@@ -18,7 +18,7 @@ import (
 func (t *tx) moveHorizon(tab *pb.Table, to *pb.Horizon) error {
 	switch {
 	case !tab.Temporal:
-		return invalid("table %s is not temporal and has no history to expire", tab.Name)
+		return invalid("table %q is not temporal and has no history to expire", tab.Name)
 	case to.Commit > t.head:
 		return notFound("commit %d does not exist", to.Commit)
 	}
@@ -59,14 +59,14 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told api.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return invalid("load %d drops %d rows of table %s, but its digest covers %d", l.Id, gone, tab.Name, told.Rows)
+		return invalid("load %d removes %d rows from table %q, but the digest of the removed rows covers %d rows", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.forgets(l)
 	job := t.JobNumbered(l.Job)
 	if erases {
 		for o := range t.Objects() {
 			if _, hold := api.Names(o); hold != nil && hold.Table == tab.Id && !slices.Contains(told.Holds, o.Id) {
-				return conflict("legal hold %s was created concurrently", o.Name)
+				return conflict("legal hold %q was created concurrently", o.Name)
 			}
 		}
 	}

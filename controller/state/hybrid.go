@@ -98,7 +98,7 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	case tab == nil:
 		return nil, notFound("table with id %d does not exist", c.TableId)
 	case tab.Type != "OFFLINE" || t.OtherHalf(tab) == nil:
-		return nil, conflict("table %s is not a hybrid table and has no time boundary", tab.Name)
+		return nil, conflict("table %q is not a hybrid table and has no time boundary", tab.Name)
 	case !proto.Equal(tab.Boundary, c.Expected):
 		return nil, conflict("the time boundary of %s was moved concurrently", tab.Name)
 	}

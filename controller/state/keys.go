@@ -25,9 +25,9 @@ func (t *tx) keysStand(tab *pb.Table, w *pb.KeyWrites) error {
 	p := t.Partition(tab.Id, api.WritePartition)
 	switch {
 	case len(w.Hashes)%8+len(w.Refers)%8+len(w.Freed)%8 != 0:
-		return invalid("table %s: key hashes must be 8 bytes each", tab.Name)
+		return invalid("table %q: key hashes must be 8 bytes each", tab.Name)
 	case w.Still && p.GetWritten() != w.Written+t.own[tab.Id]:
-		return conflict("table %s: rows were written by a concurrent transaction", tab.Name)
+		return conflict("table %q: rows were written by a concurrent transaction", tab.Name)
 	case !w.Any && len(w.Hashes)+len(w.Freed) == 0:
 		return nil
 	}
@@ -39,7 +39,7 @@ func (t *tx) keysStand(tab *pb.Table, w *pb.KeyWrites) error {
 		taken = k.Any || w.Any || intersect(k.Hashes, w.Hashes) || intersect(k.Refers, w.Freed)
 	}
 	if taken {
-		return conflict("table %s: a concurrent transaction wrote rows that may have the same key", tab.Name)
+		return conflict("table %q: a concurrent transaction wrote rows that may have the same key", tab.Name)
 	}
 	return nil
 }

@@ -89,7 +89,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	case tab.Type != "OFFLINE" && !c.BesideStream:
 		return nil, conflict("table %s_%s is not OFFLINE; only OFFLINE tables accept batch loads", tab.Name, tab.Type)
 	case tab.Temporal:
-		return nil, conflict("table %s is temporal and accepts rows only through SQL, such as COPY", tab.Name)
+		return nil, conflict("table %q is temporal and accepts rows only through SQL, such as COPY", tab.Name)
 	case c.Key == "":
 		return nil, invalid("the load has no key")
 	case c.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED:

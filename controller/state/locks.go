@@ -180,7 +180,7 @@ func (t *tx) checkRowLocks(c *pb.CommitWrites) error {
 			locked := func(d *pb.DeadRows) bool { return d.Segment == l.Segment && rowsOverlap(d.Rows, l.Rows) }
 			for _, w := range c.Tables {
 				if w.TableId == l.TableId && (w.Truncate || slices.ContainsFunc(w.Dead, locked) || l.BlocksReferences && slices.ContainsFunc(w.Held, locked)) {
-					return conflict("table %s: another transaction has locked some of the rows", t.Table(w.TableId).GetName())
+					return conflict("table %q: another transaction has locked some of the rows", t.Table(w.TableId).GetName())
 				}
 			}
 		}

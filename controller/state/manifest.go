@@ -27,9 +27,9 @@ func (t *tx) sealTable(c *pb.SealTable) (proto.Message, error) {
 		return nil, notFound("table with id %d does not exist", c.TableId)
 	case t.cmd.Version >= WithAncestors:
 	case tab.Temporal:
-		return nil, invalid("table %s is temporal: backups, clones and branches of temporal tables are not supported; use CREATE TAG to keep a state and ROLLBACK TABLE to return to it", tab.Name)
+		return nil, invalid("table %q is temporal: backups, clones and branches of temporal tables are not supported; use CREATE TAG to keep a state and ROLLBACK TABLE to return to it", tab.Name)
 	case t.OtherHalf(tab) != nil:
-		return nil, invalid("table %s is hybrid: backups, clones and branches of hybrid tables are not supported", tab.Name)
+		return nil, invalid("table %q is hybrid: backups, clones and branches of hybrid tables are not supported", tab.Name)
 	}
 	var awaited []string
 	halves := t.TablesNamed(tab.Name)
@@ -89,7 +89,7 @@ func (s *State) Manifest(seal *pb.Seal) (*pb.Manifest, error) {
 	m, err := s.halfManifest(tab, seal)
 	if offline := s.OtherHalf(tab); err == nil && offline != nil {
 		if tab.Type != "REALTIME" {
-			return nil, conflict("table %s became a hybrid table concurrently: retry the request", tab.Name)
+			return nil, conflict("table %q became a hybrid table concurrently: retry the request", tab.Name)
 		}
 		// Tasks move rows from one half to the other, so both are of this very state. SQL writes to neither.
 		if m.Offline, err = s.halfManifest(offline, s.moment(offline)); err == nil {
@@ -187,7 +187,7 @@ func (s *State) addStreamed(m *pb.Manifest, p *pb.Partition) {
 // UPDATE since then has taken rows out of these segments, and put others into none of them.
 func (s *State) addWritten(m *pb.Manifest, seal *pb.Seal) error {
 	if s.History(seal.TableId).GetFromIndex() > seal.Index {
-		return conflict("the history of table %s that the manifest refers to has expired: retry the request", m.Table.Name)
+		return conflict("the history of table %q that the manifest refers to has expired: retry the request", m.Table.Name)
 	}
 	for seg := range s.TableSegments(seal.TableId) {
 		stood := !seg.Staged && seg.VisibleIndex <= seal.Index && (seg.RetiredMicros == 0 || seg.RetiredIndex > seal.Index)
@@ -248,7 +248,7 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		tab := t.TableOfType(c.Table, m.GetTable().GetType())
 		switch {
 		case tab == nil || tab.Version != 1 || tab.CreatedMicros != t.cmd.TimeMicros:
-			return conflict("table %s was not created in the same command as its segments", c.Table)
+			return conflict("table %q was not created in the same command as its segments", c.Table)
 		case len(t.TablesNamed(c.Table)) != len(halves):
 			return conflict("table %q already exists", c.Table)
 		}

@@ -69,7 +69,7 @@ func (t *tx) refersToKey(tab *pb.Table, f *pb.KeyReference) error {
 	case slices.Contains(t.lost, f.Table):
 		return api.Errorf(api.StillReferred, "cannot drop %s because other objects depend on it: constraint %s on table %s", what, f.Name, tab.Name)
 	case !there:
-		return notFound("relation %q does not exist but is referenced by foreign key %s of table %s", f.Table, f.Name, tab.Name)
+		return notFound("relation %q does not exist but is referenced by foreign key %q of table %q", f.Table, f.Name, tab.Name)
 	}
 	return api.Errorf(api.NoKeyThere, "there is no unique constraint matching given keys for referenced table %q (foreign key %s of table %s)", f.Table, f.Name, tab.Name)
 }
@@ -92,7 +92,7 @@ func (t *tx) noteReferred() {
 // looked whether these rows may go.
 func knowsReferrers(tab *pb.Table, w *pb.TableWrites) error {
 	if (w.Truncate || len(w.Dead) > 0) && w.KnownIndex < tab.ReferredIndex {
-		return conflict("table %s: a foreign key that references it was added concurrently", tab.Name)
+		return conflict("table %q: a foreign key that references it was added concurrently", tab.Name)
 	}
 	return nil
 }

@@ -33,7 +33,7 @@ func (t *tx) beginReread(tab *pb.Table, moves []*pb.OffsetMove) (proto.Message, 
 	for _, m := range moves {
 		seg := t.Segment(m.Segment)
 		if other := t.rereading(tab.Id, m.Partition); other != 0 {
-			return nil, conflict("partition %d of table %s is already being re-ingested by load %d", m.Partition, tab.Name, other)
+			return nil, conflict("partition %d of table %q is already being re-ingested by load %d", m.Partition, tab.Name, other)
 		}
 		t.askForEnd(seg, l.Id)
 		l.Ranges = append(l.Ranges, &pb.RereadRange{Partition: m.Partition, FromSequence: m.FromSequence, FromText: m.OffsetText})

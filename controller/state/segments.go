@@ -342,7 +342,7 @@ func (t *tx) deleteSegments(c *pb.DeleteSegments) (proto.Message, error) {
 			return nil, conflict("segment %s belongs to the open load %d; abort the load instead", name, seg.Load)
 		}
 		if seg.RetiredMicros == 0 && !c.Lost && t.Table(c.TableId).GetTemporal() {
-			return nil, conflict("cannot delete segment %s because it holds history of temporal table %s: use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
+			return nil, conflict("cannot delete segment %s because it holds history of temporal table %q: use DELETE to end the validity of rows, DROP TABLE to remove all history, or lost=true to abandon a segment whose files are lost",
 				name, t.Table(c.TableId).GetName())
 		}
 		if c.Lost {

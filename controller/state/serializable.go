@@ -17,9 +17,9 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 		case tab == nil:
 			return conflict("a table that the transaction read has been dropped")
 		case t.streamOnly(tab):
-			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction that writes cannot read stream table %s", tab.Name)
+			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction that writes cannot read stream table %q", tab.Name)
 		case t.changedSince(read):
-			return conflict("table %s has changed since the transaction read it", tab.Name)
+			return conflict("table %q has changed since the transaction read it", tab.Name)
 		}
 	}
 	return nil

@@ -45,7 +45,7 @@ func (t *tx) beginSwap(c *pb.BeginSwap) (proto.Message, error) {
 	case job.GetStatus() != pb.JobStatus_JOB_RUNNING:
 		return nil, conflict("job %d is not running", c.Job)
 	case c.Worker == "":
-		return nil, invalid("the attempt has no worker")
+		return nil, invalid("the subtask attempt does not name a worker")
 	case c.TableId != 0 && t.Table(c.TableId) == nil:
 		return nil, notFound("table with id %d does not exist", c.TableId)
 	}
@@ -188,7 +188,7 @@ func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	}
 	switch {
 	case dropped != 0 && tab.GetTemporal() && !forgets:
-		return invalid("table %s is temporal and cannot lose rows, but the new segments are missing some", tab.Name)
+		return invalid("table %q is temporal and cannot lose rows, but the new segments are missing some", tab.Name)
 	case was != is:
 		return invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
@@ -213,7 +213,7 @@ func samePlaces(old, made []*pb.Segment) error {
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||
 			!bytes.Equal(s.StartOffset, first.StartOffset) || !bytes.Equal(s.EndOffset, last.EndOffset) {
-			return invalid("segment %s does not cover the offsets and rows of %s to %s", s.Name, first.Name, last.Name)
+			return invalid("segment %s does not cover the same offsets and rows as segments %s to %s, which it replaces", s.Name, first.Name, last.Name)
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Adjoin(o, next) {

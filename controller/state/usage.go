@@ -60,7 +60,7 @@ func (s *State) UsageReported(source string) uint64 {
 // recordUsage adds a report, unless it was added before. No watcher hears of it.
 func (t *tx) recordUsage(c *pb.RecordUsage) error {
 	if c.Source == "" {
-		return invalid("the usage has no source")
+		return invalid("the usage report does not name its source")
 	}
 	if c.Number <= t.UsageReported(c.Source) {
 		return nil

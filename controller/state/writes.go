@@ -108,13 +108,13 @@ func (t *tx) write(w *pb.TableWrites) error {
 	case t.recordsLateRows(tab, w):
 		return t.kill(tab, w.Dead)
 	case t.streamOnly(tab):
-		return invalid("table %s is populated from a stream and does not accept writes", tab.Name)
+		return invalid("table %q is populated from a stream and does not accept writes", tab.Name)
 	case tab.Disabled.GetCode() == api.TableLocked:
 		return conflict("%s", api.Locked(tab.Name, tab.Disabled))
 	case tab.Disabled != nil:
-		return conflict("table %s is disabled", tab.Name)
+		return conflict("table %q is disabled", tab.Name)
 	case tab.Temporal && (w.Truncate && w.Rollback == 0 || len(w.Dead) > 0):
-		return invalid("table %s is temporal: its rows cannot be physically deleted", tab.Name)
+		return invalid("table %q is temporal: its rows cannot be physically deleted", tab.Name)
 	}
 	if w.Horizon != nil {
 		return t.moveHorizon(tab, w.Horizon)
@@ -144,7 +144,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	}
 	first := p.GetWritten()
 	if p == nil || !p.Opened {
-		return conflict("table %s has no servers ready to accept rows yet", tab.Name)
+		return conflict("table %q has no servers ready to accept rows yet", tab.Name)
 	}
 	p = clone(p)
 	if err := t.feed(tab, p, w.Fed); err != nil {
@@ -153,13 +153,13 @@ func (t *tx) write(w *pb.TableWrites) error {
 	t.claimKeys(tab, p, w.Keys)
 	for _, in := range w.Blocks {
 		if in.SchemaVersion != tab.SchemaVersion {
-			return conflict("the columns of table %s were modified concurrently", tab.Name)
+			return conflict("the columns of table %q were modified concurrently", tab.Name)
 		}
 		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > api.StagedFor.Microseconds() {
-			return fenced("the transaction wrote to table %s more than %v ago", tab.Name, api.StagedFor)
+			return fenced("cannot commit because the transaction wrote to table %q more than %v ago", tab.Name, api.StagedFor)
 		}
 		if in.StagedMicros < p.StagedFromMicros { // also one with its data: servers put it into a file later
-			return conflict("rows of table %s were erased after the transaction wrote to it", tab.Name)
+			return conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
 		}
 		b := clone(in)
 		b.TableId, b.FirstSeq, b.TimeMicros = tab.Id, p.Written, t.cmd.TimeMicros

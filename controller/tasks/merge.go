@@ -61,7 +61,7 @@ func planMerge(s *Scope) ([]Unit, error) {
 	p := &merger{s: s, most: s.Settings.Whole(schema.TaskMaxUnits, maxUnits)}
 	levels := mergeLevels(s.Settings)
 	if s.Def.Config.Together() && slices.ContainsFunc(levels, func(l mergeLevel) bool { return l.rollUp }) {
-		return nil, fmt.Errorf("table %s: upsert and dedup tables cannot be rolled up", s.Def.Name)
+		return nil, fmt.Errorf("table %q: upsert and dedup tables cannot be rolled up", s.Def.Name)
 	}
 	if len(levels) == 0 {
 		for run := range p.runs() {

@@ -27,7 +27,7 @@ const fallback = `<!doctype html>
 <body><h1>Alluvium controller</h1>
 <p>This binary was built without its web pages. To add them, install <a href="https://nodejs.org">Node.js</a> 20 or newer, run
 <code>make build</code> in the source directory, and start the controller again.</p>
-<p>The HTTP API is complete without them: <a href="/openapi.json">/openapi.json</a> describes it.</p>
+<p>The HTTP API works without them: <a href="/openapi.json">/openapi.json</a> describes it.</p>
 </body></html>
 `
 

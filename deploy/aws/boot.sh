@@ -87,6 +87,6 @@ start() {
     > "/etc/systemd/system/alluvium-$role.service.d/aws.conf"
   systemctl daemon-reload
   systemctl enable --now "alluvium-$role"
-  ship_logs "$2" || echo "the log stays on this machine: /var/log/alluvium.log" >&2
+  ship_logs "$2" || echo "could not ship logs to CloudWatch; see /var/log/alluvium.log on this machine" >&2
   /usr/local/bin/alluvium health --wait 25m "${awaited[@]}"
 }

@@ -1,4 +1,4 @@
-# The image holds the binary of a release, and the certificates of authorities. Its context is dist/: make image
+# The image contains a release binary and the CA certificates. `make image` builds it from dist/.
 FROM --platform=$BUILDPLATFORM alpine:3.22 AS tree
 RUN mkdir -p /tree/etc/ssl/certs /tree/tmp /tree/var/lib/alluvium /tree/var/lib/deep-store \
  && cp /etc/ssl/certs/ca-certificates.crt /tree/etc/ssl/certs/ \
@@ -21,5 +21,6 @@ VOLUME ["/var/lib/alluvium", "/tmp"]
 EXPOSE 9000 8099 5433
 HEALTHCHECK --interval=10s --timeout=10s --start-period=2m CMD ["alluvium", "health"]
 ENTRYPOINT ["alluvium"]
-# The host name of a container changes when it is made anew, and with it would the ids of its roles.
+# Instance IDs include the advertised host. A fixed address keeps them stable when the container is
+# recreated with a new host name.
 CMD ["standalone", "--advertise-host=127.0.0.1"]

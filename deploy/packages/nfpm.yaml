@@ -1,5 +1,5 @@
-# The deb and rpm packages; scripts/release.sh sets the variables. They start and restart nothing:
-# roles are upgraded in an order (docs/operations/upgrade.md).
+# Defines the deb and rpm packages; scripts/release.sh sets the variables. The packages do not start or
+# restart services, because components must be upgraded in order (docs/operations/upgrade.md).
 name: alluvium
 arch: ${ARCH}
 platform: linux

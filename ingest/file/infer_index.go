@@ -64,7 +64,7 @@ func (f *inferrer) inverted(s *schema.Schema, stats []columnStats, time int) []s
 	}
 	f.noteList("Inverted indexes on low-cardinality filter columns: %s.", filters)
 	f.noteList("Inverted indexes for point lookups, at 2 to 5 bytes per row each: %s.", lookUps)
-	f.noteList("Not indexed, because a correlated column is: %s.", alike)
+	f.noteList("Not indexed, because a correlated column already has an index: %s.", alike)
 	f.noteList("Not indexed; add these to invertedIndexColumns if your queries use them for point lookups: %s.", beyond)
 	names := []string{}
 	for i, ok := range chosen {

@@ -72,7 +72,7 @@ func (r *reader) identify(ctx context.Context) error {
 	case r.stream != "" && t.id != "" && t.id != r.stream:
 		return r.replaced(ctx, t.id, has)
 	case !has:
-		return fmt.Errorf("kafka: topic %s no longer has partition %d: %w", r.src.topic, r.partition, ingest.ErrUnknownPartition)
+		return fmt.Errorf("kafka: topic %q no longer has partition %d: %w", r.src.topic, r.partition, ingest.ErrUnknownPartition)
 	case t.id == "":
 		if err := r.checkMark(ctx); err != nil {
 			return err

@@ -69,7 +69,7 @@ func Start(ctx context.Context, o Options) (*Stream, error) {
 	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.Ports(port), kfake.DataDir(filepath.Join(o.DataDir, "log")),
 		kfake.BrokerConfigs(map[string]string{"log.segment.bytes": segmentBytes}))
 	if err != nil {
-		return nil, fmt.Errorf("embedded stream on port %d, which tables name: %w", port, err)
+		return nil, fmt.Errorf("could not start the embedded stream on port %d, which existing tables are configured to use: %w", port, err)
 	}
 	// Loading the log holds all of it in memory for a moment; the system gets
 	// that back at once rather than over minutes.
@@ -84,7 +84,7 @@ func Start(ctx context.Context, o Options) (*Stream, error) {
 	if o.Rate > 0 {
 		s.wg.Go(func() {
 			if err := Produce(pctx, s.Brokers(), Topic, o.Rate); err != nil {
-				o.Logger.Error("demo producer ended", "err", err)
+				o.Logger.Error("demo producer stopped", "err", err)
 			}
 		})
 	}
@@ -137,7 +137,7 @@ func freePort() (int, error) {
 		defer l.Close()
 		return l.Addr().(*net.TCPAddr).Port, nil
 	}
-	return 0, errors.New("no free port on loopback")
+	return 0, errors.New("no loopback port is available")
 }
 
 func (s *Stream) admin() (*kadm.Client, func(), error) {
@@ -171,7 +171,7 @@ func (s *Stream) trim(ctx context.Context, keep time.Duration, log *slog.Logger)
 			return
 		}
 		if err := s.trimOnce(ctx, time.Now().Add(-keep)); err != nil && ctx.Err() == nil {
-			log.Warn("old demo events could not be deleted", "err", err)
+			log.Warn("could not delete old demo events", "err", err)
 		}
 	}
 }

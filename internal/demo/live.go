@@ -65,7 +65,7 @@ func startLiveKinesis(host Host, o LiveOptions, log *slog.Logger) error {
 	go func() {
 		defer close(done)
 		if err := ProduceKinesis(ctx, o.Endpoint, region, Topic, o.Rate); err != nil && ctx.Err() == nil {
-			log.Error("demo events could not be produced", "err", err)
+			log.Error("could not produce demo events", "err", err)
 		}
 	}()
 	host.OnClose(func() {

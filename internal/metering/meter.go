@@ -1,5 +1,5 @@
-// Package metering counts what the work of a process costs each table and user, and hands it to the
-// controllers, which keep it by the hour (system.usage). It knows nothing of prices.
+// Package metering measures a process's resource usage per table and user, and reports it to the
+// controllers, which store it per hour (system.usage). It does not compute prices.
 package metering
 
 import (
@@ -18,28 +18,29 @@ import (
 )
 
 const (
-	// Period is how often a process tells what it has counted, and so how much kill -9 loses.
+	// Period is the interval between reports, and therefore the most usage that a crash can lose.
 	Period = time.Minute
-	// firstPeriod lets somebody who has just started a store see figures soon.
+	// firstPeriod is shorter so that usage appears soon after a process starts.
 	firstPeriod = Period / 4
-	// MaxDelay is how long counts wait for controllers that do not take them.
+	// MaxDelay is how long usage is buffered while the controllers do not accept reports.
 	MaxDelay = 24 * time.Hour
-	// sendTimeout bounds a report, lastTimeout that of a process which stops.
+	// sendTimeout limits a regular report, and lastTimeout the final report at shutdown.
 	sendTimeout = 15 * time.Second
 	lastTimeout = 5 * time.Second
 )
 
-// Account says to whom work is charged.
+// Account identifies the table, tenant and user that work is charged to.
 type Account struct {
 	resource.Place
-	// User is "" for work that no statement asked for.
+	// User is "" for work that does not belong to a statement, such as ingestion.
 	User string
 }
 
 // Of returns the account of a table.
 func Of(t *schema.Table) Account { return Account{Place: PlaceOf(t)} }
 
-// PlaceOf returns the name of a table, which the halves of a hybrid one share, and the tenant of its servers.
+// PlaceOf returns a table's name and server tenant. The OFFLINE and REALTIME tables of a hybrid
+// table share one name.
 func PlaceOf(t *schema.Table) resource.Place {
 	a := resource.Place{Table: t.Name, Tenant: schema.DefaultTenant}
 	if t.Config != nil {
@@ -48,19 +49,19 @@ func PlaceOf(t *schema.Table) resource.Place {
 	return a
 }
 
-// Row returns the counts of an account in the hour of a time.
+// Row returns a usage row that charges c to the account in the hour that contains at.
 func (a Account) Row(at time.Time, c *pb.UsageCounts) *pb.UsageRow {
 	return &pb.UsageRow{Start: api.UsageStart(pb.UsageSpan_USAGE_HOUR, at.Unix()), Table: a.Table, Tenant: a.Tenant, User: a.User, Counts: c}
 }
 
-// Propose brings a command into the cluster's log.
+// Propose appends a command to the controllers' Raft log.
 type Propose func(context.Context, *pb.Command) (*pb.ApplyResponse, error)
 
-// Meter adds up counts until they are reported. Add is safe for concurrent use, also on a nil
-// Meter, which counts nothing; Report and Run belong to one goroutine.
+// Meter accumulates usage until it is reported. Add is safe for concurrent use and is a no-op on a
+// nil Meter. Report and Run must be called from a single goroutine.
 //
-// Reports are numbered, and one whose answer was lost is sent again as it was: the state takes
-// each number of a source once.
+// Reports are numbered, and an unacknowledged report is retried unchanged. The controllers
+// deduplicate by source and number, so a retry is never counted twice.
 type Meter struct {
 	now    func() time.Time
 	source string
@@ -71,21 +72,21 @@ type Meter struct {
 	counts map[slot]*pb.UsageRow
 }
 
-// slot is an account in an hour, in seconds since 1970.
+// slot identifies the counts of one account in one hour. The hour is a Unix time in seconds.
 type slot struct {
 	Account
 	hour int64
 }
 
-// New returns a Meter that has counted nothing.
+// New returns an empty Meter.
 func New(now func() time.Time) *Meter {
 	return &Meter{now: now, source: rand.Text(), counts: map[slot]*pb.UsageRow{}}
 }
 
-// Add charges work to a table; without one it does nothing. It does not keep c.
+// Add charges work to table t, or does nothing if t is nil. It does not retain c.
 func (m *Meter) Add(t *schema.Table, c *pb.UsageCounts) { m.AddFor(t, resource.Payer{}, c) }
 
-// AddFor is Add for work that a user has asked for. It may keep the roles.
+// AddFor is like Add, but also charges the work to a user. It may retain p.Roles.
 func (m *Meter) AddFor(t *schema.Table, p resource.Payer, c *pb.UsageCounts) {
 	if m == nil || t == nil {
 		return
@@ -102,7 +103,7 @@ func (m *Meter) AddFor(t *schema.Table, p resource.Payer, c *pb.UsageCounts) {
 	sum.Roles = api.JoinRoles(sum.Roles, p.Roles)
 }
 
-// Report hands on all that was counted. After an error the next call does.
+// Report sends the accumulated usage to the controllers. If it fails, the next call retries.
 func (m *Meter) Report(ctx context.Context, propose Propose) error {
 	if err := m.send(ctx, propose); err != nil {
 		m.forgetBefore(m.now().Add(-MaxDelay))
@@ -123,7 +124,7 @@ func (m *Meter) send(ctx context.Context, propose Propose) error {
 	return err
 }
 
-// cut makes the next report of the counts, if there are any.
+// cut moves the accumulated counts, if there are any, into the next report.
 func (m *Meter) cut() {
 	m.mu.Lock()
 	counts := m.counts
@@ -149,13 +150,13 @@ func (m *Meter) forgetBefore(t time.Time) {
 	}
 }
 
-// Run reports every Period until ctx ends, and once more then.
+// Run reports every Period until ctx is canceled, and then sends a final report.
 func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 	report := func(ctx context.Context, limit time.Duration) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		if err := m.Report(ctx, propose); err != nil {
-			log.Debug("could not report table usage to the controllers", "err", err) // health tells that they are away
+			log.Debug("could not report table usage to the controllers", "err", err) // /health reports the outage
 		}
 	}
 	for wait := firstPeriod; ; wait = min(2*wait, Period) {
@@ -169,7 +170,7 @@ func (m *Meter) Run(ctx context.Context, propose Propose, log *slog.Logger) {
 	}
 }
 
-// StoredOf returns a table with its owner, as quotas of storage see it.
+// StoredOf returns a table with its owner, in the form that storage quotas match against.
 func StoredOf(t *schema.Table, m *access.Model, bytes int64) resource.Stored {
 	s := resource.Stored{Place: PlaceOf(t), Bytes: bytes}
 	if owner := m.Owner(t.ID); owner != "" {

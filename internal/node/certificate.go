@@ -58,7 +58,7 @@ func (c *ownCertificate) get(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		if c.cert != nil && c.now().Before(c.cert.Leaf.NotAfter) {
 			return c.cert, nil // it still serves; the next connection tries again
 		}
-		return nil, fmt.Errorf("certificate for the PostgreSQL wire: %w", err)
+		return nil, fmt.Errorf("could not set up the certificate for PostgreSQL connections: %w", err)
 	}
 	c.cert, err = parseCertificate(text)
 	return c.cert, err

@@ -102,7 +102,7 @@ func (s *Schema) checkKeys() (errs []error) {
 			if i < 0 {
 				errs = append(errs, fmt.Errorf("%s: field %q does not exist", what, name))
 			} else if !s.Fields[i].Type.Keyable() {
-				errs = append(errs, fmt.Errorf("%s: column %s of type %s cannot be part of a key", what, name, s.Fields[i].Type))
+				errs = append(errs, fmt.Errorf("%s: column %q of type %s cannot be part of a key", what, name, s.Fields[i].Type))
 			}
 		}
 	}
@@ -117,7 +117,7 @@ func (s *Schema) checkKeys() (errs []error) {
 	for _, f := range s.ForeignKeys {
 		look("foreign key "+f.Name, f.Columns)
 		if len(f.Columns) != len(f.Keys) {
-			errs = append(errs, fmt.Errorf("foreign key %s has %d referencing columns but %d referenced columns", f.Name, len(f.Columns), len(f.Keys)))
+			errs = append(errs, fmt.Errorf("foreign key %q has %d referencing columns but %d referenced columns", f.Name, len(f.Columns), len(f.Keys)))
 		}
 	}
 	return errs

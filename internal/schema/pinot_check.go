@@ -85,7 +85,7 @@ func (v *validator) primaryKey(path string) {
 			continue // the schema says so itself
 		}
 		if t := v.schema.Fields[i].Type; !t.Keyable() {
-			v.fail("%s: column %s of type %s cannot be part of a key", path, name, t)
+			v.fail("%s: column %q of type %s cannot be part of a key", path, name, t)
 		}
 	}
 }

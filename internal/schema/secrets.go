@@ -185,7 +185,7 @@ func (e *secretEditor) value(place string, r rules) error {
 	switch v := tok.(type) {
 	case json.Delim:
 		if e.depth++; e.depth > maxDepth {
-			return fmt.Errorf("the document is nested deeper than %d", maxDepth)
+			return fmt.Errorf("the document is nested more than %d levels deep", maxDepth)
 		}
 		defer func() { e.depth-- }()
 		if v == '{' {

@@ -134,7 +134,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 	}
 	for _, name := range t.Key {
 		if i := v.schema.Index(name); i >= 0 && !numbered(v.schema.Fields[i].Type) {
-			v.fail("temporalConfig.keyColumns: column %s of type %s cannot be part of a key", name, v.schema.Fields[i].Type)
+			v.fail("temporalConfig.keyColumns: column %q of type %s cannot be part of a key", name, v.schema.Fields[i].Type)
 		}
 	}
 	var first Type

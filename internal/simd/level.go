@@ -29,7 +29,7 @@ func ParseLimit(s string) (Level, error) {
 	case "avx512":
 		l = AVX512
 	default:
-		return 0, fmt.Errorf("simd is %q: it must be auto, off, avx2 or avx512", s)
+		return 0, fmt.Errorf("invalid simd level %q: it must be auto, off, avx2 or avx512", s)
 	}
 	if l > Highest() {
 		return 0, fmt.Errorf("simd is %q, but this build supports at most %s on %s", s, Highest(), Processor())

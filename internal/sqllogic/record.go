@@ -124,7 +124,7 @@ func (p *parser) body(words []string) (*Record, error) {
 	r := &Record{Line: p.n, HashOver: p.hashOver, Sort: "nosort"}
 	if words[0] == "statement" {
 		if len(words) < 2 || words[1] != "ok" && words[1] != "error" {
-			return nil, fmt.Errorf("a statement is ok or error")
+			return nil, fmt.Errorf("statement must be followed by ok or error")
 		}
 		r.Fails = words[1] == "error"
 	} else {

@@ -261,7 +261,7 @@ func (a *rawSketches) Merge(groups []uint32, n int, states []*column.Vector) err
 // and mostExpanded times its own bytes.
 const unannouncedBytes, mostExpanded = 256 << 20, 128
 
-var errTooLarge = errors.New("the sketches are much larger than the aggregation parameters allow")
+var errTooLarge = errors.New("the input sketches are too large for the parameters of the aggregate")
 
 func (a *rawSketches) fold(groups []uint32, n int, v *column.Vector, encoded bool) error {
 	most := int64(math.MaxInt64)

@@ -427,7 +427,7 @@ func undefined(name string, args []schema.Type, d Dialect) error {
 			return err
 		}
 		if std().lookup(name, Pinot) != nil {
-			return e.WithHint("It is a function of Pinot: SET dialect = pinot makes it known here.")
+			return e.WithHint("This is a Pinot function. Use SET dialect = pinot to make it available.")
 		}
 		if near, ok := sqlerr.Nearest(name, functionNames(d)); ok {
 			return e.WithHint("Did you mean %q?", near)

@@ -6,11 +6,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// GapBucket is the function that is TimeBucket and asks for the buckets without rows, too.
+// GapBucket is the name of the time_bucket variant that also produces a row for each empty bucket.
 const GapBucket = "time_bucket_gapfill"
 
-// registerTimeBucket makes time_bucket(width, t): the beginning of the bucket that t is
-// in. Buckets of weeks begin on Mondays, buckets of months with a month.
+// registerTimeBucket registers time_bucket(width, t), which returns the start of the bucket that
+// contains t. Weekly buckets start on Monday, and monthly buckets on the first of the month.
 func registerTimeBucket(r *registry) {
 	for _, t := range []schema.Type{schema.Timestamp, schema.TimestampTZ, schema.Date, schema.Int32, schema.Int64} {
 		name, width := map[schema.TypeID]string{
@@ -25,14 +25,15 @@ func registerTimeBucket(r *registry) {
 	}
 }
 
-// Buckets divides times, or whole numbers, into pieces of one width.
+// Buckets divides timestamps, dates or integers into buckets of equal width.
 type Buckets struct {
-	size, origin int64 // in units of the type
-	months       int64 // of calendar buckets; size is 0
-	unit         int64 // days or microseconds in a day
+	size, origin int64 // in the type's unit: days, microseconds or 1
+	months       int64 // width of calendar buckets, for which size is 0
+	unit         int64 // length of a day in the type's unit; 0 for integers
 }
 
-// NewBuckets returns buckets of a width, which is an interval for times.
+// NewBuckets returns buckets for values of type t. The width is an integer if t is an integer type,
+// and an interval otherwise.
 func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
 	const monday = 10959 // 2000-01-03
 	b := Buckets{size: width.I}
@@ -57,7 +58,7 @@ func NewBuckets(width column.Value, t schema.Type) (Buckets, error) {
 	return b, nil
 }
 
-// Start returns the beginning of the bucket that x is in.
+// Start returns the start of the bucket that contains x.
 func (b *Buckets) Start(x int64) int64 {
 	if b.unit != 0 && !finite(x) {
 		return x
@@ -69,7 +70,7 @@ func (b *Buckets) Start(x int64) int64 {
 	return b.month(floorDiv((y-2000)*12+int64(m-1), b.months) * b.months)
 }
 
-// Next returns the beginning of the bucket after the one that begins at start.
+// Next returns the start of the bucket that follows the one that begins at start.
 func (b *Buckets) Next(start int64) int64 {
 	if b.months == 0 {
 		return start + b.size
@@ -77,7 +78,7 @@ func (b *Buckets) Next(start int64) int64 {
 	return addMonths(floorDiv(start, b.unit), b.months) * b.unit
 }
 
-// month returns the beginning of a month, counted from 2000 on.
+// month returns the start of month n, where month 0 is January 2000.
 func (b *Buckets) month(n int64) int64 {
 	year := floorDiv(n, 12)
 	return dayNumber(2000+year, int(n-12*year)+1, 1) * b.unit
@@ -89,7 +90,7 @@ func timeBucket(t schema.Type) evalFunc {
 		out.Resize(n)
 		width, v := args[0], args[1]
 		var b Buckets
-		have := -1 // row of the width that b has
+		have := -1 // the row whose width b was built from
 		for i := range n {
 			if !live(args, sel, i) {
 				continue

@@ -87,7 +87,7 @@ func Similarity(e Expr) (n Nearest, err error) {
 	n.K, n.Distance, n.Dimensions = numbers[0], schema.Distance(numbers[1]), numbers[2]
 	switch {
 	case n.K < 1:
-		return n, sqlerr.New(sqlerr.InvalidParameter, "the row count of VECTOR_SIMILARITY must be at least 1, not %d", n.K)
+		return n, sqlerr.New(sqlerr.InvalidParameter, "the number of neighbors in VECTOR_SIMILARITY must be at least 1, not %d", n.K)
 	case n.Dimensions > 0 && n.Dimensions != len(n.Vector):
 		return n, fn.DimensionsDiffer(n.Dimensions, len(n.Vector))
 	}

@@ -59,7 +59,7 @@ func (b *Builder) Add(batch *column.Batch) error {
 			v = column.NewConst(column.NullValue(f.Type), batch.N)
 		}
 		if v.N != batch.N || v.Kind() != f.Type.Kind() {
-			return fmt.Errorf("build: column %q: %d values of %v for %d rows of %v",
+			return fmt.Errorf("build: column %q: got %d values of type %v, expected %d values of type %v",
 				f.Name, v.N, v.Kind(), batch.N, f.Type.Kind())
 		}
 		if err := b.cols[i].add(v.Flatten()); err != nil {

@@ -94,7 +94,7 @@ const (
 func (a *accumulator) addRun(e *column.Encoded) error {
 	t := a.plan.field.Type
 	if e.Values.Kind() != t.Kind() {
-		return fmt.Errorf("build: column %q: values of %v for rows of %v", a.plan.field.Name, e.Values.Kind(), t.Kind())
+		return fmt.Errorf("build: column %q: got values of type %v, expected %v", a.plan.field.Name, e.Values.Kind(), t.Kind())
 	}
 	if e.IDs == nil {
 		return a.add(e.Values.Flatten())

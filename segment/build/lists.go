@@ -30,7 +30,7 @@ func (p *plan) planList() error {
 	case p.sorted:
 		return segment.Unsupportedf("sorting by column %q of type %v", f.Name, f.Type)
 	case p.elements.dict && (p.elements.noDict || noDictKind(f.Type.Elem().Kind())):
-		return segment.Unsupportedf("dictionary or inverted index of column %q of type %v or without dictionary", f.Name, f.Type)
+		return segment.Unsupportedf("a dictionary or inverted index on column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	case p.noDict && p.inverted:
 		return p, segment.Unsupportedf("inverted index of column %q, which has no dictionary", f.Name)
 	case p.noDict && p.dict && k != schema.KindBool:
-		return p, segment.Unsupportedf("dictionary of column %q of type %v or without dictionary", f.Name, f.Type)
+		return p, segment.Unsupportedf("a dictionary for column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
 	}
 	if k == schema.KindBool {
 		p.noDict = false // a bit a row either way

@@ -96,7 +96,7 @@ func (g *Graph) openRows() error {
 		next += 1 + int(g.upper[next])*g.links
 	}
 	if next != len(g.upper) {
-		return segment.Corruptf("vector index: upper layers have %d words, but their lists have %d", len(g.upper), next)
+		return segment.Corruptf("vector index: the size of the upper layers (%d words) does not match the size of their neighbor lists (%d words)", len(g.upper), next)
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 	case st.inverted && noDictionary:
 		return nil, segment.Unsupportedf("inverted index of a column without a dictionary")
 	case st.dictionary && noDictionary && f.Type.Elem().Kind() != schema.KindBool:
-		return nil, segment.Unsupportedf("dictionary of a column of type %s or without dictionary", f.Type)
+		return nil, segment.Unsupportedf("a dictionary for a column of type %s that is stored without a dictionary", f.Type)
 	case st.sorted && kind == schema.KindList:
 		return nil, segment.Unsupportedf("sorting by a multi-value column")
 	}

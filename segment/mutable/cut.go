@@ -9,7 +9,7 @@ import (
 )
 
 // ErrCut is returned for a position that cannot be one of the segment's.
-var ErrCut = errors.New("the segment does not have that position")
+var ErrCut = errors.New("the position is outside the segment")
 
 // Cut returns a segment that has the first rows of the view and stands at an earlier
 // position, as if it had been given no more: same dictionaries, same marks, same
@@ -18,7 +18,7 @@ var ErrCut = errors.New("the segment does not have that position")
 func (v *View) Cut(at Position) (*Segment, error) {
 	st := v.st
 	if at.Rows > st.rows || at.Records > st.records || at.Rejected > st.rejected || at.NextOffset > st.next {
-		return nil, fmt.Errorf("%w: requested %d rows from %d records, but it has %d from %d", ErrCut, at.Rows, at.Records, st.rows, st.records)
+		return nil, fmt.Errorf("%w: requested %d rows (%d records), but the segment has %d rows (%d records)", ErrCut, at.Rows, at.Records, st.rows, st.records)
 	}
 	marks, refused := 1, min(len(st.errors), int(min(at.Rejected, MaxErrors)))
 	for marks < len(st.marks) && st.marks[marks].Offset < at.NextOffset {

@@ -145,7 +145,7 @@ func Erased(ctx context.Context, st *clusterview.State, t *clusterview.Table, wh
 		}
 		for i := range segs {
 			if held[i].Intersects(gone[i]) {
-				return nil, fmt.Errorf("legal hold %s protects some of the rows: %s", o.Name, hold.Reason)
+				return nil, fmt.Errorf("legal hold %q protects some of the rows: %s", o.Name, hold.Reason)
 			}
 		}
 	}

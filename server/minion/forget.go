@@ -84,7 +84,7 @@ func (w *Work) current(ctx context.Context) (*clusterview.State, *clusterview.Ta
 	}
 	t := st.Tables[w.Unit.Table.Id]
 	if t == nil || t.Def == nil {
-		return nil, nil, fmt.Errorf("table %s is not known to this minion", w.Unit.Table.Name)
+		return nil, nil, fmt.Errorf("table %q is not known to this minion", w.Unit.Table.Name)
 	}
 	return st, t, nil
 }

@@ -91,7 +91,7 @@ func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 		part.AddRange(0, uint64(file.NumDocs()))
 		part.AndNot(roaring.BitmapOf(left[:n]...))
 		if !file.Retain() {
-			return 0, segment.Corruptf("the file was closed too early")
+			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
 		b.pieces, b.rows, left = append(b.pieces, build.Piece{Segment: file, Drop: part}), b.rows+n, left[n:]
 		if b.rows == b.how.Rows {

@@ -109,7 +109,7 @@ func (o *orphans) ask(ctx context.Context) error {
 func (w *Work) onlyCluster(ctx context.Context) error {
 	own := w.m.view.State().ClusterID
 	if own == "" {
-		return fmt.Errorf("the cluster is not known yet")
+		return fmt.Errorf("the ID of this cluster is not known yet")
 	}
 	return w.m.cfg.DeepStore.List(ctx, "state/", func(i objstore.Info) error {
 		id, _, _ := strings.Cut(strings.TrimPrefix(i.Key, "state/"), "/")

@@ -30,7 +30,7 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 		return nil, "", errors.New("records can be previewed only for non-temporal tables that ingest JSON from a stream")
 	}
 	if t.Config.Stream.Metadata {
-		return nil, "", errors.New("the table can read the headers and offset of a record, which are unknown")
+		return nil, "", errors.New("records cannot be previewed because the table reads record headers and offsets (metadata.populate)")
 	}
 	if len(record) > maxPreviewBytes {
 		return nil, "", fmt.Errorf("records larger than %d kB cannot be previewed", maxPreviewBytes>>10)

@@ -30,11 +30,11 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-# How long a function keeps back to hand the work on, and how often it looks, in seconds.
+# The time that an invocation reserves for reinvoking itself, and the poll interval, in seconds.
 RESERVE = 120
 PERIOD = 5
-# How long an instance is waited for, in seconds, and what becomes of it then. Lambda ends a chain
-# of some 16 calls of a function by itself, which is four hours.
+# The timeout of each lifecycle transition in seconds, and its result after the timeout. Lambda stops
+# a function that invokes itself after about 16 invocations, which is four hours.
 PATIENCE = {"LAUNCHING": (20 * 60, "ABANDON"), "TERMINATING": (3 * 3600, "CONTINUE")}
 
 

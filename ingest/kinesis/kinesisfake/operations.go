@@ -277,7 +277,7 @@ func (s *Server) splitShard(in struct{ StreamName, ShardToSplit, NewStartingHash
 	}
 	at, ok := new(big.Int).SetString(in.NewStartingHashKey, 10)
 	if !ok {
-		return nil, refuse("InvalidArgumentException", "hash key %q is no number", in.NewStartingHashKey)
+		return nil, refuse("InvalidArgumentException", "hash key %q is not a number", in.NewStartingHashKey)
 	}
 	defer s.signal()
 	if err := st.split(sh, at); err != nil {

@@ -113,7 +113,7 @@ func (s *stream) put(key, explicitHash string, data []byte, now time.Time) (*sha
 	if explicitHash != "" {
 		var ok bool
 		if hash, ok = new(big.Int).SetString(explicitHash, 10); !ok {
-			return nil, record{}, fmt.Errorf("hash key %q is no number", explicitHash)
+			return nil, record{}, fmt.Errorf("hash key %q is not a number", explicitHash)
 		}
 	}
 	for _, sh := range s.shards {
@@ -124,7 +124,7 @@ func (s *stream) put(key, explicitHash string, data []byte, now time.Time) (*sha
 			return sh, r, nil
 		}
 	}
-	return nil, record{}, fmt.Errorf("no open shard takes hash key %s", hash)
+	return nil, record{}, fmt.Errorf("no open shard covers hash key %s", hash)
 }
 
 func (s *stream) close(sh *shard) {
@@ -146,7 +146,7 @@ func (s *stream) split(sh *shard, at *big.Int) error {
 // merge closes two neighbours and opens one over both.
 func (s *stream) merge(a, b *shard) error {
 	if a.last != 0 || b.last != 0 || new(big.Int).Add(a.highest, big.NewInt(1)).Cmp(b.lowest) != 0 {
-		return fmt.Errorf("shards %s and %s are no open neighbours", a.id(), b.id())
+		return fmt.Errorf("shards %s and %s are not adjacent open shards", a.id(), b.id())
 	}
 	s.close(a)
 	s.close(b)

@@ -56,7 +56,7 @@ func readUser(r *http.Request) (*userDoc, error) {
 	keys := map[string]json.RawMessage{}
 	u := &userDoc{}
 	if json.Unmarshal(b, &keys) != nil || json.Unmarshal(b, u) != nil {
-		return nil, invalid("request body must be JSON with the strings username, password, role and component, and the string arrays tables and permissions")
+		return nil, invalid("request body must be JSON with string fields (username, password, role, component) and string array fields (tables, permissions)")
 	}
 	known := []string{"username", "password", "component", "role", "tables", "excludeTables", "permissions", "usernameWithComponent"}
 	for _, k := range slices.Sorted(maps.Keys(keys)) {

@@ -73,7 +73,7 @@ func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest
 	run, records := c.State().CommitRecords(r.GetFirst())
 	switch {
 	case run == nil: // the one who asks may know more
-		return nil, api.Errorf(http.StatusServiceUnavailable, "no commit archive begins with commit %d", r.GetFirst())
+		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil
 	case c.cfg.DeepStore == nil:

@@ -31,27 +31,27 @@ run "segments cut and restored (60 seeds)" go test -timeout 30m ./segment/mutabl
 run "keys of partitions (20,000)" go test -timeout 60m ./segment/upsert -run Partitions -runs 20000
 run "histories of temporal tables (20,000)" go test -timeout 60m ./segment/temporal -run Resolve -programmes 20000
 run "temporal tables over SQL, with crashes (3000)" go test -timeout 90m ./server -run TemporalWithCrashes -temporal-programmes 3000
-run "pitfalls of temporal tables without their cures" scripts/pitfalls.py
+run "mutation tests of temporal tables" scripts/pitfalls.py
 run "clusters in virtual time (20,000)" go test -timeout 60m ./controller/balance -runs 20000
 run "every flipped byte" go test -timeout 30m ./segment/immutable -flip-step 1
-run "answers beside PostgreSQL (100,000 random statements)" scripts/compare-postgres.sh 100000
+run "comparison with PostgreSQL (100,000 random statements)" scripts/compare-postgres.sh 100000
 run "change data capture with the Debezium connector" scripts/debezium.sh
 run "PostgreSQL's regression suite" scripts/pg-regress.sh
 run "optimizer oracle (30 minutes, fresh seeds)" scripts/compare-postgres.sh oracle 15m
 run "feature-interaction model (30 minutes, fresh seeds)" go test -count=1 -timeout 60m ./internal/modeltest -model-time 30m
-run "raw sketches and cells of H3 beside the libraries of Java" scripts/sketches/run.sh
+run "raw sketches and H3 cells compared with the Java libraries" scripts/sketches/run.sh
 run "one person erased from streams, clones, views and backups" go test -count=1 ./cmd/alluvium -run TestPrivacy -erasing
 run "cluster tests, long form" env CLUSTER_S3=versitygw go test -tags integration -count=1 -timeout 90m ./internal/clustertest -long
 run "S3, SQS, KMS and STS of moto" scripts/s3-moto.sh
 run "encryption at rest: KMS of moto, Vault, kill -9, a restore" sh -c 'VAULT=$(scripts/external-tool.sh vault) && export VAULT && scripts/encryption.sh'
 run "the Helm chart on a Kubernetes control plane" scripts/kubernetes-check.sh
-run "pages of the console with 10,000 tables and a million segments" bin/alluvium-bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
-run "logins at Keycloak, in a browser" scripts/keycloak-check.sh "$(mktemp -d)"
+run "console pages with 10,000 tables and a million segments" bin/alluvium-bench cluster --tables 10000 --columns 5 --servers 50 --beside "node controller/ui/app/e2e/speed.mjs"
+run "browser login through Keycloak" scripts/keycloak-check.sh "$(mktemp -d)"
 run "Trino with its Pinot connector" scripts/trino-check.sh "$(mktemp -d)"
 run "Superset over pinotdb" scripts/superset-check.sh "$(mktemp -d)"
 run "TLS turned on in a running cluster" scripts/tls-check.sh "$(mktemp -d)"
-run "known weaknesses of dependencies and of Go, as of today" scripts/vulncheck.sh
-run "a release, and the same bytes again" scripts/release-check.sh
+run "current vulnerabilities in dependencies and Go" scripts/vulncheck.sh
+run "reproducible release build" scripts/release-check.sh
 run "make integration" make integration
 BENCH_KAFKA=1 scripts/bench.sh > dist/nightly-bench.md || failed=1
 exit $failed

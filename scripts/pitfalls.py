@@ -56,7 +56,7 @@ def outcome(path, cure, instead, package, test):
     """Returns what is wrong with a pitfall's proof, or None if its test fails as it should."""
     text = (ROOT / path).read_text()
     if text.count(cure) != 1:
-        return f"{path} has the cure {text.count(cure)} times"
+        return f"{path} contains the fix {text.count(cure)} times"
     with tempfile.TemporaryDirectory() as folder:
         changed, overlay = pathlib.Path(folder, "changed.go"), pathlib.Path(folder, "overlay.json")
         changed.write_text(text.replace(cure, instead))

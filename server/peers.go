@@ -195,7 +195,7 @@ func (r *copyReader) reaches(rows uint32) error {
 		return err
 	}
 	if there < rows {
-		return fmt.Errorf("%w: %d of %d", errFewerRows, there, rows)
+		return fmt.Errorf("%w (%d instead of %d)", errFewerRows, there, rows)
 	}
 	return nil
 }

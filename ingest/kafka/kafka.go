@@ -127,7 +127,7 @@ func (s *Source) Resolve(ctx context.Context, partition uint32, start ingest.Sta
 
 func (s *Source) listed(l kadm.ListedOffsets, err error, partition uint32) (ingest.Offset, error) {
 	if err != nil {
-		return "", fmt.Errorf("kafka: offsets of %s: %w", s.topic, s.explain(askOffsets, err))
+		return "", fmt.Errorf("kafka: could not list the offsets of %s: %w", s.topic, s.explain(askOffsets, err))
 	}
 	o, ok := l.Lookup(s.topic, int32(partition))
 	if !ok {
@@ -152,7 +152,7 @@ func (s *Source) Bounds(ctx context.Context, partition uint32) (earliest, end in
 func (s *Source) RetentionMillis(ctx context.Context) (int64, error) {
 	configs, err := s.admin.DescribeTopicConfigs(ctx, s.topic)
 	if err != nil {
-		return -1, fmt.Errorf("kafka: configuration of %s: %w", s.topic, err)
+		return -1, fmt.Errorf("kafka: could not read the configuration of %s: %w", s.topic, err)
 	}
 	for _, c := range configs {
 		for _, kv := range c.Configs {

@@ -98,7 +98,7 @@ func (g *Gate) remember(w http.ResponseWriter, r *http.Request, l Login) (err er
 		return err
 	}
 	if len(token) > maxCookieBytes {
-		return loginError("the user's roles and attributes do not fit in a cookie: map fewer of them")
+		return loginError("the user's roles and attributes are too large for the session cookie: map fewer groups and claims in the identity file")
 	}
 	setSession(w, r, token, int(life/time.Second))
 	return nil

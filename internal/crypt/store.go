@@ -187,7 +187,7 @@ func (s *store) GetRange(ctx context.Context, key string, off int64, p []byte) e
 
 func (s *store) readRange(ctx context.Context, key string, o object, off int64, p []byte) error {
 	if off < 0 || off+int64(len(p)) > o.size {
-		return fmt.Errorf("%w: %s from %d", objstore.ErrRange, key, off)
+		return fmt.Errorf("%w: %s at offset %d", objstore.ErrRange, key, off)
 	}
 	aead, err := o.open(ctx, s.ring)
 	if err != nil {

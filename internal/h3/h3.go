@@ -134,7 +134,7 @@ func CellAt(lat, lng float64, resolution int) (Cell, error) {
 		}
 	}
 	if own == nil {
-		return 0, fmt.Errorf("%w: latitude %v and longitude %v", ErrArgument, lat, lng)
+		return 0, fmt.Errorf("%w: latitude %v and longitude %v are not a valid position", ErrArgument, lat, lng)
 	}
 	return g.cellAt(place{face: own, z: own.project(v)}, resolution), nil
 }
@@ -152,7 +152,7 @@ func AppendDisk(dst []Cell, origin Cell, k int) ([]Cell, error) {
 		return nil, err
 	}
 	if k < 0 {
-		return nil, fmt.Errorf("%w: distance %d", ErrArgument, k)
+		return nil, fmt.Errorf("%w: distance %d is negative", ErrArgument, k)
 	}
 	p := g.locate(origin)
 	for i := range 3 {

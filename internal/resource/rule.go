@@ -71,7 +71,7 @@ func ParseRule(key, value string) (*Rule, error) {
 	case name == "":
 		return nil, fmt.Errorf("the rule has no name: use %s", key+"NAME")
 	case r.user+r.application+r.text+r.shape == "" && r.rows == 0:
-		return nil, fmt.Errorf("must name a user, an application, a text or a shape, such as user=bob; text=*from big*, not %q", value)
+		return nil, fmt.Errorf("must specify user, application, text or shape, such as user=bob; text=*from big*, not %q", value)
 	case lane && r.Slots == 0:
 		return nil, fmt.Errorf("must specify the number of concurrent statements, such as slots=2")
 	}

@@ -25,11 +25,11 @@ func (s *Spec) checkStates(groups []uint32, n int, states []*column.Vector) erro
 	}
 	for i, v := range states {
 		if v.Kind() != types[i].Kind() || v.N < n {
-			return fmt.Errorf("%w: state %d of %s is %d × %s", ErrCorruptState, i, s.Name, v.N, v.Type)
+			return fmt.Errorf("%w: state column %d of %s has an unexpected length or type (%d values of type %s)", ErrCorruptState, i, s.Name, v.N, v.Type)
 		}
 	}
 	if groups != nil && len(groups) < n {
-		return fmt.Errorf("%w: %d groups for %d states", ErrCorruptState, len(groups), n)
+		return fmt.Errorf("%w: got %d group numbers for %d states", ErrCorruptState, len(groups), n)
 	}
 	return nil
 }
@@ -43,13 +43,13 @@ func appendHeader(dst []byte, id ID) []byte {
 // readHeader checks the header of an encoded state and returns the payload.
 func readHeader(b []byte, id ID) ([]byte, error) {
 	if len(b) < 3 {
-		return nil, fmt.Errorf("%w: %d bytes", ErrCorruptState, len(b))
+		return nil, fmt.Errorf("%w: the header is truncated to %d bytes", ErrCorruptState, len(b))
 	}
 	if got := ID(binary.LittleEndian.Uint16(b)); got != id {
-		return nil, fmt.Errorf("%w: aggregation %d, not %d", ErrCorruptState, got, id)
+		return nil, fmt.Errorf("%w: it belongs to aggregate %d, expected %d", ErrCorruptState, got, id)
 	}
 	if b[2] != stateVersion {
-		return nil, fmt.Errorf("%w: version %d", ErrCorruptState, b[2])
+		return nil, fmt.Errorf("%w: unknown version %d", ErrCorruptState, b[2])
 	}
 	return b[3:], nil
 }

@@ -88,7 +88,7 @@ func (a *stringAgg) Merge(groups []uint32, n int, states []*column.Vector) error
 		}
 		b, k := text.Bytes(i), sep.Int64s[i]
 		if k < 0 || k > int64(len(b)) {
-			return fmt.Errorf("%w: separator of %d bytes", ErrCorruptState, k)
+			return fmt.Errorf("%w: invalid separator length %d", ErrCorruptState, k)
 		}
 		a.add(group(groups, i), b[:k], b[k:])
 	}

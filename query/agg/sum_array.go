@@ -60,7 +60,7 @@ func (a *arraySum[T]) Merge(groups []uint32, n int, states []*column.Vector) err
 		return err
 	}
 	if states[0].Type != a.spec.Args[0] {
-		return fmt.Errorf("%w: the state of %s is %s", ErrCorruptState, a.spec.Name, states[0].Type)
+		return fmt.Errorf("%w: the state of %s has unexpected type %s", ErrCorruptState, a.spec.Name, states[0].Type)
 	}
 	return a.Update(groups, n, states)
 }

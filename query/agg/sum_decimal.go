@@ -117,7 +117,7 @@ func (a *decimalSum) Merge(groups []uint32, n int, states []*column.Vector) erro
 		count := int64(1)
 		if a.avg {
 			if count = flat(states[1]).Int64s[i]; count <= 0 {
-				return fmt.Errorf("%w: sum of %d values", ErrCorruptState, count)
+				return fmt.Errorf("%w: invalid value count %d", ErrCorruptState, count)
 			}
 		}
 		if err := a.add(group(groups, i), v, i, count); err != nil {

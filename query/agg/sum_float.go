@@ -72,7 +72,7 @@ func (a *floatSum) Merge(groups []uint32, n int, states []*column.Vector) error 
 		count := int64(1)
 		if a.avg {
 			if count = flat(states[1]).Int64s[i]; count <= 0 {
-				return fmt.Errorf("%w: sum of %d values", ErrCorruptState, count)
+				return fmt.Errorf("%w: invalid value count %d", ErrCorruptState, count)
 			}
 		}
 		s := &a.st[group(groups, i)]

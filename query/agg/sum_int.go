@@ -160,7 +160,7 @@ func (a *intSum) Merge(groups []uint32, n int, states []*column.Vector) error {
 		count := 1
 		if a.avg {
 			if count = int(flat(states[1]).Int64s[i]); count <= 0 {
-				return fmt.Errorf("%w: sum of %d values", ErrCorruptState, count)
+				return fmt.Errorf("%w: invalid value count %d", ErrCorruptState, count)
 			}
 		}
 		x, err := a.stateSum(v, i)
@@ -178,7 +178,7 @@ func (a *intSum) stateSum(v *column.Vector, i int) (column.Int128, error) {
 	}
 	d := v.Decimals[i]
 	if d.Scale != a.scale {
-		return column.Int128{}, fmt.Errorf("%w: scale %d, not %d", ErrCorruptState, d.Scale, a.scale)
+		return column.Int128{}, fmt.Errorf("%w: a sum has scale %d, expected %d", ErrCorruptState, d.Scale, a.scale)
 	}
 	return d.Coef, nil
 }

@@ -91,7 +91,7 @@ func (a *ties) Merge(groups []uint32, n int, states []*column.Vector) error {
 	}
 	lists := flat(states[0])
 	if lists.Elems.Kind() != a.spec.Args[0].Kind() {
-		return fmt.Errorf("%w: the state of %s is %s", ErrCorruptState, a.spec.Name, lists.Type)
+		return fmt.Errorf("%w: the state of %s has unexpected type %s", ErrCorruptState, a.spec.Name, lists.Type)
 	}
 	for i := range n {
 		if t := &a.st[group(groups, i)]; a.admits(t, states[1:], i) {

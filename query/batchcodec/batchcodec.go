@@ -160,13 +160,13 @@ func typeText(t schema.Type) string {
 func parseType(s string) (schema.Type, error) {
 	parts := strings.Split(s, ",")
 	if len(parts) != 5 {
-		return schema.Type{}, fmt.Errorf("%w: type %q", ErrMalformed, s)
+		return schema.Type{}, fmt.Errorf("%w: invalid type %q", ErrMalformed, s)
 	}
 	var n [5]int64
 	for i, p := range parts {
 		x, err := strconv.ParseInt(p, 10, 32)
 		if err != nil || x < 0 || i < 4 && x > math.MaxUint8 {
-			return schema.Type{}, fmt.Errorf("%w: type %q", ErrMalformed, s)
+			return schema.Type{}, fmt.Errorf("%w: invalid type %q", ErrMalformed, s)
 		}
 		n[i] = x
 	}
@@ -175,7 +175,7 @@ func parseType(s string) (schema.Type, error) {
 		t.More = uint8(n[3] - 1)
 	}
 	if t.More > maxMore || t.Kind() == schema.KindInvalid || t.Kind() == schema.KindList && t.Elem().Kind() == schema.KindInvalid {
-		return schema.Type{}, fmt.Errorf("%w: type %q", ErrMalformed, s)
+		return schema.Type{}, fmt.Errorf("%w: invalid type %q", ErrMalformed, s)
 	}
 	return t, nil
 }

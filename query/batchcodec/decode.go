@@ -30,7 +30,7 @@ func Decode(data []byte) (b *column.Batch, err error) {
 		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	if !r.Next() {
-		return nil, fmt.Errorf("%w: no record: %v", ErrMalformed, r.Err()) //nolint:errorlint // r.Err() is nil if the stream is empty
+		return nil, fmt.Errorf("%w: the stream contains no record batch: %v", ErrMalformed, r.Err()) //nolint:errorlint // r.Err() is nil if the stream is empty
 	}
 	return decodeRecord(r.Record(), len(data))
 }
@@ -84,7 +84,7 @@ func (m *messages) Message() (*ipc.Message, error) {
 	}
 	rest := m.rest[8:]
 	if uint64(n) > uint64(len(rest)) {
-		return nil, fmt.Errorf("%w: metadata of %d bytes", ErrMalformed, n)
+		return nil, fmt.Errorf("%w: metadata size %d exceeds the available data", ErrMalformed, n)
 	}
 	meta, rest := memory.NewBufferBytes(rest[:n:n]), rest[n:]
 	if err := verify(meta.Bytes()); err != nil {
@@ -92,7 +92,7 @@ func (m *messages) Message() (*ipc.Message, error) {
 	}
 	size := ipc.NewMessage(meta, memory.NewBufferBytes(nil)).BodyLen()
 	if size < 0 || size > int64(len(rest)) {
-		return nil, fmt.Errorf("%w: body of %d bytes", ErrMalformed, size)
+		return nil, fmt.Errorf("%w: invalid body size %d", ErrMalformed, size)
 	}
 	m.rest = rest[size:]
 	return ipc.NewMessage(meta, memory.NewBufferBytes(rest[:size:size])), nil
@@ -117,7 +117,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 		}
 		want, err := arrowType(t)
 		if err != nil || !arrow.TypeEqual(want, f.Type) {
-			return nil, fmt.Errorf("%w: column %d of type %s is %s", ErrMalformed, i, t, f.Type)
+			return nil, fmt.Errorf("%w: column %d of type %s has unexpected Arrow type %s", ErrMalformed, i, t, f.Type)
 		}
 		v, err := decodeVector(rec.Column(i).Data(), t)
 		if err != nil {
@@ -133,7 +133,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 			v = v.Elems
 		}
 		if !v.CheckWide() {
-			return nil, fmt.Errorf("%w: column %d is missing its digits", ErrMalformed, i)
+			return nil, fmt.Errorf("%w: column %d is missing the digits of its large numeric values", ErrMalformed, i)
 		}
 	}
 	return b, nil
@@ -142,7 +142,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 // decodeDigits gives the last column of b the digits of its long numerics.
 func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 	if !arrow.TypeEqual(f.Type, arrow.BinaryTypes.Binary) || len(b.Cols) == 0 {
-		return fmt.Errorf("%w: digits without a column", ErrMalformed)
+		return fmt.Errorf("%w: numeric digits do not belong to any column", ErrMalformed)
 	}
 	digits, err := decodeVector(d, schema.Bytea)
 	if err != nil {
@@ -153,7 +153,7 @@ func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 		v = v.Elems
 	}
 	if v.Kind() != schema.KindDecimal {
-		return fmt.Errorf("%w: digits of a column of type %s", ErrMalformed, v.Type)
+		return fmt.Errorf("%w: numeric digits follow a column of non-numeric type %s", ErrMalformed, v.Type)
 	}
 	v.Data = digits.Data
 	return nil
@@ -163,7 +163,7 @@ func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 func decodeVector(d arrow.ArrayData, t schema.Type) (*column.Vector, error) {
 	v := &column.Vector{Type: t, N: d.Len()}
 	if d.Offset() != 0 || v.N < 0 {
-		return nil, fmt.Errorf("%w: sliced data", ErrMalformed)
+		return nil, fmt.Errorf("%w: an array has a nonzero offset or a negative length", ErrMalformed)
 	}
 	if err := decodeNulls(d, v); err != nil {
 		return nil, err
@@ -195,11 +195,11 @@ func bufferAt(d arrow.ArrayData, i, n int) ([]byte, error) {
 		if n == 0 {
 			return nil, nil
 		}
-		return nil, fmt.Errorf("%w: no values", ErrMalformed)
+		return nil, fmt.Errorf("%w: a value buffer is missing", ErrMalformed)
 	}
 	b := d.Buffers()[i].Bytes()
 	if n < 0 || len(b) < n {
-		return nil, fmt.Errorf("%w: %d bytes of values, not %d", ErrMalformed, len(b), n)
+		return nil, fmt.Errorf("%w: a value buffer has %d bytes, expected %d", ErrMalformed, len(b), n)
 	}
 	return b[:n], nil
 }
@@ -311,7 +311,7 @@ func decodeBytes(d arrow.ArrayData, v *column.Vector) error {
 
 func decodeList(d arrow.ArrayData, v *column.Vector) error {
 	if len(d.Children()) != 1 {
-		return fmt.Errorf("%w: list without elements", ErrMalformed)
+		return fmt.Errorf("%w: a list column has no element array", ErrMalformed)
 	}
 	elems, err := decodeVector(d.Children()[0], v.Type.Elem())
 	if err != nil {

@@ -78,7 +78,7 @@ func registerTupleFunctions(r *registry) {
 		r.pinotRow(name+"union(any,any) bytea null", combineSketches(of(sketch.DefaultTupleEntries), (*sketch.Tuple).Merge, putSketch))
 		r.pinotRow(name+"union(int4,any,any) bytea null", func(c *call, i int) error {
 			if c.isNull(0, i) || c.i32(0, i) < 1 {
-				return sqlerr.New(sqlerr.InvalidParameter, "the number of nominal entries of a union must be greater than 0")
+				return sqlerr.New(sqlerr.InvalidParameter, "the first argument of a sketch union (nominal entries) must be greater than 0")
 			}
 			s := of(1 << bits.Len32(uint32(c.i32(0, i)-1)))()
 			if err := cmp.Or(c.withSketch(1, i, s.Merge), c.withSketch(2, i, s.Merge)); err != nil {

@@ -55,7 +55,7 @@ func registerVectors(r *registry) {
 
 // MisplacedSimilarity is the error for a VECTOR_SIMILARITY that is asked of single rows, which cannot tell.
 func MisplacedSimilarity() error {
-	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, on a real[] column of a stored table, with a constant vector and row count").
+	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, to compare a real[] column of a table with a constant vector for a constant number of rows").
 		WithHint("Use ORDER BY l2_distance(…) LIMIT k to find the nearest neighbors in other cases.")
 }
 

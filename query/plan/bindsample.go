@@ -106,7 +106,7 @@ func (w *encoder) sample(s *Sample) {
 	switch {
 	case s == nil:
 	case w.version < sampleFragment:
-		w.err = sqlerr.Unsupported("TABLESAMPLE before all servers have been upgraded")
+		w.err = sqlerr.New(sqlerr.FeatureNotSupported, "TABLESAMPLE is not supported until all servers have been upgraded")
 	default:
 		w.uvarint(math.Float64bits(s.Share))
 		w.bool(s.Blocks)

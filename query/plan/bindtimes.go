@@ -9,11 +9,11 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-var errOldHorizon = sqlerr.Unsupported("running this query on a temporal table with expired history before all servers have been upgraded")
+var errOldHorizon = sqlerr.New(sqlerr.FeatureNotSupported, "this query on a temporal table with expired history is not supported until all servers have been upgraded")
 
-var errOldPerCommit = sqlerr.Unsupported("FOR SYSTEM_TIME AS OF a column before all servers have been upgraded")
+var errOldPerCommit = sqlerr.New(sqlerr.FeatureNotSupported, "a column reference in FOR SYSTEM_TIME AS OF is not supported until all servers have been upgraded")
 
-var errOldTemporal = sqlerr.Unsupported("reading temporal tables before all servers have been upgraded")
+var errOldTemporal = sqlerr.New(sqlerr.FeatureNotSupported, "reading temporal tables is not supported until all servers have been upgraded")
 
 // times are clauses about time around what is bound: those of a view are of the temporal tables in
 // it that have none.

@@ -26,7 +26,7 @@ func (p *plan) planList() error {
 	p.dict, p.noDict = false, true
 	switch {
 	case inverted:
-		return segment.Unsupportedf("inverted index of column %q, which has no dictionary", f.Name)
+		return segment.Unsupportedf("an inverted index on column %q, which has no dictionary", f.Name)
 	case p.sorted:
 		return segment.Unsupportedf("sorting by column %q of type %v", f.Name, f.Type)
 	case p.elements.dict && (p.elements.noDict || noDictKind(f.Type.Elem().Kind())):

@@ -148,7 +148,7 @@ func planColumn(f *schema.Field, ix *schema.IndexingConfig) (plan, error) {
 	case k == schema.KindInvalid:
 		return p, fmt.Errorf("build: column %q has no type", f.Name)
 	case p.noDict && p.inverted:
-		return p, segment.Unsupportedf("inverted index of column %q, which has no dictionary", f.Name)
+		return p, segment.Unsupportedf("an inverted index on column %q, which has no dictionary", f.Name)
 	case p.noDict && p.dict && k != schema.KindBool:
 		return p, segment.Unsupportedf("a dictionary for column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
 	}

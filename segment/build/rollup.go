@@ -139,7 +139,7 @@ func (r *rolledUp) dimension(f *schema.Field) (*data, error) {
 			}
 		}
 	default:
-		return nil, segment.Unsupportedf("rounding times of column %q, which has the type %v", f.Name, f.Type)
+		return nil, segment.Unsupportedf("time rounding on column %q of type %v", f.Name, f.Type)
 	}
 	d.manyValues = false
 	d.normalise()

@@ -112,7 +112,7 @@ func (r *rolledUp) fold(d *data, how Aggregate) (*data, error) {
 			out.values.AppendNumeric(n)
 		}
 	default:
-		return nil, segment.Unsupportedf("rolling up values of the type %v", d.typ)
+		return nil, segment.Unsupportedf("rollup of a metric of type %v", d.typ)
 	}
 	out.nulls = roaring.New()
 	for g := range r.first {

@@ -155,7 +155,7 @@ func convert(v *column.Vector, t schema.Type) (*column.Vector, error) {
 		}
 		return out, nil
 	}
-	return nil, segment.Unsupportedf("rewriting %v as %v", v.Type, t)
+	return nil, segment.Unsupportedf("converting a column from type %v to type %v", v.Type, t)
 }
 
 // sameScale reports whether numbers of both types have the same unit.

@@ -162,7 +162,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		}
 		k := b.trees.kept[id]
 		if k == nil {
-			return nil, segment.Unsupportedf("dimension %q", n)
+			return nil, segment.Unsupportedf("column %q as a star-tree dimension", n)
 		}
 		kept = append(kept, k)
 		dims = append(dims, startree.Dimension{IDs: k.ids, Nulls: k.nulls, Cardinality: k.card, NoStar: slices.Contains(c.SkipStar, n)})

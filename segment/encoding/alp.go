@@ -69,13 +69,13 @@ var (
 // NewALP returns a reader of n values.
 func NewALP[T Float](buf []byte, n int) (*ALP[T], error) {
 	if len(buf) < alpHead {
-		return nil, segment.Corruptf("%d scaled floats cannot fit in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("the buffer for %d floating-point values is truncated to %d bytes", n, len(buf))
 	}
 	var t T
 	count := int(binary.LittleEndian.Uint32(buf))
 	values, positions, body := alpParts(buf, n, int(unsafe.Sizeof(t)))
 	if len(buf) < body {
-		return nil, segment.Corruptf("%d scaled floats cannot fit in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("the buffer for %d floating-point values is truncated to %d bytes", n, len(buf))
 	}
 	ints, err := NewFOR[int64](buf[body:], n)
 	if err != nil {
@@ -88,7 +88,7 @@ func NewALP[T Float](buf []byte, n int) (*ALP[T], error) {
 		ints:      ints,
 	}
 	if !a.sound() {
-		return nil, segment.Corruptf("invalid exceptions in %d scaled floats", n)
+		return nil, segment.Corruptf("invalid exception list in the encoding of %d floating-point values", n)
 	}
 	return a, nil
 }

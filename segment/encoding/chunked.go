@@ -53,12 +53,12 @@ type Chunked struct {
 // NewChunked returns a reader of n values.
 func NewChunked(buf []byte, n int) (*Chunked, error) {
 	if len(buf) < chunkHead {
-		return nil, segment.Corruptf("chunk table cannot fit in %d bytes", len(buf))
+		return nil, segment.Corruptf("the chunk table is truncated to %d bytes", len(buf))
 	}
 	count := int(binary.LittleEndian.Uint32(buf))
 	body := chunkHead + align64(count*chunkEntryBytes)
 	if len(buf) < body || count == 0 && n > 0 {
-		return nil, segment.Corruptf("%d chunks cannot fit in %d bytes", count, len(buf))
+		return nil, segment.Corruptf("the buffer for %d chunks is truncated to %d bytes", count, len(buf))
 	}
 	c := &Chunked{
 		entries: View[chunkEntry](buf[chunkHead:])[:count],

@@ -39,7 +39,7 @@ var (
 func NewDelta[T Integer](buf []byte, n int) (*Delta[T], error) {
 	body := align64(blocks(n) * deltaHeaderBytes)
 	if len(buf) < body {
-		return nil, segment.Corruptf("%d integers cannot fit in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("the buffer for %d integers is truncated to %d bytes", n, len(buf))
 	}
 	d := &Delta[T]{
 		headers: View[deltaHeader](buf)[:blocks(n)],

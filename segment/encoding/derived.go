@@ -33,7 +33,7 @@ var _ IDs = (*DerivedIDs[uint8])(nil)
 // DerivedBase returns the column id of the base.
 func DerivedBase(buf []byte) (uint32, error) {
 	if len(buf) < derivedHead {
-		return 0, segment.Corruptf("derived ids cannot fit in %d bytes", len(buf))
+		return 0, segment.Corruptf("the dictionary id mapping is truncated to %d bytes", len(buf))
 	}
 	return binary.LittleEndian.Uint32(buf), nil
 }
@@ -42,7 +42,7 @@ func DerivedBase(buf []byte) (uint32, error) {
 // base, below baseCard.
 func NewDerived(buf []byte, base IDs, baseCard, card int) (IDs, error) {
 	if len(buf) < derivedHead {
-		return nil, segment.Corruptf("derived ids cannot fit in %d bytes", len(buf))
+		return nil, segment.Corruptf("the dictionary id mapping is truncated to %d bytes", len(buf))
 	}
 	width, body := buf[4], buf[derivedHead:]
 	switch {

@@ -40,7 +40,7 @@ var (
 func NewFOR[T Integer](buf []byte, n int) (*FOR[T], error) {
 	body := align64(blocks(n) * forHeaderBytes)
 	if len(buf) < body {
-		return nil, segment.Corruptf("%d integers cannot fit in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("the buffer for %d integers is truncated to %d bytes", n, len(buf))
 	}
 	f := &FOR[T]{
 		headers: View[forHeader](buf)[:blocks(n)],

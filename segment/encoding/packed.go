@@ -35,7 +35,7 @@ func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	}
 	p := &Packed{words: View[uint64](buf), width: w}
 	if cardinality < 1 && n > 0 {
-		return nil, segment.Corruptf("ids without a dictionary")
+		return nil, segment.Corruptf("the column has dictionary ids but no dictionary")
 	}
 	if uint64(lowMask(w)) >= uint64(cardinality) && p.above(blocks(n), uint32(cardinality)) {
 		return nil, segment.Corruptf("id is out of range for a dictionary of %d values", cardinality)

@@ -40,20 +40,20 @@ type runMap struct {
 // openRunMap reads the map of n rows and returns the bytes that follow it.
 func openRunMap(buf []byte, n int) (*runMap, []byte, error) {
 	if len(buf) < runHead {
-		return nil, nil, segment.Corruptf("runs cannot fit in %d bytes", len(buf))
+		return nil, nil, segment.Corruptf("run-length data is truncated to %d bytes", len(buf))
 	}
 	runs, maps := int(binary.LittleEndian.Uint32(buf)), int(binary.LittleEndian.Uint32(buf[4:]))
 	table := runHead + align64(blocks(n)*runEntryBytes)
 	body := table + maps*BlockLen/8
 	if len(buf) < body {
-		return nil, nil, segment.Corruptf("runs of %d rows do not match a buffer of %d bytes", n, len(buf))
+		return nil, nil, segment.Corruptf("run-length data for %d rows does not match a buffer of %d bytes", n, len(buf))
 	}
 	m := &runMap{entries: View[runEntry](buf[runHead:])[:blocks(n)], runs: runs}
 	if maps > 0 {
 		m.maps = unsafe.Slice((*[blockWords]uint64)(unsafe.Pointer(&buf[table])), maps)
 	}
 	if !m.sound(n) {
-		return nil, nil, segment.Corruptf("runs of %d rows are inconsistent", n)
+		return nil, nil, segment.Corruptf("run-length data for %d rows is inconsistent", n)
 	}
 	return m, buf[body:], nil
 }

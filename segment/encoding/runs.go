@@ -36,7 +36,7 @@ func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 		}
 	}
 	if starts[0] != 0 || starts[cardinality] != uint32(n) {
-		return nil, segment.Corruptf("runs do not cover the documents")
+		return nil, segment.Corruptf("run-length data does not cover all rows")
 	}
 	r := &Runs{starts: starts}
 	r.mark(uint32(n) - 1)

@@ -58,7 +58,7 @@ var _ segment.Parts = (*Texts)(nil)
 // NewTexts returns a reader of n texts.
 func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
 	if len(buf) < textsHead || n < 1 {
-		return nil, segment.Corruptf("%d packed strings cannot fit in %d bytes", n, len(buf))
+		return nil, segment.Corruptf("the buffer for %d packed strings is truncated to %d bytes", n, len(buf))
 	}
 	x := &Texts{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
 	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxTextsShift {
@@ -67,14 +67,14 @@ func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
 	count := (n-1)>>x.shift + 1
 	table, heads := align64(count*textsEntryBytes), 4*(count+1)
 	if len(buf)-textsHead < table+heads {
-		return nil, segment.Corruptf("%d string blocks cannot fit in %d bytes", count, len(buf))
+		return nil, segment.Corruptf("the buffer for %d string blocks is truncated to %d bytes", count, len(buf))
 	}
 	x.entries = View[textsEntry](buf[textsHead:])[:count]
 	rest := buf[textsHead+table:]
 	x.firsts = column.Vector{Type: t, N: count, Offsets: View[uint32](rest[:heads])}
 	end := align64(heads + int(x.firsts.Offsets[count]))
 	if !ascendFrom0(x.firsts.Offsets) || end > len(rest) {
-		return nil, segment.Corruptf("first strings of blocks extend beyond their buffer")
+		return nil, segment.Corruptf("the index of string blocks extends beyond its buffer")
 	}
 	x.firsts.Data, x.body = rest[heads:end], rest[end:]
 	for i := range x.entries {

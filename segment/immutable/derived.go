@@ -17,7 +17,7 @@ func (c *Column) openDerived(raw []byte) error {
 		return err
 	}
 	if base.ids == nil {
-		return segment.Corruptf("ids are derived from column %q, which has no ids", base.meta.Name)
+		return segment.Corruptf("dictionary ids are derived from column %q, which is not dictionary-encoded", base.meta.Name)
 	}
 	c.ids, err = encoding.NewDerived(raw, base.ids, base.dict.Len(), c.dict.Len())
 	return err

@@ -188,7 +188,7 @@ func (v *View) openDerived(c *Column, p *pieces) error {
 		}
 		base := v.footer.Columns[i].Meta
 		if t.base = v.pieces(base.ID); t.base.stripes == nil {
-			return t, segment.Corruptf("ids are derived from column %q, which has no ids", base.Name)
+			return t, segment.Corruptf("dictionary ids are derived from column %q, which is not dictionary-encoded", base.Name)
 		}
 		t.ids, err = encoding.NewDerived(s.data, nil, int(base.Cardinality), c.dict.Len())
 		return t, err

@@ -119,7 +119,7 @@ type stripedIDs struct{ striped }
 // ids returns those of a stripe. Only the base of a derived column can lack them.
 func (s stripedIDs) ids(c *Column) encoding.IDs {
 	if c.ids == nil {
-		s.view.check(s.pieces, segment.Corruptf("other ids are derived from this column, which has no ids"))
+		s.view.check(s.pieces, segment.Corruptf("another column derives its dictionary ids from this column, which is not dictionary-encoded"))
 	}
 	return c.ids
 }

@@ -109,7 +109,7 @@ func (o *opener) clear(names []string, rows string) {
 
 var (
 	errNothing   = errors.New("no usable rows")
-	errBehindEnd = errors.New("all positions are past the end of the segment")
+	errBehindEnd = errors.New("all journal entries are past the end of the segment")
 )
 
 // restore gives a segment the rows of a file and of the blocks before it.

@@ -75,7 +75,7 @@ func newColumnWriter(f *schema.Field, st storage) (*columnWriter, error) {
 	noDictionary := st.noDictionary || f.Type.Elem().Kind() == schema.KindInterval
 	switch {
 	case st.inverted && noDictionary:
-		return nil, segment.Unsupportedf("inverted index of a column without a dictionary")
+		return nil, segment.Unsupportedf("an inverted index on a column that has no dictionary")
 	case st.dictionary && noDictionary && f.Type.Elem().Kind() != schema.KindBool:
 		return nil, segment.Unsupportedf("a dictionary for a column of type %s that is stored without a dictionary", f.Type)
 	case st.sorted && kind == schema.KindList:

@@ -72,7 +72,7 @@ func (r *resolver) extended(s *source) (segment.Segment, error) {
 			col := s.from.col
 			if x.Kind == ValidTo {
 				if s.to == nil {
-					return nil, fmt.Errorf("segment %s: the ends of its valid-time periods are unknown", s.seg.Metadata().Name)
+					return nil, fmt.Errorf("segment %s: the end times of its valid-time periods are not available", s.seg.Metadata().Name)
 				}
 				col = s.to.col
 			}

@@ -163,11 +163,11 @@ func (c *Controller) Start(ctx context.Context) error {
 	if l == nil {
 		var err error
 		if l, err = net.Listen("tcp", c.cfg.RaftAddr); err != nil {
-			return fmt.Errorf("raft address: %w", err)
+			return fmt.Errorf("could not listen on the Raft address: %w", err)
 		}
 	}
 	if err := c.clearUploads(); err != nil {
-		return fmt.Errorf("upload directory: %w", err)
+		return fmt.Errorf("could not clear the upload directory: %w", err)
 	}
 	dir := ""
 	if c.cfg.DataDir != "" {

@@ -230,7 +230,7 @@ func (s *Server) bindCluster() error {
 		s.emptyAtStart = true
 		return nil
 	case err != nil:
-		return fmt.Errorf("data directory: %w", err)
+		return fmt.Errorf("could not access the data directory: %w", err)
 	}
 	s.clusterID = strings.TrimSpace(string(raw))
 	sum, err := vfs.ReadFile(s.cfg.FS, filepath.Join(s.cfg.DataDir, clusterSumFile))
@@ -239,7 +239,7 @@ func (s *Server) bindCluster() error {
 	}
 	if string(raw) != s.clusterID+"\n" || string(sum) != withSum(s.clusterID) {
 		if err := s.writeCluster(s.clusterID); err != nil {
-			return fmt.Errorf("data directory: %w", err)
+			return fmt.Errorf("could not access the data directory: %w", err)
 		}
 	}
 	s.view.Expect(s.clusterID)

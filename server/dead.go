@@ -56,7 +56,7 @@ func (s *Server) visible(f *plan.Fragment, segs []segment.Segment) ([]segment.Se
 			out[i], err = s.masked(seg, name, sets)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("deleted rows: %w", err)
+			return nil, fmt.Errorf("could not apply the delete bitmap: %w", err)
 		}
 	}
 	return out, nil

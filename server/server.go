@@ -324,13 +324,13 @@ func (s *Server) View() *clusterview.View { return s.view }
 // at once; Health tells when the server is ready.
 func (s *Server) Start() error {
 	if err := s.cfg.FS.MkdirAll(s.segmentDir()); err != nil {
-		return fmt.Errorf("data directory: %w", err)
+		return fmt.Errorf("could not access the data directory: %w", err)
 	}
 	if err := s.bindCluster(); err != nil {
 		return err
 	}
 	if err := s.openBlocks(); err != nil {
-		return fmt.Errorf("rows written by SQL: %w", err)
+		return fmt.Errorf("could not open the files of unsealed SQL writes: %w", err)
 	}
 	s.started = time.Now()
 	s.hot.load(s.cfg.FS, s.cfg.DataDir)

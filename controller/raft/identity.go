@@ -38,7 +38,7 @@ func setIdentity(dir, id string) error {
 		return fmt.Errorf("data directory %s belongs to controller %q, not %q", dir, old, id)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return fmt.Errorf("raft directory: %w", err)
+		return fmt.Errorf("could not access the Raft directory: %w", err)
 	}
 	return writeSynced(dir, idFile, id+"\n")
 }

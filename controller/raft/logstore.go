@@ -88,7 +88,7 @@ const markFile = "last"
 func newLogStore(inner raft.LogStore, dir string, box *crypt.Box) (*logStore, error) {
 	f, err := os.OpenFile(filepath.Join(dir, markFile), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
-		return nil, fmt.Errorf("raft directory: %w", err)
+		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
 	}
 	return &logStore{LogStore: inner, box: box, mark: f}, nil
 }

@@ -41,7 +41,7 @@ func (s *stores) close() error {
 func openLog(dir string, box *crypt.Box, logger hclog.Logger) (*stores, error) {
 	path := filepath.Join(dir, logDir)
 	if err := os.MkdirAll(path, 0o700); err != nil {
-		return nil, fmt.Errorf("raft directory: %w", err)
+		return nil, fmt.Errorf("could not access the Raft directory: %w", err)
 	}
 	meta := &metadb.BoltMetaDB{} // ours to close: the log does not
 	opened, err := openWAL(path, logger, meta)

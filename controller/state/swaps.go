@@ -217,7 +217,7 @@ func samePlaces(old, made []*pb.Segment) error {
 		}
 		for i, o := range old[:n] {
 			if next := old[i+1]; !Adjoin(o, next) {
-				return invalid("segment %s covers %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
+				return invalid("segment %s replaces segments %s and %s, which are not consecutive", s.Name, o.Name, next.Name)
 			}
 		}
 		old = old[n+1:]

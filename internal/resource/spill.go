@@ -30,11 +30,11 @@ type Spill struct {
 // 0 means half of what is free on the disk now.
 func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, fmt.Errorf("spill directory: %w", err)
+		return nil, fmt.Errorf("could not access the spill directory: %w", err)
 	}
 	old, err := fsys.List(dir)
 	if err != nil {
-		return nil, fmt.Errorf("spill directory: %w", err)
+		return nil, fmt.Errorf("could not access the spill directory: %w", err)
 	}
 	for _, name := range old {
 		fsys.Remove(filepath.Join(dir, name)) // best effort: a name in use is not ours

@@ -128,7 +128,7 @@ func (g *Graph) Check() error {
 		c := g.code(doc)
 		products(c.values, g.codes, []uint32{doc}, product[:])
 		if g.hasCode(doc) && uint32(product[0]) != c.square {
-			return segment.Corruptf("vector index: the code of document %d has the wrong length", doc)
+			return segment.Corruptf("vector index: the quantized vector of document %d has the wrong length", doc)
 		}
 		if lacks(g.row(doc)[rowTwin]) || slices.ContainsFunc(g.list(doc, 0), lacks) {
 			return segment.Corruptf("vector index: document %d links to a document without a vector", doc)
@@ -142,7 +142,7 @@ func (g *Graph) checkSketches() error {
 	want := make([]uint64, g.sketchWords())
 	for doc := uint32(0); doc < g.Docs() && len(want) > 0; doc++ {
 		if room = g.sketch(doc, want, room); !slices.Equal(want, g.sketches[int(doc)*len(want):][:len(want)]) {
-			return segment.Corruptf("vector index: the sketch of document %d does not match its code", doc)
+			return segment.Corruptf("vector index: the sketch of document %d does not match its quantized vector", doc)
 		}
 	}
 	return nil

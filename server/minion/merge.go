@@ -137,7 +137,7 @@ func (w *Work) dropReplaced(pieces []build.Piece) error {
 	}
 	gone, err := upsert.Replaced(*rule, segs, late)
 	if err != nil {
-		return fmt.Errorf("superseded rows: %w", err)
+		return fmt.Errorf("could not determine the superseded rows: %w", err)
 	}
 	for i, docs := range gone {
 		if pieces[i].Drop == nil {

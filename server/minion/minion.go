@@ -101,10 +101,10 @@ func New(cfg Config) (*Minion, error) {
 // Start begins to work.
 func (m *Minion) Start() error {
 	if err := os.RemoveAll(m.cfg.Dir); err != nil {
-		return fmt.Errorf("task directory: %w", err)
+		return fmt.Errorf("could not prepare the task directory: %w", err)
 	}
 	if err := os.MkdirAll(m.cfg.Dir, 0o750); err != nil {
-		return fmt.Errorf("task directory: %w", err)
+		return fmt.Errorf("could not prepare the task directory: %w", err)
 	}
 	safego.Daemon(&m.wg, func() { m.view.Run(m.ctx, m.cfg.Controller) })
 	safego.Daemon(&m.wg, m.heartbeats)

@@ -29,7 +29,7 @@ func move(ctx context.Context, w *Work) error {
 	column := `"` + strings.ReplaceAll(def.Config.TimeColumn, `"`, `""`) + `"`
 	outside, err := match.Compile(def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
 	if err != nil {
-		return fmt.Errorf("time bucket: %w", err)
+		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
 	}
 	b := &mover{w: w, how: how}
 	defer func() { release(b.pieces) }()

@@ -68,7 +68,7 @@ func (w *Work) purgeKeys(ctx context.Context, rule upsert.Rule, cond *match.Cond
 		return err
 	}
 	if err := upsert.Purged(rule, segs, late, gone); err != nil {
-		return fmt.Errorf("other rows with the same keys: %w", err)
+		return fmt.Errorf("could not find the other rows of the purged keys: %w", err)
 	}
 	var purged uint64
 	for _, docs := range gone {

@@ -36,8 +36,8 @@ type dataset struct {
 type loadFigures struct {
 	Version string  `json:"version"`
 	Seconds float64 `json:"seconds"`
-	// MergeSeconds is the time of a merge of everything after the load, 0 for
-	// engines that need none.
+	// MergeSeconds is the time to merge or sort the table after the load, or 0 if the engine
+	// does neither.
 	MergeSeconds float64 `json:"merge_seconds"`
 	// CPUSeconds and MergeCPUSeconds are the processor time of all processes
 	// that load, and that of the merge.

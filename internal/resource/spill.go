@@ -30,11 +30,11 @@ type Spill struct {
 // 0 means half of what is free on the disk now.
 func OpenSpill(fsys vfs.FS, dir string, limit int64) (*Spill, error) {
 	if err := fsys.MkdirAll(dir); err != nil {
-		return nil, fmt.Errorf("spill directory: %w", err)
+		return nil, fmt.Errorf("could not access the spill directory: %w", err)
 	}
 	old, err := fsys.List(dir)
 	if err != nil {
-		return nil, fmt.Errorf("spill directory: %w", err)
+		return nil, fmt.Errorf("could not access the spill directory: %w", err)
 	}
 	for _, name := range old {
 		fsys.Remove(filepath.Join(dir, name)) // best effort: a name in use is not ours
@@ -85,7 +85,7 @@ func (s *Spill) failed(owner string, err error) error {
 		return sqlerr.New(sqlerr.DiskFull, "disk full: could not spill the %s to %s", owner, s.dir).
 			WithHint("Free disk space, increase memory_limit, or reduce the number of rows that the query holds.")
 	}
-	return sqlerr.New(sqlerr.IOError, "spill file of the %s: %w", owner, err)
+	return sqlerr.New(sqlerr.IOError, "could not use the spill file of the %s: %w", owner, err)
 }
 
 // Size returns the bytes that were written.

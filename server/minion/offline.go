@@ -29,7 +29,7 @@ func move(ctx context.Context, w *Work) error {
 	column := `"` + strings.ReplaceAll(def.Config.TimeColumn, `"`, `""`) + `"`
 	outside, err := match.Compile(def, fmt.Sprintf("%s < '%s' OR %s >= '%s' OR %s IS NULL", column, how.From, column, how.To, column), 0)
 	if err != nil {
-		return fmt.Errorf("time bucket: %w", err)
+		return fmt.Errorf("could not compile the time bucket predicate: %w", err)
 	}
 	b := &mover{w: w, how: how}
 	defer func() { release(b.pieces) }()
@@ -91,7 +91,7 @@ func (b *mover) take(ctx context.Context, file segment.Segment, drop *roaring.Bi
 		part.AddRange(0, uint64(file.NumDocs()))
 		part.AndNot(roaring.BitmapOf(left[:n]...))
 		if !file.Retain() {
-			return 0, segment.Corruptf("the file was closed too early")
+			return 0, segment.Corruptf("the segment file was closed while it was still in use")
 		}
 		b.pieces, b.rows, left = append(b.pieces, build.Piece{Segment: file, Drop: part}), b.rows+n, left[n:]
 		if b.rows == b.how.Rows {

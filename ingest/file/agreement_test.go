@@ -128,6 +128,26 @@ func TestPathsAgree(t *testing.T) {
 	f("a.avro", writeAvro(testRows(3), "null"), "$.tags[*]", "t1 t2 t3")
 }
 
+func TestFieldsShareColumn(t *testing.T) {
+	for name, data := range testFiles(testRows(3)) {
+		column := testSchema.Fields[0]
+		values, err := readEveryWay(t, name, data, column)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var want []string
+		for v := range strings.FieldsSeq(values) {
+			want = append(want, v+"|"+v+"|"+v)
+		}
+		path := "$." + column.Name
+		got, err := readEveryWay(t, name, data,
+			schema.Field{Name: "as_text", Path: path, Type: schema.Text}, column, schema.Field{Name: "again", Path: path, Type: column.Type})
+		if got != strings.Join(want, " ") || err != nil {
+			t.Errorf("%s: %q, want %q (%v)", name, got, want, err)
+		}
+	}
+}
+
 func TestPartitionDirectories(t *testing.T) {
 	fields := []schema.Field{
 		{Name: "id", Type: schema.Int64}, {Name: "region", Type: schema.Text, NotNull: true},

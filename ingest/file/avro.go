@@ -36,8 +36,8 @@ type avroReader struct {
 
 // avroNode says what happens to the value at a place of the record.
 type avroNode struct {
-	field int                  // takes the value; -1 none does
-	kids  map[string]*avroNode // fields of a record below
+	fields []int                // that take the value
+	kids   map[string]*avroNode // fields of a record below
 }
 
 func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*avroReader, error) {
@@ -45,7 +45,7 @@ func openAvro(ctx context.Context, in Input, s *schema.Schema, opt Options) (*av
 	if err != nil {
 		return nil, err
 	}
-	r := &avroReader{rows: rows, opt: opt, plan: avroNode{field: -1}, block: decode.AvroReader{Textual: true}}
+	r := &avroReader{rows: rows, opt: opt, block: decode.AvroReader{Textual: true}}
 	if r.stream, err = openStream(ctx, in, opt); err != nil {
 		return nil, err
 	}
@@ -193,8 +193,8 @@ func (r *avroReader) makePlan() error {
 	if err := p.addRecord(&r.plan, r.root, ""); err != nil {
 		return err
 	}
-	for i, field := range r.rows.bind(p.names) {
-		p.nodes[i].field = field
+	for i, fields := range r.rows.bind(p.names) {
+		p.nodes[i].fields = fields
 	}
 	return r.rows.anyFound()
 }
@@ -214,7 +214,7 @@ type avroPlanner struct {
 func (p *avroPlanner) addRecord(n *avroNode, t *decode.AvroType, prefix string) error {
 	n.kids = map[string]*avroNode{}
 	for _, f := range t.Fields {
-		kid, name := &avroNode{field: -1}, prefix+f.Name
+		kid, name := &avroNode{}, prefix+f.Name
 		n.kids[f.Name], p.names, p.nodes = kid, append(p.names, name), append(p.nodes, kid)
 		if !p.prefixes[strings.ToLower(name)] {
 			continue
@@ -390,7 +390,7 @@ func (r *avroReader) record(t *decode.AvroType, n *avroNode, depth int) error {
 	for i := range t.Fields {
 		kid := n.kids[t.Fields[i].Name]
 		if kid == nil { // of another record of a union
-			kid = &avroNode{field: -1}
+			kid = &avroNode{}
 		}
 		if err := r.value(t.Fields[i].Type, kid, depth+1); err != nil {
 			return err
@@ -411,18 +411,18 @@ func (r *avroReader) value(t *decode.AvroType, n *avroNode, depth int) error {
 		return r.value(t.Options[i], n, depth+1)
 	}
 	inside := t.Kind == decode.AvroRecord && n.kids != nil
-	if n.field >= 0 {
-		before, f := r.block, r.rows.fillers[n.field]
+	for i, field := range n.fields {
+		before, f := r.block, r.rows.fillers[field]
 		reason, err := r.block.Fill(t, f, depth)
 		switch {
 		case err != nil:
 			return corrupt(err)
 		case f.Excuse(reason) != "":
-			return r.rows.refuse(n.field, reason)
-		case !inside:
+			return r.rows.refuse(field, reason)
+		case !inside && i == len(n.fields)-1:
 			return nil
 		}
-		r.block = before // other fields may take parts of it
+		r.block = before // other fields take the value or parts of it
 	}
 	if inside {
 		return r.record(t, n, depth)

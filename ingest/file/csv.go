@@ -21,8 +21,8 @@ type csvReader struct {
 	csvSplitter
 	rows   *rowFiller
 	opt    Options
-	fields []int // by column of the file; -1 where no field takes it
-	length int   // of the current record in bytes
+	fields [][]int // that read each column of the file
+	length int     // of the current record in bytes
 	// sawQuotes is set once a tab-separated file has had a quoted cell.
 	sawQuotes bool
 }
@@ -102,7 +102,7 @@ func (r *csvReader) header() error {
 		if taken[name] {
 			return r.rows.corrupt("column %q appears twice in the header", name)
 		}
-		taken[name] = r.fields[i] >= 0
+		taken[name] = len(r.fields[i]) > 0
 	}
 	return r.rows.anyFound()
 }
@@ -136,13 +136,12 @@ func (r *csvReader) addRow() error {
 	if r.trim(len(r.fields)); len(r.cells) != len(r.fields) {
 		return r.rows.corrupt("found %d fields, but the header has %d", len(r.cells), len(r.fields))
 	}
-	for i, f := range r.fields {
-		if f < 0 {
-			continue
-		}
-		if reason := r.rows.fillers[f].Excuse(r.cell(f, r.cells[i], r.quoted[i])); reason != "" {
-			if err := r.rows.refuse(f, reason); err != nil {
-				return err
+	for i, fields := range r.fields {
+		for _, f := range fields {
+			if reason := r.rows.fillers[f].Excuse(r.cell(f, r.cells[i], r.quoted[i])); reason != "" {
+				if err := r.rows.refuse(f, reason); err != nil {
+					return err
+				}
 			}
 		}
 	}

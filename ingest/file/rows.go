@@ -2,7 +2,6 @@ package file
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -110,12 +109,12 @@ func (r *rowFiller) corrupt(format string, args ...any) error {
 	return &Error{Path: r.in.Path, Row: r.row, Err: errPage(format, args...)}
 }
 
-// bind returns the field that takes each column of the file, or -1, and marks these fields as found.
-func (r *rowFiller) bind(names []string) []int {
-	fields, columns := slices.Repeat([]int{-1}, len(names)), newColumnIndex(names, r.schema)
+// bind returns the fields that read each column of the file, and marks these fields as found.
+func (r *rowFiller) bind(names []string) [][]int {
+	fields, columns := make([][]int, len(names)), newColumnIndex(names, r.schema)
 	for f := range r.schema.Fields {
-		if i := columns.find(fieldPath(&r.schema.Fields[f])); i >= 0 && fields[i] < 0 {
-			fields[i], r.found[f] = f, true
+		if i := columns.find(fieldPath(&r.schema.Fields[f])); i >= 0 {
+			fields[i], r.found[f] = append(fields[i], f), true
 		}
 	}
 	return fields

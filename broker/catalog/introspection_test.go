@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"context"
+	"os"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,36 @@ func TestEveryRangeTypeHasSubtype(t *testing.T) {
 		LEFT JOIN pg_type s ON s.oid = r.rngsubtype WHERE t.typtype = 'r' ORDER BY t.typname`)
 	if want := "date int4 int8 numeric timestamp timestamptz"; strings.Join(got, " ") != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// Npgsql builds its type map in one pass, so a type must come after the type that it refers to.
+func TestNpgsqlLoadsTypes(t *testing.T) {
+	text, err := os.ReadFile("testdata/npgsql.sql")
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, queries := New(newFakeSource()), strings.Split(string(text), ";")
+	oids, names := map[string]bool{}, map[string]bool{}
+	for _, row := range mustQuery(t, c, queries[0]) {
+		cells := strings.Split(row, "|")
+		name, oid, baseType, kind, element := cells[1], cells[2], cells[4], cells[5], cells[6]
+		switch {
+		case kind == "r" && !oids[element], kind == "d" && !oids[baseType], kind == "a" && element == "0":
+			t.Errorf("type %s refers to an unknown type: %s", name, row)
+		case kind != "a" || oids[element]:
+			oids[oid], names[name] = true, true
+		}
+	}
+	for name := range strings.FieldsSeq("bool int4 int8 float8 numeric text varchar bytea uuid jsonb date timestamptz interval _int4 _text int4range record") {
+		if !names[name] {
+			t.Errorf("type %s was not loaded", name)
+		}
+	}
+	for _, query := range queries[1:] { // There are no composite types or enums.
+		if rows := mustQuery(t, c, query); len(rows) > 0 {
+			t.Errorf("%s: %q", query, rows)
+		}
 	}
 }
 

@@ -61,6 +61,11 @@ func (c *Controller) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.Defi
 
 func (c *Controller) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	d := &definer{c: c, st: c.State(), out: &pb.DefineResponse{}}
+	for _, w := range r.Uncommitted {
+		if err := d.st.CheckUncommitted(w); err != nil {
+			return nil, err
+		}
+	}
 	for _, cmd := range r.Before {
 		if err := d.apply(cmd, r.User); err != nil {
 			return nil, err

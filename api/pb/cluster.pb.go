@@ -9455,6 +9455,7 @@ type TableRead struct {
 	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`     // log index of the snapshot
 	Written       uint64                 `protobuf:"varint,3,opt,name=written,proto3" json:"written,omitempty"` // Partition.written of the write partition at that index
 	Commit        uint64                 `protobuf:"varint,4,opt,name=commit,proto3" json:"commit,omitempty"`   // latest commit of temporal tables at that index, or an earlier one
+	Name          string                 `protobuf:"bytes,5,opt,name=name,proto3" json:"name,omitempty"`        // of the table at that index; empty if a rename is no conflict
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -9515,6 +9516,13 @@ func (x *TableRead) GetCommit() uint64 {
 		return x.Commit
 	}
 	return 0
+}
+
+func (x *TableRead) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
 }
 
 // Lock is an advisory lock (table_id is 0), a lock on rows of one segment, or a lock on a table as
@@ -14813,9 +14821,12 @@ type DefineRequest struct {
 	Key             string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"` // the same key again gets the first answer
 	// Commands that the open transaction of the client has made, as they were answered:
 	// the new ones come after them.
-	Before        []*Command `protobuf:"bytes,4,rep,name=before,proto3" json:"before,omitempty"`
-	Commands      []*Command `protobuf:"bytes,5,rep,name=commands,proto3" json:"commands,omitempty"`
-	Check         bool       `protobuf:"varint,6,opt,name=check,proto3" json:"check,omitempty"` // nothing is changed: the commands are for the end of a transaction
+	Before   []*Command `protobuf:"bytes,4,rep,name=before,proto3" json:"before,omitempty"`
+	Commands []*Command `protobuf:"bytes,5,rep,name=commands,proto3" json:"commands,omitempty"`
+	Check    bool       `protobuf:"varint,6,opt,name=check,proto3" json:"check,omitempty"` // nothing is changed: the commands are for the end of a transaction
+	// Deleted rows and keys of an open transaction. The request fails if they conflict with what
+	// other transactions have committed.
+	Uncommitted   []*TableWrites `protobuf:"bytes,7,rep,name=uncommitted,proto3" json:"uncommitted,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -14890,6 +14901,13 @@ func (x *DefineRequest) GetCheck() bool {
 		return x.Check
 	}
 	return false
+}
+
+func (x *DefineRequest) GetUncommitted() []*TableWrites {
+	if x != nil {
+		return x.Uncommitted
+	}
+	return nil
 }
 
 type DefineResponse struct {
@@ -16848,12 +16866,13 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\n" +
 	"lock_owner\x18\x05 \x01(\v2\x16.alluvium.v1.LockOwnerR\tlockOwner\"?\n" +
 	"\rValidateReads\x12.\n" +
-	"\x06tables\x18\x01 \x03(\v2\x16.alluvium.v1.TableReadR\x06tables\"n\n" +
+	"\x06tables\x18\x01 \x03(\v2\x16.alluvium.v1.TableReadR\x06tables\"\x82\x01\n" +
 	"\tTableRead\x12\x19\n" +
 	"\btable_id\x18\x01 \x01(\rR\atableId\x12\x14\n" +
 	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x18\n" +
 	"\awritten\x18\x03 \x01(\x04R\awritten\x12\x16\n" +
-	"\x06commit\x18\x04 \x01(\x04R\x06commit\"\xc1\x01\n" +
+	"\x06commit\x18\x04 \x01(\x04R\x06commit\x12\x12\n" +
+	"\x04name\x18\x05 \x01(\tR\x04name\"\xc1\x01\n" +
 	"\x04Lock\x12\x16\n" +
 	"\x06shared\x18\x01 \x01(\bR\x06shared\x12\x10\n" +
 	"\x03key\x18\x02 \x01(\x03R\x03key\x12\x19\n" +
@@ -17283,14 +17302,15 @@ const file_pb_cluster_proto_rawDesc = "" +
 	"\x06result\x18\v \x01(\tR\x06result\"B\n" +
 	"\x12ReportUnitResponse\x12\x12\n" +
 	"\x04lost\x18\x01 \x01(\bR\x04lost\x12\x18\n" +
-	"\aorphans\x18\x02 \x03(\tR\aorphans\"\xd6\x01\n" +
+	"\aorphans\x18\x02 \x03(\tR\aorphans\"\x92\x02\n" +
 	"\rDefineRequest\x12)\n" +
 	"\x10protocol_version\x18\x01 \x01(\rR\x0fprotocolVersion\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x10\n" +
 	"\x03key\x18\x03 \x01(\tR\x03key\x12,\n" +
 	"\x06before\x18\x04 \x03(\v2\x14.alluvium.v1.CommandR\x06before\x120\n" +
 	"\bcommands\x18\x05 \x03(\v2\x14.alluvium.v1.CommandR\bcommands\x12\x14\n" +
-	"\x05check\x18\x06 \x01(\bR\x05check\"\xa3\x01\n" +
+	"\x05check\x18\x06 \x01(\bR\x05check\x12:\n" +
+	"\vuncommitted\x18\a \x03(\v2\x18.alluvium.v1.TableWritesR\vuncommitted\"\xa3\x01\n" +
 	"\x0eDefineResponse\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x120\n" +
 	"\bcommands\x18\x02 \x03(\v2\x14.alluvium.v1.CommandR\bcommands\x12-\n" +
@@ -17902,64 +17922,65 @@ var file_pb_cluster_proto_depIdxs = []int32{
 	24,  // 219: alluvium.v1.ReportUnitRequest.segments:type_name -> alluvium.v1.Segment
 	87,  // 220: alluvium.v1.DefineRequest.before:type_name -> alluvium.v1.Command
 	87,  // 221: alluvium.v1.DefineRequest.commands:type_name -> alluvium.v1.Command
-	87,  // 222: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
-	64,  // 223: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
-	7,   // 224: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
-	170, // 225: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
-	171, // 226: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
-	171, // 227: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
-	190, // 228: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
-	176, // 229: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
-	176, // 230: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
-	167, // 231: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
-	68,  // 232: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
-	72,  // 233: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
-	62,  // 234: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
-	75,  // 235: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
-	76,  // 236: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
-	78,  // 237: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
-	79,  // 238: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
-	83,  // 239: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
-	83,  // 240: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
-	85,  // 241: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
-	157, // 242: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
-	159, // 243: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
-	131, // 244: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
-	81,  // 245: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
-	155, // 246: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
-	82,  // 247: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
-	162, // 248: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
-	165, // 249: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
-	169, // 250: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
-	174, // 251: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
-	180, // 252: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
-	168, // 253: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
-	69,  // 254: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
-	74,  // 255: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
-	63,  // 256: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
-	84,  // 257: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
-	77,  // 258: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
-	80,  // 259: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
-	80,  // 260: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
-	84,  // 261: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
-	84,  // 262: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
-	86,  // 263: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
-	158, // 264: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
-	160, // 265: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
-	84,  // 266: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
-	84,  // 267: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
-	156, // 268: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
-	84,  // 269: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
-	163, // 270: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
-	166, // 271: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
-	49,  // 272: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
-	175, // 273: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
-	181, // 274: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
-	253, // [253:275] is the sub-list for method output_type
-	231, // [231:253] is the sub-list for method input_type
-	231, // [231:231] is the sub-list for extension type_name
-	231, // [231:231] is the sub-list for extension extendee
-	0,   // [0:231] is the sub-list for field type_name
+	100, // 222: alluvium.v1.DefineRequest.uncommitted:type_name -> alluvium.v1.TableWrites
+	87,  // 223: alluvium.v1.DefineResponse.commands:type_name -> alluvium.v1.Command
+	64,  // 224: alluvium.v1.DefineResponse.changes:type_name -> alluvium.v1.Change
+	7,   // 225: alluvium.v1.UsageRow.span:type_name -> alluvium.v1.UsageSpan
+	170, // 226: alluvium.v1.UsageRow.counts:type_name -> alluvium.v1.UsageCounts
+	171, // 227: alluvium.v1.RecordUsage.rows:type_name -> alluvium.v1.UsageRow
+	171, // 228: alluvium.v1.UsageRows.rows:type_name -> alluvium.v1.UsageRow
+	190, // 229: alluvium.v1.AuditHead.sent:type_name -> alluvium.v1.AuditHead.SentEntry
+	176, // 230: alluvium.v1.TendAudit.archived:type_name -> alluvium.v1.AuditBlock
+	176, // 231: alluvium.v1.AuditPage.blocks:type_name -> alluvium.v1.AuditBlock
+	167, // 232: alluvium.v1.Controller.Define:input_type -> alluvium.v1.DefineRequest
+	68,  // 233: alluvium.v1.Controller.Register:input_type -> alluvium.v1.RegisterRequest
+	72,  // 234: alluvium.v1.Controller.Heartbeat:input_type -> alluvium.v1.HeartbeatRequest
+	62,  // 235: alluvium.v1.Controller.Watch:input_type -> alluvium.v1.WatchRequest
+	75,  // 236: alluvium.v1.Controller.ProposePartitions:input_type -> alluvium.v1.ProposePartitionsRequest
+	76,  // 237: alluvium.v1.Controller.EndSegment:input_type -> alluvium.v1.EndSegmentRequest
+	78,  // 238: alluvium.v1.Controller.PublishSegment:input_type -> alluvium.v1.PublishSegmentRequest
+	79,  // 239: alluvium.v1.Controller.DurableSegment:input_type -> alluvium.v1.DurableSegmentRequest
+	83,  // 240: alluvium.v1.Controller.Apply:input_type -> alluvium.v1.ApplyRequest
+	83,  // 241: alluvium.v1.Controller.Propose:input_type -> alluvium.v1.ApplyRequest
+	85,  // 242: alluvium.v1.Controller.Status:input_type -> alluvium.v1.StatusRequest
+	157, // 243: alluvium.v1.Controller.Join:input_type -> alluvium.v1.JoinRequest
+	159, // 244: alluvium.v1.Controller.Controllers:input_type -> alluvium.v1.ControllersRequest
+	131, // 245: alluvium.v1.Controller.PurgeSegments:input_type -> alluvium.v1.PurgeSegmentsRequest
+	81,  // 246: alluvium.v1.Controller.StopPartition:input_type -> alluvium.v1.StopPartitionRequest
+	155, // 247: alluvium.v1.Controller.Scale:input_type -> alluvium.v1.ScaleRequest
+	82,  // 248: alluvium.v1.Controller.ServeSegments:input_type -> alluvium.v1.ServeSegmentsRequest
+	162, // 249: alluvium.v1.Controller.LeaseUnits:input_type -> alluvium.v1.LeaseUnitsRequest
+	165, // 250: alluvium.v1.Controller.ReportUnit:input_type -> alluvium.v1.ReportUnitRequest
+	169, // 251: alluvium.v1.Controller.ReadCommits:input_type -> alluvium.v1.CommitRecordsRequest
+	174, // 252: alluvium.v1.Controller.ReadUsage:input_type -> alluvium.v1.UsageRequest
+	180, // 253: alluvium.v1.Controller.ReadAudit:input_type -> alluvium.v1.AuditRequest
+	168, // 254: alluvium.v1.Controller.Define:output_type -> alluvium.v1.DefineResponse
+	69,  // 255: alluvium.v1.Controller.Register:output_type -> alluvium.v1.RegisterResponse
+	74,  // 256: alluvium.v1.Controller.Heartbeat:output_type -> alluvium.v1.HeartbeatResponse
+	63,  // 257: alluvium.v1.Controller.Watch:output_type -> alluvium.v1.WatchEvent
+	84,  // 258: alluvium.v1.Controller.ProposePartitions:output_type -> alluvium.v1.ApplyResponse
+	77,  // 259: alluvium.v1.Controller.EndSegment:output_type -> alluvium.v1.EndSegmentResponse
+	80,  // 260: alluvium.v1.Controller.PublishSegment:output_type -> alluvium.v1.SegmentResponse
+	80,  // 261: alluvium.v1.Controller.DurableSegment:output_type -> alluvium.v1.SegmentResponse
+	84,  // 262: alluvium.v1.Controller.Apply:output_type -> alluvium.v1.ApplyResponse
+	84,  // 263: alluvium.v1.Controller.Propose:output_type -> alluvium.v1.ApplyResponse
+	86,  // 264: alluvium.v1.Controller.Status:output_type -> alluvium.v1.StatusResponse
+	158, // 265: alluvium.v1.Controller.Join:output_type -> alluvium.v1.JoinResponse
+	160, // 266: alluvium.v1.Controller.Controllers:output_type -> alluvium.v1.ControllersResponse
+	84,  // 267: alluvium.v1.Controller.PurgeSegments:output_type -> alluvium.v1.ApplyResponse
+	84,  // 268: alluvium.v1.Controller.StopPartition:output_type -> alluvium.v1.ApplyResponse
+	156, // 269: alluvium.v1.Controller.Scale:output_type -> alluvium.v1.ScaleResponse
+	84,  // 270: alluvium.v1.Controller.ServeSegments:output_type -> alluvium.v1.ApplyResponse
+	163, // 271: alluvium.v1.Controller.LeaseUnits:output_type -> alluvium.v1.LeaseUnitsResponse
+	166, // 272: alluvium.v1.Controller.ReportUnit:output_type -> alluvium.v1.ReportUnitResponse
+	49,  // 273: alluvium.v1.Controller.ReadCommits:output_type -> alluvium.v1.CommitRecords
+	175, // 274: alluvium.v1.Controller.ReadUsage:output_type -> alluvium.v1.UsageRows
+	181, // 275: alluvium.v1.Controller.ReadAudit:output_type -> alluvium.v1.AuditPage
+	254, // [254:276] is the sub-list for method output_type
+	232, // [232:254] is the sub-list for method input_type
+	232, // [232:232] is the sub-list for extension type_name
+	232, // [232:232] is the sub-list for extension extendee
+	0,   // [0:232] is the sub-list for field type_name
 }
 
 func init() { file_pb_cluster_proto_init() }

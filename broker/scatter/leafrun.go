@@ -130,6 +130,9 @@ func (l *leafRun) route(ctx *fn.Context, st *clusterview.State) (*routing.Route,
 	if err := l.checkOwnDeletes(); err != nil {
 		return nil, err
 	}
+	if err := l.checkOwnConflicts(ctx); err != nil {
+		return nil, err
+	}
 	return l.withOwn(route), nil
 }
 

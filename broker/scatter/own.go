@@ -1,6 +1,7 @@
 package scatter
 
 import (
+	"context"
 	"slices"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -45,9 +46,8 @@ func (l *leafRun) withOwn(route *routing.Route) *routing.Route {
 	return &out
 }
 
-// checkOwnDeletes fails if the transaction has deleted rows of a segment that the leaf no longer
-// reads. A merge has then copied those rows to another segment, where the transaction would see them
-// again. Its commit would fail for the same reason.
+// checkOwnDeletes fails if rows that the transaction has deleted have moved to another segment, where
+// the transaction would see them again. Its commit would fail for the same reason.
 func (l *leafRun) checkOwnDeletes() error {
 	own, table := l.own(), l.src.st.Tables[l.leaf.Table.ID]
 	if table == nil || len(own.Dead) == 0 {
@@ -58,12 +58,34 @@ func (l *leafRun) checkOwnDeletes() error {
 		blocks[b.Id] = true
 	}
 	for _, d := range own.Dead {
-		if seg := table.Segment(d.Segment); !blocks[d.Segment] && (seg == nil || !api.Visible(seg)) {
+		if !blocks[d.Segment] && rowsMoved(table.Segment(d.Segment), d) {
 			return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent compaction of table %q", l.leaf.Table.Name).
-				WithDetail("Segment %s, in which the transaction has changed rows, was replaced or deleted.", d.Segment)
+				WithDetail("Segment %s, in which the transaction has changed rows, was sealed, replaced or deleted.", d.Segment)
 		}
 	}
 	return nil
+}
+
+// rowsMoved reports whether rows are no longer in the segment in which they were read. A merge
+// replaces the segment, and a seal can end it before rows that its consumer had already appended.
+func rowsMoved(seg *pb.Segment, d *pb.DeadRows) bool {
+	if seg == nil || !api.Visible(seg) {
+		return true
+	}
+	if seg.Partition != api.WritePartition || seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return false
+	}
+	rows, err := api.ParseDead(d.Rows) // Servers report an invalid bitmap.
+	return err == nil && !rows.IsEmpty() && uint64(rows.Maximum()) >= api.Numbers(seg)
+}
+
+// checkOwnConflicts fails if the leaf would read commits that conflict with the transaction's writes.
+func (l *leafRun) checkOwnConflicts(ctx context.Context) error {
+	check, id := l.r.opt.CheckConflicts, l.leaf.Table.ID
+	if check == nil || l.src.named {
+		return nil
+	}
+	return check(ctx, id, session.WriteVersion{DeadIndex: l.src.dead, Written: l.src.st.Tables[id].Written()})
 }
 
 // ownBlocks names blocks that the transaction has written, as fragments do.

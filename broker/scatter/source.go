@@ -89,6 +89,10 @@ func (r *runner) fixed(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State) 
 		return at, true, err
 	}
 	id := leaf.Table.ID
+	if r.reading.Whole && !r.opt.Writes.Renames(id) && !r.reading.NoteName(id, leaf.Table.Name, r.s.view.State()) {
+		return nil, false, sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent replacement of table %q", leaf.Table.Name).
+			WithHint("The transaction might succeed if retried.")
+	}
 	if at := r.reading.Table(id); at != nil {
 		return at, false, nil
 	}

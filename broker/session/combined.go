@@ -1,6 +1,7 @@
 package session
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -20,7 +21,7 @@ import (
 // which they are written down, and the statement behind WITH is the last one. All see what there was before
 // the first of them, and the rows that those before them return. What they write is published in one step.
 
-// combined is a prepared statement that has others in its WITH which write.
+// combined is a prepared statement that has others in its WITH which write or lock rows.
 type combined struct{ parts []*withPart }
 
 // withPart is one of these statements, or a query of WITH that several of them read.
@@ -66,8 +67,9 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 	}
 	c, last := &combined{}, proto.Clone(p.stmt.Node).(*pg.Node)
 	defer s.combine(c)()
-	with := *withOf(last)
+	with := cmp.Or(*withOf(last), &pg.WithClause{})
 	*withOf(last) = nil
+	with.Ctes = hoistLockingSubqueries(with.Ctes, last)
 	types := slices.Clone(p.given)
 	var known []*pg.Node // what the next part may read
 	for i, n := range with.Ctes {
@@ -80,10 +82,14 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 		}
 		part, names := cte.Ctequery, cte.Aliascolnames
 		if part.GetSelectStmt() != nil {
-			if known = append(known, n); readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last) < 2 {
+			switch readers := readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last); {
+			case readers > 0 && hasLockingClause(part): // It must be the outermost query of its plan.
+			case readers < 2:
+				known = append(known, n)
 				continue
+			default:
+				known, part, names = append(known, n), selectAll("", cte.Ctename), nil
 			}
-			part, names = selectAll("", cte.Ctename), nil
 		}
 		if err := c.add(ctx, s, p, cte.Ctename, part, known, with.Recursive, &types); err != nil {
 			return err
@@ -94,6 +100,9 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 		known = append(known, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: &pg.CommonTableExpr{
 			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll("", partPrefix+strconv.Itoa(len(c.parts)-1)), Location: cte.Location,
 		}}})
+	}
+	if hasLockingClause(last) {
+		return sqlerr.Unsupported("FOR UPDATE combined with data-modifying statements")
 	}
 	if err := c.add(ctx, s, p, "", last, known, with.Recursive, &types); err != nil {
 		return err
@@ -173,7 +182,7 @@ func (s *Session) preparePart(ctx context.Context, stmt *Statement, given []sche
 	case sel == nil:
 		return s.prepare(ctx, stmt, given)
 	case len(sel.LockingClause) > 0:
-		return nil, sqlerr.Unsupported("FOR UPDATE combined with data-modifying statements")
+		return s.prepareLockingPart(ctx, stmt, given)
 	}
 	q, err := s.plan(ctx, stmt, given, s.settings.known().keepSubqueries)
 	if err != nil {

@@ -3,9 +3,11 @@ package session
 import (
 	"context"
 	"slices"
+	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -213,10 +215,24 @@ func (c *onConflict) divide(s *Session, r *Result, keys *newKeys) (taken, twin [
 		return !slices.ContainsFunc(c.keys, func(u schema.Unique) bool { return u.Name == key.Name })
 	})
 	taken, twin = make([]bool, keys.rows.N), make([]bool, keys.rows.N)
+	var skipped map[int]bool // rows that are skipped because of committed rows, if there is a snapshot
+	if c.update == nil && s.repeatable() {
+		skipped = map[int]bool{}
+	}
 	for i := range keys.keys {
-		if err := keys.find(s, r, &keys.keys[i], nil, func(row int) error { taken[row] = true; return nil }); err != nil {
+		err := keys.find(s, r, &keys.keys[i], nil, func(row int, segment []byte) error {
+			taken[row] = true
+			if skipped != nil && !strings.HasPrefix(string(segment), api.PrivateSegment("")) {
+				skipped[row] = true
+			}
+			return nil
+		})
+		if err != nil {
 			return nil, nil, err
 		}
+	}
+	if err := keys.requireInSnapshot(s, r, skipped); err != nil {
+		return nil, nil, err
 	}
 	if c.update != nil {
 		return taken, twin, keys.twins(nil, func(*uniqueKey, int) error {
@@ -224,6 +240,24 @@ func (c *onConflict) divide(s *Session, r *Result, keys *newKeys) (taken, twin [
 		})
 	}
 	return taken, twin, keys.twins(func(row int) bool { return taken[row] }, func(_ *uniqueKey, row int) error { twin[row] = true; return nil })
+}
+
+// requireInSnapshot fails unless the transaction's snapshot has a key of each of the given rows.
+// Otherwise the transaction would skip a row and then not find its key. It modifies rows.
+func (k *newKeys) requireInSnapshot(s *Session, r *Result, rows map[int]bool) error {
+	for i := 0; i < len(k.keys) && len(rows) > 0; i++ {
+		if err := k.findSeen(s, r, &k.keys[i], nil, func(row int, _ []byte) error { delete(rows, row); return nil }); err != nil {
+			return err
+		}
+	}
+	if len(rows) > 0 {
+		return concurrentUpdate()
+	}
+	return nil
+}
+
+func concurrentUpdate() error {
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").WithHint("The transaction might succeed if retried.")
 }
 
 // replace changes the rows that have the keys of others.
@@ -264,11 +298,11 @@ func (c *onConflict) seen(s *Session, r *Result, t *schema.Table) error {
 		return err
 	}
 	at := slices.IndexFunc(keys.keys, func(key uniqueKey) bool { return key.Name == c.keys[0].Name })
-	if err := keys.findSeen(s, r, &keys.keys[at], nil, func(int) error { n++; return nil }); err != nil {
+	if err := keys.findSeen(s, r, &keys.keys[at], nil, func(int, []byte) error { n++; return nil }); err != nil {
 		return err
 	}
 	if n < c.excluded.N {
-		return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access due to concurrent update").WithHint("The transaction might succeed if retried.")
+		return concurrentUpdate()
 	}
 	return nil
 }

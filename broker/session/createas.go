@@ -137,10 +137,13 @@ func (s *Session) asOne(ctx context.Context, f func() error) error {
 		err = s.stageLoose(ctx)
 	}
 	if err == nil {
+		err = s.holdRows()
+	}
+	if err == nil {
 		err = s.publish(ctx, &s.tx.writes)
 	}
 	s.tx.writes.cut(0, s.eng.cfg.Writer)
-	s.tx.loose, s.tx.implicit = nil, false
+	s.tx.loose, s.tx.held, s.tx.implicit = nil, nil, false
 	return err
 }
 

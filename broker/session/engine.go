@@ -107,6 +107,9 @@ type LeafOptions struct {
 	Trace       bool
 	// Writes are those of the open transaction, which its own statements see.
 	Writes *Transaction
+	// CheckConflicts, when not nil, must be called before a version of a table is read together with
+	// Writes. It fails if the two conflict.
+	CheckConflicts func(ctx context.Context, table uint32, v WriteVersion) error
 	// Settings are the session settings that change results, for servers.
 	Settings map[string]string
 	// Snapshot, when not "", names the snapshot that all tables are read as of.

@@ -84,6 +84,7 @@ func (s *Session) run(ctx context.Context, r *Result, p *Prepared, params []colu
 		return errReadsOnly
 	}
 	if p.writing != nil {
+		s.writeIndex = s.knows()
 		return p.writing.write(ctx, s, r, p, params)
 	}
 	if p.define != nil {
@@ -210,7 +211,7 @@ func (s *Session) newRunnerOf(r *Result, trace bool, name string, reading *snaps
 		QueryID: r.query.id, User: s.opt.User, AllowPartial: k.allowPartial && r.prepared.writing == nil && r.prepared.define == nil && !r.prepared.policyReads(),
 		NoExchange:  k.exchange == "off",
 		MemoryLimit: k.memoryLimit, Trace: trace, Settings: k.servers,
-		Writes: writes, Snapshot: name, Reading: reading, CatchUp: s.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
+		Writes: writes, CheckConflicts: s.conflictCheck(writes), Snapshot: name, Reading: reading, CatchUp: s.catchUp(r), SystemTime: k.systemTime, ValidTime: k.validTime,
 		Present: s.present, Roles: s.payer().Roles, Tab: r.tab,
 	})
 }

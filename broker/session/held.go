@@ -247,7 +247,7 @@ func (h *heldRows) Next() (*column.Batch, error) {
 // lock locks the rows of one table in a batch.
 func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
 	s := h.r.session
-	if !s.tx.open {
+	if !s.gathers() {
 		return nil
 	}
 	var batch heldOf
@@ -263,8 +263,13 @@ func (h *heldRows) lock(t lockedTable, segments, numbers *column.Vector) error {
 	if len(rows) == 0 {
 		return nil
 	}
-	if err := s.lockRows(h.r, t, rows); err != nil {
-		return err
+	// An autocommit statement that would not wait needs no lock: its commit fails, and is retried, if
+	// the rows have changed or another session has locked them FOR UPDATE. With locks, competing
+	// queue workers would use up their retries while one of them commits.
+	if s.tx.open || t.policy != pg.LockWaitPolicy_LockWaitSkip {
+		if err := s.lockRows(h.r, t, rows); err != nil {
+			return err
+		}
 	}
 	s.tx.held.merge(batch)
 	return nil

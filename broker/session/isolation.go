@@ -82,7 +82,9 @@ func (s *Session) serializableReads() []*pb.TableRead {
 	if s.tx.reading != nil {
 		if snap := s.tx.reading.Snapshot(); snap != nil {
 			for _, t := range snap.Tables {
-				reads = append(reads, &pb.TableRead{TableId: t.ID, Index: t.Index, Written: t.EndsByPartition()[api.WritePartition], Commit: s.tx.head})
+				reads = append(reads, &pb.TableRead{
+					TableId: t.ID, Name: s.tx.reading.Name(t.ID), Index: t.Index, Written: t.EndsByPartition()[api.WritePartition], Commit: s.tx.head,
+				})
 			}
 		}
 	}

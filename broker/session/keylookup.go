@@ -127,9 +127,12 @@ func equal(a, b *pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{op}, Lexpr: a, Rexpr: b, Location: -1}}}
 }
 
+// keyMatch receives the number of a new row, and the segment of a stored row with the same key.
+type keyMatch func(row int, segment []byte) error
+
 // find calls f with each row that has the key of one in the table. gone are rows that the statement
 // takes away, nil for none.
-func (k *newKeys) find(s *Session, r *Result, key *uniqueKey, gone *goneRows, f func(row int) error) error {
+func (k *newKeys) find(s *Session, r *Result, key *uniqueKey, gone *goneRows, f keyMatch) error {
 	defer s.inPresent(r)()
 	return k.findSeen(s, r, key, gone, f)
 }
@@ -146,7 +149,7 @@ func (s *Session) inPresent(r *Result) (back func()) {
 }
 
 // findSeen is find among the rows that the statement sees.
-func (k *newKeys) findSeen(s *Session, r *Result, key *uniqueKey, gone *goneRows, f func(row int) error) error {
+func (k *newKeys) findSeen(s *Session, r *Result, key *uniqueKey, gone *goneRows, f keyMatch) error {
 	if s.looseMeets(k) { // else nobody need see them for this
 		if err := s.stageLoose(r.ctx); err != nil {
 			return err
@@ -163,7 +166,7 @@ func (k *newKeys) findSeen(s *Session, r *Result, key *uniqueKey, gone *goneRows
 		if gone.has(segment, row) {
 			return nil
 		}
-		return f(place)
+		return f(place, segment)
 	}
 	if key.index == nil {
 		return s.lookUp(r, k.table, key.Columns, key.cols, k.rows.N, found)

@@ -322,7 +322,7 @@ func (k *newKeys) check(s *Session, r *Result, gone *goneRows) (*pb.KeyWrites, e
 		if slices.Contains(k.known, key.Name) {
 			continue
 		}
-		if err := k.find(s, r, key, gone, func(row int) error { return taken(key, row) }); err != nil {
+		if err := k.find(s, r, key, gone, func(row int, _ []byte) error { return taken(key, row) }); err != nil {
 			return nil, err
 		}
 	}

@@ -77,7 +77,7 @@ func (s *Session) stageLoose(ctx context.Context) error {
 			return err
 		}
 		s.tx.loose = s.tx.loose[1:]
-		s.tx.writes.changes = append(s.tx.writes.changes, Change{Table: l.table.ID, Block: b, Keys: mergeKeys(l.claims...)})
+		s.tx.writes.add(s.writeIndex, Change{Table: l.table.ID, Block: b, Keys: mergeKeys(l.claims...)})
 	}
 	return nil
 }

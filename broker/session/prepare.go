@@ -134,6 +134,15 @@ func (s *Session) prepare(ctx context.Context, stmt *Statement, types []schema.T
 	if writesInWith(stmt.Node) {
 		return p, s.prepareCombined(ctx, p)
 	}
+	if s.combined == nil && locksForWrite(stmt.Node) {
+		// A correlated subquery cannot be resolved by itself. Preparing the statement as written
+		// distinguishes that case, which checkLocksTaken rejects, from a misspelled name.
+		combined := *p
+		err := s.prepareCombined(ctx, &combined)
+		if code := sqlerr.Code(err); err == nil || code != sqlerr.UndefinedColumn && code != sqlerr.UndefinedTable {
+			return &combined, err
+		}
+	}
 	switch n := stmt.Node.Node.(type) {
 	case *pg.Node_SelectStmt:
 		return p, s.planQuery(ctx, p, stmt)

@@ -23,6 +23,11 @@ func (s *Session) compile(ctx context.Context, stmt *Statement, opt plan.Options
 // flushed before any query that reads a table. Key lookups are exempt, because their callers search
 // the buffer themselves.
 func (s *Session) runPlan(r *Result, p *Prepared, root plan.Node, env rel.Env) (rel.Rows, error) {
+	if outer := r.prepared; outer != nil && (outer.writing != nil || outer.define != nil) {
+		if err := p.checkLocksTaken(); err != nil {
+			return nil, err
+		}
+	}
 	if len(s.tx.loose) > 0 && !p.keyLookup && p.query.ReadsTables() {
 		if err := s.stageLoose(r.ctx); err != nil {
 			return nil, err
@@ -48,6 +53,8 @@ func (s *Session) within(r *Result, p *Prepared, params []column.Value) (rel.Row
 	rows, err := s.start(inner.ctx, &inner, p, root, params)
 	if err != nil {
 		inner.stop()
+	} else if p.holding != nil {
+		rows = &heldRows{rows, r, p.holding}
 	}
 	return rows, err
 }

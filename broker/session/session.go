@@ -56,7 +56,10 @@ type Session struct {
 	spare    spareRows
 	lookups  map[lookupOf]*keyLookup // for rows of unique keys
 	own      private                 // the catalog that only this session sees
-	combined *combined               // the statement at hand that has others in its WITH which write, else nil
+	// writeIndex is a log index that all reads of the current data-modifying statement have reached.
+	writeIndex uint64
+
+	combined *combined // the statement at hand that has others in its WITH which write, else nil
 	stored   map[string]*Prepared
 	cursors  map[string]*cursor
 	inbox    inbox

@@ -63,6 +63,8 @@ type Change struct {
 	// Undo, when not nil, is called when the change is rolled back: it takes away what was
 	// prepared for it outside of the session. It must not wait.
 	Undo func()
+
+	checked *checkedVersion // of Dead and Keys; see checkConflicts
 }
 
 // Transaction is what a session has written since BEGIN, in order: nobody else sees it until
@@ -110,6 +112,19 @@ func (t *Transaction) Of(table uint32) (out TableChanges) {
 		}
 	}
 	return out
+}
+
+// Renames reports whether the transaction has created or renamed a table.
+func (t *Transaction) Renames(table uint32) bool {
+	if t == nil {
+		return false
+	}
+	for i := range t.changes {
+		if c := t.changes[i].Command.GetChangeTable(); c.GetTableId() == table && c.GetName() != "" {
+			return true
+		}
+	}
+	return false
 }
 
 // commands returns what publishes the transaction: the commands in their order, and between
@@ -218,7 +233,7 @@ func (s *Session) change(ctx context.Context, changes ...Change) error {
 		if err := s.stageLoose(ctx); err != nil {
 			return err
 		}
-		s.tx.writes.changes = append(s.tx.writes.changes, changes...)
+		s.tx.writes.add(s.writeIndex, changes...)
 		return nil
 	}
 	alone := Transaction{changes}

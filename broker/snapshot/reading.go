@@ -20,6 +20,7 @@ type Reading struct {
 	behind error // why state may lack what statements are to see
 	tables map[uint32]*Table
 	fixing map[uint32]*sync.Mutex
+	names  map[uint32]string // by which tables were first read
 }
 
 // State returns the state of the cluster at the first call. An error of now tells why it may lack what the
@@ -78,6 +79,31 @@ func (r *Reading) Note(t *Table) {
 		r.tables = map[uint32]*Table{}
 	}
 	r.tables[t.ID] = t
+}
+
+// NoteName records the name by which a table is read. It returns false if the name referred to
+// another table earlier, which no longer has that name in the state now.
+func (r *Reading) NoteName(id uint32, name string, now *clusterview.State) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for other, earlier := range r.names {
+		// The halves of a hybrid table share their name.
+		if t := now.Tables[other]; other != id && earlier == name && (t == nil || t.Name != name) {
+			return false
+		}
+	}
+	if r.names == nil {
+		r.names = map[uint32]string{}
+	}
+	r.names[id] = cmp.Or(r.names[id], name)
+	return true
+}
+
+// Name returns the name by which a table was first read, or "" if none was recorded.
+func (r *Reading) Name(id uint32) string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.names[id]
 }
 
 // Fix returns what is read of a table. The first who asks finds it out, and the others wait.

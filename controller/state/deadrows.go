@@ -32,15 +32,25 @@ func (t *tx) kill(tab *pb.Table, dead []*pb.DeadRows) error {
 		if size += len(d.Rows); size > maxDeadBytes {
 			return invalid("table %s: the deleted rows are too scattered for one commit: the delete bitmap exceeds %d MiB", tab.Name, maxDeadBytes>>20)
 		}
-		seg := t.Segment(d.Segment)
-		if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-			return conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+		seg, err := t.chosenSegment(tab, d)
+		if err != nil {
+			return err
 		}
 		if err := t.killIn(seg, d); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// chosenSegment returns the segment in which a transaction chose rows, or a conflict if that segment
+// has been replaced.
+func (s *State) chosenSegment(tab *pb.Table, d *pb.DeadRows) (*pb.Segment, error) {
+	seg := s.Segment(d.Segment)
+	if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
+		return nil, conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+	}
+	return seg, nil
 }
 
 // recordsLateRows reports whether w only deletes rows that came from a stream. SQL never does that.
@@ -158,9 +168,9 @@ func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 // itself did to them before this step does not matter.
 func (t *tx) holds(tab *pb.Table, held []*pb.DeadRows) error {
 	for _, d := range held {
-		seg := t.Segment(d.Segment)
-		if seg == nil || seg.TableId != tab.Id || !api.Visible(seg) {
-			return conflict("table %s: segment %s was replaced by a concurrent write", tab.Name, d.Segment)
+		seg, err := t.chosenSegment(tab, d)
+		if err != nil {
+			return err
 		}
 		if n := len(seg.Dead); n > 0 && seg.Dead[n-1].Index == t.Index {
 			seg = clone(seg)

@@ -17,22 +17,22 @@ import (
 const maxKeptKeys = 1 << 17
 
 // keysStand refuses new rows of which another commit may have brought the keys meanwhile, and the end of
-// rows that others refer to by now.
-func (t *tx) keysStand(tab *pb.Table, w *pb.KeyWrites) error {
+// rows that others refer to by now. own is the number of rows that the same log entry has already added.
+func (s *State) keysStand(tab *pb.Table, w *pb.KeyWrites, own uint64) error {
 	if w == nil {
 		return nil
 	}
-	p := t.Partition(tab.Id, api.WritePartition)
+	p := s.Partition(tab.Id, api.WritePartition)
 	switch {
 	case len(w.Hashes)%8+len(w.Refers)%8+len(w.Freed)%8 != 0:
 		return invalid("table %s: key hashes must be 8 bytes each", tab.Name)
-	case w.Still && p.GetWritten() != w.Written+t.own[tab.Id]:
+	case w.Still && p.GetWritten() != w.Written+own:
 		return conflict("table %s: rows were written by a concurrent transaction", tab.Name)
 	case !w.Any && len(w.Hashes)+len(w.Freed) == 0:
 		return nil
 	}
-	taken, others := w.Written < p.GetKeysFrom(), p.GetWritten()-t.own[tab.Id]
-	for _, k := range t.keys.from(blockKey(tab.Id, w.Written)) {
+	taken, others := w.Written < p.GetKeysFrom(), p.GetWritten()-own
+	for _, k := range s.keys.from(blockKey(tab.Id, w.Written)) {
 		if taken || k.TableId != tab.Id || k.FirstSeq >= others {
 			break
 		}

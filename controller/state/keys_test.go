@@ -26,7 +26,7 @@ func TestKeys(t *testing.T) {
 	write := func(rows uint64, w *pb.KeyWrites, want error) {
 		t.Helper()
 		tx.setPartition(clone(p))
-		if err := tx.keysStand(tab, w); !errors.Is(err, want) {
+		if err := tx.keysStand(tab, w, tx.own[tab.Id]); !errors.Is(err, want) {
 			t.Errorf("%v after %d rows: %v, want %v", w, p.Written, err, want)
 		} else if err == nil {
 			tx.claimKeys(tab, p, w)

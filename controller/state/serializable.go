@@ -16,6 +16,8 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 		switch {
 		case tab == nil:
 			return conflict("a table that the transaction read has been dropped")
+		case read.Name != "" && read.Name != tab.Name:
+			return conflict("table %s has been renamed since the transaction read it", read.Name)
 		case t.streamOnly(tab):
 			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction that writes cannot read stream table %s", tab.Name)
 		case t.changedSince(read):

@@ -125,7 +125,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 	if err := t.holds(tab, w.Held); err != nil {
 		return err
 	}
-	if err := t.keysStand(tab, w.Keys); err != nil {
+	if err := t.keysStand(tab, w.Keys, t.own[tab.Id]); err != nil {
 		return err
 	}
 	if w.Truncate && !tab.Temporal {

@@ -114,6 +114,7 @@ func TestSerializable(t *testing.T) {
 	n := sharedNode(t)
 	a, b := connect(t, n), connect(t, n)
 	script(t, a, "CREATE TABLE ser_read (id int PRIMARY KEY)", "CREATE TABLE ser_write (id int)")
+	const swap = "ALTER TABLE ser_read RENAME TO ser_old; ALTER TABLE ser_other RENAME TO ser_read; ALTER TABLE ser_old RENAME TO ser_other"
 	for _, c := range []struct{ read, concurrent, want string }{
 		{"SELECT * FROM ser_read", "INSERT INTO ser_read VALUES (1), (2), (3)", "40001"},
 		{"SELECT * FROM ser_read WHERE id = 9", "INSERT INTO ser_read VALUES (9)", "40001"},
@@ -122,6 +123,9 @@ func TestSerializable(t *testing.T) {
 		{"DELETE FROM ser_read WHERE id = 3", "INSERT INTO ser_write VALUES (1)", ""},
 		{"SELECT * FROM ser_read", "TRUNCATE ser_read", "40001"},
 		{"SELECT * FROM ser_read", "SELECT 1", ""},
+		{"SELECT * FROM ser_read; ALTER TABLE ser_read RENAME TO ser_own; SELECT * FROM ser_own; ALTER TABLE ser_own RENAME TO ser_read", "SELECT 1", ""},
+		{"CREATE TABLE ser_other (id int PRIMARY KEY); SELECT * FROM ser_other", "SELECT 1", ""},
+		{"SELECT * FROM ser_read", swap, "40001"},
 	} {
 		script(t, a, "BEGIN ISOLATION LEVEL SERIALIZABLE", c.read, "INSERT INTO ser_write VALUES (1)")
 		script(t, b, c.concurrent)
@@ -130,8 +134,94 @@ func TestSerializable(t *testing.T) {
 		}
 	}
 	script(t, a, "BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT * FROM ser_read")
+	script(t, b, swap)
+	scripted(t, a, "SELECT * FROM ser_read -- 40001\nROLLBACK")
+	script(t, a, "BEGIN ISOLATION LEVEL SERIALIZABLE", "SELECT * FROM ser_read")
 	script(t, b, "INSERT INTO ser_read VALUES (1)")
 	expectAnswer(t, a, "COMMIT AND CHAIN; SHOW transaction_isolation", "COMMIT, serializable")
+}
+
+func TestReadCommittedAfterConflict(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE lost (id int PRIMARY KEY, v int); INSERT INTO lost VALUES (1, 0), (2, 0), (3, 0)")
+	const count, failure = "SELECT count(*) FROM lost", "ERROR 40001"
+	for _, c := range []struct{ own, concurrent, next, want string }{
+		{"UPDATE lost SET v = 1 WHERE id = 1", "UPDATE lost SET v = 2 WHERE id = 1", count, failure},
+		{"DELETE FROM lost WHERE id = 1", "UPDATE lost SET v = 3 WHERE id = 1", "INSERT INTO lost VALUES (1, 0)", failure},
+		{"DELETE FROM lost WHERE id = 1", "UPDATE lost SET v = 4 WHERE id = 1", "WITH d AS (DELETE FROM lost RETURNING id) SELECT * FROM d", failure},
+		{"INSERT INTO lost VALUES (4, 0)", "INSERT INTO lost VALUES (4, 1)", count, failure},
+		{"INSERT INTO lost VALUES (5, 0)", "UPDATE lost SET id = 5 WHERE id = 4", count, failure},
+		{"UPDATE lost SET v = 1 WHERE id = 1", "UPDATE lost SET v = 2 WHERE id = 2", count, "4"},
+		{"INSERT INTO lost VALUES (6, 0); UPDATE lost SET v = 1 WHERE id = 6", "DELETE FROM lost WHERE id = 3; INSERT INTO lost VALUES (7, 0)", count, "5"},
+		{"SAVEPOINT s; DELETE FROM lost WHERE id = 1; ROLLBACK TO s", "UPDATE lost SET v = 5 WHERE id = 1", count, "4"},
+	} {
+		script(t, a, "BEGIN", c.own)
+		script(t, b, c.concurrent)
+		if got := answer(a, c.next); got != c.want {
+			t.Errorf("%s after %s, concurrently with %s: %s, want %s", c.next, c.own, c.concurrent, got, c.want)
+		}
+		script(t, a, "ROLLBACK")
+	}
+
+	// A successful check must not hide a later conflict.
+	script(t, a, "BEGIN", "DELETE FROM lost WHERE id = 1")
+	script(t, b, "UPDATE lost SET v = 6 WHERE id = 2")
+	expectAnswer(t, a, count, "3")
+	script(t, b, "UPDATE lost SET v = 6 WHERE id = 1")
+	expectAnswer(t, a, count, failure)
+}
+
+func TestSkippedKeyMustBeInSnapshot(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	script(t, a, "CREATE TABLE first_wins (id int PRIMARY KEY) WITH (mode = dedup)", "INSERT INTO first_wins VALUES (1)",
+		"BEGIN ISOLATION LEVEL REPEATABLE READ", "SELECT * FROM first_wins")
+	script(t, b, "INSERT INTO first_wins VALUES (2)")
+	expectAnswer(t, a, "INSERT INTO first_wins VALUES (1), (3); INSERT INTO first_wins VALUES (3)", "INSERT 0 1, INSERT 0 0")
+	scripted(t, a, `
+WITH i AS (INSERT INTO first_wins VALUES (4)) INSERT INTO first_wins VALUES (4)
+SAVEPOINT s
+INSERT INTO first_wins VALUES (2) -- 40001
+ROLLBACK TO s
+INSERT INTO first_wins VALUES (1), (2) ON CONFLICT DO NOTHING -- 40001`)
+}
+
+func TestLockingSubqueries(t *testing.T) {
+	n := sharedNode(t)
+	a, b := connect(t, n), connect(t, n)
+	const next = "SELECT id FROM queue WHERE worker IS NULL ORDER BY id LIMIT 1 FOR UPDATE"
+	scripted(t, a, `
+CREATE TABLE queue (id int, worker text); CREATE TABLE queue_log (id int); INSERT INTO queue VALUES (1), (2), (3), (4)
+INSERT INTO queue_log `+next+` -- 0A000
+INSERT INTO queue_log VALUES ((`+next+`)) -- 0A000
+UPDATE queue SET id = (`+next+`) -- 0A000
+DELETE FROM queue RETURNING (`+next+`) -- 0A000
+DELETE FROM queue q WHERE EXISTS (SELECT FROM queue WHERE id = q.id FOR UPDATE) -- 0A000
+DELETE FROM queue WHERE id IN (SELECT * FROM (`+next+`) s) -- 0A000
+MERGE INTO queue_log l USING (`+next+`) s ON l.id = s.id WHEN MATCHED THEN DELETE -- 0A000
+CREATE TABLE queue_copy AS `+next+` -- 0A000
+PREPARE copy_next AS INSERT INTO queue_log `+next+`; EXECUTE copy_next -- 0A000
+DELETE FROM queue WHERE id IN (SELECT misspelled FROM queue FOR UPDATE) -- 42703`)
+	for _, locking := range []string{
+		"UPDATE queue SET worker = 'a' WHERE id IN (" + next + " SKIP LOCKED)",
+		"DELETE FROM queue_log USING (" + next + ") n WHERE n.id = queue_log.id",
+		"WITH n AS (" + next + ") INSERT INTO queue_log SELECT id FROM n",
+		"WITH u AS (UPDATE queue SET worker = 'a' WHERE id = ANY (ARRAY(" + next + ")) RETURNING id) SELECT * FROM u",
+	} {
+		script(t, a, "BEGIN", locking)
+		scripted(t, b, `
+DELETE FROM queue WHERE id = (`+next+` NOWAIT) -- 55P03
+DELETE FROM queue WHERE id = (`+next+` SKIP LOCKED) -- 40001`)
+		script(t, a, "ROLLBACK")
+	}
+	expectAnswer(t, a, "UPDATE queue SET worker = 'a' WHERE id = ("+next+") RETURNING id", "1")
+	expectAnswer(t, b, "DELETE FROM queue WHERE id = 1", "DELETE 1") // The lock ended with the statement.
+	var id int
+	err := b.QueryRow(t.Context(), "UPDATE queue SET worker = $1 WHERE id IN (SELECT id FROM queue WHERE id > $2 ORDER BY id LIMIT $3 FOR UPDATE SKIP LOCKED) RETURNING id", "b", 2, 1).Scan(&id)
+	if id != 3 || err != nil {
+		t.Errorf("claimed job %d (%v), want 3", id, err)
+	}
 }
 
 func TestAdvisoryLocks(t *testing.T) {

@@ -1,0 +1,31 @@
+package scatter
+
+import (
+	"testing"
+
+	"github.com/RoaringBitmap/roaring/v2"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+func TestRowsMovedBySeal(t *testing.T) {
+	rows, err := roaring.BitmapOf(1, 5).ToBytes()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		status pb.SegmentStatus
+		rows   uint64
+		want   bool
+	}{
+		{pb.SegmentStatus_SEGMENT_CONSUMING, 0, false},
+		{pb.SegmentStatus_SEGMENT_ENDED, 6, false},
+		{pb.SegmentStatus_SEGMENT_ENDED, 5, true},
+	} {
+		seg := &pb.Segment{Partition: api.WritePartition, Status: c.status, Rows: c.rows}
+		if got := rowsMoved(seg, &pb.DeadRows{Rows: rows}); got != c.want {
+			t.Errorf("%v with %d rows: %v, want %v", c.status, c.rows, got, c.want)
+		}
+	}
+}

@@ -1,0 +1,23 @@
+package state
+
+import "github.com/alluviumdb/alluvium/api/pb"
+
+// CheckUncommitted returns a conflict if the deleted rows or the keys of an open transaction
+// conflict with a committed transaction, so that the open one can no longer commit. It ignores row
+// locks, which may be released in time.
+func (s *State) CheckUncommitted(w *pb.TableWrites) error {
+	tab := s.Table(w.TableId)
+	if tab == nil {
+		return notFound("table with id %d does not exist", w.TableId)
+	}
+	for _, d := range w.Dead {
+		seg, err := s.chosenSegment(tab, d)
+		if err == nil {
+			_, err = alive(seg, d)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.keysStand(tab, w.Keys, 0)
+}

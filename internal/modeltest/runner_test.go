@@ -217,7 +217,7 @@ func (r *runner) remember(clause string) {
 func (r *runner) scan(step) error {
 	view, ok := r.view(mainSession)
 	if !ok {
-		return nil
+		return r.readAfterConflict(mainSession)
 	}
 	if r.model == temporalModel {
 		return r.check(mainSession, selectPeriods(r.name, view.columns, everyRow), view.visible())
@@ -238,7 +238,7 @@ func (r *runner) query(st step) error {
 	session, from := r.session(st), r.name
 	view, ok := r.view(session)
 	if !ok {
-		return nil
+		return r.readAfterConflict(session)
 	}
 	if len(r.history) > 0 && !r.inTransaction(session) && st.seed.chance("past", 25) {
 		past := r.history[max(0, len(r.history)-1-st.seed.intn("age", 8))]

@@ -40,7 +40,8 @@ func (r *runner) mayFail(session int, err error) bool {
 	return r.inTransaction(session) && r.tx.mayFail && hasState(err, sqlerr.SerializationFailure)
 }
 
-// view returns the table as a session sees it. ok is false if that is unspecified.
+// view returns the table as a session sees it. ok is false if that is unspecified, or if the
+// transaction conflicts with a concurrent one.
 func (r *runner) view(session int) (_ table, ok bool) {
 	switch {
 	case !r.inTransaction(session):
@@ -51,6 +52,24 @@ func (r *runner) view(session int) (_ table, ok bool) {
 		return r.tx.snapshot.apply(r.hasKey(), r.tx.changes...)
 	}
 	return r.committed.apply(r.hasKey(), r.tx.changes...)
+}
+
+// readAfterConflict is called when a session has no view. If the reason is that its READ COMMITTED
+// transaction conflicts with a concurrent commit, reading the table must fail.
+func (r *runner) readAfterConflict(session int) error {
+	if r.tx.unspecified || r.tx.snapshot != nil || r.model == temporalModel {
+		return nil
+	}
+	_, err := r.exec(session, "SELECT * FROM "+r.name)
+	switch {
+	case err == nil:
+		return wrongResult("the transaction read a table although it conflicts with a concurrent one")
+	case !hasState(err, sqlerr.SerializationFailure):
+		return err
+	}
+	r.comment("fails with 40001")
+	r.coverage["read after a conflict"]++
+	return r.rollBack()
 }
 
 func (r *runner) begin(st step) error {

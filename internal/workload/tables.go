@@ -125,11 +125,10 @@ func (bank) setup() []string {
 func (bank) write(ctx context.Context, c *client) error {
 	amount := 1 + c.rng.IntN(100)
 	var updates []string
-	// The accounts differ. A READ COMMITTED transaction that has lost a conflict on a row sees both
-	// its own version and the winner's until its COMMIT fails (docs/known-limitations.md).
-	accounts := c.rng.Perm(2 * accountsPerTable)
-	for i, change := range []int{-amount, amount} {
-		id, table := accounts[i], "checking"
+	// The second update of an account must find one row, even after a concurrent update of it.
+	from, to := c.rng.IntN(2*accountsPerTable), c.rng.IntN(2*accountsPerTable)
+	for _, step := range [][2]int{{from, -amount - 1}, {to, amount}, {from, 1}} {
+		id, change, table := step[0], step[1], "checking"
 		if id >= accountsPerTable {
 			table = "savings"
 		}

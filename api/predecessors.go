@@ -6,8 +6,16 @@ import "strings"
 // restored from, directly or indirectly, oldest first and separated by spaces.
 const SettingRestoredFrom = "alluvium.restored.from"
 
-// Predecessors returns the cluster IDs in a value of SettingRestoredFrom.
-func Predecessors(setting string) []string { return strings.Fields(setting) }
+// Predecessors returns the cluster IDs in a value of SettingRestoredFrom or SettingRecoveredFrom.
+// It also accepts commas, which stored values of SettingRecoveredFrom may have as separators.
+func Predecessors(setting string) []string {
+	return strings.Fields(strings.ReplaceAll(setting, ",", " "))
+}
+
+// AppendPredecessor returns a value of either setting with one more cluster ID.
+func AppendPredecessor(setting, clusterID string) string {
+	return strings.Join(append(Predecessors(setting), clusterID), " ")
+}
 
 // InternalSetting reports whether a cluster setting is maintained by the cluster itself. Users can
 // neither list nor change such a setting.

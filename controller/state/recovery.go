@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -18,7 +17,7 @@ import (
 func (s *State) Recovered(clusterID string, now time.Time) *State {
 	t := newTx(s, s.Index+1, &pb.Command{Version: max(s.version, 1), Release: s.release, TimeMicros: now.UnixMicro()})
 	t.renameCluster(clusterID)
-	t.settings.set(api.SettingRecoveredFrom, strings.TrimPrefix(s.Setting(api.SettingRecoveredFrom)+","+s.ClusterID, ","))
+	t.settings.set(api.SettingRecoveredFrom, api.AppendPredecessor(s.Setting(api.SettingRecoveredFrom), s.ClusterID))
 	for in := range s.Instances() {
 		if in.Role == pb.Role_ROLE_CONTROLLER {
 			t.instances.delete(in.Id)

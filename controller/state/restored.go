@@ -2,7 +2,6 @@ package state
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -15,7 +14,7 @@ func (s *State) Predecessors() []string { return api.Predecessors(s.Setting(api.
 // renameCluster gives the state a new cluster ID, and records the old one as a predecessor.
 func (t *tx) renameCluster(clusterID string) {
 	if t.ClusterID != clusterID {
-		t.settings.set(api.SettingRestoredFrom, strings.Join(append(t.Predecessors(), t.ClusterID), " "))
+		t.settings.set(api.SettingRestoredFrom, api.AppendPredecessor(t.Setting(api.SettingRestoredFrom), t.ClusterID))
 	}
 	t.ClusterID = clusterID
 }

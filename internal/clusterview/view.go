@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -261,7 +260,7 @@ func (v *View) checkCluster(id string) error {
 // mayJoinRecovered reports whether st is the state of a cluster that has replaced the expected one
 // after a loss of quorum. A view that has shown a state never joins, since it could go back in time.
 func (v *View) mayJoinRecovered(st *State) bool {
-	return !v.State().Synced && slices.Contains(strings.Split(st.Settings[api.SettingRecoveredFrom], ","), v.cluster)
+	return !v.State().Synced && slices.Contains(api.Predecessors(st.Settings[api.SettingRecoveredFrom]), v.cluster)
 }
 
 // show tells of deletions and then publishes the state.

@@ -80,7 +80,7 @@ func (a *archiver) runRound(ctx context.Context) error {
 	started := c.cfg.Now()
 	st, err := a.uploadBlocks(ctx)
 	if err == nil && wiping {
-		err = a.states.Wipe(ctx, st, c.commandTime(st.Index))
+		err = a.states.Wipe(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
 	} else if err == nil {
 		err = a.states.Write(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
 	}
@@ -192,6 +192,9 @@ func (c *Controller) commandTime(index uint64) time.Time {
 
 // archiveLog shows a node's log to the archive.
 type archiveLog struct{ node *raft.Node }
+
+// Term implements archive.Log.
+func (l archiveLog) Term(index uint64) uint64 { return l.node.Term(index) }
 
 // Commands implements archive.Log.
 func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) error {

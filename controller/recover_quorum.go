@@ -38,14 +38,25 @@ type QuorumRecoveryConfig struct {
 type RecoveryPoint struct {
 	// Index is the last log entry, or 0 if there is no such copy.
 	Index uint64
+	// Term is the Raft term of the last log entry, or 0 if it is unknown.
+	Term uint64
 	// Time is zero if it is unknown.
 	Time time.Time
+}
+
+// After reports whether p is more recent than q. As in a Raft election, the term takes precedence:
+// a deposed leader can have a long log whose last entries were never committed.
+func (p RecoveryPoint) After(q RecoveryPoint) bool {
+	if p.Term != q.Term && p.Term != 0 && q.Term != 0 {
+		return p.Term > q.Term
+	}
+	return p.Index > q.Index
 }
 
 // QuorumRecovery is the result of RecoverQuorum.
 type QuorumRecovery struct {
 	OldCluster, NewCluster string
-	// Survivor and Archive are the two sources. The one with the higher index was used.
+	// Survivor and Archive are the two sources. The archive was used if it is After the survivor.
 	Survivor, Archive RecoveryPoint
 	// Servers are the IDs of the servers that can rejoin with their data.
 	Servers []string
@@ -85,16 +96,16 @@ func RecoverQuorum(ctx context.Context, cfg QuorumRecoveryConfig) (*QuorumRecove
 }
 
 func (rec *QuorumRecovery) newestState(ctx context.Context, cfg QuorumRecoveryConfig) (*state.State, error) {
-	survivor, last, err := raft.ReadSurvivor(raftDir(cfg.DataDir), cfg.Box, cfg.Logger)
+	local, err := raft.ReadSurvivor(raftDir(cfg.DataDir), cfg.Box, cfg.Logger)
 	if err != nil {
 		return nil, err
 	}
-	cluster := cfg.Cluster
+	survivor, cluster := local.State, cfg.Cluster
 	if survivor != nil {
 		if cluster != "" && cluster != survivor.ClusterID {
 			return nil, fmt.Errorf("data directory belongs to cluster %s, not to cluster %s", survivor.ClusterID, cluster)
 		}
-		cluster, rec.Survivor = survivor.ClusterID, RecoveryPoint{survivor.Index, last}
+		cluster, rec.Survivor = survivor.ClusterID, RecoveryPoint{Index: survivor.Index, Term: local.Term, Time: local.Time}
 	}
 	if cfg.DeepStore == nil {
 		if survivor == nil {
@@ -106,17 +117,29 @@ func (rec *QuorumRecovery) newestState(ctx context.Context, cfg QuorumRecoveryCo
 	if err != nil {
 		return nil, err
 	}
-	rec.Archive.Index = archived.Index
-	if rec.Archive.Time, err = archive.LastWritten(ctx, cfg.DeepStore, archived.ClusterID); err != nil {
+	if rec.Archive, err = archivedPoint(ctx, cfg.DeepStore, archived); err != nil {
 		return nil, err
 	}
 	switch {
-	case rec.Survivor.Index >= archived.Index:
+	case !rec.Archive.After(rec.Survivor):
 		return survivor, nil
 	case hasSealedSecrets(archived):
 		return nil, errors.New("could not decrypt the credentials in the deep store: the cluster secret is missing or wrong")
 	}
 	return archived, nil
+}
+
+// archivedPoint returns the recovery point of an archived state. If an older release wrote the
+// archive, the time is that of the last upload, which is later than the last commit that it holds.
+func archivedPoint(ctx context.Context, deep objstore.Store, st *state.State) (p RecoveryPoint, err error) {
+	p.Index = st.Index
+	if p.Term, err = archive.TermOf(ctx, deep, st); err != nil {
+		return p, err
+	}
+	if p.Time, err = archive.TimeOf(ctx, deep, st); err == nil && p.Time.IsZero() {
+		p.Time, err = archive.LastWritten(ctx, deep, st.ClusterID)
+	}
+	return p, err
 }
 
 func hasSealedSecrets(st *state.State) bool {

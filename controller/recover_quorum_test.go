@@ -2,10 +2,14 @@ package controller
 
 import (
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
+	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
 // Clients cannot write the setting, so they could not post a list of settings that includes it.
@@ -22,6 +26,62 @@ func TestRecoveredFromIsNotListed(t *testing.T) {
 		}
 		if _, ok := listed.(map[string]string)[api.SettingRecoveredFrom]; ok {
 			t.Errorf("the settings are %v", listed)
+		}
+	})
+}
+
+// logOfTerm is an archive.Log whose entries all have one term. It only supports snapshots.
+type logOfTerm struct {
+	archive.Log
+	term uint64
+}
+
+func (l logOfTerm) Term(uint64) uint64 { return l.term }
+
+// The survivor's log is longer than the archive. If a leader of a later term wrote the archive, the
+// additional entries are those of a deposed leader.
+func TestRecoverQuorumComparesTerms(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		dir, ctx := t.TempDir(), t.Context()
+		n := one(t, func(cfg *Config) { cfg.DataDir = dir })
+		archived := n.State()
+		term := archiveLog{n.node}.Term(archived.Index)
+		put := &pb.PutSetting{Key: "alluvium.tasks", Value: "off"}
+		if _, err := n.propose(ctx, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
+			t.Fatal(err)
+		}
+		n.stop()
+
+		for _, tc := range []struct {
+			name        string
+			term        uint64
+			at          time.Time
+			wantArchive bool
+		}{
+			{"same term", term, time.Unix(1000, 0), false},
+			{"later term", term + 1, time.Unix(1000, 0), true},
+			{"archive of an older release", 0, time.Time{}, false},
+		} {
+			deep, err := objstore.Open(ctx, "file://"+t.TempDir(), objstore.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer deep.Close()
+			w := archive.NewWriter(deep, archived.ClusterID, "test", vfs.OS, t.TempDir())
+			if err := w.Write(ctx, archived, tc.at, logOfTerm{term: tc.term}); err != nil {
+				t.Fatal(err)
+			}
+			var rec QuorumRecovery
+			st, err := rec.newestState(ctx, QuorumRecoveryConfig{DataDir: dir, DeepStore: deep, Secret: "test"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if usedArchive := st.Setting(put.Key) == ""; usedArchive != tc.wantArchive {
+				t.Errorf("%s: used the archive: %t; %+v", tc.name, usedArchive, rec)
+			}
+			if at := rec.Archive.Time; at.IsZero() || !tc.at.IsZero() && !at.Equal(tc.at) {
+				t.Errorf("%s: the archive's time is %v, and it records %v", tc.name, at, tc.at)
+			}
 		}
 	})
 }

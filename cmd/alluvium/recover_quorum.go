@@ -65,7 +65,7 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 
 func printQuorumRecovery(out io.Writer, rec *controller.QuorumRecovery, dryRun bool) {
 	source, point := "this controller", rec.Survivor
-	if rec.Archive.Index > point.Index {
+	if rec.Archive.After(point) {
 		source, point = "the deep store", rec.Archive
 	}
 	fmt.Fprintf(out, "Cluster:          %s\n", rec.OldCluster)
@@ -88,11 +88,15 @@ func printQuorumRecovery(out io.Writer, rec *controller.QuorumRecovery, dryRun b
 }
 
 func formatRecoveryPoint(p controller.RecoveryPoint) string {
-	switch {
-	case p.Index == 0:
+	if p.Index == 0 {
 		return "none"
-	case p.Time.IsZero():
-		return fmt.Sprintf("log entry %d", p.Index)
 	}
-	return fmt.Sprintf("log entry %d (%s)", p.Index, p.Time.UTC().Format(time.RFC3339))
+	text := fmt.Sprintf("log entry %d", p.Index)
+	if p.Term != 0 {
+		text += fmt.Sprintf(" of term %d", p.Term)
+	}
+	if !p.Time.IsZero() {
+		text += fmt.Sprintf(" (%s)", p.Time.UTC().Format(time.RFC3339))
+	}
+	return text
 }

@@ -6,11 +6,11 @@
 // Below state/<cluster>/ an object is named by the index of the state that it leads
 // to:
 //
-//	<index>@<time>.snapshot        the state
-//	<index>-<after>@<time>.journal the commands behind the state of an earlier index
+//	<index>_<term>@<time>.snapshot        the state
+//	<index>-<after>_<term>@<time>.journal the commands behind the state of an earlier index
 //
-// The time is the recovery point of that state in Unix microseconds. Older releases omit it, and
-// ignore it when they parse a key.
+// The term is the Raft term of the log entry at the index, and the time is the recovery point of
+// the state in Unix microseconds. Older releases omit both, and ignore them when they parse a key.
 //
 // All writers write what the same log says, so that it does not matter who wrote an
 // object, or whether two did. Secrets of streams and what checks passwords are sealed
@@ -52,30 +52,39 @@ var ErrOther = errors.New("the deep store has a newer cluster state than the con
 type object struct {
 	key       string
 	after, to uint64    // after is 0 for a snapshot
+	term      uint64    // 0 if unknown
 	time      time.Time // zero if unknown
 	snapshot  bool
 	bytes     int64
 }
 
-func snapshotKey(cluster string, index uint64, at time.Time) string {
-	return fmt.Sprintf("%s%s/%016x%s%s", prefix, cluster, index, timeSuffix(at), snapshotSuffix)
+func snapshotKey(cluster string, index, term uint64, at time.Time) string {
+	return fmt.Sprintf("%s%s/%016x%s%s", prefix, cluster, index, stamp(term, at), snapshotSuffix)
 }
 
-func journalKey(cluster string, after, to uint64, at time.Time) string {
-	return fmt.Sprintf("%s%s/%016x-%016x%s%s", prefix, cluster, to, after, timeSuffix(at), journalSuffix)
+func journalKey(cluster string, after, to, term uint64, at time.Time) string {
+	return fmt.Sprintf("%s%s/%016x-%016x%s%s", prefix, cluster, to, after, stamp(term, at), journalSuffix)
 }
 
-func timeSuffix(at time.Time) string {
-	if at.IsZero() {
-		return ""
+// stamp returns the optional part of a key.
+func stamp(term uint64, at time.Time) (text string) {
+	if term != 0 {
+		text = "_" + strconv.FormatUint(term, 10)
 	}
-	return "@" + strconv.FormatInt(at.UnixMicro(), 10)
+	if !at.IsZero() {
+		text += "@" + strconv.FormatInt(at.UnixMicro(), 10)
+	}
+	return text
 }
 
 func parseKey(info objstore.Info) (o object, ok bool) {
 	o = object{key: info.Key, bytes: info.Bytes}
 	name := path.Base(info.Key)
-	_, suffix, _ := strings.Cut(strings.TrimSuffix(name, path.Ext(name)), "@")
+	head, suffix, _ := strings.Cut(strings.TrimSuffix(name, path.Ext(name)), "@")
+	_, digits, _ := strings.Cut(head, "_")
+	if term, err := strconv.ParseUint(digits, 10, 64); err == nil {
+		o.term = term
+	}
 	if micros, err := strconv.ParseInt(suffix, 10, 64); err == nil {
 		o.time = time.UnixMicro(micros)
 	}

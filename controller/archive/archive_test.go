@@ -41,6 +41,9 @@ func (h *history) Commands(after, to uint64, f func(uint64, []byte) error) error
 	return nil
 }
 
+// Term implements Log.
+func (h *history) Term(index uint64) uint64 { return 1 + index/10 }
+
 // time is the recovery point of the current state.
 func (h *history) time() time.Time { return time.Unix(int64(h.st.Index), 0) }
 
@@ -137,6 +140,9 @@ func TestArchiveLeadsToTheState(t *testing.T) {
 			if at, err := TimeOf(ctx, inner, got); err != nil || !at.Equal(h.time()) {
 				t.Fatalf("seed %d: recovery point %v, %v; want %v", seed, at, err, h.time())
 			}
+			if term, err := TermOf(ctx, inner, got); err != nil || term != h.Term(got.Index) {
+				t.Fatalf("seed %d: term %d, %v; want %d", seed, term, err, h.Term(got.Index))
+			}
 		}
 		checkSealed(t, inner)
 		older := &history{st: state.New(), log: map[uint64][]byte{}}
@@ -191,10 +197,10 @@ func TestWipe(t *testing.T) {
 		if round == 1 { // else the archive has that state already
 			h.random(t, rng)
 		}
-		if err := w.Wipe(ctx, h.st, h.time()); err != nil {
+		if err := w.Wipe(ctx, h.st, h.time(), h); err != nil {
 			t.Fatal(err)
 		}
-		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || left[0].key != snapshotKey("c1", h.st.Index, h.time()) {
+		if left, err := list(ctx, store, "c1"); err != nil || len(left) != 1 || left[0].key != snapshotKey("c1", h.st.Index, h.Term(h.st.Index), h.time()) {
 			t.Fatalf("left are %v: %v", left, err)
 		}
 	}
@@ -202,7 +208,7 @@ func TestWipe(t *testing.T) {
 
 func TestParseKeyWithoutTime(t *testing.T) {
 	o, ok := parseKey(objstore.Info{Key: "state/c1/000000000000001f-0000000000000010.journal"})
-	if !ok || o.to != 31 || o.after != 16 || !o.time.IsZero() {
+	if !ok || o.to != 31 || o.after != 16 || o.term != 0 || !o.time.IsZero() {
 		t.Errorf("key of an older release: got %+v, %t", o, ok)
 	}
 }

@@ -80,6 +80,18 @@ func TimeOf(ctx context.Context, store objstore.Store, st *state.State) (time.Ti
 	return timeAt(objects, st.Index), err
 }
 
+// TermOf returns the Raft term of the last log entry of an archived state, or 0 if the archive does
+// not record it.
+func TermOf(ctx context.Context, store objstore.Store, st *state.State) (term uint64, err error) {
+	objects, err := list(ctx, store, st.ClusterID)
+	for _, o := range objects {
+		if o.to == st.Index {
+			term = max(term, o.term)
+		}
+	}
+	return term, err
+}
+
 // timeAt returns the latest time of the objects that lead to an index or to an earlier one.
 func timeAt(objects []object, index uint64) (at time.Time) {
 	for _, o := range objects {

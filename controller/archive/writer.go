@@ -23,6 +23,8 @@ var ErrGone = errors.New("the log starts at a later index")
 // Log gives the commands behind the index after, up to the index to, in order.
 type Log interface {
 	Commands(after, to uint64, f func(index uint64, command []byte) error) error
+	// Term returns the Raft term of the entry at an index, or 0 if the log no longer has it.
+	Term(index uint64) uint64
 }
 
 // A snapshot is written when the journals behind the last one are larger than it
@@ -85,24 +87,24 @@ func (w *Writer) Write(ctx context.Context, st *state.State, at time.Time, log L
 	case st.Index <= w.reached:
 		return nil
 	case w.snapshotBytes == 0, w.count >= maxJournals, w.journals > max(w.snapshotBytes, minJournals):
-		return w.snapshot(ctx, st, at, keptSnapshots)
+		return w.snapshot(ctx, st, at, log, keptSnapshots)
 	}
 	err := w.journal(ctx, st, at, log)
 	if errors.Is(err, ErrGone) {
-		return w.snapshot(ctx, st, at, keptSnapshots)
+		return w.snapshot(ctx, st, at, log, keptSnapshots)
 	}
 	return err
 }
 
 // Wipe puts a snapshot of a state in the place of all that the archive has of earlier ones.
-func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time) error {
+func (w *Writer) Wipe(ctx context.Context, st *state.State, at time.Time, log Log) error {
 	if err := w.begin(ctx, st.Index); err != nil {
 		return err
 	}
 	if at.Before(w.time) {
 		at = w.time
 	}
-	return w.snapshot(ctx, st, at, 1)
+	return w.snapshot(ctx, st, at, log, 1)
 }
 
 // begin looks how far the archive is.
@@ -135,7 +137,7 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 }
 
 func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log Log) error {
-	size, err := w.put(ctx, journalKey(w.cluster, w.reached, st.Index, at), func(out io.Writer) error {
+	size, err := w.put(ctx, journalKey(w.cluster, w.reached, st.Index, log.Term(st.Index), at), func(out io.Writer) error {
 		j := state.NewJournalWriter(out, w.cluster, w.reached, st.Index)
 		err := log.Commands(w.reached, st.Index, func(index uint64, raw []byte) error {
 			cmd := &pb.Command{}
@@ -156,8 +158,8 @@ func (w *Writer) journal(ctx context.Context, st *state.State, at time.Time, log
 	return nil
 }
 
-func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, kept int) error {
-	size, err := w.put(ctx, snapshotKey(w.cluster, st.Index, at), func(out io.Writer) error {
+func (w *Writer) snapshot(ctx context.Context, st *state.State, at time.Time, log Log, kept int) error {
+	size, err := w.put(ctx, snapshotKey(w.cluster, st.Index, log.Term(st.Index), at), func(out io.Writer) error {
 		_, err := st.WithSecrets(w.seal).WriteTo(out)
 		return err
 	})

@@ -405,3 +405,12 @@ func (n *Node) Commands(after, to uint64, f func(index uint64, command []byte) e
 	}
 	return nil
 }
+
+// Term returns the term of the log entry at an index, or 0 if the log does not have that entry.
+func (n *Node) Term(index uint64) uint64 {
+	var l raft.Log
+	if n.logs.GetLog(index, &l) != nil {
+		return 0
+	}
+	return l.Term
+}

@@ -14,43 +14,53 @@ import (
 	"github.com/alluviumdb/alluvium/internal/crypt"
 )
 
-// ReadSurvivor returns the state in the directory of a stopped node, and the time of the last
-// command in its log (zero if the log has none). The state is nil if dir holds none.
+// Survivor is the content of the directory of a stopped node.
+type Survivor struct {
+	// State is nil if the directory holds none.
+	State *state.State
+	// Term is the term of the last log entry.
+	Term uint64
+	// Time is the time of the last command, or zero if the log has none.
+	Time time.Time
+}
+
+// ReadSurvivor reads the directory of a stopped node.
 //
 // Like the library's RecoverCluster, it applies every intact log entry. A follower does not know
 // which of its last entries were committed, and any of them may have been acknowledged.
-func ReadSurvivor(dir string, box *crypt.Box, log *slog.Logger) (st *state.State, last time.Time, err error) {
+func ReadSurvivor(dir string, box *crypt.Box, log *slog.Logger) (survivor Survivor, err error) {
 	if !HasState(dir) {
-		return nil, last, nil
+		return Survivor{}, nil
 	}
 	if _, err := os.Stat(filepath.Join(dir, foundFile)); err == nil {
-		return nil, last, fmt.Errorf("%s already holds a recovered or restored cluster that has not been started", dir)
+		return Survivor{}, fmt.Errorf("%s already holds a recovered or restored cluster that has not been started", dir)
 	}
 	s, err := openLog(dir, box, newLogger(log))
 	if err != nil {
-		return nil, last, err
+		return Survivor{}, err
 	}
 	defer func() { err = errors.Join(err, s.close()) }()
 	g, _, err := s.loadSnapshot(asideDir(dir), log)
 	if err != nil {
-		return nil, last, err
+		return Survivor{}, err
 	}
 	if err := g.replay(s.logs.(*logStore), &Recovery{}); errors.Is(err, ErrDamaged) {
 		newSlog(log).Warn("using only the intact part of the Raft log", "index", g.index, "err", err)
 	} else if err != nil {
-		return nil, last, err
+		return Survivor{}, err
 	}
 	if err := g.fsm.halted(); err != nil {
-		return nil, last, err
+		return Survivor{}, err
 	}
-	if st = g.fsm.state(); st.ClusterID == "" {
-		return nil, last, nil
+	survivor = Survivor{State: g.fsm.state(), Term: g.term}
+	if survivor.State.ClusterID == "" {
+		return Survivor{}, nil
 	}
 	var entry raft.Log
-	if s.logs.GetLog(st.Index, &entry) == nil {
-		_, last = describe(entry.Data)
+	if s.logs.GetLog(survivor.State.Index, &entry) == nil {
+		_, survivor.Time = describe(entry.Data)
 	}
-	return st, last, nil
+	return survivor, nil
 }
 
 // Replace is Found for a directory that may hold a log. It moves the log and the snapshots to the

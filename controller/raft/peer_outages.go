@@ -22,7 +22,7 @@ var (
 	peerAddress = regexp.MustCompile(`(?:peer|target|server-id)="?(\{[^}]*\}|\S+)`)
 	// routineEvent matches the library's messages about events that every restart or election causes.
 	routineEvent = regexp.MustCompile(`^(heartbeat timeout reached|Election timeout reached|rejecting (pre-)?vote request since (we have a leader|our last)|` +
-		`appendEntries rejected, sending older logs|failed to get previous log|` +
+		`appendEntries rejected, sending older logs|failed to get previous log|peer has newer term|` +
 		`failed to (decode incoming command|flush response|accept connection).*(use of closed network connection|connection reset by peer|broken pipe|transport shutdown))`)
 )
 

@@ -24,3 +24,11 @@ func TestOnlyLongOutagesAreWarnings(t *testing.T) {
 		t.Errorf("an outage of 150 seconds caused %d warnings, want 2", n)
 	}
 }
+
+// A leader that hands over its leadership can hear of the new term from any follower first.
+func TestNewerTermIsNoError(t *testing.T) {
+	line := []byte(`peer has newer term, stopping replication: peer="{Voter a a:1}"`)
+	if level := new(peerOutages).level(line, slog.LevelError, time.Now()); level != slog.LevelInfo {
+		t.Errorf("the level is %v", level)
+	}
+}

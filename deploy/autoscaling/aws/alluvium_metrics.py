@@ -36,6 +36,20 @@ def values(name, text):
     return [v for v in map(float, re.findall(rf"^{name}(?:{{.*}})? (\S+)$", text, re.M)) if v >= 0]
 
 
+def loss_horizons(text):
+    """The loss horizons of one server's partitions that are more than a minute behind.
+
+    The horizon of a partition without lag equals the stream's retention, however short that is.
+    The alert AlluviumUnreadRecordsExpiring in deploy/prometheus has the same condition.
+    """
+    def by_labels(name):
+        return {labels: float(value) for labels, value in re.findall(rf"^{name}({{.*}}) (\S+)$", text, re.M)}
+
+    lag = by_labels("alluvium_server_consumer_lag_seconds")
+    return [horizon for labels, horizon in by_labels("alluvium_server_consumer_loss_horizon_seconds").items()
+            if horizon >= 0 and lag.get(labels, -1) > 60]
+
+
 def measure(cluster):
     """The figures, of which unknown ones are left out, and what is not well."""
     overview = cluster.call("GET", "/v1/overview")
@@ -46,14 +60,14 @@ def measure(cluster):
     problems += [f"{i['id']}: {part}: {state}" for group in alive.values() for i in group
                  for part, state in (i["health"] or {}).items() if state != "ok" and not part.startswith("instance ")]
     with concurrent.futures.ThreadPoolExecutor(16) as pool:
-        text = "".join(pool.map(scrape, [s["httpAddr"] for s in alive["servers"]]))
+        texts = list(pool.map(scrape, [s["httpAddr"] for s in alive["servers"]]))
     figures = {role.capitalize() + "Alive": len(group) for role, group in alive.items()} | {
         "Problems": len(problems),
         "DiskUsed": max((100 * s["diskUsedBytes"] / s["diskTotalBytes"] for s in alive["servers"] if s["diskTotalBytes"]), default=None),
         "Lag": max((t["lagMillis"] / 1000 for t in tables if t["lagMillis"] >= 0), default=None),
         "RowsPerSecond": sum(max(t["rowsPerSecond"], 0) for t in tables),
-        "UploadsPending": max(values("alluvium_server_uploads_pending", text), default=None),
-        "LossHorizon": min(values("alluvium_server_consumer_loss_horizon_seconds", text), default=None),
+        "UploadsPending": max(values("alluvium_server_uploads_pending", "".join(texts)), default=None),
+        "LossHorizon": min((horizon for text in texts for horizon in loss_horizons(text)), default=None),
     }
     return {name: value for name, value in figures.items() if value is not None}, problems
 

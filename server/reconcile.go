@@ -118,7 +118,7 @@ func (s *Server) ensureSegment(t *clusterview.Table, seg *pb.Segment) {
 		return // its consumer ends and still has the rows in the data folder
 	}
 	if work := s.nextStep(t, seg, h); work != nil {
-		s.task(seg.Name, work)
+		s.segmentTask(seg, work)
 	} else if seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && s.tasks.failed(seg.Name) {
 		s.tasks.healed(seg.Name, stepTier)        // its tier was taken back
 		if s.tasks.healed(seg.Name, stepUpload) { // another replica was faster
@@ -207,9 +207,9 @@ func (s *Server) mayLeave(t *clusterview.Table, seg *pb.Segment, h *holder) bool
 	case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE || h.left.Load():
 		return true
 	case len(seg.Serving) > 0:
-		s.task(seg.Name, func(ctx context.Context) error { return s.leave(ctx, t, seg, h) })
+		s.segmentTask(seg, func(ctx context.Context) error { return s.leave(ctx, t, seg, h) })
 	case committed:
-		s.task(seg.Name, func(ctx context.Context) error { return s.upload(ctx, t, seg) })
+		s.segmentTask(seg, func(ctx context.Context) error { return s.upload(ctx, t, seg) })
 	default:
 		// No replica serves the segment yet, so this may be the only copy. Under an older
 		// controller Serving stays empty forever, and the copy would never be dropped.

@@ -3,9 +3,11 @@ package server
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
@@ -121,6 +123,55 @@ func testDifferentBuildIsVisible(t *testing.T) {
 	}
 	if len(c.objects()) > 0 {
 		t.Errorf("uploaded %v", c.objects())
+	}
+}
+
+// A table is dropped after the server has built a segment and before it publishes it.
+func TestDropDuringSealIsNoFailure(t *testing.T) {
+	for name, viewLags := range map[string]bool{"current view": false, "lagging view": true} {
+		t.Run(name, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) { testDropDuringSeal(t, viewLags) })
+		})
+	}
+}
+
+func testDropDuringSeal(t *testing.T, viewLags bool) {
+	c := newController(t, 1)
+	var logged strings.Builder
+	c.tune = func(s *Server) {
+		s.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+	}
+	c.start()
+	c.makeTable(1, 100, "")
+	var calls atomic.Int32
+	publishing, dropped := make(chan struct{}), make(chan struct{})
+	pause := func() (before, after bool) {
+		if calls.Add(1) == 2 { // the first call ends the segment
+			close(publishing)
+			<-dropped
+		}
+		return false, false
+	}
+	c.link.cut.Store(&pause)
+	c.add(0, 0, 100)
+	<-publishing
+
+	resumeView := c.link.lag.hold(t)
+	if !viewLags {
+		resumeView()
+	}
+	drop := &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events"}}}
+	if _, err := c.ctl.Propose(t.Context(), drop); err != nil {
+		t.Error(err)
+	}
+	synctest.Wait()
+	close(dropped)
+	synctest.Wait()
+	resumeView()
+	eventually(t, "the server has dropped the segments", func() bool { return len(c.srv.set.all()) == 0 })
+	c.srv.Close()
+	if logged.Len() > 0 {
+		t.Errorf("the server has logged:\n%s", &logged)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/safego"
 	"github.com/alluviumdb/alluvium/segment"
@@ -170,6 +171,23 @@ func (s *Server) task(name string, f func(context.Context) error) {
 	})
 }
 
+// segmentTask is task for work that is only needed while the segment exists. DROP TABLE, TRUNCATE or
+// a merge can delete the segment at any step of the work, and the resulting error is not a failure.
+func (s *Server) segmentTask(seg *pb.Segment, f func(context.Context) error) {
+	s.task(seg.Name, func(ctx context.Context) error {
+		err := f(ctx)
+		if err == nil || stepOf(err) == stepDelete {
+			return err
+		}
+		deleted := func(now *pb.Segment) bool { return now == nil }
+		// The controller can know of the deletion before this server's view does.
+		if deleted(s.view.State().Segment(seg.TableId, seg.Name)) || errors.Is(err, api.ErrNotFound) && s.awaitSegment(ctx, seg, deleted) {
+			return nil
+		}
+		return err
+	})
+}
+
 func (s *Server) taskFailed(name string, err error) {
 	step := stepOf(err)
 	s.metrics.stepErrors.WithLabelValues(step).Inc()
@@ -192,19 +210,25 @@ const viewLag = 5 * time.Second
 // awaitStatus waits until the state shows a segment at or beyond a status, so
 // that the step just taken is not begun again.
 func (s *Server) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.SegmentStatus) error {
+	if !s.awaitSegment(ctx, seg, func(now *pb.Segment) bool { return now == nil || now.Status >= status }) {
+		return fmt.Errorf("the state does not show segment %s as %s", seg.Name, status)
+	}
+	return nil
+}
+
+// awaitSegment reports whether the view's version of a segment, which is nil once the segment is
+// deleted, satisfies done within viewLag.
+func (s *Server) awaitSegment(ctx context.Context, seg *pb.Segment, done func(*pb.Segment) bool) bool {
 	wctx, cancel := context.WithTimeout(ctx, viewLag)
 	defer cancel()
 	changed, stop := s.view.Subscribe()
 	defer stop()
-	for {
-		now := s.view.State().Segment(seg.TableId, seg.Name)
-		if now == nil || now.Status >= status {
-			return nil
-		}
+	for !done(s.view.State().Segment(seg.TableId, seg.Name)) {
 		select {
 		case <-changed:
 		case <-wctx.Done():
-			return fmt.Errorf("the state does not show segment %s as %s", seg.Name, status)
+			return false
 		}
 	}
+	return true
 }

@@ -251,8 +251,8 @@ func (b *Broker) Leave() {
 	}
 }
 
-// Drain turns new connections away and lets running statements end until ctx
-// does.
+// Drain turns new connections away and lets running statements and open transactions
+// end until ctx does.
 func (b *Broker) Drain(ctx context.Context) {
 	b.Leave()
 	b.pg.Drain(ctx)

@@ -23,7 +23,7 @@ import (
 )
 
 // conn is one client connection, served by one goroutine. Only drain and hangUp
-// touch it from outside, by raw, busy, draining and ctx.
+// touch it from outside, by raw, inUse, draining and ctx.
 type conn struct {
 	srv     *Server
 	ctx     context.Context // ends with the server, or when somebody ends the session
@@ -55,7 +55,9 @@ type conn struct {
 
 	// busy is set from the first message after a ReadyForQuery to the next
 	// ReadyForQuery.
-	busy     atomic.Bool
+	busy atomic.Bool
+	// inUse is set while the connection is busy or in a transaction block. A drain waits for it.
+	inUse    atomic.Bool
 	draining atomic.Bool
 	// writing is held by who writes to the client: this connection's goroutine while it is
 	// busy, else who brings notifications.
@@ -108,10 +110,10 @@ func newConn(s *Server, nc net.Conn) *conn {
 var longPast = time.Unix(1, 0)
 
 // drain ends the connection when it is idle, or lets serve end it after the
-// statement that is running.
+// statement or transaction block that is in progress.
 func (c *conn) drain() {
 	c.draining.Store(true)
-	if !c.busy.Load() {
+	if !c.inUse.Load() {
 		c.raw.SetReadDeadline(longPast) // serve says goodbye
 	}
 }
@@ -276,6 +278,11 @@ func (c *conn) loop() error {
 			return err
 		}
 		c.begin()
+		// If a drain has found the connection idle, its read deadline would interrupt the work that
+		// this message starts.
+		if !c.inUse.Swap(true) && c.draining.Load() {
+			return errShutdown
+		}
 		c.srv.metrics.messages.Inc()
 		if _, ok := msg.(*pgproto3.Terminate); ok {
 			return nil
@@ -336,7 +343,7 @@ func (c *conn) limitIdle() error {
 // stopping tells that the connection is to end now: the server closes, or
 // drains and nothing is under way here.
 func (c *conn) stopping() bool {
-	return c.ctx.Err() != nil || c.draining.Load() && !c.busy.Load()
+	return c.ctx.Err() != nil || c.draining.Load() && !c.inUse.Load()
 }
 
 // receive reads a message. The decoder below panics on some malformed ones.
@@ -406,6 +413,7 @@ func (c *conn) ready() error {
 	c.out.readyForQuery(c.session.TxStatus())
 	err := c.out.flush()
 	c.busy.Store(false)
+	c.inUse.Store(c.session.TxStatus() != 'I')
 	c.writing.Unlock()
 	c.notify()
 	return err

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -228,6 +229,39 @@ func TestDrainOfABusyConnection(t *testing.T) {
 		const end = "FATAL 57P01 terminating connection due to administrator command"
 		f("SELECT pg_sleep(0.2)", "RowDescription pg_sleep:2278", "DataRow ", "CommandComplete SELECT 1", "ReadyForQuery I", end)
 		f("SELECT count(*) FROM stuck", "RowDescription count:20", end)
+	})
+}
+
+func TestDrainWaitsForOpenTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, nil)
+		committing, abandoned := dialPipe(t, s).PgConn(), dialPipe(t, s).PgConn()
+		exec := func(conn *pgconn.PgConn, sql string) {
+			t.Helper()
+			if _, err := conn.Exec(t.Context(), sql).ReadAll(); err != nil {
+				t.Fatalf("%s: %v", sql, err)
+			}
+		}
+		expectShutdown := func(conn *pgconn.PgConn, want time.Time) {
+			t.Helper()
+			m, err := conn.Frontend().Receive()
+			if e, ok := m.(*pgproto3.ErrorResponse); !ok || e.Code != "57P01" || !time.Now().Equal(want) {
+				t.Errorf("got %v, %v at %v; want 57P01 at %v", m, err, time.Now(), want)
+			}
+		}
+		exec(committing, "BEGIN")
+		exec(abandoned, "BEGIN")
+		synctest.Wait()
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		go s.Drain(ctx)
+		synctest.Wait()
+
+		exec(committing, "SELECT 1")
+		exec(committing, "COMMIT")
+		expectShutdown(committing, start)
+		expectShutdown(abandoned, start.Add(time.Second))
 	})
 }
 

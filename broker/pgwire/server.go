@@ -168,8 +168,8 @@ func (s *Server) forget(c *conn) {
 	s.metrics.connections.Dec()
 }
 
-// Drain stops accepting and asks idle connections to end; busy ones may finish
-// what they do until ctx ends, then everything is closed.
+// Drain stops accepting and asks idle connections to end; the others may finish
+// their statement or transaction block until ctx ends, then everything is closed.
 func (s *Server) Drain(ctx context.Context) error {
 	s.closeListeners()
 	s.mu.Lock()

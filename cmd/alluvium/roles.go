@@ -35,7 +35,7 @@ func (f *roleFlags) common(cmd *cobra.Command) {
 	fs.StringVar(&f.cfg.Advertise, "advertise-host", "", "host name that other nodes use to reach this process (default: the listen address)")
 	fs.StringSliceVar(&f.cfg.Tags, "tags", nil, "tags of this instance (default DefaultTenant)")
 	fs.StringVar(&f.cfg.Pool, "pool", "", "failure domain of this instance, such as its availability zone; replicas of a segment are placed in different domains")
-	fs.DurationVar(&f.cfg.DrainTime, "drain-time", 3*time.Second, "how long to wait for running statements after SIGTERM")
+	fs.DurationVar(&f.cfg.DrainTime, "drain-time", 3*time.Second, "how long to wait for running statements and open transactions after SIGTERM")
 	fs.DurationVar(&f.cfg.LeaveTime, "leave-time", 0, "how long to keep accepting connections after readiness starts failing at shutdown, so that load balancers can react")
 	fs.StringVar(&f.logLevel, "log-level", "info", "log level: debug, info, warn or error")
 	fs.StringVar(&f.logFormat, "log-format", "text", "log format: text or json")

@@ -114,7 +114,7 @@ type Config struct {
 	// disk, less than 0 no folder.
 	SpillDir   string
 	SpillBytes int64
-	// DrainTime bounds how long SIGTERM waits for running statements.
+	// DrainTime bounds how long SIGTERM waits for running statements and open transactions.
 	DrainTime time.Duration
 	// LeaveTime is how long a process that stops still takes connections, while it says that
 	// it is not ready: balancers turn to others meanwhile.

@@ -22,7 +22,7 @@ func (b *Broker) newRecorder() *audit.Recorder {
 
 // Audit implements catalog.AuditSource.
 func (s *source) Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error) {
-	page, err := s.b.cfg.Controller.ReadAudit(ctx, r)
+	page, err := callController(ctx, s.b.cfg.Controller.ReadAudit, r)
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "could not fetch the audit log from the controllers: %w", err)
 	}

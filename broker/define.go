@@ -21,6 +21,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
+// controllerTimeout bounds the retries of a statement's call to the controllers, like those of a
+// commit. Without it, a statement would wait for a lost quorum until statement_timeout.
+const controllerTimeout = 30 * time.Second
+
+// callController makes a statement's call to the controllers.
+func callController[Req, Res any](ctx context.Context, call func(context.Context, Req) (Res, error), req Req) (Res, error) {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	return call(ctx, req)
+}
+
 // definer brings changes of definitions to the controllers, for sessions.
 type definer struct {
 	src  *source
@@ -32,7 +43,7 @@ var _ session.Definer = (*definer)(nil)
 // Define implements session.Definer.
 func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	r.ProtocolVersion = api.ProtocolVersion
-	res, err := d.src.b.cfg.Controller.Define(ctx, r)
+	res, err := callController(ctx, d.src.b.cfg.Controller.Define, r)
 	if err != nil {
 		return nil, err
 	}
@@ -45,7 +56,7 @@ func (d *definer) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineRe
 // Draw implements session.Definer.
 func (d *definer) Draw(ctx context.Context, sequence uint32, count uint64) (*pb.SQLObject, error) {
 	cmd := &pb.Command{Key: uuid.NewString(), Body: &pb.Command_DrawNumbers{DrawNumbers: &pb.DrawNumbers{ObjectId: sequence, Count: count}}}
-	res, err := d.src.b.cfg.Controller.Propose(ctx, cmd)
+	res, err := callController(ctx, d.src.b.cfg.Controller.Propose, cmd)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 
 // Usage implements catalog.Source.
 func (s *source) Usage(ctx context.Context) ([]*pb.UsageRow, error) {
-	res, err := s.b.cfg.Controller.ReadUsage(ctx, &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})
+	res, err := callController(ctx, s.b.cfg.Controller.ReadUsage, &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})
 	if err != nil {
 		return nil, sqlerr.New(sqlerr.ObjectNotInState, "could not fetch table usage from the controllers: %w", err).
 			WithHint("Table usage requires a controller leader, and all controllers must have been upgraded.")

@@ -132,8 +132,9 @@ integration: bench-tools
 sqllogic: build
 	scripts/sqllogic.sh $(CORPUS) $(EVERY)
 
-# Faults of every kind for an hour; CHAOS_TIME says otherwise.
+# The upgrade procedures under load, then faults of every kind for an hour; CHAOS_TIME says otherwise.
 chaos: build
+	$(GO) test -tags integration -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/clustertest -long
 	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/clustertest
 
 vulncheck: build

@@ -6,6 +6,8 @@
 #   scripts/cluster.sh down          stop everything and delete its data
 #   scripts/cluster.sh start NAME... start processes again (after a kill)
 #   scripts/cluster.sh spawn NAME... like start, without waiting for readiness
+#   scripts/cluster.sh add NAME      spawn another process; broker-10, broker-11 and minion-10 have free ports
+#   scripts/cluster.sh remove NAME   remove a stopped process from endpoints.json
 #   scripts/cluster.sh names         list the processes
 #
 # CLUSTER_DIR (default .cluster) holds data, logs and endpoints.json;
@@ -14,6 +16,7 @@
 # folder as deep store. CLUSTER_S3 names the script that starts the S3 server: s3-local
 # (default), or versitygw, whose first build takes minutes. CLUSTER_APART=1 (needs root) runs
 # each process as a user of its own and gives servers small disks, for tests of faults.
+# CLUSTER_FLAGS_<role>, such as CLUSTER_FLAGS_broker, holds additional flags for a role.
 # ALLUVIUM_ADMIN_PASSWORD is the password of user admin (default: admin-local).
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -71,27 +74,27 @@ define_one() {
     --server-addr "$host:$(server_grpc 0)" --server-http-addr "$host:$(server_http 0)"
 }
 
+# define_process NAME defines a process of one role, such as broker-0.
+define_process() {
+  local name=$1 n=${1##*-} role=${1%-*} args flags
+  local storage=(--data-dir "$dir/$name/data" --deep-store s3://alluvium/cluster --s3-endpoint "http://$host:$s3_port")
+  case $role in
+    controller) args=("${storage[@]}" --peers "$(peers)" --controller-addr "$host:$(controller_http "$n")"
+      --raft-addr "$host:$(controller_raft "$n")" --controller-grpc-addr "$host:$(controller_grpc "$n")") ;;
+    broker) args=(--controllers "$(controllers)" --broker-addr "$host:$(broker_http "$n")" --pg-addr "$host:$(broker_pg "$n")") ;;
+    server) args=("${storage[@]}" --controllers "$(controllers)"
+      --server-addr "$host:$(server_grpc "$n")" --server-http-addr "$host:$(server_http "$n")") ;;
+    minion) args=("${storage[@]}" --controllers "$(controllers)" --minion-addr "$host:$(minion_http "$n")") ;;
+  esac
+  flags=CLUSTER_FLAGS_$role
+  define "$name" "$bin" "$role" "${args[@]}" ${!flags:-}
+}
+
 define_all() {
   [ "${CLUSTER_LAYOUT:-}" != standalone ] || { define_one; return; }
-  local deep="s3://alluvium/cluster" endpoint="http://$host:$s3_port"
-  for i in 0 1 2; do
-    define "controller-$i" "$bin" controller --data-dir "$dir/controller-$i/data" \
-      --controller-addr "$host:$(controller_http $i)" --raft-addr "$host:$(controller_raft $i)" \
-      --controller-grpc-addr "$host:$(controller_grpc $i)" --peers "$(peers)" \
-      --deep-store "$deep" --s3-endpoint "$endpoint"
-  done
-  for i in 0 1; do
-    define "broker-$i" "$bin" broker --controllers "$(controllers)" \
-      --broker-addr "$host:$(broker_http $i)" --pg-addr "$host:$(broker_pg $i)"
-  done
-  for i in 0 1 2; do
-    define "server-$i" "$bin" server --data-dir "$dir/server-$i/data" --controllers "$(controllers)" \
-      --server-addr "$host:$(server_grpc $i)" --server-http-addr "$host:$(server_http $i)" \
-      --deep-store "$deep" --s3-endpoint "$endpoint"
-  done
+  for name in controller-{0,1,2} broker-{0,1} server-{0,1,2}; do define_process "$name"; done
   "$bin" --help | grep -q '^  minion ' || return 0 # an older program
-  define "minion-0" "$bin" minion --data-dir "$dir/minion-0/data" --controllers "$(controllers)" \
-    --minion-addr "$host:$(minion_http 0)" --deep-store "$deep" --s3-endpoint "$endpoint"
+  define_process minion-0
 }
 
 # user NAME prints the user id of a process of a cluster that runs apart.
@@ -245,8 +248,10 @@ case ${1:-} in
   down) down ;;
   start) for name in "${@:2}"; do start "$name"; done; for name in "${@:2}"; do ready "$name"; done; endpoints ;;
   spawn) for name in "${@:2}"; do start "$name"; done; endpoints ;;
+  add) define_process "$2"; start "$2"; endpoints ;;
+  remove) rm "$dir/$2/cmd" "$dir/$2/pid"; endpoints ;;
   names) names ;;
   user) user "$2" ;;
   s3) "$s3" start "$dir/s3" "$s3_port" alluvium > /dev/null ;;
-  *) sed -n '2,16p' "$0" >&2; exit 2 ;;
+  *) sed -n '2,20p' "$0" >&2; exit 2 ;;
 esac

@@ -51,11 +51,7 @@ func TestChaos(t *testing.T) {
 		faults = append(faults, clockFaults(t, c)...)
 	}
 
-	runner, err := workload.New(ctx, &chaosCluster{Cluster: c, t: t, producers: map[string]*kgo.Client{}}, workload.Config{
-		Seed: seed, Brokers: len(c.Role("broker")), Interval: 250 * time.Millisecond, SegmentRows: 1000, MaxFaultDuration: 15 * time.Second,
-		Logf:   func(format string, args ...any) { t.Logf(time.Now().UTC().Format("15:04:05.000 ")+format, args...) },
-		Errorf: func(format string, args ...any) { c.Errorf(t, format, args...) },
-	})
+	runner, err := workload.New(ctx, newChaosCluster(t, c), workloadConfig(t, c, seed))
 	must(t, err)
 	runner.Start(ctx)
 	defer runner.Stop()
@@ -69,11 +65,23 @@ func TestChaos(t *testing.T) {
 	auditTable(t, c, "events")
 }
 
+func workloadConfig(t *testing.T, c *Cluster, seed uint64) workload.Config {
+	return workload.Config{
+		Seed: seed, Brokers: len(c.Role("broker")), Interval: 250 * time.Millisecond, SegmentRows: 1000, MaxFaultDuration: 15 * time.Second,
+		Logf:   func(format string, args ...any) { t.Logf(time.Now().UTC().Format("15:04:05.000 ")+format, args...) },
+		Errorf: func(format string, args ...any) { c.Errorf(t, format, args...) },
+	}
+}
+
 // chaosCluster implements workload.Cluster.
 type chaosCluster struct {
 	*Cluster
 	t         *testing.T
 	producers map[string]*kgo.Client // by table; complete before the first Produce
+}
+
+func newChaosCluster(t *testing.T, c *Cluster) *chaosCluster {
+	return &chaosCluster{Cluster: c, t: t, producers: map[string]*kgo.Client{}}
 }
 
 func (c *chaosCluster) Connect(ctx context.Context, broker int) (workload.Conn, error) {

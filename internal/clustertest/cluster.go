@@ -189,8 +189,14 @@ func (c *Cluster) Kill(t *testing.T, name string) {
 // waitExit waits until a process has exited, and has thereby released its ports and file locks.
 func (c *Cluster) waitExit(t *testing.T, name string) {
 	t.Helper()
+	c.waitExitWithin(t, name, testutil.Timeout)
+}
+
+// waitExitWithin is waitExit with another timeout.
+func (c *Cluster) waitExitWithin(t *testing.T, name string, timeout time.Duration) {
+	t.Helper()
 	dir := filepath.Join("/proc", strconv.Itoa(c.process(t, name).PID))
-	testutil.Eventually(t, func() error {
+	testutil.EventuallyWithin(t, timeout, func() error {
 		raw, err := os.ReadFile(filepath.Join(dir, "stat"))
 		if err != nil {
 			return nil // exited and reaped

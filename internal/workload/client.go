@@ -92,6 +92,8 @@ type client struct {
 	// positions are the highest stream positions that the current connection has returned, by
 	// partition. A restarted broker may return lower ones, so a broken connection resets them.
 	positions map[int]int64
+	// inTransaction is true between BEGIN and the end of the transaction block.
+	inTransaction bool
 	// final is set once writers have stopped: every record of a stream must then be visible.
 	final bool
 	// recoveryPoint is set after a restore, which may lose writes that were acknowledged later.
@@ -151,7 +153,18 @@ func (c *client) otherBroker(linearizable bool) connKey {
 	return connKey{broker: (c.broker + 1) % c.runner.cfg.Brokers, linearizable: linearizable}
 }
 
+// execOn runs a statement. A broker that shuts down closes its idle connections with 57P01, which
+// the client notices only at its next statement. Like a connection pool, execOn then reconnects and
+// sends the statement again. The checkers would detect a statement that took effect twice.
 func (c *client) execOn(ctx context.Context, key connKey, sql string) (Result, error) {
+	res, err := c.execOnce(ctx, key, sql)
+	if sqlState(err) == "57P01" && !c.inTransaction && c.runner.phase.Load().strict {
+		return c.execOnce(ctx, key, sql)
+	}
+	return res, err
+}
+
+func (c *client) execOnce(ctx context.Context, key connKey, sql string) (Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, statementTimeout)
 	defer cancel()
 	conn, err := c.connect(ctx, key)
@@ -196,6 +209,8 @@ func (c *client) transaction(ctx context.Context, statements []string, check fun
 		if _, err := c.exec(ctx, "BEGIN"); err != nil {
 			return err
 		}
+		c.inTransaction = true
+		defer func() { c.inTransaction = false }()
 		for _, sql := range statements {
 			res, err := c.exec(ctx, "%s", sql)
 			if err != nil {

@@ -29,6 +29,8 @@ type phase struct {
 	// available is true if at most one node has been faulty since the cluster last converged.
 	available bool
 	victim    string
+	// strict is true if no statement may fail except by a conflict with another one.
+	strict bool
 	// since is when the latest fault began or ended.
 	since time.Time
 	// busy names the workload that runs faster during this round, if any.
@@ -39,7 +41,7 @@ type phase struct {
 const writeRecoveryTime = 10 * time.Second
 
 func (p *phase) promisesWrites(broker int) bool {
-	return p.promisesReads(broker) && time.Since(p.since) > writeRecoveryTime
+	return p.strict || p.promisesReads(broker) && time.Since(p.since) > writeRecoveryTime
 }
 
 func (p *phase) promisesReads(broker int) bool {
@@ -148,3 +150,10 @@ func (r *Runner) RunRound(ctx context.Context, schedule *Schedule) error {
 // ExpectOutage allows reads to fail until the cluster has converged again. Call it before a fault
 // that is not part of a round.
 func (r *Runner) ExpectOutage() { r.phase.Store(&phase{}) }
+
+// ExpectNoFailures makes every failed statement a violation, except for conflicts between
+// transactions, until the next call of AwaitConvergence returns. Call it before planned maintenance,
+// such as a rolling restart. Cluster.Connect must then return sessions on a broker that is running.
+func (r *Runner) ExpectNoFailures() {
+	r.phase.Store(&phase{available: true, strict: true, since: time.Now()})
+}

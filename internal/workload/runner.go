@@ -170,6 +170,9 @@ func (r *Runner) runLoop(ctx context.Context, l *loop, c *client, count *atomic.
 	for sleep(ctx, randomDuration(c.rng, 2*r.interval(l.workload))) {
 		started := time.Now()
 		err := operation(ctx, c)
+		if err != nil && ctx.Err() == nil && r.phase.Load().strict && !isViolation(err) && !isAborted(err) {
+			err = violationf("a statement failed without a fault: %v", err)
+		}
 		l.mu.Lock()
 		if l.lastErr = err; err == nil {
 			l.lastSuccess = started

@@ -39,6 +39,18 @@ func (c *consumer) observedEnd() bool {
 	return f != nil && c.ended(&pb.EndSegmentResponse{Ended: f}, "observed")
 }
 
+// observedDurable is observedEnd for a segment that the view already shows in the deep store, which
+// reconcile may not have passed on yet. The state drops the write blocks of such a segment, so a
+// view that catches up after a controller restart can skip them. Their rows are not lost.
+func (c *consumer) observedDurable() bool {
+	seg := c.srv.view.State().Segment(c.seg.TableId, c.seg.Name)
+	if seg.GetStatus() != pb.SegmentStatus_SEGMENT_DURABLE {
+		return false
+	}
+	c.fixed.Store(seg)
+	return c.observedEnd()
+}
+
 // ended takes up the fixed end and begins the next segment. Before the end it sets it
 // as the goal of consumption and returns false.
 func (c *consumer) ended(res *pb.EndSegmentResponse, reason string) bool {

@@ -410,6 +410,9 @@ func (c *consumer) connect(ctx context.Context) error {
 func (c *consumer) fetchFailed(ctx context.Context, err error) (done bool, _ error) {
 	var out *ingest.OutOfRangeError
 	var other *ingest.ReplacedError
+	if c.goal == nil && errors.As(err, &out) && c.observedDurable() {
+		return true, nil
+	}
 	switch {
 	case errors.Is(err, ingest.ErrEndOfPartition):
 		return c.endPartition(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"testing"
 
@@ -111,4 +112,42 @@ func testAwayIsNotLost(t *testing.T) {
 			t.Errorf("a block of %s: %v", server, err)
 		}
 	}
+}
+
+// A replica's view skips a write: when it catches up, the segment is in the deep store and the block
+// is gone. The rows are not lost.
+func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		var logged strings.Builder
+		w := newReplicatedWrites(t, 2)
+		lagging := w.servers[1]
+		lagging.tune = func(s *Server) {
+			s.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
+		}
+		w.stop(lagging)
+		w.start(lagging)
+		eventually(t, "the server is ready", lagging.isReady)
+		w.awaitServing(2)
+
+		resumeView := lagging.link.lag.hold(t)
+		for range 3 {
+			if _, err := w.conn.Exec(t.Context(), "INSERT INTO w VALUES (1, 1)"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if code := w.servers[0].status("POST", "/tables/w/forceCommit", nil); code != 200 {
+			t.Fatalf("forceCommit returns status %d", code)
+		}
+		eventually(t, "the segment is durable", func() bool { return w.segment().Status == pb.SegmentStatus_SEGMENT_DURABLE })
+		resumeView()
+		w.stop(w.servers[0])
+		eventually(t, "the lagging replica has all rows", func() bool {
+			var rows int
+			return w.conn.QueryRow(t.Context(), "SELECT count(*) FROM w").Scan(&rows) == nil && rows == rowsPerCopy+3
+		})
+		w.stop(lagging)
+		if logged.Len() > 0 {
+			t.Errorf("the server has logged:\n%s", &logged)
+		}
+	})
 }

@@ -133,8 +133,10 @@ integration: bench-tools
 sqllogic: build
 	scripts/sqllogic.sh $(CORPUS) $(EVERY)
 
-# Injects every kind of fault into a local cluster for CHAOS_TIME (default: one hour).
+# Replays the upgrade procedures under load, then injects every kind of fault into a local cluster
+# for CHAOS_TIME (default: one hour).
 chaos: build
+	$(GO) test -tags integration -count=1 -timeout 30m -v -run 'TestUpgradeProcedures|TestMajorityOfControllersDown' ./internal/clustertest -long
 	CHAOS_CLOCKS=1 CHAOS_TIME=$${CHAOS_TIME:-1h} $(GO) test -tags integration -count=1 -timeout 3h -v -run TestChaos ./internal/clustertest
 
 vulncheck: build

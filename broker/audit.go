@@ -7,12 +7,9 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/broker/catalog"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
-
-var _ catalog.AuditSource = (*source)(nil)
 
 func (b *Broker) newRecorder() *audit.Recorder {
 	return audit.NewRecorder(audit.Config{
@@ -20,7 +17,7 @@ func (b *Broker) newRecorder() *audit.Recorder {
 	})
 }
 
-// Audit implements catalog.AuditSource.
+// Audit implements catalog.Source.
 func (s *source) Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error) {
 	page, err := s.b.cfg.Controller.ReadAudit(ctx, r)
 	if err != nil {

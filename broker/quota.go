@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Standings implements catalog.QuotaSource.
+// Standings implements catalog.Source.
 func (s *source) Standings() []resource.Standing { return s.b.budgets.Standings(s.Rules()) }
 
 // boundedWriter takes no rows for tables that a quota of storage has no room for.

@@ -11,6 +11,8 @@ import (
 type accountsOf map[string]auth.Account
 
 func (a accountsOf) Account(user string) (auth.Account, bool) { x, ok := a[user]; return x, ok }
+func (a accountsOf) Superuser(p *auth.Principal) bool         { return a[p.User].Admin }
+func (accountsOf) Disabled(string) bool                       { return false }
 
 func TestGrants(t *testing.T) {
 	accounts, open := accountsOf{"ann": {Verifier: "old"}}, false

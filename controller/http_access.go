@@ -186,5 +186,5 @@ func (c *Controller) madeOf(store uint32) (from []access.Object) {
 	return from
 }
 
-// Superuser implements auth.Superusers.
+// Superuser implements auth.Accounts.
 func (c *Controller) Superuser(p *auth.Principal) bool { return access.Superuser(c.State().User, p) }

@@ -68,5 +68,5 @@ func loginStep(step func(http.ResponseWriter, *http.Request) error) http.Handler
 
 func loginError(err error) error { return api.Errorf(auth.StatusOf(err), "%v", err) }
 
-// Disabled implements auth.Disablers.
+// Disabled implements auth.Accounts.
 func (c *Controller) Disabled(name string) bool { return c.State().User(name).GetNoLogin() }

@@ -15,15 +15,20 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// Viewer is what a fn.Session may tell beyond its interface, so that the catalogs show it no more than it may see.
-type Viewer interface{ Rights() *access.Rights }
+// Viewer is the session of every query that reads the catalog. Rights is not part of fn.Session
+// because package fn does not depend on package access.
+type Viewer interface {
+	fn.Session
+	Rights() *access.Rights
+}
 
-// rightsOf returns those of the session that asks, nil if it does not tell.
+// rightsOf returns the privileges of the querying session, or nil without a session. It panics if
+// the session is not a Viewer, because nil would disclose everything.
 func rightsOf(ctx *fn.Context) *access.Rights {
-	if v, ok := ctx.Session.(Viewer); ok {
-		return v.Rights()
+	if ctx.Session == nil {
+		return nil
 	}
-	return nil
+	return ctx.Session.(Viewer).Rights()
 }
 
 // role is a role with its object id.

@@ -16,37 +16,23 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// AuditSource is a Source that has an audit trail.
-type AuditSource interface {
-	// Audit asks the controllers for a page of it.
-	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
-}
-
-// Auditor is a session that may be allowed to see the audit trail.
-type Auditor interface {
-	// ReadsAudit is called before it does, and returns its refusal.
-	ReadsAudit() error
-}
-
 // auditBatch is how many rows of system.audit are made at once.
 const auditBatch = 2048
 
 // auditRows is plan.Virtual's Where of system.audit. Rows come as they are read, the newest first; conditions on
 // seq and at spare the blocks that cannot match.
 func (c *Catalog) auditRows(d *relDef) func(*fn.Context, []int, plan.Expr) (func() (*column.Batch, error), error) {
-	src, ok := c.src.(AuditSource)
-	if !ok || d.schema != "system" || d.name != "audit" {
+	if d.schema != "system" || d.name != "audit" {
 		return nil
 	}
 	return func(ctx *fn.Context, need []int, filter plan.Expr) (func() (*column.Batch, error), error) {
-		who, ok := ctx.Session.(Auditor)
-		if !ok {
+		if ctx.Session == nil {
 			return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for the audit log")
 		}
-		if err := who.ReadsAudit(); err != nil {
+		if err := ctx.Session.ReadsAudit(); err != nil {
 			return nil, err
 		}
-		t := &trail{ctx: ctx, src: src, def: d.only(need), bounds: auditBounds(d, filter)}
+		t := &trail{ctx: ctx, src: c.src, def: d.only(need), bounds: auditBounds(d, filter)}
 		return t.next, nil
 	}
 }
@@ -93,7 +79,7 @@ func boundsOf(filter plan.Expr, col int, types ...schema.Type) (least, most int6
 // trail reads the audit trail backwards.
 type trail struct {
 	ctx    context.Context
-	src    AuditSource
+	src    Source
 	def    *relDef
 	bounds *pb.AuditRequest // of what was not asked for yet
 	blocks []*pb.AuditBlock // that were not opened yet

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -91,6 +92,10 @@ func (f *fakeSource) Missing(_ context.Context, name string) error {
 	}
 	return nil
 }
+func (f *fakeSource) Standings() []resource.Standing { return nil }
+func (f *fakeSource) Audit(context.Context, *pb.AuditRequest) ([]*pb.AuditBlock, error) {
+	return nil, nil
+}
 func (f *fakeSource) Broker() string { return "Broker_127.0.0.1_8099" }
 func (f *fakeSource) QueryStats() []QueryStat {
 	return []QueryStat{{Shape: "select ?", Calls: 2, Rows: 2, Total: time.Second, P50: time.Millisecond, P99: time.Second, First: now, Last: now}}
@@ -151,17 +156,21 @@ func (f *fakeSource) IngestionErrors(context.Context) ([]IngestionError, error) 
 
 // fakeSession is a session over a catalog, as the broker makes one.
 type fakeSession struct {
-	fn.AdvisoryLocker
-	c *Catalog
+	fn.Session // nil: the tests call only the methods below
+	c          *Catalog
 }
 
 func (fakeSession) KnownSince(uint32) (uint64, int64)         { return 0, 0 }
 func (fakeSession) ErasuresSinceTag(string) ([]uint64, error) { return nil, nil }
 
-var _ fn.Session = fakeSession{}
-var _ fn.Describer = fakeSession{}
-var _ fn.ObjectNames = fakeSession{}
-var _ fn.Privileged = fakeSession{}
+var _ Viewer = fakeSession{}
+
+func (fakeSession) Rights() *access.Rights             { return nil }
+func (fakeSession) ReadsAudit() error                  { return nil }
+func (fakeSession) SeesUsageOf(string) bool            { return false }
+func (fakeSession) Cursors() []fn.Cursor               { return nil }
+func (fakeSession) Statements() []fn.PreparedStatement { return nil }
+func (fakeSession) ListeningChannels() []string        { return nil }
 
 func (s fakeSession) Database() string     { return "alluvium" }
 func (s fakeSession) SearchPath() []string { return []string{"public"} }

@@ -55,6 +55,10 @@ type Source interface {
 	Lineage() []Descent
 	// Usage asks the controllers what tables have used.
 	Usage(ctx context.Context) ([]*pb.UsageRow, error)
+	// Standings lists what is left of each quota at this broker.
+	Standings() []resource.Standing
+	// Audit asks the controllers for a page of the audit log.
+	Audit(ctx context.Context, r *pb.AuditRequest) ([]*pb.AuditBlock, error)
 	// Gaps lists the ranges of streams that were skipped.
 	Gaps() []Gap
 	// Queries lists the running queries of this broker.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/internal/column"
-	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -31,24 +30,13 @@ func systemUsage(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) 
 	return r.done(nil), nil
 }
 
-// UsageReader is a session that may know what some users have used; "" is the cluster.
-type UsageReader interface{ SeesUsageOf(user string) bool }
-
 func seesUsageOf(ctx *fn.Context, user string) bool {
-	who, ok := ctx.Session.(UsageReader)
-	return ok && who.SeesUsageOf(user)
+	return ctx.Session != nil && ctx.Session.SeesUsageOf(user)
 }
 
-// QuotaSource is a Source that knows what is left of quotas at this broker.
-type QuotaSource interface{ Standings() []resource.Standing }
-
 func systemQuotas(c *Catalog, ctx *fn.Context, d *relDef) (*column.Batch, error) {
-	src, ok := c.src.(QuotaSource)
-	if !ok {
-		return empty(d), nil
-	}
 	r := newRowset(d, "quota", "holder", "measure", "per_seconds", "allowed", "remaining", "refused", "rule")
-	for _, s := range src.Standings() {
+	for _, s := range c.src.Standings() {
 		if q := s.Quota; seesUsageOf(ctx, "") || q.PerUser() && seesUsageOf(ctx, s.Holder) {
 			r.add(q.Name, optional(s.Holder), s.Measure.String(), q.Allowances[s.Measure].Per.Seconds(), s.Allowed, s.Left, s.Refused, q.Written)
 		}

@@ -34,6 +34,9 @@ func (u oneUser) Account(name string) (auth.Account, bool) {
 	return auth.Account{Verifier: u.verifier, Admin: true}, true
 }
 
+func (oneUser) Superuser(p *auth.Principal) bool { return p.Trusted || p.User == "admin" }
+func (oneUser) Disabled(string) bool             { return false }
+
 func newServer(t testing.TB, change func(*Config)) *Server {
 	t.Helper()
 	verifier, err := auth.NewVerifier("secret")

@@ -236,13 +236,13 @@ func reported(e *pb.QueryError) error {
 	return err
 }
 
-// StageBlock implements write.Keeper.
+// StageBlock implements Server.
 func (r *remote) StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error {
 	_, err := r.c.StageBlock(ctx, &pb.StageBlockRequest{ProtocolVersion: api.ProtocolVersion, Block: b, Data: data})
 	return err
 }
 
-// DropBlocks implements write.Keeper.
+// DropBlocks implements Server.
 func (r *remote) DropBlocks(ctx context.Context, ids []string) error {
 	_, err := r.c.DropBlocks(ctx, &pb.DropBlocksRequest{Ids: ids})
 	return err

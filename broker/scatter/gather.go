@@ -35,7 +35,7 @@ func (r *runner) ExplainGather(g *plan.Gather) []string {
 	return []string{"Servers: " + strings.Join(servers, ", ")}
 }
 
-// RunGather implements rel.GatherLeaves.
+// RunGather implements rel.Leaves.
 func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.Batch) error) error {
 	var leaves []*plan.Leaf
 	for _, l := range g.Leaves {

@@ -10,19 +10,17 @@ import (
 	"github.com/alluviumdb/alluvium/query/rel"
 )
 
-var _ rel.SideLeaves = (*runner)(nil)
-
 // sideRows is how many rows are looked at for a build side from which on it pays that servers send
 // it to each other: the broker is then in the way.
 const sideRows = 50_000
 
-// MakesTables implements rel.SideLeaves. A server of the same process uses the broker's.
+// MakesTables implements rel.Leaves. A server of the same process uses the broker's.
 func (r *runner) MakesTables() bool {
 	_, local := r.s.servers.(Local)
 	return !local
 }
 
-// SendsSides implements rel.SideLeaves.
+// SendsSides implements rel.Leaves.
 func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
 	if !r.MakesTables() || r.opt.NoExchange || r.opt.AllowPartial || r.Rows(build) < sideRows {
 		return false
@@ -36,7 +34,7 @@ func (r *runner) SendsSides(leaf, build *plan.Leaf) bool {
 	return plan.ServersSendSides(r.FragmentVersion(tables))
 }
 
-// NoteSides implements rel.SideLeaves.
+// NoteSides implements rel.Leaves.
 func (r *runner) NoteSides(done func(n plan.Node, s rel.Stats)) { r.done = done }
 
 // runJoined runs a leaf with build sides that servers send each other. Where one could not hold all

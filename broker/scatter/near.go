@@ -6,7 +6,7 @@ import "github.com/alluviumdb/alluvium/query/plan"
 // somebody else do it.
 const nearRows = 1 << 16
 
-// Near implements rel.NearLeaves: a leaf over a small table that servers of this process read.
+// Near implements rel.Leaves: a leaf over a small table that servers of this process read.
 func (r *runner) Near(leaf *plan.Leaf) bool {
 	st := r.pinned()
 	s := r.s.router.Statistics(st, leaf.Table.ID)

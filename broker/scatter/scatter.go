@@ -32,8 +32,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/stats"
 )
 
-// Server runs fragments. It is implemented by the server role itself (one
-// process) and by a gRPC client.
+// Server runs fragments and stores written blocks. It is implemented by the server role itself
+// (one process) and by a gRPC client.
 type Server interface {
 	// Execute runs a fragment and hands every batch, which is the receiver's
 	// to keep, to emit, never concurrently. A server that lacks segments
@@ -42,6 +42,10 @@ type Server interface {
 	Execute(ctx context.Context, queryID string, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	// SystemTable returns the server's rows of a system table.
 	SystemTable(ctx context.Context, name string) (*column.Batch, error)
+	// StageBlock stores a block of rows that a transaction has written.
+	StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error
+	// DropBlocks discards staged blocks.
+	DropBlocks(ctx context.Context, ids []string) error
 }
 
 // Servers finds the server of an instance.

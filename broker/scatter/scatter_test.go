@@ -51,6 +51,8 @@ func (f *feed) Watch(ctx context.Context, _ *pb.WatchRequest, g func(*pb.WatchEv
 // server is a server whose answers are scripted: one row per segment, the
 // segment's name.
 type server struct {
+	Server // nil: these tests do not write
+
 	execute func(ctx context.Context, f *plan.Fragment, emit func(*column.Batch) error) (stats.Leaf, error)
 	calls   atomic.Int32
 	// ping is atomic because the broker probes an unresponsive server in the background.

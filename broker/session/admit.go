@@ -123,7 +123,7 @@ func (s *Session) openTab() *resource.Tab {
 	return s.eng.cfg.Budgets.Open(rules, s.payer())
 }
 
-// SeesUsageOf implements catalog.UsageReader.
+// SeesUsageOf implements fn.Session.
 func (f sessionFuncs) SeesUsageOf(user string) bool {
 	return user == f.s.opt.User || f.s.rights().Can(access.Monitor)
 }

@@ -245,7 +245,7 @@ func blame(e *audit.Entry, err error) {
 	}
 }
 
-// ReadsAudit implements catalog.Auditor.
+// ReadsAudit implements fn.Session.
 func (f sessionFuncs) ReadsAudit() error {
 	s := f.s
 	if err := s.require(access.Audit); err != nil {

@@ -285,12 +285,17 @@ func (c *combined) once(s *Session, r *Result, params []column.Value) error {
 	return nil
 }
 
+// mutation is the plan of an INSERT, UPDATE, DELETE or MERGE. The grammar allows no other writing
+// statement in WITH.
+type mutation interface {
+	// once executes the statement without retrying it.
+	once(s *Session, r *Result, params []column.Value) error
+}
+
 // run carries a part out; the result has its rows.
 func (x *withPart) run(s *Session, r *Result, params []column.Value) error {
-	if w, ok := x.writing.(interface {
-		once(s *Session, r *Result, params []column.Value) error
-	}); ok {
-		return w.once(s, r, params)
+	if x.writing != nil {
+		return x.writing.(mutation).once(s, r, params)
 	}
 	r.tag = "SELECT"
 	return s.each(r, x.Prepared, params, func(b *column.Batch) error {

@@ -378,13 +378,6 @@ func (e *Engine) CancelClient(id, by string) (found bool) {
 // sessionFuncs answers the questions of SQL functions about a session.
 type sessionFuncs struct{ s *Session }
 
-var (
-	_ fn.Session        = sessionFuncs{}
-	_ fn.SessionObjects = sessionFuncs{}
-	_ fn.Describer      = sessionFuncs{}
-	_ fn.ObjectNames    = sessionFuncs{}
-)
-
 func (s *Session) funcs() fn.Session { return sessionFuncs{s} }
 
 func (f sessionFuncs) Database() string                   { return f.s.opt.Database }

@@ -7,7 +7,7 @@ import (
 
 // Exchanger is the part of LeafRunner that has servers send each other rows.
 type Exchanger interface {
-	rel.GatherLeaves
+	rel.Leaves
 	// Exchanging returns how many servers tables are read from, 0 if one of them is of a
 	// release that exchanges nothing.
 	Exchanging(tables []uint32) int

@@ -162,10 +162,7 @@ func (s *Session) mayBecome(setting, name string) error {
 	return nil
 }
 
-var (
-	_ fn.Privileged  = sessionFuncs{}
-	_ catalog.Viewer = sessionFuncs{}
-)
+var _ catalog.Viewer = sessionFuncs{}
 
 // rightsOf returns those of a role, for "" the session's own.
 func (s *Session) rightsOf(user string) *access.Rights {

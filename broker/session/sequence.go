@@ -117,8 +117,6 @@ func (l *lastNumbers) set(name string, v int64) {
 	l.of[name], l.last = v, name
 }
 
-var _ fn.Sequences = sessionFuncs{}
-
 // sequence returns a sequence on which the session has one of some privileges. One that numbers the rows of a table is also
 // for who may add them.
 func (s *Session) sequence(oid uint32, some access.Privileges) (*catalog.KnownSequence, error) {

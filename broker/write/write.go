@@ -46,12 +46,6 @@ const (
 	settleTime = 10 * time.Second
 )
 
-// Keeper is a server that keeps blocks.
-type Keeper interface {
-	StageBlock(ctx context.Context, b *pb.WriteBlock, data []byte) error
-	DropBlocks(ctx context.Context, ids []string) error
-}
-
 // Writer implements session.Writer.
 type Writer struct {
 	view    *clusterview.View
@@ -160,7 +154,7 @@ func (w *Writer) place(ctx context.Context, t *schema.Table) (*pb.Segment, error
 }
 
 func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, data []byte) error {
-	k, err := w.keeper(server)
+	k, err := w.servers.Server(w.view.State(), server)
 	if err != nil {
 		return err
 	}
@@ -173,18 +167,6 @@ func (w *Writer) stageOn(ctx context.Context, server string, b *pb.WriteBlock, d
 	return nil
 }
 
-func (w *Writer) keeper(server string) (Keeper, error) {
-	srv, err := w.servers.Server(w.view.State(), server)
-	if err != nil {
-		return nil, err
-	}
-	k, ok := srv.(Keeper)
-	if !ok {
-		return nil, sqlerr.Unsupported("writing to server " + server)
-	}
-	return k, nil
-}
-
 // Discard implements session.Writer. What a server does not hear of it drops by itself, later.
 func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	ids := map[string][]string{}
@@ -195,7 +177,7 @@ func (w *Writer) Discard(blocks []*pb.WriteBlock) {
 	}
 	for server, list := range ids {
 		safego.BestEffort(&w.wg, func() {
-			k, err := w.keeper(server)
+			k, err := w.servers.Server(w.view.State(), server)
 			if err != nil {
 				return
 			}

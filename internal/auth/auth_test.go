@@ -121,6 +121,8 @@ func TestCheckerRemembers(t *testing.T) {
 type store map[string]Account
 
 func (s store) Account(user string) (Account, bool) { a, ok := s[user]; return a, ok }
+func (s store) Superuser(p *Principal) bool         { return p.Trusted || !p.External && s[p.User].Admin }
+func (store) Disabled(string) bool                  { return false }
 
 func TestGate(t *testing.T) {
 	v, _ := NewVerifier("secret")

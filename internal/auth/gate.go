@@ -26,6 +26,12 @@ type Account struct {
 type Accounts interface {
 	// Account returns the account of a user; ok is false when there is none.
 	Account(user string) (a Account, ok bool)
+	// Superuser reports whether a principal may do everything, which a role can allow even if the
+	// account does not.
+	Superuser(p *Principal) bool
+	// Disabled reports whether a role of that name exists and may not log in. Such a name is
+	// rejected whichever identity provider authenticates it.
+	Disabled(name string) bool
 }
 
 type loginKey struct{}
@@ -194,17 +200,4 @@ func refuse(w http.ResponseWriter, status int, text string) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(status)
 	json.NewEncoder(w).Encode(map[string]any{"code": status, "error": text}) // an error means that the client is gone
-}
-
-// Superusers are Accounts that know roles, by which somebody may be an administrator whose account does not say so.
-type Superusers interface {
-	// Superuser tells whether a principal may do everything.
-	Superuser(p *Principal) bool
-}
-
-// Disablers are Accounts that know the names which may not log in. These are shut out whichever
-// provider vouches for them.
-type Disablers interface {
-	// Disabled tells whether there is a role of a name that may not log in.
-	Disabled(name string) bool
 }

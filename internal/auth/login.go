@@ -120,7 +120,7 @@ func (g *Gate) conclude(a Attempt, l *Login, err error) (*Login, error) {
 	if err = cmp.Or(err, g.tell(a)); err != nil {
 		return nil, err
 	}
-	l.Admin = g.admin(l.Principal) && len(l.Principal.Filters) == 0
+	l.Admin = g.accounts.Superuser(l.Principal) && len(l.Principal.Filters) == 0
 	return l, nil
 }
 
@@ -133,18 +133,6 @@ func (g *Gate) tell(a Attempt) error {
 		}
 	}
 	return nil
-}
-
-// admin tells whether somebody may change everything.
-func (g *Gate) admin(p *Principal) bool {
-	if roles, ok := g.accounts.(Superusers); ok {
-		return roles.Superuser(p)
-	}
-	if p.Trusted || p.External {
-		return p.Trusted
-	}
-	account, _ := g.accounts.Account(p.User)
-	return account.Admin
 }
 
 // trusted is the login of somebody who is no user of the state, and may do everything.

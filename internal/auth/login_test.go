@@ -39,6 +39,13 @@ func (p *people) Account(user string) (a Account, ok bool) {
 	return a, ok
 }
 
+func (p *people) Superuser(who *Principal) (ok bool) {
+	p.change(func() { ok = store(p.accounts).Superuser(who) })
+	return ok
+}
+
+func (*people) Disabled(string) bool { return false }
+
 func (p *people) Bind(ctx context.Context, user, password string) (*Principal, error) {
 	p.change(func() { p.binds++ })
 	found, err := p.Lookup(ctx, &Principal{User: "ldap:" + user})

@@ -61,7 +61,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	switch {
 	case maker.Token || by.Method == ByEmergency:
 		return "", nil, fmt.Errorf("%w: the token could outlive this login", ErrNotAllowed)
-	case l.chosen && !g.admin(maker):
+	case l.chosen && !g.accounts.Superuser(maker):
 		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
 	case l.chosen:
 		p = Principal{User: tokenPrefix + cmp.Or(req.Subject, rand.Text()), External: true, Roles: slices.Compact(slices.Sorted(slices.Values(req.Roles))), Attributes: req.Attributes}

@@ -25,7 +25,7 @@ func (g *Gate) stands(l *Login) error {
 		return err
 	case l.verifier != "" && l.verifier != verifier:
 		return ErrExpired
-	case l.chosen && !g.admin(l.maker):
+	case l.chosen && !g.accounts.Superuser(l.maker):
 		return loginError("the token's creator is no longer an administrator")
 	}
 	return nil
@@ -48,10 +48,8 @@ func (g *Gate) basis(l *Login) (verifier string, err error) {
 	if l.maker != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
 		return "", errBarred // the demo has users now
 	}
-	if _, name, _ := strings.Cut(p.User, ":"); p.External {
-		if roles, ok := g.accounts.(Disablers); ok && roles.Disabled(name) {
-			return "", errBarred
-		}
+	if _, name, _ := strings.Cut(p.User, ":"); p.External && g.accounts.Disabled(name) {
+		return "", errBarred
 	}
 	if p.Trusted || p.External {
 		return "", nil

@@ -15,7 +15,7 @@ func (v *View) Account(user string) (auth.Account, bool) {
 	return access.Account(v.State().Users[user], time.Now())
 }
 
-// Superuser implements auth.Superusers.
+// Superuser implements auth.Accounts.
 func (v *View) Superuser(p *auth.Principal) bool {
 	users := v.State().Users
 	return access.Superuser(func(name string) *pb.User { return users[name] }, p)
@@ -24,7 +24,7 @@ func (v *View) Superuser(p *auth.Principal) bool {
 // Role returns a user or another role, nil for none.
 func (v *View) Role(name string) *pb.User { return v.State().Users[name] }
 
-// Disabled implements auth.Disablers.
+// Disabled implements auth.Accounts.
 func (v *View) Disabled(name string) bool { return v.Role(name).GetNoLogin() }
 
 // NoUsers tells that the cluster is known to have no user who logs in.

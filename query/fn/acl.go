@@ -20,11 +20,10 @@ var privilegeNames = map[rune]string{
 func explodeACL(ctx *Context, args []column.Value) (*column.Batch, error) {
 	oid := schema.OID
 	grantor, grantee, name, grantable := column.New(oid, 0), column.New(oid, 0), column.New(schema.Text, 0), column.New(schema.Bool, 0)
-	names, _ := ctx.Session.(ObjectNames)
 	role := func(name string) column.Value {
 		id := uint32(0)
-		if names != nil {
-			id, _ = names.LookupRole(name)
+		if ctx.Session != nil {
+			id, _ = ctx.Session.LookupRole(name)
 		}
 		return column.IntValue(oid, int64(id))
 	}

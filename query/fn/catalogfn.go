@@ -13,8 +13,7 @@ import (
 
 func itoa(n int64) string { return strconv.FormatInt(n, 10) }
 
-// Describer is what a Session may answer beyond its interface: the texts and
-// sizes of catalog objects. A session that does not implement it knows none.
+// Describer is the part of Session that returns the definitions and sizes of catalog objects.
 type Describer interface {
 	// IndexDef returns the definition of an index; for column n > 0 the text
 	// of that column.
@@ -46,12 +45,12 @@ const (
 	FunctionIdentity // the arguments without their defaults
 )
 
+// describer returns the session. Only a broker has one.
 func (c *call) describer() (Describer, bool) {
-	if c.ctx == nil {
+	if c.ctx == nil || c.ctx.Session == nil {
 		return nil, false
 	}
-	d, ok := c.ctx.Session.(Describer)
-	return d, ok
+	return c.ctx.Session, true
 }
 
 // registerCatalogInfo makes the functions about catalog objects.

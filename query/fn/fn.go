@@ -73,8 +73,19 @@ type Session interface {
 	// EndBackend ends what another session runs, or the whole session; false means that
 	// there is none, or none that the user may end.
 	EndBackend(pid int32, session bool) bool
+	// ReadsAudit is called before the session reads the audit log. An error denies the access.
+	ReadsAudit() error
+	// SeesUsageOf reports whether the session may see the resource usage of a user, or of the
+	// cluster for "".
+	SeesUsageOf(user string) bool
 	AdvisoryLocker
+	Describer
 	Historian
+	Notifier
+	ObjectNames
+	Privileged
+	Sequences
+	SessionObjects
 }
 
 // Func is one overload of a function or operator ("+", "=", "~~" for LIKE, …).

@@ -349,8 +349,7 @@ func equalFoldASCII(b []byte, s string) bool {
 	return true
 }
 
-// ObjectNames is what a Session may answer beyond its interface: the types that
-// tables' rows have, and roles by their names.
+// ObjectNames is the part of Session that resolves the row types of tables, and role names.
 type ObjectNames interface {
 	// RegtypeName returns the SQL name of a type that is no built-in one.
 	RegtypeName(oid uint32) (string, bool)
@@ -359,12 +358,8 @@ type ObjectNames interface {
 }
 
 func regtypeName(ctx *Context, oid uint32) (string, bool) {
-	if ctx == nil {
+	if ctx == nil || ctx.Session == nil {
 		return "", false
 	}
-	n, ok := ctx.Session.(ObjectNames)
-	if !ok {
-		return "", false
-	}
-	return n.RegtypeName(oid)
+	return ctx.Session.RegtypeName(oid)
 }

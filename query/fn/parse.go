@@ -333,9 +333,8 @@ func lookupReg(ctx *Context, name string, id schema.TypeID) (uint32, error) {
 
 // lookupRole finds the object id of a role.
 func lookupRole(ctx *Context, name string) (uint32, bool) {
-	n, ok := ctx.Session.(ObjectNames)
-	if !ok {
+	if ctx.Session == nil {
 		return 0, false
 	}
-	return n.LookupRole(strings.Trim(name, `"`))
+	return ctx.Session.LookupRole(strings.Trim(name, `"`))
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Privileged is what a Session may tell beyond its interface: who may do what. A user "" is the session's own.
+// Privileged is the part of Session that reports privileges. The user "" is the session's own.
 type Privileged interface {
 	// Allowed answers has_table_privilege and its like. known is false for a column that is not there.
 	Allowed(q PrivilegeQuestion) (allowed, known bool)
@@ -84,7 +84,7 @@ func registerPrivileges(r *registry) {
 	}
 	for _, sig := range []string{"(oid)", "(text)"} {
 		r.row("row_security_active"+sig+" bool session", func(c *call, i int) error {
-			return c.privileged(func(p Privileged) error {
+			return c.withSession(func(p Session) error {
 				table, _, err := privilegesOf[0].object(c, i, 0)
 				if err != nil {
 					return err
@@ -94,7 +94,7 @@ func registerPrivileges(r *registry) {
 		})
 	}
 	r.row("user_attribute(text) text session", func(c *call, i int) error {
-		return c.privileged(func(p Privileged) error {
+		return c.withSession(func(p Session) error {
 			if value, ok := p.Attribute(c.str(0, i)); ok {
 				return c.putStr(value)
 			}
@@ -103,21 +103,11 @@ func registerPrivileges(r *registry) {
 	})
 }
 
-// privileged calls f with the session; the result is NULL where that knows no privileges.
-func (c *call) privileged(f func(Privileged) error) error {
-	return c.withSession(func(s Session) error {
-		if p, ok := s.(Privileged); ok {
-			return f(p)
-		}
-		return c.null()
-	})
-}
-
 // has appends whether a user has one of the privileges that the last argument lists. The
 // argument object names what they are for; a user may stand before it. An object id without
 // an object gives NULL.
 func (p *privileges) has(c *call, i, object int) error {
-	return c.privileged(func(s Privileged) (err error) {
+	return c.withSession(func(s Session) (err error) {
 		q := PrivilegeQuestion{Kind: p.kind}
 		if object > 0 {
 			if q.User, err = c.role(i, 0); err != nil {
@@ -158,7 +148,7 @@ func unknownPrivilege(word string) error {
 
 // hasRole is pg_has_role.
 func hasRole(c *call, i int) error {
-	return c.privileged(func(s Privileged) (err error) {
+	return c.withSession(func(s Session) (err error) {
 		n, user := len(c.args), ""
 		if n == 3 {
 			if user, err = c.role(i, 0); err != nil {

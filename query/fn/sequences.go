@@ -2,7 +2,7 @@ package fn
 
 import "github.com/alluviumdb/alluvium/internal/sqlerr"
 
-// Sequences is what a Session answers that has sequences. They are named by their object ids.
+// Sequences is the part of Session that uses sequences, which are named by their object IDs.
 type Sequences interface {
 	// NextValue draws a number, which nobody else gets.
 	NextValue(ctx *Context, oid uint32) (int64, error)
@@ -18,10 +18,8 @@ type Sequences interface {
 }
 
 func sequences(ctx *Context) (Sequences, error) {
-	if ctx != nil {
-		if s, ok := ctx.Session.(Sequences); ok {
-			return s, nil
-		}
+	if ctx != nil && ctx.Session != nil {
+		return ctx.Session, nil
 	}
 	return nil, sqlerr.Unsupported("using sequences in this context")
 }

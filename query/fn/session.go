@@ -9,8 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// Notifier is what a Session may do beyond its interface: sending notifications, and telling
-// to which channels it listens.
+// Notifier is the part of Session that implements LISTEN and NOTIFY.
 type Notifier interface {
 	Notify(channel, payload string) error
 	ListeningChannels() []string
@@ -29,8 +28,8 @@ func registerSession(r *registry) {
 		r.row(name+"() name stable", user)
 	}
 	r.row("session_user() name stable", func(c *call, i int) error {
-		if p, ok := c.ctx.Session.(Privileged); ok {
-			return c.putStr(p.SessionUser())
+		if c.ctx.Session != nil {
+			return c.putStr(c.ctx.Session.SessionUser())
 		}
 		return user(c, i)
 	})
@@ -147,11 +146,7 @@ func registerBackend(r *registry) {
 			return c.str(arg, i)
 		}
 		return c.withSession(func(s Session) error {
-			n, ok := s.(Notifier)
-			if !ok {
-				return sqlerr.Unsupported("pg_notify in this context")
-			}
-			if err := n.Notify(text(0), text(1)); err != nil {
+			if err := s.Notify(text(0), text(1)); err != nil {
 				return err
 			}
 			return c.putStr("")
@@ -159,8 +154,8 @@ func registerBackend(r *registry) {
 	})
 	r.set("pg_listening_channels() setof (pg_listening_channels text) volatile", func(ctx *Context, _ []column.Value) (*column.Batch, error) {
 		out := column.New(schema.Text, 0)
-		if n, ok := ctx.Session.(Notifier); ok {
-			for _, name := range n.ListeningChannels() {
+		if ctx.Session != nil {
+			for _, name := range ctx.Session.ListeningChannels() {
 				out.AppendString(name)
 			}
 		}

@@ -2,8 +2,8 @@ package fn
 
 import "time"
 
-// SessionObjects is what a Session may also tell of itself: it lists its open cursors and its
-// prepared statements that have a name, for pg_cursors and pg_prepared_statements.
+// SessionObjects is the part of Session that lists its open cursors and its named prepared
+// statements, for pg_cursors and pg_prepared_statements.
 type SessionObjects interface {
 	Cursors() []Cursor
 	Statements() []PreparedStatement

@@ -17,6 +17,7 @@ import (
 
 // meeting runs leaves that end only once so many of them run at a time.
 type meeting struct {
+	NoServers
 	want int
 
 	mu   sync.Mutex
@@ -99,7 +100,7 @@ func (m *meeting) RunGroups(ctx *fn.Context, leaf *plan.Leaf, _ *plan.Wanted, em
 	return m.RunLeaf(ctx, leaf, func(b *column.Batch) error { return emit(b, false) })
 }
 
-type panickingLeaves struct{}
+type panickingLeaves struct{ NoServers }
 
 func (panickingLeaves) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) error {
 	panic("bug in a leaf")

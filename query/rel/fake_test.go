@@ -73,6 +73,7 @@ func (c *testCatalog) RelationNames() []string { return nil }
 // testLeaves runs leaves over 100 rows (k = i % 4, v = i) in batches of 7,
 // row by row and without partial aggregation: one group per batch and key.
 type testLeaves struct {
+	NoServers
 	block chan struct{} // when set, RunLeaf waits for the end of the context
 	fail  error
 	ran   int

@@ -7,14 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
-// GatherLeaves is Leaves whose servers send rows to each other.
-type GatherLeaves interface {
-	Leaves
-	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
-	// RunLeaf does.
-	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
-}
-
 // Gathering is one execution of a Gather.
 type Gathering struct {
 	Node *plan.Gather
@@ -59,24 +51,20 @@ func (b *builder) sent(n plan.Node, leaves map[*plan.Leaf]*leaf) error {
 }
 
 // settle makes the build sides of the leaves, side by side.
-func (g *gather) settle() (*Gathering, GatherLeaves, error) {
-	servers, ok := g.q.env.Leaves.(GatherLeaves)
-	if !ok {
-		return nil, nil, sqlerr.New(sqlerr.InternalError, "the plan requires an exchange between servers, but none is available")
-	}
+func (g *gather) settle() (*Gathering, error) {
 	for _, l := range g.leaves {
 		if err := l.beginSides(); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
 	run := &Gathering{Node: g.node, Leaves: map[*plan.Leaf]*plan.Leaf{}, Done: g.q.env.OnDone}
 	for n, l := range g.leaves {
 		var err error
 		if run.Leaves[n], err = l.settle(); err != nil {
-			return nil, nil, err
+			return nil, err
 		}
 	}
-	return run, servers, nil
+	return run, nil
 }
 
 func (g *gather) open() error {
@@ -86,11 +74,11 @@ func (g *gather) open() error {
 
 // push implements pusher.
 func (g *gather) push(emit func(*column.Batch) error) error {
-	run, servers, err := g.settle()
+	run, err := g.settle()
 	if err != nil {
 		return err
 	}
-	return servers.RunGather(g.q.ctx, run, func(b *column.Batch) error {
+	return g.q.env.Leaves.RunGather(g.q.ctx, run, func(b *column.Batch) error {
 		if err := g.q.check(); err != nil {
 			return err
 		}
@@ -100,11 +88,13 @@ func (g *gather) push(emit func(*column.Batch) error) error {
 
 func (g *gather) next() (*column.Batch, error) {
 	if g.batches == nil {
-		run, servers, err := g.settle()
+		run, err := g.settle()
 		if err != nil {
 			return nil, err
 		}
-		g.start(g.q.ctx, func(ctx *fn.Context, emit func(*column.Batch) error) error { return servers.RunGather(ctx, run, emit) })
+		g.start(g.q.ctx, func(ctx *fn.Context, emit func(*column.Batch) error) error {
+			return g.q.env.Leaves.RunGather(ctx, run, emit)
+		})
 	}
 	return g.remote.next()
 }

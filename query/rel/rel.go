@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
@@ -24,32 +25,61 @@ type Leaves interface {
 	// are given, and groups that no other batch has; the others hold group
 	// columns and states.
 	RunGroups(ctx *fn.Context, leaf *plan.Leaf, want *plan.Wanted, emit func(b *column.Batch, finished bool) error) error
-}
-
-// SideLeaves is Leaves whose servers can send each other the rows that leaves are joined with.
-// RunLeaf and RunGroups then take leaves that have plan.LeafJoin.From.
-type SideLeaves interface {
-	Leaves
+	// RunGather runs what is below a Gather on servers and hands each batch to emit, as
+	// RunLeaf does.
+	RunGather(ctx *fn.Context, g *Gathering, emit func(*column.Batch) error) error
 	// SendsSides reports whether the rows of build had better not come here on their way to the
-	// servers that read leaf.
+	// servers that read leaf. If so, RunLeaf and RunGroups get a leaf that has plan.LeafJoin.From.
 	SendsSides(leaf, build *plan.Leaf) bool
 	// MakesTables reports whether servers make tables of the rows of build sides themselves. Those
 	// of plan.LeafJoin.Table need find nothing then.
 	MakesTables() bool
 	// NoteSides says who is told what leaves that give such rows did.
 	NoteSides(done func(n plan.Node, s Stats))
-}
-
-// NearLeaves is Leaves that know which leaves are read in this process, and in so little time
-// that they are best read one after the other.
-type NearLeaves interface {
-	Leaves
+	// Near reports whether a leaf is read in this process, and so quickly that it does not need a
+	// goroutine of its own.
 	Near(leaf *plan.Leaf) bool
 }
+
+// NoServers is the Leaves of a plan that reads no table: running a leaf fails, and no optimization
+// applies. Test doubles embed it.
+type NoServers struct{}
+
+func errNoServers() error {
+	return sqlerr.New(sqlerr.InternalError, "the plan requires servers, but none is available")
+}
+
+// RunLeaf implements Leaves.
+func (NoServers) RunLeaf(*fn.Context, *plan.Leaf, func(*column.Batch) error) error {
+	return errNoServers()
+}
+
+// RunGroups implements Leaves.
+func (NoServers) RunGroups(*fn.Context, *plan.Leaf, *plan.Wanted, func(*column.Batch, bool) error) error {
+	return errNoServers()
+}
+
+// RunGather implements Leaves.
+func (NoServers) RunGather(*fn.Context, *Gathering, func(*column.Batch) error) error {
+	return errNoServers()
+}
+
+// SendsSides implements Leaves.
+func (NoServers) SendsSides(_, _ *plan.Leaf) bool { return false }
+
+// MakesTables implements Leaves.
+func (NoServers) MakesTables() bool { return false }
+
+// NoteSides implements Leaves.
+func (NoServers) NoteSides(func(plan.Node, Stats)) {}
+
+// Near implements Leaves.
+func (NoServers) Near(*plan.Leaf) bool { return false }
 
 // Env is what a plan runs in. What the operators hold is taken from the memory of
 // the context; beyond its limit the query fails with 53200.
 type Env struct {
+	// Leaves may be nil, which means NoServers.
 	Leaves Leaves
 	// Ports give what other servers send to the operators of a stage, by plan.Redistribute's
 	// Port.

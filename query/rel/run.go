@@ -70,6 +70,9 @@ func (q *query) check() error {
 
 // Run starts a plan, whose parameters are bound.
 func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
+	if env.Leaves == nil {
+		env.Leaves = NoServers{}
+	}
 	stop := env.Stop
 	if stop == nil {
 		own := *ctx
@@ -84,9 +87,7 @@ func Run(ctx *fn.Context, root plan.Node, env Env) (Rows, error) {
 			defer mu.Unlock()
 			done(n, s)
 		}
-	}
-	if servers, ok := env.Leaves.(SideLeaves); ok && env.OnDone != nil {
-		servers.NoteSides(q.env.OnDone)
+		env.Leaves.NoteSides(q.env.OnDone)
 	}
 	b := builder{q: q}
 	op, err := b.build(root)

@@ -45,15 +45,13 @@ func (b *builder) side(n *plan.Leaf, j *plan.LeafJoin) (*side, error) {
 // that runs again and again are kept here.
 func (b *builder) sendsSide(n *plan.Leaf, j *plan.LeafJoin) bool {
 	build, ok := j.Build.(*plan.Leaf)
-	servers, sends := b.q.env.Leaves.(SideLeaves)
-	return ok && sends && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && servers.SendsSides(n, build)
+	return ok && b.sub == nil && !build.Aggregate && build.Limit < 0 && build.First == nil && b.q.env.Leaves.SendsSides(n, build)
 }
 
 // near reports whether a node is a leaf that takes less time than a goroutine of its own.
 func (b *builder) near(n plan.Node) bool {
 	leaf, ok := n.(*plan.Leaf)
-	leaves, knows := b.q.env.Leaves.(NearLeaves)
-	return ok && knows && len(leaf.Joins) == 0 && leaves.Near(leaf)
+	return ok && len(leaf.Joins) == 0 && b.q.env.Leaves.Near(leaf)
 }
 
 // begin opens the input of a table that is not there.
@@ -94,7 +92,7 @@ func (s *side) build() (*jointable.Table, error) {
 	for i, v := range rows.Cols { // leaves read the columns as they are
 		rows.Cols[i] = v.Flatten()
 	}
-	if servers, ok := s.q.env.Leaves.(SideLeaves); ok && servers.MakesTables() {
+	if s.q.env.Leaves.MakesTables() {
 		s.table = jointable.Bare(rows, s.keys)
 		return s.table, nil
 	}

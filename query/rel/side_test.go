@@ -12,6 +12,7 @@ import (
 
 // sideLeaves gives the rows of the first build side of every leaf.
 type sideLeaves struct {
+	NoServers
 	t   *testing.T
 	ran []*plan.Leaf
 }

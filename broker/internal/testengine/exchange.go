@@ -61,19 +61,22 @@ func (r *runner) ExplainGather(*plan.Gather) []string {
 	return []string{fmt.Sprintf("Servers: %d", r.Exchanging(nil))}
 }
 
-// SendsSides implements rel.SideLeaves.
+// SendsSides implements rel.Leaves.
 func (r *runner) SendsSides(*plan.Leaf, *plan.Leaf) bool { return r.spread() }
 
-// MakesTables implements rel.SideLeaves.
+// MakesTables implements rel.Leaves.
 func (r *runner) MakesTables() bool { return false }
 
-// NoteSides implements rel.SideLeaves. Nobody asks.
+// NoteSides implements rel.Leaves. Nobody asks.
 func (r *runner) NoteSides(func(plan.Node, rel.Stats)) {}
+
+// Near implements rel.Leaves.
+func (r *runner) Near(*plan.Leaf) bool { return false }
 
 // spread tells whether several servers read the leaves.
 func (r *runner) spread() bool { return !r.opt.NoExchange && r.Exchanging(nil) > 1 }
 
-// RunGather implements rel.GatherLeaves.
+// RunGather implements rel.Leaves.
 func (r *runner) RunGather(ctx *fn.Context, g *rel.Gathering, emit func(*column.Batch) error) error {
 	r.c.exchanged.Add(1)
 	return r.onServers(ctx, slices.Collect(maps.Values(g.Leaves)), func(on session.LeafRunner) error {
@@ -138,6 +141,8 @@ type fleet map[string]*node
 
 // node is a server with some of the segments.
 type node struct {
+	scatter.Server // nil: the test engine does not write
+
 	r      *runner
 	fleet  fleet
 	name   string

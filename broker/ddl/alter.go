@@ -97,10 +97,12 @@ func (t *Table) Alter(c *pg.AlterTableCmd) error {
 	return sqlerr.Unsupported("ALTER TABLE … " + strings.TrimPrefix(c.Subtype.String(), "AT_"))
 }
 
-// Proof is a condition that no row of a table may fulfil for a change to be made.
+// Proof is a constraint that the existing rows must satisfy for a change to be made. If neither
+// Check nor NotNull is set, the table must be empty.
 type Proof struct {
-	Wrong string // SQL
-	Err   error  // if one does
+	Check   string // an expression that must not be false
+	NotNull string // a column that must not be NULL
+	Err     error  // is returned if a row violates the constraint
 }
 
 // Quote writes a name as SQL.
@@ -118,7 +120,7 @@ func (t *Table) usesChangedColumn(k schema.Check) bool {
 }
 
 func (t *Table) proofOf(k schema.Check) Proof {
-	return Proof{Wrong: "NOT (" + k.Expression + ")", Err: sqlerr.New(sqlerr.CheckViolation,
+	return Proof{Check: k.Expression, Err: sqlerr.New(sqlerr.CheckViolation,
 		"check constraint %q of relation %q is violated by some row", k.Name, t.Schema.Name)}
 }
 
@@ -218,7 +220,7 @@ func (t *Table) addColumn(c *pg.AlterTableCmd) error {
 	case f.HasDefault || f.Computed != "" || len(t.Numbered) > 0 && t.Numbered[len(t.Numbered)-1].Column == f.Name:
 		t.Fill = append(t.Fill, f.Name)
 	case f.NotNull:
-		t.Prove = append(t.Prove, Proof{Wrong: "true", Err: sqlerr.New(sqlerr.NotNullViolation,
+		t.Prove = append(t.Prove, Proof{Err: sqlerr.New(sqlerr.NotNullViolation,
 			"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 	}
 	return nil

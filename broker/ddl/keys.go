@@ -66,7 +66,7 @@ func (t *Table) primaryKey(c *pg.Constraint, f *schema.Field) error {
 }
 
 func (t *Table) proveNotNull(f *schema.Field) {
-	t.Prove = append(t.Prove, Proof{Wrong: Quote(f.Name) + " IS NULL", Err: sqlerr.New(sqlerr.NotNullViolation,
+	t.Prove = append(t.Prove, Proof{NotNull: f.Name, Err: sqlerr.New(sqlerr.NotNullViolation,
 		"column %q of relation %q contains null values", f.Name, t.Schema.Name)})
 }
 

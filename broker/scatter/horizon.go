@@ -112,7 +112,7 @@ func heldAt(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.State, h *pb.Horiz
 			continue
 		}
 		if hold.Where != "" {
-			cond, err := plan.LeafOf(ctx, leaf.Table, "SELECT 1 FROM t WHERE ("+hold.Where+"\n)")
+			cond, err := plan.FilteredLeafOf(ctx, leaf.Table, hold.Where)
 			if err != nil || cond == nil || !leaf.Demands(cond) {
 				continue
 			}

@@ -2,7 +2,6 @@ package session
 
 import (
 	"context"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // alterTable executes ALTER TABLE. Outside a transaction it retries after a conflict with a
@@ -183,7 +183,19 @@ func (s *Session) idleSequences(k *catalog.Known, t *ddl.Table) (cmds []*pb.Comm
 // prove refuses a change that rows of the table break.
 func (s *Session) prove(ctx context.Context, k *catalog.Known, list []ddl.Proof) error {
 	for _, p := range list {
-		n, err := s.count(ctx, "SELECT 1 FROM "+sqlName(k.Raw)+" WHERE "+p.Wrong+" LIMIT 1")
+		var b sql.Builder
+		q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(permanentTableRef(k.Raw, "")), Limit: sql.Int(1)}
+		if p.NotNull != "" {
+			q.Where = append(q.Where, sql.IsNull(sql.Column(p.NotNull)))
+		}
+		if p.Check != "" {
+			check, err := b.Expression(p.Check)
+			if err != nil {
+				return err
+			}
+			q.Where = append(q.Where, sql.Not(check))
+		}
+		n, err := s.count(ctx, &b, q.Node())
 		if err != nil {
 			return err
 		}
@@ -221,17 +233,22 @@ func (s *Session) proveAgain(ctx context.Context, r *Result, k *catalog.Known, l
 // with other types, in one step.
 func (s *Session) alterAndFill(ctx context.Context, r *Result, k *catalog.Known, t *ddl.Table, cmds []*pb.Command) error {
 	fill := func() error {
-		var set []string
+		var b sql.Builder
+		var set []*pg.Node
 		for _, name := range t.Fill {
-			set = append(set, quoteIdent(name)+" = DEFAULT")
+			set = append(set, sql.As(sql.Default(), name))
 		}
 		for _, x := range t.Rewrites {
-			set = append(set, quoteIdent(x.Next)+" = "+x.Using)
+			using, err := b.Expression(x.Using)
+			if err != nil {
+				return err
+			}
+			set = append(set, sql.As(using, x.Next))
 		}
 		if len(set) == 0 {
 			return nil
 		}
-		_, err := s.count(ctx, "UPDATE "+sqlName(k.Raw)+" SET "+strings.Join(set, ", "))
+		_, err := s.count(ctx, &b, sql.Update(permanentTableRef(k.Raw, ""), set))
 		return err
 	}
 	return s.asOne(ctx, func() error {
@@ -273,12 +290,12 @@ func (s *Session) replaceColumns(ctx context.Context, r *Result, k *catalog.Know
 }
 
 // count runs a statement within another one and returns how many rows it has or writes.
-func (s *Session) count(ctx context.Context, text string) (int64, error) {
-	stmts, err := s.parse(text, false)
+func (s *Session) count(ctx context.Context, b *sql.Builder, root *pg.Node) (int64, error) {
+	stmt, err := b.PrintedStatement(root) // The audit log and pg_stat_activity show the text.
 	if err != nil {
 		return 0, err
 	}
-	p, err := s.prepare(ctx, &stmts[0], nil)
+	p, err := s.prepare(ctx, stmt, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // changing is ON CONFLICT DO UPDATE of an INSERT into a table whose rows are only added. Where something is known of a new
@@ -28,21 +29,21 @@ func (s *Session) prepareChanging(ctx context.Context, p *Prepared, t *schema.Ta
 	}
 	x, name, by := &changing{}, calledAs(to), identityOf(t)
 	x.known.beside = excludedRows(t, &x.excluded)
-	where := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: -1}
+	var where []*pg.Node
 	for _, k := range by.key {
-		where.Args = append(where.Args, equal(columnRef(name, k), columnRef(excluded, k)))
+		where = append(where, sql.Equal(columnRef(name, k), columnRef(excluded, k)))
 	}
 	from, end := []*pg.Node{columnRef(name, by.from), columnRef(excluded, by.from)}, []*pg.Node{columnRef(name, by.to), columnRef(excluded, by.to)}
 	switch {
 	case by.from == "":
 	case by.to == "":
-		where.Args = append(where.Args, equal(from[0], from[1]))
+		where = append(where, sql.Equal(from[0], from[1]))
 	default:
-		where.Args = append(where.Args, compare("<", from[0], end[1]), compare(">", end[0], from[1]))
-		values[t.Schema.Index(by.from)], values[t.Schema.Index(by.to)] = extreme(pg.MinMaxOp_IS_GREATEST, from...), extreme(pg.MinMaxOp_IS_LEAST, end...)
+		where = append(where, sql.Op(from[0], "<", end[1]), sql.Op(end[0], ">", from[1]))
+		values[t.Schema.Index(by.from)], values[t.Schema.Index(by.to)] = sql.Greatest(from...), sql.Least(end...)
 	}
 	if c.WhereClause != nil {
-		where.Args = append(where.Args, c.WhereClause)
+		where = append(where, c.WhereClause)
 	}
 	sel := fromExcluded(where)
 	sel.FromClause = append(sel.FromClause, &pg.Node{Node: &pg.Node_RangeVar{RangeVar: to}})

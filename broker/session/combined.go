@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Statements in WITH may write. Each of them runs once, whether its rows are read or not, in the order in
@@ -30,9 +31,11 @@ type withPart struct {
 	rows *column.Batch // that it gave in the execution at hand
 }
 
-// partPrefix and the number of a part name the relation with the part's rows. Only syntax trees
-// that are built here use such names.
+// partPrefix is the schema under which EXPLAIN finds the relations with the rows of parts.
 const partPrefix = "~with"
+
+// partName names the relation with the rows of part i.
+func partName(i int) string { return sql.HiddenName(partPrefix + strconv.Itoa(i)) }
 
 // withOf returns where a statement keeps its WITH, nil for one that has none.
 func withOf(n *pg.Node) **pg.WithClause {
@@ -83,7 +86,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 			if known = append(known, n); readersOf(cte.Ctename, slices.Delete(slices.Clone(with.Ctes), i, i+1), last) < 2 {
 				continue
 			}
-			part, names = selectAll("", cte.Ctename), nil
+			part, names = selectAll(cte.Ctename), nil
 		}
 		if err := c.add(ctx, s, p, cte.Ctename, part, known, with.Recursive, &types); err != nil {
 			return err
@@ -92,7 +95,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 			known = known[:len(known)-1]
 		}
 		known = append(known, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: &pg.CommonTableExpr{
-			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll("", partPrefix+strconv.Itoa(len(c.parts)-1)), Location: cte.Location,
+			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll(partName(len(c.parts) - 1)), Location: cte.Location,
 		}}})
 	}
 	if err := c.add(ctx, s, p, "", last, known, with.Recursive, &types); err != nil {
@@ -103,10 +106,8 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 }
 
 // selectAll returns SELECT * of a relation.
-func selectAll(space, name string) *pg.Node {
-	star := &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{{Node: &pg.Node_AStar{AStar: &pg.A_Star{}}}}, Location: -1}}}
-	from := &pg.Node{Node: &pg.Node_RangeVar{RangeVar: &pg.RangeVar{Schemaname: space, Relname: name, Inh: true, Location: -1}}}
-	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: []*pg.Node{resTarget(star)}, FromClause: []*pg.Node{from}}}}
+func selectAll(name string) *pg.Node {
+	return sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(sql.Table("", name, ""))}.Node()
 }
 
 // readersOf counts who reads a query of WITH: others of them, or the statement behind.
@@ -234,7 +235,7 @@ func (s *Session) names() plan.Catalog {
 	}
 	parts := map[string]*plan.Relation{}
 	for i, x := range s.combined.parts {
-		parts[partPrefix+strconv.Itoa(i)] = x.relation()
+		parts[partName(i)] = x.relation()
 	}
 	return plan.Overlay{Base: all, Relations: parts}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // onConflict is what an INSERT does with rows whose key is there.
@@ -48,19 +49,19 @@ func (s *Session) prepareConflict(ctx context.Context, p *Prepared, t *schema.Ta
 		return nil, sqlerr.Unsupported(`ON CONFLICT DO UPDATE on a table named "excluded"`).At(int(c.Location))
 	}
 	target := calledAs(to)
-	where := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: -1}
+	var where []*pg.Node
 	if index != nil {
-		if where.Args, err = sameByIndex(index, target, excluded); err != nil {
+		if where, err = sameByIndex(t, index, target, excluded); err != nil {
 			return nil, err
 		}
 	}
 	for _, name := range keys[0].Columns {
 		if index == nil {
-			where.Args = append(where.Args, equal(columnRef(target, name), columnRef(excluded, name)))
+			where = append(where, sql.Equal(columnRef(target, name), columnRef(excluded, name)))
 		}
 	}
 	if c.WhereClause != nil {
-		where.Args = append(where.Args, c.WhereClause)
+		where = append(where, c.WhereClause)
 	}
 	out.update = &replacement{verb: "UPDATE", beside: excludedRows(t, &out.excluded)}
 	own := &Prepared{stmt: p.stmt, given: p.ParamTypes, catalog: p.catalog}
@@ -91,11 +92,8 @@ func excludedRows(t *schema.Table, rows **column.Batch) *plan.Virtual {
 }
 
 // fromExcluded begins a query of them.
-func fromExcluded(where *pg.BoolExpr) *pg.SelectStmt {
-	return &pg.SelectStmt{
-		FromClause:  []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: &pg.RangeVar{Relname: excluded, Inh: true, Location: -1}}}},
-		WhereClause: &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: where}},
-	}
+func fromExcluded(where []*pg.Node) *pg.SelectStmt {
+	return sql.Select{From: sql.From(virtualRef(excluded)), Where: where}.Node().GetSelectStmt()
 }
 
 // noArbiter is the error of a DO UPDATE that does not say of which key.

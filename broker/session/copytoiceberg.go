@@ -5,7 +5,6 @@ import (
 	"encoding/hex"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -177,7 +176,7 @@ func (k *copyToIceberg) snapshot(s *Session, r *Result, t *iceberg.Table, params
 	}
 	rows := k.query
 	if k.table != nil {
-		if rows, err = s.planText(r, k.text(s, shape, w.Partitions(), state.ID)); err != nil {
+		if rows, err = s.prepare(r.ctx, k.tableQuery(s, shape, w.Partitions(), state.ID), nil); err != nil {
 			return 0, err
 		}
 		params = nil
@@ -198,54 +197,40 @@ func (k *copyToIceberg) snapshot(s *Session, r *Result, t *iceberg.Table, params
 	return n, w.Commit(r.ctx, state)
 }
 
-// planText plans a query of all rows that is a part of a statement, which the session was found to be allowed.
-func (s *Session) planText(r *Result, text string) (*Prepared, error) {
-	list, err := s.parse(text, false)
-	if err != nil {
-		return nil, err
+// tableQuery returns the rows of the table as of a commit, ordered by partition and sort key. The
+// caller has checked that the session may read all of them.
+func (k *copyToIceberg) tableQuery(s *Session, shape *iceberg.Shape, by []iceberg.Partition, commit int64) *Statement {
+	var b sql.Builder
+	var q sql.Select
+	for _, name := range namesOf(shape) {
+		q.Columns = append(q.Columns, sql.Column(name))
 	}
-	list[0].Unguarded = true
-	q, err := s.plan(r.ctx, &list[0], nil, false)
-	if err != nil {
-		return nil, err
-	}
-	return &Prepared{stmt: &list[0], query: q, Columns: q.Columns, catalog: s.version()}, nil
-}
-
-// text is the query of the rows of a table as of a commit, by partitions and in their order.
-func (k *copyToIceberg) text(s *Session, shape *iceberg.Shape, by []iceberg.Partition, commit int64) string {
-	names := namesOf(shape)
-	for i := range names {
-		names[i] = quoteIdent(names[i])
-	}
-	_, name := schema.SplitSchema(k.table.Name)
-	text := "SELECT " + strings.Join(names, ", ") + " FROM " + quoteIdent(s.rangeVar(k.table).Schemaname) + "." + quoteIdent(name)
+	table := s.tableRef(k.table, "")
 	switch {
 	case k.table.Temporal() == nil:
-	case commit == 0: // none has a row of it
-		return text + " LIMIT 0"
+	case commit == 0: // No commit has written to the table.
+		q.Limit = sql.Int(0)
 	default:
-		text += " FOR SYSTEM_TIME AS OF VERSION " + strconv.FormatInt(commit, 10)
+		table = b.WithTimes(table, sql.Times{System: &sql.TimeClause{Kind: sql.TimeAsOf, From: sql.Version(uint64(commit))}})
 	}
-	var order []string
+	q.From = sql.From(table)
+	if len(shape.Sort) == 0 || q.Limit != nil {
+		return unguarded(b.Statement(q.Node()))
+	}
 	for _, p := range by {
-		if p.Transform == "identity" {
-			order = append(order, names[p.Column])
-		} else {
-			at := names[p.Column]
-			if shape.Columns[p.Column].Type.ID == schema.TypeTimestampTZ { // whose partitions are those of UTC
-				at += " AT TIME ZONE 'UTC'"
+		key := q.Columns[p.Column]
+		if p.Transform != "identity" {
+			if shape.Columns[p.Column].Type.ID == schema.TypeTimestampTZ { // Partitions are in UTC.
+				key = sql.Call("timezone", sql.String("UTC"), key)
 			}
-			order = append(order, "date_trunc('"+p.Transform+"', "+at+")")
+			key = sql.Call("date_trunc", sql.String(p.Transform), key)
 		}
+		q.OrderBy = append(q.OrderBy, key)
 	}
 	for _, i := range shape.Sort {
-		order = append(order, names[i])
+		q.OrderBy = append(q.OrderBy, q.Columns[i])
 	}
-	if len(shape.Sort) > 0 {
-		text += " ORDER BY " + strings.Join(order, ", ")
-	}
-	return text
+	return unguarded(b.Statement(q.Node()))
 }
 
 // commit finds the commit that made the state that is to be copied, and the table with the columns of then. It is

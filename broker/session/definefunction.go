@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/agg"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 	"github.com/alluviumdb/alluvium/query/window"
 )
 
@@ -165,19 +166,16 @@ func (s *Session) tryFunction(ctx context.Context, f *plan.Function) error {
 
 // tryCall plans a call with the first n arguments.
 func (s *Session) tryCall(ctx context.Context, f *plan.Function, n int) error {
-	args := make([]string, n)
+	args := make([]*pg.Node, n)
 	for i, a := range f.Args[:n] {
-		args[i] = "NULL::" + a.Type.String()
+		args[i] = castNode(sql.Null(), a.Type)
 	}
-	text := "SELECT " + quoteIdent(f.Name) + "(" + strings.Join(args, ", ") + ")"
+	call := sql.CallNamed([]string{f.Name}, args...)
+	q := sql.Select{Columns: []*pg.Node{call}}
 	if f.Set {
-		text = "SELECT * FROM " + quoteIdent(f.Name) + "(" + strings.Join(args, ", ") + ")"
+		q = sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.FromCall(call)}
 	}
-	stmt, err := readSelect(text)
-	if err != nil {
-		return err
-	}
-	_, err = s.lookAt(ctx, stmt, &oneFunction{s.catalog().In(nil), f})
+	_, err := s.lookAt(ctx, new(sql.Builder).Statement(q.Node()), &oneFunction{s.catalog().In(nil), f})
 	return err
 }
 

@@ -3,12 +3,13 @@ package session
 import (
 	"context"
 	"slices"
-	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // newKeysIn returns the unique keys that a definition has and the table before it has not.
@@ -53,48 +54,36 @@ func (s *Session) addKeys(ctx context.Context, r *Result, old *schema.Table, unc
 // noTwins refuses a unique key that two rows of a table have. One with a new column is looked at when that
 // is filled.
 func (s *Session) noTwins(r *Result, t *schema.Table, u schema.Unique) error {
-	list, whole := make([]string, len(u.Columns)), make([]string, len(u.Columns))
+	key := make([]*pg.Node, len(u.Columns))
 	for i, k := range u.Columns {
 		if t.Schema.Index(k) < 0 {
 			return nil
 		}
-		list[i] = quoteIdent(k)
-		whole[i] = list[i] + " IS NOT NULL"
+		key[i] = sql.Column(k)
 	}
-	return s.noneTwice(r, t, u.Name, u.Columns, list, whole)
+	return s.noneTwice(r, new(sql.Builder).Statement(s.duplicateKey(t, key, nil)), u.Name, u.Columns)
 }
 
-// noneTwice refuses a unique index by which two rows of a table are alike. list are its values as SQL, whole is
-// what rows fulfil that it is about.
-func (s *Session) noneTwice(r *Result, t *schema.Table, index string, names, list, whole []string) error {
-	columns := strings.Join(list, ", ")
-	twin, err := s.first(r, "SELECT "+columns+" FROM "+sqlName(t.Name)+" WHERE "+strings.Join(whole, " AND ")+
-		" GROUP BY "+columns+" HAVING count(*) > 1 LIMIT 1")
+// duplicateKey returns a query for one value of a key that several rows have. It ignores keys with
+// a NULL, and rows that do not satisfy where, which may be nil.
+func (s *Session) duplicateKey(t *schema.Table, key []*pg.Node, where *pg.Node) *pg.Node {
+	q := sql.Select{
+		Columns: key, From: sql.From(s.tableRef(t, "")), GroupBy: key,
+		Having: sql.Op(sql.CountAll(), ">", sql.Int(1)), Limit: sql.Int(1),
+	}
+	for _, part := range key {
+		q.Where = append(q.Where, sql.IsNotNull(part))
+	}
+	q.Where = append(q.Where, where)
+	return q.Node()
+}
+
+// noneTwice rejects a unique index if its duplicateKey query returns a row. names label the key's
+// values in the error.
+func (s *Session) noneTwice(r *Result, duplicates *Statement, index string, names []string) error {
+	twin, err := s.first(r, duplicates)
 	if err != nil || twin == nil {
 		return err
 	}
 	return sqlerr.New(sqlerr.UniqueViolation, "could not create unique index %q", index).WithDetail("%s is duplicated.", describeKey(r.fnCtx, names, twin.Cols, 0))
-}
-
-// first returns the first row of a query as a part of a statement, nil for none.
-func (s *Session) first(r *Result, text string) (*column.Batch, error) {
-	return s.firstAs(r, text, false)
-}
-
-// firstOfAll is first among all rows, whatever the session may see. The client must have written no part of the text but names.
-func (s *Session) firstOfAll(r *Result, text string) (*column.Batch, error) {
-	return s.firstAs(r, text, true)
-}
-
-func (s *Session) firstAs(r *Result, text string, unguarded bool) (*column.Batch, error) {
-	list, err := s.parse(text, false)
-	if err != nil {
-		return nil, err
-	}
-	list[0].Unguarded = unguarded
-	q, err := s.prepare(r.ctx, &list[0], nil)
-	if err != nil {
-		return nil, err
-	}
-	return s.firstOf(r, q)
 }

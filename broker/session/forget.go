@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/ddl"
@@ -145,16 +147,34 @@ func keepers(h *pb.Horizon, objects iter.Seq[*pb.SQLObject], table uint32) strin
 
 // forgettable counts the rows that a table would lose with a horizon, and about how many bytes these take.
 func (s *Session) forgettable(r *Result, t *schema.Table, h *pb.Horizon) (rows, bytes int64, err error) {
-	from := fmt.Sprintf("%s FOR SYSTEM_TIME FORGOTTEN BEFORE VERSION %d", sqlName(t.Name), h.Commit)
+	times := sql.Times{System: &sql.TimeClause{Kind: sql.TimeForgotten, From: sql.Version(h.Commit), Current: true}}
 	if h.HasValid {
-		from += fmt.Sprintf(" FOR VALID_TIME FROM %s '%s' TO 'infinity'", t.ValidType(), fn.FormatValue(&fn.Context{Context: r.ctx}, column.IntValue(t.ValidType(), h.Valid)))
+		from := fn.FormatValue(&fn.Context{Context: r.ctx}, column.IntValue(t.ValidType(), h.Valid))
+		times.Valid = &sql.TimeClause{
+			Kind: sql.TimeFromTo,
+			From: sql.TimePoint{Node: castNode(sql.String(from), t.ValidType())},
+			To:   sql.TimePoint{Node: sql.String("infinity")},
+		}
 	}
-	b, err := s.first(r, `SELECT coalesce(sum(f.n), 0)::bigint, coalesce(sum(f.n * g.bytes / greatest(g.rows, 1)), 0)::bigint
-		FROM (SELECT _segment AS name, count(*) AS n FROM `+from+` GROUP BY 1) f LEFT JOIN system.segments g ON g.segment_name = f.name`)
-	if err != nil || b == nil {
+	var b sql.Builder
+	expired, segments, name, count := b.Alias("expired"), b.Alias("segments"), b.Alias("name"), b.Alias("count")
+	perSegment := sql.Select{
+		Columns: []*pg.Node{sql.As(sql.Column("_segment"), name), sql.As(sql.CountAll(), count)},
+		From:    sql.From(b.WithTimes(s.tableRef(t, ""), times)),
+		GroupBy: []*pg.Node{sql.Column("_segment")},
+	}
+	total := func(x *pg.Node) *pg.Node { return castNode(sql.Coalesce(sql.Call("sum", x), sql.Int(0)), schema.Int64) }
+	n := sql.Column(expired, count)
+	size := sql.Op(sql.Op(n, "*", sql.Column(segments, "bytes")), "/", sql.Greatest(sql.Column(segments, "rows"), sql.Int(1)))
+	sameSegment := sql.Equal(sql.Column(segments, "segment_name"), sql.Column(expired, name))
+	row, err := s.first(r, b.Statement(sql.Select{
+		Columns: []*pg.Node{total(n), total(size)},
+		From:    sql.LeftJoin(perSegment.As(expired), sql.Table("system", "segments", segments), sameSegment),
+	}.Node()))
+	if err != nil || row == nil {
 		return 0, 0, err
 	}
-	return b.Cols[0].Value(0).I, b.Cols[1].Value(0).I, nil
+	return row.Cols[0].Value(0).I, row.Cols[1].Value(0).I, nil
 }
 
 // keyCondition checks a condition of keys: which ones it means must not depend on what else their rows say, nor on when and in
@@ -167,7 +187,7 @@ func (s *Session) keyCondition(r *Result, t *schema.Table, where string) error {
 		{NowMicros: now, Zone: "Asia/Tokyo"}, {NowMicros: now, Styles: fn.Styles{Order: fn.OrderDMY}},
 	} {
 		ctx.Context = r.ctx
-		leaf, err := plan.LeafOf(&ctx, t, "SELECT 1 FROM t WHERE ("+where+"\n)")
+		leaf, err := plan.FilteredLeafOf(&ctx, t, where)
 		if err != nil {
 			return err
 		}
@@ -239,14 +259,33 @@ func (s *Session) eraseFrom(r *Result, c *sql.Command) error {
 
 // checkHeld refuses to erase keys of which a hold keeps some.
 func (s *Session) checkHeld(r *Result, t *schema.Table, where string, o *pb.SQLObject, hold *api.Hold) error {
-	wanted := " FROM " + sqlName(t.Name) + " FOR SYSTEM_TIME EVENTS"
-	text := "SELECT 1" + wanted + " WHERE (" + where + "\n)"
-	if hold.Where != "" { // it says the names that columns had when the hold was made
-		text = fmt.Sprintf("SELECT 1 FROM (SELECT _seq%s WHERE (%s\n)) a JOIN (SELECT _seq%s OF VERSION %d WHERE (%s\n)) b USING (_seq)",
-			wanted, where, wanted, hold.Made, hold.Where)
+	var b sql.Builder
+	// events returns the sequence numbers of the rows that satisfy a condition, in which columns have
+	// the names that they had at a point in time.
+	events := func(condition string, names sql.TimePoint) (sql.Select, error) {
+		x, err := b.Expression(condition)
+		table := b.WithTimes(s.tableRef(t, ""), sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: names}})
+		return sql.Select{Columns: []*pg.Node{sql.Column("_seq")}, From: sql.From(table), Where: []*pg.Node{x}}, err
 	}
-	b, err := s.first(r, text+" LIMIT 1")
-	if err == nil && b != nil && b.N > 0 {
+	q, err := events(where, sql.TimePoint{})
+	if err != nil {
+		return err
+	}
+	if hold.Where != "" {
+		heldRows, err := events(hold.Where, sql.Version(hold.Made))
+		if err != nil {
+			return err
+		}
+		left, right := b.Alias("erased"), b.Alias("held")
+		q = sql.Select{
+			Columns: []*pg.Node{sql.Int(1)},
+			From:    []*pg.Node{q.As(left), heldRows.As(right)},
+			Where:   []*pg.Node{sql.Equal(sql.Column(left, "_seq"), sql.Column(right, "_seq"))},
+		}
+	}
+	q.Limit = sql.Int(1)
+	row, err := s.first(r, b.Statement(q.Node()))
+	if err == nil && row != nil {
 		return held(o, "some of the keys")
 	}
 	return err

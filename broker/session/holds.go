@@ -51,7 +51,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 		if p.Node == nil || p.Kind != sql.PointTime {
 			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a hold must be FROM a TO b, where a and b are dates or timestamps")
 		}
-		v, err := s.ask(r, "SELECT (x)::"+t.ValidType().String(), p.Node)
+		v, err := s.valueOf(r, castNode(p.Node, t.ValidType()))
 		if err != nil {
 			return err
 		}

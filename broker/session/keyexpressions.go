@@ -3,8 +3,6 @@ package session
 import (
 	"context"
 	"slices"
-	"strconv"
-	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -14,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Unique indexes of expressions and of some rows are unique keys whose values are computed: in rows that are
@@ -118,37 +117,50 @@ func (s *Session) lookupByIndex(r *Result, t *schema.Table, key *uniqueKey) (*ke
 		return l, nil
 	}
 	l := &keyLookup{}
-	v := &plan.Virtual{Schema: "pg_temp", Name: wanted, Batches: oneBatch(&l.keys)}
-	parts, same := "", ""
-	for i, part := range key.Columns {
-		name := "k" + strconv.Itoa(i)
-		parts += ", (" + part + ") AS " + name
-		same += " AND t." + name + " = " + wanted + "." + name
-		v.Cols = append(v.Cols, plan.OutCol{Name: name, Type: key.cols[i].Type})
-	}
-	v.Cols = append(v.Cols, plan.OutCol{Name: "place", Type: schema.Int64})
-	from := s.rangeVar(t)
-	query := "SELECT t.s, t.r, wanted.place FROM (SELECT _segment AS s, _row AS r" + parts + " FROM " + quoteIdent(from.Schemaname) + "." + quoteIdent(from.Relname)
-	if key.index.Where != "" {
-		query += " WHERE " + key.index.Where
-	}
-	stmt, err := readSelect(query + ") t, wanted WHERE " + strings.TrimPrefix(same, " AND "))
+	var b sql.Builder
+	parts, where, err := indexExpressions(&b, key.index)
 	if err != nil {
 		return nil, err
 	}
-	return s.keepLookup(r, of, l, stmt, v)
+	v, table, segment, row := batchRelation(&b, &l.keys), b.Alias("table"), b.Alias("segment"), b.Alias("row")
+	indexed := sql.Select{
+		Columns: []*pg.Node{sql.As(sql.Column("_segment"), segment), sql.As(sql.Column("_row"), row)},
+		From:    sql.From(s.tableRef(t, "")),
+		Where:   []*pg.Node{where},
+	}
+	var q sql.Select
+	for i, part := range parts {
+		name := b.Alias("key")
+		indexed.Columns = append(indexed.Columns, sql.As(part, name))
+		q.Where = append(q.Where, sql.Equal(sql.Column(table, name), addColumn(&b, v, key.cols[i].Type)))
+	}
+	q.Columns = []*pg.Node{sql.Column(table, segment), sql.Column(table, row), addColumn(&b, v, schema.Int64)}
+	q.From = append([]*pg.Node{indexed.As(table)}, sql.From(virtualRef(v.Name))...)
+	return s.keepLookup(r, of, l, b.Statement(q.Node()), v)
+}
+
+// indexExpressions parses the key of a unique index and its predicate, which is nil if it has none.
+func indexExpressions(b *sql.Builder, x *schema.UniqueIndex) (parts []*pg.Node, where *pg.Node, err error) {
+	parts = make([]*pg.Node, len(x.Parts))
+	for i, text := range x.Parts {
+		if parts[i], err = b.Expression(text); err != nil {
+			return nil, nil, err
+		}
+	}
+	if x.Where != "" {
+		where, err = b.Expression(x.Where)
+	}
+	return parts, where, err
 }
 
 // noTwinsOf refuses a unique index by which two rows of a table are alike.
 func (s *Session) noTwinsOf(r *Result, t *schema.Table, x *schema.UniqueIndex) error {
-	list, whole := make([]string, len(x.Parts)), make([]string, len(x.Parts), len(x.Parts)+1)
-	for i, part := range x.Parts {
-		list[i], whole[i] = "("+part+")", "("+part+") IS NOT NULL"
+	var b sql.Builder
+	parts, where, err := indexExpressions(&b, x)
+	if err != nil {
+		return err
 	}
-	if x.Where != "" {
-		whole = append(whole, "("+x.Where+")")
-	}
-	return s.noneTwice(r, t, x.Name, x.Parts, list, whole)
+	return s.noneTwice(r, b.Statement(s.duplicateKey(t, parts, where)), x.Name, x.Parts)
 }
 
 // newIndexesIn returns the unique indexes that a definition has and the table before it has not.
@@ -197,19 +209,19 @@ func arbiterIndex(t *schema.Table, c *pg.InferClause) (*schema.UniqueIndex, erro
 }
 
 // sameByIndex are the conditions under which a row of target has the key of one of other.
-func sameByIndex(x *schema.UniqueIndex, target, other string) ([]*pg.Node, error) {
+func sameByIndex(t *schema.Table, x *schema.UniqueIndex, target, other string) ([]*pg.Node, error) {
 	var out []*pg.Node
 	for _, part := range x.Parts {
-		e, err := readExpression(part)
+		e, err := readColumnExpression(t, part)
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, equal(plan.Qualify(e, target, anyColumn), plan.Qualify(e, other, anyColumn)))
+		out = append(out, sql.Equal(plan.Qualify(e, target, anyColumn), plan.Qualify(e, other, anyColumn)))
 	}
 	if x.Where == "" {
 		return out, nil
 	}
-	e, err := readExpression(x.Where)
+	e, err := readColumnExpression(t, x.Where)
 	if err != nil {
 		return nil, err
 	}
@@ -218,11 +230,29 @@ func sameByIndex(x *schema.UniqueIndex, target, other string) ([]*pg.Node, error
 
 func anyColumn(string) bool { return true }
 
-// readExpression reads an expression that stands in no statement of a client.
+// readExpression parses a stored expression into a tree that does not depend on its text, so that it
+// can become a part of a client's statement.
 func readExpression(text string) (*pg.Node, error) {
-	stmt, err := readSelect("SELECT (" + text + ")")
+	e, err := sql.ParseExpression(text, false)
 	if err != nil {
 		return nil, err
 	}
-	return plan.Unplaced(stmt.Node.GetSelectStmt().TargetList[0].GetResTarget().Val), nil
+	return plan.Unplaced(e.Root().GetSelectStmt().TargetList[0].GetResTarget().Val), nil
+}
+
+// readColumnExpression is readExpression for an expression over the columns of a table. Names in a
+// tree without text are matched exactly, so each gets the case of its column.
+func readColumnExpression(t *schema.Table, text string) (*pg.Node, error) {
+	e, err := readExpression(text)
+	if err != nil {
+		return nil, err
+	}
+	sql.Walk(e, func(n *pg.Node) {
+		if fields := n.GetColumnRef().GetFields(); len(fields) == 1 {
+			if i, err := t.Schema.Lookup(fields[0].GetString_().GetSval(), false); err == nil && i >= 0 {
+				fields[0].GetString_().Sval = t.Schema.Fields[i].Name
+			}
+		}
+	})
+	return e, nil
 }

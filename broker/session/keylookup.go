@@ -2,7 +2,6 @@ package session
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	pg "github.com/sqlc-dev/oliphant"
@@ -12,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // keyLookup is a prepared query for the rows of a table that have one of some keys.
@@ -26,14 +26,6 @@ type lookupOf struct {
 	columns string
 }
 
-// wanted is the name of the keys in the query.
-const wanted = "wanted"
-
-// withVirtual returns a catalog that also finds a virtual relation by its unqualified name.
-func withVirtual(base plan.Catalog, v *plan.Virtual) plan.Catalog {
-	return plan.Overlay{Base: base, Relations: map[string]*plan.Relation{v.Name: {Virtual: v}}}
-}
-
 // maxLookups bounds the lookups that a session keeps.
 const maxLookups = 64
 
@@ -44,14 +36,15 @@ func (s *Session) lookupBy(r *Result, t *schema.Table, columns []string) (*keyLo
 		return l, nil
 	}
 	l := &keyLookup{}
-	v, where := wantedKeys(t, columns, &l.keys)
-	v.Cols = append(v.Cols, plan.OutCol{Name: "place", Type: schema.Int64})
-	sel := &pg.SelectStmt{
-		TargetList:  []*pg.Node{resTarget(columnRef("t", "_segment")), resTarget(columnRef("t", "_row")), resTarget(columnRef(wanted, "place"))},
-		FromClause:  []*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: s.rangeVar(t)}}, wantedVar()},
-		WhereClause: &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: where}},
+	var b sql.Builder
+	table := b.Alias("table")
+	v, where := wantedKeys(&b, t, table, columns, &l.keys)
+	q := sql.Select{
+		Columns: []*pg.Node{columnRef(table, "_segment"), columnRef(table, "_row"), addColumn(&b, v, schema.Int64)},
+		From:    sql.From(s.tableRef(t, table), virtualRef(v.Name)),
+		Where:   where,
 	}
-	return s.keepLookup(r, of, l, &Statement{Node: &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}}, v)
+	return s.keepLookup(r, of, l, b.Statement(q.Node()), v)
 }
 
 // knownLookup returns a lookup that the session has, nil if it has none or definitions have changed.
@@ -64,8 +57,7 @@ func (s *Session) knownLookup(of lookupOf) *keyLookup {
 
 // keepLookup prepares the query of a lookup, in which v has the keys, and keeps it.
 func (s *Session) keepLookup(r *Result, of lookupOf, l *keyLookup, stmt *Statement, v *plan.Virtual) (*keyLookup, error) {
-	stmt.Unguarded = true
-	q, err := s.planIn(r.ctx, stmt, nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
+	q, err := s.planIn(r.ctx, unguarded(stmt), nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
 	if err != nil {
 		return nil, err
 	}
@@ -80,22 +72,27 @@ func (s *Session) keepLookup(r *Result, of lookupOf, l *keyLookup, stmt *Stateme
 	return l, nil
 }
 
-// wantedKeys returns a relation of the rows that keys points to, which are values of some columns of a table, and
-// the condition that the table, as t, has them.
-func wantedKeys(t *schema.Table, columns []string, keys **column.Batch) (*plan.Virtual, *pg.BoolExpr) {
-	v := &plan.Virtual{Schema: "pg_temp", Name: wanted, Batches: oneBatch(keys)}
-	where := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: -1}
+// wantedKeys returns a relation of the rows that keys points to, which are values of some columns of
+// a table, and the conditions that join it to the table under its alias.
+func wantedKeys(b *sql.Builder, t *schema.Table, alias string, columns []string, keys **column.Batch) (*plan.Virtual, []*pg.Node) {
+	v, where := batchRelation(b, keys), make([]*pg.Node, len(columns))
 	for i, c := range columns {
-		name := "k" + strconv.Itoa(i)
-		v.Cols = append(v.Cols, plan.OutCol{Name: name, Type: t.Schema.Fields[t.Schema.Index(c)].Type})
-		where.Args = append(where.Args, equal(columnRef("t", c), columnRef(wanted, name)))
+		where[i] = sql.Equal(columnRef(alias, c), addColumn(b, v, t.Schema.Fields[t.Schema.Index(c)].Type))
 	}
 	return v, where
 }
 
-// wantedVar names the relation of wantedKeys in FROM.
-func wantedVar() *pg.Node {
-	return &pg.Node{Node: &pg.Node_RangeVar{RangeVar: &pg.RangeVar{Relname: wanted, Inh: true, Location: -1}}}
+// batchRelation returns a relation of the batch that rows points to when the query runs. addColumn
+// declares its columns.
+func batchRelation(b *sql.Builder, rows **column.Batch) *plan.Virtual {
+	return &plan.Virtual{Schema: tempSchema, Name: b.Alias("rows"), Batches: oneBatch(rows)}
+}
+
+// addColumn declares the next column of a batchRelation and returns a reference to it.
+func addColumn(b *sql.Builder, v *plan.Virtual, typ schema.Type) *pg.Node {
+	name := b.Alias("column")
+	v.Cols = append(v.Cols, plan.OutCol{Name: name, Type: typ})
+	return columnRef(v.Name, name)
 }
 
 // oneBatch gives the rows that b points to when they are asked for.
@@ -108,23 +105,6 @@ func oneBatch(b **column.Batch) func(*fn.Context, []int) func() (*column.Batch, 
 			return out, nil
 		}
 	}
-}
-
-// rangeVar names a table as t, whatever the search path is.
-func (s *Session) rangeVar(t *schema.Table) *pg.RangeVar {
-	space, name := schema.SplitSchema(t.Name)
-	switch {
-	case s.temps.of(t) != nil:
-		space = tempSchema
-	case space == "":
-		space = schema.PublicSchema
-	}
-	return &pg.RangeVar{Schemaname: space, Relname: name, Inh: true, Alias: &pg.Alias{Aliasname: "t"}, Location: -1}
-}
-
-func equal(a, b *pg.Node) *pg.Node {
-	op := &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: "="}}}
-	return &pg.Node{Node: &pg.Node_AExpr{AExpr: &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: []*pg.Node{op}, Lexpr: a, Rexpr: b, Location: -1}}}
 }
 
 // find calls f with each row that has the key of one in the table. gone are rows that the statement

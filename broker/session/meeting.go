@@ -9,8 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // leaving says which rows a statement does not write to a table whose rows are only added.
@@ -98,7 +98,7 @@ func (ins *insertion) leaveOut(s *Session, r *Result, k *intake, params []column
 		return nil
 	}
 	met := make([]spans, rows.N)
-	err := s.eachMet(r, ins.table, rows, ins.leaves == leaveKnown, "", func(b *column.Batch) error {
+	err := s.eachMet(r, ins.table, rows, ins.leaves == leaveKnown, nil, func(b *column.Batch) error {
 		for i := range b.N {
 			met[b.Cols[0].Value(i).I].add(b.Cols[1].Value(i).I, b.Cols[2].Value(i).I)
 		}
@@ -130,8 +130,8 @@ func (ins *insertion) leaveOut(s *Session, r *Result, k *intake, params []column
 
 // eachMet calls f with what a table knows at the time of some rows, of their keys: the place of the row
 // among them, and when what is known begins and ends; 0 and 1 where rows have no time. With same that is only what says the same as the row. limit
-// may end the query.
-func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same bool, limit string, f func(*column.Batch) error) error {
+// may be nil.
+func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same bool, limit *pg.Node, f func(*column.Batch) error) error {
 	if r.runner == nil {
 		r.runner = s.newRunner(r, false)
 	}
@@ -140,40 +140,39 @@ func (s *Session) eachMet(r *Result, t *schema.Table, rows *column.Batch, same b
 		places.Append(column.IntValue(schema.Int64, int64(i)))
 	}
 	all := &column.Batch{N: rows.N, Cols: append(slices.Clone(rows.Cols), places)}
-	v := &plan.Virtual{Schema: "pg_temp", Name: wanted, Batches: oneBatch(&all)}
-	_, name := schema.SplitSchema(t.Name)
-	x, is := identityOf(t), func(a, op, b string) string { return "t." + quoteIdent(a) + op + "w." + quoteIdent(b) }
-	times, where := "t._valid_from, t._valid_to", ""
-	switch {
-	case x.from == "":
-		times, where = "0::bigint, 1::bigint", "true"
-	case x.to == "":
-		where = is(x.from, " = ", x.from)
-	default:
-		where = is(x.from, " < ", x.to) + " AND " + is(x.to, " > ", x.from)
+	var b sql.Builder
+	x, table, v := identityOf(t), b.Alias("table"), batchRelation(&b, &all)
+	stored, given := func(name string) *pg.Node { return sql.Column(table, name) }, make([]*pg.Node, len(t.Schema.Fields))
+	for i := range given {
+		given[i] = addColumn(&b, v, rows.Cols[i].Type)
 	}
-	text := "SELECT w._place_, " + times + " FROM " + quoteIdent(s.rangeVar(t).Schemaname) + "." + quoteIdent(name) + " t, " + wanted + " w WHERE " + where
-	for i := range t.Schema.Fields {
-		field := t.Schema.Fields[i].Name
-		v.Cols = append(v.Cols, plan.OutCol{Name: field, Type: rows.Cols[i].Type})
-		switch {
+	sel := sql.Select{
+		Columns: []*pg.Node{addColumn(&b, v, schema.Int64), stored("_valid_from"), stored("_valid_to")},
+		From:    sql.From(s.tableRef(t, table), virtualRef(v.Name)),
+		Limit:   limit,
+	}
+	switch from, to := t.Schema.Index(x.from), t.Schema.Index(x.to); {
+	case x.from == "":
+		sel.Columns[1], sel.Columns[2] = castNode(sql.Int(0), schema.Int64), castNode(sql.Int(1), schema.Int64)
+	case x.to == "":
+		sel.Where = []*pg.Node{sql.Equal(stored(x.from), given[from])}
+	default:
+		sel.Where = []*pg.Node{sql.Op(stored(x.from), "<", given[to]), sql.Op(stored(x.to), ">", given[from])}
+	}
+	for i := range given {
+		switch field := t.Schema.Fields[i].Name; {
 		case slices.Contains(x.key, field):
-			text += " AND " + is(field, " = ", field)
+			sel.Where = append(sel.Where, sql.Equal(stored(field), given[i]))
 		case same && !x.has(field):
-			text += " AND " + is(field, " IS NOT DISTINCT FROM ", field)
+			sel.Where = append(sel.Where, sql.NotDistinct(stored(field), given[i]))
 		}
 	}
-	v.Cols = append(v.Cols, plan.OutCol{Name: "_place_", Type: schema.Int64})
-	list, err := s.parse(text+limit, false)
+	stmt := unguarded(b.Statement(sel.Node()))
+	q, err := s.planIn(r.ctx, stmt, nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
 	if err != nil {
 		return err
 	}
-	list[0].Unguarded = true
-	q, err := s.planIn(r.ctx, &list[0], nil, true, withVirtual(s.catalog().In(s.searchPath()), v))
-	if err != nil {
-		return err
-	}
-	return s.each(r, &Prepared{stmt: &list[0], query: q, Columns: q.Columns, catalog: s.version()}, nil, f)
+	return s.each(r, &Prepared{stmt: stmt, query: q, Columns: q.Columns, catalog: s.version()}, nil, f)
 }
 
 // spans are stretches of time, ascending and apart from each other.

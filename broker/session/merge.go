@@ -14,6 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // merging is a prepared MERGE. One query joins the source to the table and tells for each pair
@@ -61,7 +62,7 @@ func (s *Session) prepareMerge(ctx context.Context, p *Prepared, n *pg.MergeStmt
 		if err != nil {
 			return err
 		}
-		which.Args = append(which.Args, caseWhen(cond, number(i+1)))
+		which.Args = append(which.Args, caseWhen(cond, sql.Int(int64(i+1))))
 		list, err := m.clause(ctx, s, p, name, c, &types)
 		if err != nil {
 			return err
@@ -73,11 +74,11 @@ func (s *Session) prepareMerge(ctx context.Context, p *Prepared, n *pg.MergeStmt
 		resTarget(columnRef(name, "_segment")), resTarget(columnRef(name, "_row")), resTarget(clause),
 	}}
 	if t.Temporal() != nil { // none of its rows goes
-		sel.TargetList[0], sel.TargetList[1] = resTarget(number(0)), resTarget(number(0))
+		sel.TargetList[0], sel.TargetList[1] = resTarget(sql.Int(0)), resTarget(sql.Int(0))
 	}
 	for i, list := range values {
 		for _, v := range list {
-			only := &pg.CaseExpr{Args: []*pg.Node{caseWhen(equal(clause, number(i+1)), v)}, Location: -1}
+			only := &pg.CaseExpr{Args: []*pg.Node{caseWhen(sql.Equal(clause, sql.Int(int64(i+1))), v)}, Location: -1}
 			sel.TargetList = append(sel.TargetList, resTarget(&pg.Node{Node: &pg.Node_CaseExpr{CaseExpr: only}}))
 		}
 	}
@@ -172,10 +173,6 @@ func caseWhen(cond, then *pg.Node) *pg.Node {
 	return &pg.Node{Node: &pg.Node_CaseWhen{CaseWhen: &pg.CaseWhen{Expr: cond, Result: then, Location: -1}}}
 }
 
-func number(n int) *pg.Node {
-	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: int32(n)}}, Location: -1}}}
-}
-
 // clause reads what a clause does, and returns the values that it needs of the query.
 func (m *merging) clause(ctx context.Context, s *Session, p *Prepared, name string, c *pg.MergeWhenClause, types *[]schema.Type) ([]*pg.Node, error) {
 	x, sel := &replacement{verb: "UPDATE", table: m.table}, &pg.SelectStmt{}
@@ -191,7 +188,7 @@ func (m *merging) clause(ctx context.Context, s *Session, p *Prepared, name stri
 				if err != nil {
 					return nil, err
 				}
-				set = []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: m.table.Schema.Fields[gone].Name, Val: trueNode(), Location: -1}}}}
+				set = []*pg.Node{{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: m.table.Schema.Fields[gone].Name, Val: sql.True(), Location: -1}}}}
 			}
 			if err := x.assign(p, name, sel, set); err != nil {
 				return nil, err

@@ -204,6 +204,14 @@ func (s *Session) planQuery(ctx context.Context, p *Prepared, stmt *Statement) e
 	if len(stmt.Node.GetSelectStmt().GetLockingClause()) > 0 {
 		return s.planHolding(ctx, p, stmt)
 	}
+	if stmt.Built { // The plan cache is keyed by text.
+		q, err := s.plan(ctx, stmt, nil, s.settings.known().keepSubqueries)
+		if err != nil {
+			return err
+		}
+		p.query, p.Columns, p.catalog, p.past = q, q.Columns, s.version(), s.settings.known().past
+		return nil
+	}
 	if stmt.Pattern != "" {
 		return s.planAlike(ctx, p, stmt)
 	}

@@ -1,15 +1,22 @@
 package session
 
 import (
+	"cmp"
 	"context"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Every query of a session, whether a client sent it or a statement needs it internally, is planned
-// by compile and executed by runPlan. No other code may call plan.Prepare or rel.Run.
+// by compile and executed by runPlan. No other code may call plan.Prepare or rel.Run. Internal
+// queries are syntax trees from a sql.Builder, never concatenated text. Tests in
+// internal/importrules enforce both rules.
 
 // compile plans a query.
 func (s *Session) compile(ctx context.Context, stmt *Statement, opt plan.Options) (*plan.Query, error) {
@@ -72,3 +79,58 @@ func (s *Session) each(r *Result, p *Prepared, params []column.Value, f func(*co
 		}
 	}
 }
+
+// first runs an internal query as a part of a statement and returns its first row, or nil.
+func (s *Session) first(r *Result, stmt *Statement) (*column.Batch, error) {
+	q, err := s.prepare(r.ctx, stmt, nil)
+	if err != nil {
+		return nil, err
+	}
+	return s.firstOf(r, q)
+}
+
+// scalar returns the first value of an internal query, or NULL if it has no row.
+func (s *Session) scalar(r *Result, q sql.Select) (column.Value, error) {
+	row, err := s.first(r, new(sql.Builder).Statement(q.Node()))
+	if err != nil || row == nil {
+		return column.Value{Null: true}, err
+	}
+	return row.Cols[0].Value(0), nil
+}
+
+// valueOf returns the value of an expression without columns.
+func (s *Session) valueOf(r *Result, x *pg.Node) (column.Value, error) {
+	return s.scalar(r, sql.Select{Columns: []*pg.Node{x}})
+}
+
+// unguarded exempts an internal query from privileges, row policies and masks. The client must have
+// written no part of the query except names.
+func unguarded(stmt *Statement) *Statement {
+	stmt.Unguarded = true
+	return stmt
+}
+
+// tableRef names a table in an internal query, whatever the search path is. alias may be empty.
+func (s *Session) tableRef(t *schema.Table, alias string) *pg.RangeVar {
+	if s.temps.of(t) != nil {
+		return sql.Table(tempSchema, nameIn(t.Name), alias)
+	}
+	return permanentTableRef(t.Name, alias)
+}
+
+// permanentTableRef is tableRef for the raw name of a table that is not temporary.
+func permanentTableRef(raw, alias string) *pg.RangeVar {
+	space, name := schema.SplitSchema(raw)
+	return sql.Table(cmp.Or(space, schema.PublicSchema), name, alias)
+}
+
+// withVirtual returns a catalog in which virtualRef(v.Name) resolves to v.
+func withVirtual(base plan.Catalog, v *plan.Virtual) plan.Catalog {
+	return plan.Overlay{Base: base, Relations: map[string]*plan.Relation{sql.HiddenName(v.Name): {Virtual: v}}}
+}
+
+// virtualRef names a relation of withVirtual in FROM. Its columns are qualified with name.
+func virtualRef(name string) *pg.RangeVar { return sql.Table("", sql.HiddenName(name), "") }
+
+// castNode converts an expression to a type.
+func castNode(x *pg.Node, to schema.Type) *pg.Node { return sql.Cast(x, typeNameOf(to)) }

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/cespare/xxhash/v2"
+	pg "github.com/sqlc-dev/oliphant"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/broker/catalog"
@@ -17,6 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // A FOREIGN KEY is looked after from both sides. Whoever writes rows looks for the rows that they refer
@@ -262,39 +263,45 @@ func matchKey(f *schema.ForeignKey, keys []schema.Unique, other, own *schema.Sch
 // new column is looked at when that is filled.
 func (s *Session) noOrphans(r *Result, t *schema.Table, f *schema.ForeignKey, held *heldOf) error {
 	to := cmp.Or(f.Table, t.Name)
-	var whole, same, list []string
+	var b sql.Builder
+	child, parent := b.Alias("child"), b.Alias("parent")
+	children, parents := sql.From(permanentTableRef(t.Name, child)), sql.From(permanentTableRef(to, parent))
+	orphans := sql.Select{From: children, Limit: sql.Int(1)}
+	var same []*pg.Node
 	for i, c := range f.Columns {
 		if t.Schema.Index(c) < 0 {
 			return nil
 		}
-		list = append(list, "c."+quoteIdent(c))
-		whole = append(whole, "c."+quoteIdent(c)+" IS NOT NULL")
-		same = append(same, "p."+quoteIdent(f.Keys[i])+" = c."+quoteIdent(c))
+		value := sql.Column(child, c)
+		orphans.Columns, orphans.Where = append(orphans.Columns, value), append(orphans.Where, sql.IsNotNull(value))
+		same = append(same, sql.Equal(sql.Column(parent, f.Keys[i]), value))
 	}
-	orphan, err := s.firstOfAll(r, "SELECT "+strings.Join(list, ", ")+" FROM "+sqlName(t.Name)+" c WHERE "+strings.Join(whole, " AND ")+
-		" AND NOT EXISTS (SELECT 1 FROM "+sqlName(to)+" p WHERE "+strings.Join(same, " AND ")+") LIMIT 1")
+	matchIn := func(from []*pg.Node) *pg.Node {
+		return sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: from, Where: same}.Exists()
+	}
+	orphans.Where = append(orphans.Where, sql.Not(matchIn(parents)))
+	orphan, err := s.first(r, unguarded(b.Statement(orphans.Node())))
 	if err != nil {
 		return err
 	}
 	if orphan == nil {
-		return s.holdReferred(r, t, f, "SELECT p._segment, p._row FROM "+sqlName(to)+" p WHERE EXISTS (SELECT 1 FROM "+sqlName(t.Name)+" c WHERE "+strings.Join(same, " AND ")+")", held)
+		referred := sql.Select{
+			Columns: []*pg.Node{sql.Column(parent, "_segment"), sql.Column(parent, "_row")},
+			From:    parents, Where: []*pg.Node{matchIn(children)},
+		}
+		return s.holdReferred(r, t, f, unguarded(b.Statement(referred.Node())), held)
 	}
 	return sqlerr.New(foreignKeyViolation, "insert or update on table %q violates foreign key constraint %q", nameIn(t.Name), f.Name).
 		WithDetail("%s is not present in table %q.", describeKey(r.fnCtx, f.Columns, orphan.Cols, 0), nameIn(to))
 }
 
 // holdReferred holds the rows that a query gives, of the table that a foreign key refers to.
-func (s *Session) holdReferred(r *Result, t *schema.Table, f *schema.ForeignKey, query string, held *heldOf) error {
+func (s *Session) holdReferred(r *Result, t *schema.Table, f *schema.ForeignKey, query *Statement, held *heldOf) error {
 	to, err := s.referredTable(r.ctx, t, f)
 	if err != nil {
 		return err
 	}
-	list, err := s.parse(query, false)
-	if err != nil {
-		return err
-	}
-	list[0].Unguarded = true
-	q, err := s.prepare(r.ctx, &list[0], nil)
+	q, err := s.prepare(r.ctx, query, nil)
 	if err != nil {
 		return err
 	}

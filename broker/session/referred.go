@@ -2,7 +2,6 @@ package session
 
 import (
 	"slices"
-	"strconv"
 
 	pg "github.com/sqlc-dev/oliphant"
 
@@ -11,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
-	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/query/rel"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // freedKey is a key that rows of another table may refer to, and that a DELETE or UPDATE may end.
@@ -254,27 +253,24 @@ func (s *Session) follow(r *Result, ref *freedKey, action string, values *keyRow
 		return err
 	}
 	keys := &column.Batch{N: values.n, Cols: cols}
-	v, where := wantedKeys(ref.Table, ref.Key.Columns, &keys)
+	var b sql.Builder
+	table := b.Alias("table")
+	v, where := wantedKeys(&b, ref.Table, table, ref.Key.Columns, &keys)
 	if next, err = castTo(r.fnCtx, next, ref.Table, ref.Key.Columns); err != nil {
 		return err
 	}
 	var set []*pg.Node
 	for i, c := range ref.Key.Columns {
-		to := &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Isnull: true, Location: -1}}}
+		to := sql.Null()
 		switch {
 		case action == setDefault:
-			to = &pg.Node{Node: &pg.Node_SetToDefault{SetToDefault: &pg.SetToDefault{Location: -1}}}
+			to = sql.Default()
 		case action == cascade && next != nil:
-			name := "n" + strconv.Itoa(i)
-			v.Cols, keys.Cols = append(v.Cols, plan.OutCol{Name: name, Type: next[i].Type}), append(keys.Cols, next[i])
-			to = columnRef(wanted, name)
+			to, keys.Cols = addColumn(&b, v, next[i].Type), append(keys.Cols, next[i])
 		}
-		set = append(set, &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: c, Val: to, Location: -1}}})
+		set = append(set, sql.As(to, c))
 	}
-	sel := &pg.SelectStmt{
-		FromClause:  []*pg.Node{wantedVar()},
-		WhereClause: &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: where}},
-	}
+	query := sql.Select{From: sql.From(virtualRef(v.Name)), Where: where}.Node()
 	x := &replacement{verb: "UPDATE", beside: v, except: gone}
 	if action == cascade && next == nil {
 		x.verb, set = "DELETE", nil
@@ -282,8 +278,8 @@ func (s *Session) follow(r *Result, ref *freedKey, action string, values *keyRow
 	old := r.runner
 	defer func() { r.runner = old }()
 	r.runner = s.newRunnerOf(r, false, "", nil) // its first look comes behind the count of rows
-	own := &Prepared{stmt: &Statement{Node: &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}, Unguarded: true}, catalog: s.version()}
-	if err := x.prepare(r.ctx, s, own, s.rangeVar(ref.Table), sel, set, nil); err != nil {
+	own := &Prepared{stmt: unguarded(b.Statement(query)), catalog: s.version()}
+	if err := x.prepare(r.ctx, s, own, s.tableRef(ref.Table, table), query.GetSelectStmt(), set, nil); err != nil {
 		return err
 	}
 	err = x.once(s, r, nil)

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Rows of an upsert table with a stream are only ever added, by the stream and by SQL alike: each takes the place of the one
@@ -32,7 +33,7 @@ func (s *Session) prepareRenewal(ctx context.Context, p *Prepared, verb string, 
 		return err
 	}
 	x := &revision{verb: verb, table: t}
-	sel.FromClause = append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: r}}}, sel.FromClause...)
+	sel.FromClause = append(sql.From(r), sel.FromClause...)
 	if err := x.pieces.plan(ctx, s, p, t, calledAs(r), sel, values, p.given); err != nil {
 		return err
 	}
@@ -65,7 +66,7 @@ func renewedValues(stmt *Statement, verb string, t *schema.Table, set []*pg.Node
 	u, how, values := t.Config.Upsert, t.MergedBy(), make([]*pg.Node, len(t.Schema.Fields))
 	for i, by := range how { // NULL leaves the value of the row before
 		if by != "" && by != schema.ForceOverwrite && !t.Schema.Fields[i].NotNull && u.Partial {
-			values[i] = nullNode()
+			values[i] = sql.Null()
 		}
 	}
 	if verb == "DELETE" {
@@ -73,7 +74,7 @@ func renewedValues(stmt *Statement, verb string, t *schema.Table, set []*pg.Node
 		if err != nil {
 			return nil, err
 		}
-		values[gone] = trueNode()
+		values[gone] = sql.True()
 		return values, nil
 	}
 	cols, err := columnsOf(stmt, t, set)
@@ -105,14 +106,6 @@ func goneColumn(t *schema.Table) (int, error) {
 			WithHint("Use WITH (deleted_by = column) to name a BOOLEAN column that marks a key as deleted.")
 	}
 	return t.Schema.Index(name), nil
-}
-
-func trueNode() *pg.Node {
-	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Boolval{Boolval: &pg.Boolean{Boolval: true}}, Location: -1}}}
-}
-
-func nullNode() *pg.Node {
-	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Isnull: true, Location: -1}}}
 }
 
 // lacks has the rows of an INSERT or COPY into a partial upsert table with a stream lack the columns that it does not

@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // replacement is a prepared DELETE or UPDATE. A query finds the rows, by segment and number,
@@ -80,7 +81,7 @@ func (x *replacement) prepare(ctx context.Context, s *Session, p *Prepared, r *p
 	if x.table, err = s.target(ctx, p, r, need, set); err != nil {
 		return err
 	}
-	sel.FromClause = append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: r}}}, sel.FromClause...)
+	sel.FromClause = append(sql.From(r), sel.FromClause...)
 	name := calledAs(r)
 	if x.verb == "UPDATE" || len(returning) > 0 {
 		if err := x.assign(p, name, sel, set); err != nil {
@@ -166,16 +167,13 @@ func assigned(n *pg.Node) (*pg.Node, error) {
 
 // columnRef names a column for the session itself: the client must not get its value.
 func columnRef(parts ...string) *pg.Node {
-	c := &pg.ColumnRef{Location: plan.OwnLocation}
-	for _, name := range parts {
-		c.Fields = append(c.Fields, &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: name}}})
-	}
-	return &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: c}}
+	c := sql.Column(parts...)
+	c.GetColumnRef().Location = plan.OwnLocation
+	return c
 }
 
-func resTarget(v *pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Val: v, Location: -1}}}
-}
+// resTarget returns an output column without a name.
+func resTarget(v *pg.Node) *pg.Node { return sql.As(v, "") }
 
 // plan plans the query behind the names of its rows.
 func (x *replacement) plan(ctx context.Context, s *Session, p *Prepared, name string, sel *pg.SelectStmt) error {

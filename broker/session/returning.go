@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // returning is a RETURNING clause: a query over the rows that the statement wrote, which the
@@ -22,7 +23,7 @@ type returning struct {
 
 // writtenRows is the relation that a RETURNING clause reads. Subqueries that name the table read
 // the table itself.
-const writtenRows = "~written"
+var writtenRows = sql.HiddenName("written")
 
 // prepareReturning plans a RETURNING clause; the statement gives its columns.
 func (s *Session) prepareReturning(ctx context.Context, p *Prepared, t *schema.Table, of *pg.RangeVar, exprs []*pg.Node) (*returning, error) {
@@ -34,7 +35,7 @@ func (s *Session) prepareReturning(ctx context.Context, p *Prepared, t *schema.T
 	if table == nil {
 		return nil, sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", of.Relname).At(int(of.Location))
 	}
-	name := s.rangeVar(t)
+	name := s.tableRef(t, "")
 	v := &plan.Virtual{Schema: name.Schemaname, Name: name.Relname, Replacing: true, Scan: func(*fn.Context, []int) (*column.Batch, error) { return ret.rows, nil }}
 	for i := range t.Schema.Fields {
 		v.Cols = append(v.Cols, plan.OutCol{Name: t.Schema.Fields[i].Name, Type: t.Schema.Fields[i].Type})

@@ -57,7 +57,7 @@ func (s *Session) prepareRevision(ctx context.Context, p *Prepared, verb string,
 			x.pieces.op = schema.OpClose
 		}
 	}
-	sel.FromClause = append([]*pg.Node{{Node: &pg.Node_RangeVar{RangeVar: r}}}, sel.FromClause...)
+	sel.FromClause = append(sql.From(r), sel.FromClause...)
 	resume := &pg.SelectStmt{WithClause: sel.WithClause, FromClause: sel.FromClause, WhereClause: sel.WhereClause}
 	if err := x.pieces.plan(ctx, s, p, t, name, sel, values, p.given); err != nil {
 		return err
@@ -77,7 +77,7 @@ func (s *Session) prepareRevision(ctx context.Context, p *Prepared, verb string,
 	if times == nil || !valid.Forward {
 		return nil
 	}
-	resume.WhereClause = both(resume.WhereClause, compare(">", columnRef(name, "_valid_to"), times.Valid.To.Node))
+	resume.WhereClause = sql.And(resume.WhereClause, sql.Op(columnRef(name, "_valid_to"), ">", times.Valid.To.Node))
 	return x.resumed.plan(ctx, s, p, t, name, resume, old, p.ParamTypes)
 }
 
@@ -113,29 +113,11 @@ func revisedValues(stmt *Statement, t *schema.Table, set []*pg.Node) ([]*pg.Node
 func (x *revision) cut(c *sql.TimeClause, name string, values, resumed []*pg.Node) {
 	valid := x.table.Temporal()
 	from := x.table.Schema.Index(valid.ValidFrom)
-	values[from] = extreme(pg.MinMaxOp_IS_GREATEST, columnRef(name, valid.ValidFrom), c.From.Node)
+	values[from] = sql.Greatest(columnRef(name, valid.ValidFrom), c.From.Node)
 	resumed[from] = c.To.Node
 	if !valid.Forward {
-		values[x.table.Schema.Index(valid.ValidTo)] = extreme(pg.MinMaxOp_IS_LEAST, columnRef(name, valid.ValidTo), c.To.Node)
+		values[x.table.Schema.Index(valid.ValidTo)] = sql.Least(columnRef(name, valid.ValidTo), c.To.Node)
 	}
-}
-
-func extreme(op pg.MinMaxOp, args ...*pg.Node) *pg.Node {
-	return &pg.Node{Node: &pg.Node_MinMaxExpr{MinMaxExpr: &pg.MinMaxExpr{Op: op, Args: args, Location: -1}}}
-}
-
-func compare(op string, a, b *pg.Node) *pg.Node {
-	n := equal(a, b)
-	n.GetAExpr().Name[0].GetString_().Sval = op
-	return n
-}
-
-// both joins two conditions, of which the first may be nil.
-func both(a, b *pg.Node) *pg.Node {
-	if a == nil {
-		return b
-	}
-	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Args: []*pg.Node{a, b}, Location: -1}}}
 }
 
 // plan plans the query: each column of the table gets its value, or stays.

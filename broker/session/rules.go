@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
@@ -13,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // rules are what a table says of rows that are written to it: defaults that are computed, and
@@ -115,7 +118,7 @@ func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error
 			}
 			continue
 		}
-		stmt, err := readSelect("SELECT " + f.Computed)
+		stmt, err := selectExpression(f.Computed, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -149,6 +152,16 @@ func (s *Session) readRules(ctx context.Context, t *schema.Table) (*rules, error
 		r.keys[t.Schema.UniqueIndexes[i].Name] = k
 	}
 	return r, nil
+}
+
+// selectExpression returns a query whose only output is a stored expression.
+func selectExpression(text string, from []*pg.Node) (*Statement, error) {
+	var b sql.Builder
+	x, err := b.Expression(text)
+	if err != nil {
+		return nil, err
+	}
+	return b.Statement(sql.Select{Columns: []*pg.Node{x}, From: from}.Node()), nil
 }
 
 // readGenerated reads the expression of a generated column.
@@ -219,7 +232,8 @@ func (s *Session) readCheck(ctx context.Context, t *schema.Table, c schema.Check
 
 // readRowExpr plans an expression as an output column of the table. what is its place in errors.
 func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what string) (*rowExpr, error) {
-	stmt, err := readSelect("SELECT (" + text + ") FROM t")
+	const table = "t"
+	stmt, err := selectExpression(text, sql.From(sql.Table("", table, "")))
 	if err != nil {
 		return nil, err
 	}
@@ -228,7 +242,7 @@ func (s *Session) readRowExpr(ctx context.Context, t *schema.Table, text, what s
 	for i := range own.Fields {
 		own.Fields[i].ID = uint32(i + 1)
 	}
-	q, err := s.lookAt(ctx, stmt, plan.Overlay{Base: s.catalog(), Relations: map[string]*plan.Relation{"t": {Table: &numbered}}})
+	q, err := s.lookAt(ctx, stmt, plan.Overlay{Base: s.catalog(), Relations: map[string]*plan.Relation{table: {Table: &numbered}}})
 	if err != nil {
 		return nil, err
 	}

@@ -36,7 +36,11 @@ func (s *Session) showSnapshot(r *Result, _ *sql.Command) error {
 			}
 		}
 		var err error
-		if at, err = s.ask(r, "SELECT max(committed_at) FROM system.commits WHERE commit = (x)::bigint", number(int(n))); err != nil {
+		if at, err = s.scalar(r, sql.Select{
+			Columns: []*pg.Node{sql.Call("max", sql.Column("committed_at"))},
+			From:    sql.From(sql.Table("system", "commits", "")),
+			Where:   []*pg.Node{sql.Equal(sql.Column("commit"), sql.Int(int64(n)))},
+		}); err != nil {
 			return err
 		}
 		commit = column.IntValue(schema.Int64, int64(n))
@@ -51,7 +55,7 @@ func (s *Session) showSnapshot(r *Result, _ *sql.Command) error {
 func literalOf(e plan.Expr) *pg.Node {
 	v := e.(*plan.Const).Value
 	if v.Type == schema.Int64 {
-		return number(int(v.I))
+		return sql.Int(v.I)
 	}
-	return &pg.Node{Node: &pg.Node_AConst{AConst: &pg.A_Const{Val: &pg.A_Const_Sval{Sval: &pg.String{Sval: string(v.B)}}, Location: -1}}}
+	return sql.String(string(v.B))
 }

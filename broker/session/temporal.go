@@ -10,6 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Rows of temporal tables are only ever added. PUT INTO and COPY read nothing: a row says what is
@@ -158,7 +159,7 @@ func (s *Session) checkFree(r *Result, t *schema.Table, rows *column.Batch) erro
 		}
 		earlier.add(i)
 	}
-	return s.eachMet(r, t, rows, false, " LIMIT 1", func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
+	return s.eachMet(r, t, rows, false, sql.Int(1), func(b *column.Batch) error { return taken(int(b.Cols[0].Value(0).I)) })
 }
 
 // firstOf returns the first row of a prepared query as a part of a statement, nil for none.

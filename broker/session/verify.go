@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -151,11 +153,11 @@ func (v *verification) read(s *Session, r *Result, log Chronicler) error {
 		v.reach(math.MaxUint64)
 		return nil
 	}
-	text, err := v.query(s, log)
+	stmt, err := v.query(s, log)
 	if err != nil {
 		return err
 	}
-	q, err := s.planText(r, text)
+	q, err := s.prepare(r.ctx, stmt, nil)
 	if err != nil {
 		return err
 	}
@@ -174,18 +176,24 @@ func (v *verification) read(s *Session, r *Result, log Chronicler) error {
 
 // query reads the rows of the commits as they were written: with the columns of then. Their numbers stand
 // behind.
-func (v *verification) query(s *Session, log Chronicler) (string, error) {
+func (v *verification) query(s *Session, log Chronicler) (*Statement, error) {
 	then, err := log.TableThen(v.table.ID, v.todo[0].number)
 	if err != nil {
-		return "", err
+		return nil, err
 	}
-	text := "SELECT "
+	var b sql.Builder
+	events := sql.Times{System: &sql.TimeClause{Kind: sql.TimeEvents, From: sql.Version(v.todo[0].number)}}
+	seq, end := sql.Column("_seq"), v.todo[len(v.todo)-1].EndSeq
+	q := sql.Select{
+		From:    sql.From(b.WithTimes(s.tableRef(v.table, ""), events)),
+		Where:   []*pg.Node{sql.Op(seq, ">=", sql.Int(int64(v.first))), sql.Op(seq, "<", sql.Int(int64(end)))},
+		OrderBy: []*pg.Node{seq},
+	}
 	for _, f := range then.Shown().Schema.Fields {
-		text += quoteIdent(f.Name) + ", "
+		q.Columns = append(q.Columns, sql.Column(f.Name))
 	}
-	_, name := schema.SplitSchema(v.table.Name)
-	return fmt.Sprintf("%s_op, _seq FROM %s.%s FOR SYSTEM_TIME EVENTS OF VERSION %d WHERE _seq >= %d AND _seq < %d ORDER BY _seq",
-		text, quoteIdent(s.rangeVar(v.table).Schemaname), quoteIdent(name), v.todo[0].number, v.first, v.todo[len(v.todo)-1].EndSeq), nil
+	q.Columns = append(q.Columns, sql.Column("_op"), seq)
+	return unguarded(b.Statement(q.Node())), nil
 }
 
 // reach ends the blocks, and commits, whose rows have numbers below one.

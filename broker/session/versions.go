@@ -82,12 +82,18 @@ func (s *Session) commitAt(r *Result, p sql.TimePoint) (uint64, error) {
 	if p.Node == nil {
 		return s.head(), nil
 	}
-	from := map[sql.PointKind]string{
-		sql.PointVersion: "SELECT max(commit)::bigint FROM system.commits WHERE commit = (x)::bigint",
-		sql.PointTag:     "SELECT max(commit)::bigint FROM system.tags WHERE tag = (x)::text",
-		sql.PointTime:    "SELECT max(commit)::bigint FROM system.commits WHERE committed_at <= (x)::timestamptz",
-	}[p.Kind]
-	v, err := s.ask(r, from, p.Node)
+	table, condition := "commits", sql.Equal(sql.Column("commit"), castNode(p.Node, schema.Int64))
+	switch p.Kind {
+	case sql.PointTag:
+		table, condition = "tags", sql.Equal(sql.Column("tag"), castNode(p.Node, schema.Text))
+	case sql.PointTime:
+		condition = sql.Op(sql.Column("committed_at"), "<=", castNode(p.Node, schema.TimestampTZ))
+	}
+	v, err := s.scalar(r, sql.Select{
+		Columns: []*pg.Node{castNode(sql.Call("max", sql.Column("commit")), schema.Int64)},
+		From:    sql.From(sql.Table("system", table, "")),
+		Where:   []*pg.Node{condition},
+	})
 	if err != nil {
 		return 0, err
 	}
@@ -95,38 +101,6 @@ func (s *Session) commitAt(r *Result, p sql.TimePoint) (uint64, error) {
 		return 0, sqlerr.New(sqlerr.UnknownCommit, "commit or tag does not exist").At(int(p.Node.GetAConst().GetLocation())).WithHint("Query system.commits and system.tags to list the existing commits and tags.")
 	}
 	return uint64(v.I), nil
-}
-
-// ask returns the only value of a query in which x stands for an expression.
-func (s *Session) ask(r *Result, text string, x *pg.Node) (v column.Value, err error) {
-	list, err := s.parse(text, false)
-	if err != nil {
-		return v, err
-	}
-	putInPlace(list[0].Node.GetSelectStmt(), x)
-	q, err := s.plan(r.ctx, &list[0], nil, false) // the text says nothing of x, by which plans are kept
-	if err != nil {
-		return v, err
-	}
-	row, err := s.firstOf(r, &Prepared{stmt: &list[0], query: q, Columns: q.Columns, catalog: s.version()})
-	if err != nil || row == nil {
-		return column.Value{Null: true}, err
-	}
-	return row.Cols[0].Value(0), nil
-}
-
-// putInPlace puts an expression in the place of the column x, which is the argument of a cast at the
-// right of the condition, or the only target.
-func putInPlace(sel *pg.SelectStmt, x *pg.Node) {
-	cast := sel.WhereClause.GetAExpr().GetRexpr().GetTypeCast()
-	if cast == nil {
-		cast = sel.TargetList[0].GetResTarget().GetVal().GetTypeCast()
-	}
-	if cast == nil {
-		sel.TargetList[0].GetResTarget().Val = x
-		return
-	}
-	cast.Arg = x
 }
 
 // createTag names a state of the database, with a valid time or without.
@@ -184,13 +158,13 @@ func (s *Session) checkNoPendingCommit(ctx context.Context) error {
 // validTimeOf returns the valid time of a tag as text that means the same in all sessions. One that is
 // made on no table keeps the type that its time has: a date is the same day everywhere.
 func (s *Session) validTimeOf(r *Result, x *pg.Node, typ schema.Type) (string, error) {
-	text := "SELECT x"
+	typed := x
 	if typ != schema.Unknown {
-		text = "SELECT (x)::" + typ.String()
+		typed = castNode(x, typ)
 	}
-	v, err := s.ask(r, text, x)
+	v, err := s.valueOf(r, typed)
 	if err == nil && !v.Null && (!v.Type.IsTime() || v.Type.ID == schema.TypeTime) {
-		v, err = s.ask(r, "SELECT (x)::timestamp", x)
+		v, err = s.valueOf(r, castNode(x, schema.Timestamp))
 	}
 	switch {
 	case err != nil:

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-// HISTORY(table) and DIFF(table, a, b) are queries over the states of a temporal table, written down
-// here as anybody could write them.
+// HISTORY(table) and DIFF(table, a, b) expand to ordinary queries over the states of a temporal
+// table.
 
 // historyOf returns the relation that HISTORY or DIFF in FROM stands for, nil for other functions.
 func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
@@ -42,20 +42,16 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 	if space, _ = schema.SplitSchema(found.Table.Name); space == "" {
 		space = schema.PublicSchema
 	}
-	write := b.historyText
+	expand := b.historyQuery
 	if parts[0] == "diff" {
-		write = b.diffText
+		expand = b.diffQuery
 	}
-	text, err := write(found.Table, quoted(space)+"."+quoted(found.name()), f)
+	stmt, err := expand(found.Table, space, found.name(), f)
 	if err != nil {
 		return nil, at(err, loc)
 	}
-	list, err := sql.Parse(text, false)
-	if err != nil {
-		return nil, err
-	}
 	var q *query
-	err = b.within(&list[0], b.opt.Catalog, strings.ToUpper(parts[0]), func(sel *pg.SelectStmt) (err error) {
+	err = b.within(stmt, b.opt.Catalog, strings.ToUpper(parts[0]), func(sel *pg.SelectStmt) (err error) {
 		if q, err = b.query(sel, nil); err == nil {
 			err = b.settleQuery(q, -1)
 		}
@@ -69,24 +65,51 @@ func (b *binder) historyOf(f *pg.FuncCall) (*relation, error) {
 
 func quoted(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// historyText shows all that was ever known, with the commits between which it was, and who said so.
-func (b *binder) historyText(t *schema.Table, from string, f *pg.FuncCall) (string, error) {
+// historyQuery returns every version of every row, with the commits between which it was current and
+// the author of the first one.
+func (b *binder) historyQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
 	if len(f.Args) != 1 {
-		return "", sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
+		return nil, sqlerr.New(sqlerr.SyntaxError, "HISTORY requires a table name")
 	}
-	cols := ""
+	// Both aliases are only used as qualifiers, so no column can collide with them.
+	const rows, commits = "t", "c"
+	var q sql.Select
 	for i := range t.Schema.Fields {
-		cols += "t." + quoted(t.Schema.Fields[i].Name) + ", "
+		q.Columns = append(q.Columns, sql.Column(rows, t.Schema.Fields[i].Name))
 	}
 	if t.Temporal().Forward {
-		cols += "t._valid_to AS valid_to, "
+		q.Columns = append(q.Columns, sql.As(sql.Column(rows, "_valid_to"), "valid_to"))
 	}
-	all := " FOR SYSTEM_TIME ALL"
+	for _, c := range []string{"sys_from", "sys_to", "asserted_at"} {
+		q.Columns = append(q.Columns, sql.As(sql.Column(rows, "_"+c), c))
+	}
+	q.Columns = append(q.Columns, sql.Column(commits, "author"), sql.Column(commits, "message"))
+	all := &sql.TimeClause{Kind: sql.TimeAll}
 	if b.stmt.Shadowed(int(f.Location)) {
-		all += " WITH SHADOWED"
+		all.Kind = sql.TimeShadowed
 	}
-	return "SELECT " + cols + "t._sys_from AS sys_from, t._sys_to AS sys_to, t._asserted_at AS asserted_at, c.author, c.message FROM " + from +
-		all + " AS t LEFT JOIN system.commits AS c ON c.commit = t._sys_from", nil
+	var tree sql.Builder
+	versions := sql.From(tree.WithTimes(sql.Table(space, name, rows), sql.Times{System: all}))[0]
+	q.From = sql.LeftJoin(versions, sql.Table("system", "commits", commits), sql.Equal(sql.Column(commits, "commit"), sql.Column(rows, "_sys_from")))
+	return tree.Statement(q.Node()), nil
+}
+
+// diffQuery parses the result of diffText.
+func (b *binder) diffQuery(t *schema.Table, space, name string, f *pg.FuncCall) (*sql.Statement, error) {
+	d := b.stmt.DiffOf(int(f.Location))
+	if d == nil {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
+	}
+	if d.Keys != "" {
+		if err := b.aboutKeys(d.Keys, t.Temporal().Key, sql.Table(space, name, "")); err != nil {
+			return nil, err
+		}
+	}
+	list, err := sql.Parse(b.diffText(t, quoted(space)+"."+quoted(name), d), false)
+	if err != nil {
+		return nil, err
+	}
+	return &list[0], nil
 }
 
 // askedOf is what DIFF keeps of its rows: changes at the valid time that is asked for.
@@ -104,11 +127,7 @@ func askedOf(d *sql.Diff) string {
 
 // diffText compares two states. Their intervals are cut at all ends of both, so that each piece is
 // wholly in one interval of each; pieces that follow each other and say the same are put together again.
-func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string, error) {
-	d := b.stmt.DiffOf(int(f.Location))
-	if d == nil {
-		return "", sqlerr.New(sqlerr.SyntaxError, "DIFF requires a table and two points in time, as in DIFF(t, VERSION 1, VERSION 2)")
-	}
+func (b *binder) diffText(t *schema.Table, from string, d *sql.Diff) string {
 	x := t.Temporal()
 	// The table's columns are renamed to _k0_, _v0_ and so on where the table is read, and get their
 	// names back in the result. No name inside the query can therefore collide with one of them.
@@ -125,9 +144,6 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 	}
 	keys, source, where := strings.Join(key, ", "), strings.Join(sources, ", ")+", ", ""
 	if d.Keys != "" {
-		if err := b.aboutKeys(d.Keys, strings.Join(keyNames, ", "), from); err != nil {
-			return "", err
-		}
 		where = " WHERE (" + d.Keys + ")"
 	}
 	var results []string
@@ -194,7 +210,7 @@ func (b *binder) diffText(t *schema.Table, from string, f *pg.FuncCall) (string,
 		", j AS (SELECT " + of("r") + "r.valid_from, h._sys_from, h._sys_to FROM r JOIN h ON " + together("h") + "h._from_ < r.valid_to AND r.valid_from < h._to_)" +
 		", m AS (SELECT " + keys + ", valid_from, array_agg(DISTINCT _commit_ ORDER BY _commit_) AS commits FROM (SELECT " + keys + ", valid_from, _sys_from AS _commit_ FROM j" +
 		" UNION ALL SELECT " + keys + ", valid_from, _sys_to FROM j) AS u WHERE _commit_ IS NOT NULL GROUP BY " + keys + ", valid_from)" +
-		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + askedOf(d), nil
+		" SELECT " + strings.Join(results, ", ") + ", r.changed_columns, m.commits FROM r LEFT JOIN m ON " + together("m") + "m.valid_from = r.valid_from" + askedOf(d)
 }
 
 // forgets tells whether a table has forgotten a part of its past by now.
@@ -209,12 +225,18 @@ func (b *binder) forgets(t *schema.Table) bool {
 
 // aboutKeys refuses a condition behind KEYS WHERE that names more than columns of the key: of a row
 // that does not fulfil it, another one may tell what changed.
-func (b *binder) aboutKeys(cond, keys, from string) error {
-	list, err := sql.Parse("SELECT FROM (SELECT "+keys+" FROM "+from+") AS keys WHERE ("+cond+")", false)
+func (b *binder) aboutKeys(cond string, key []string, table *pg.RangeVar) error {
+	var tree sql.Builder
+	where, err := tree.Expression(cond)
 	if err != nil {
 		return err
 	}
-	return b.within(&list[0], b.opt.Catalog, "KEYS WHERE", func(sel *pg.SelectStmt) error {
+	keys := sql.Select{From: sql.From(table)}
+	for _, name := range key {
+		keys.Columns = append(keys.Columns, sql.Column(name))
+	}
+	q := sql.Select{From: []*pg.Node{keys.As(tree.Alias("keys"))}, Where: []*pg.Node{where}}
+	return b.within(tree.Statement(q.Node()), b.opt.Catalog, "KEYS WHERE", func(sel *pg.SelectStmt) error {
 		_, err := b.query(sel, nil)
 		return err
 	})

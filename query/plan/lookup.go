@@ -1,12 +1,9 @@
 package plan
 
 import (
-	"fmt"
-	"strings"
-
 	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -20,40 +17,29 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 	if len(f.Args) < 4 || len(f.Args)%2 != 0 || f.Over != nil || f.AggDistinct || f.AggFilter != nil {
 		return nil, bad
 	}
-	quote := func(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
-	var given, conditions []string
-	var values []*pg.Node
+	var b sql.Builder
+	var table sql.Select
+	var conditions []*pg.Node
+	alias, value := b.Alias("lookup"), b.Alias("value")
 	for i, a := range f.Args {
 		switch name := a.GetAConst().GetSval().GetSval(); {
-		case i > 1 && i%2 == 1:
-			values = append(values, a)
-			conditions = append(conditions, fmt.Sprintf(`"key of lookup %d" = $%[1]d`, len(values)))
+		case i > 1 && i%2 == 1: // the value of the preceding key
 		case name == "":
 			return nil, bad
 		case i == 0:
-			given = append(given, strings.ReplaceAll(quote(name), ".", `"."`))
+			space, relation := schema.SplitSchema(name)
+			table.From = sql.From(sql.Table(space, relation, ""))
 		case i == 1:
-			given = append(given, quote(name)+` AS "value of lookup"`)
+			table.Columns = append(table.Columns, sql.As(sql.Column(name), value))
 		default:
-			given = append(given, fmt.Sprintf(`%s AS "key of lookup %d"`, quote(name), i/2))
+			key := b.Alias("key")
+			table.Columns = append(table.Columns, sql.As(sql.Column(name), key))
+			conditions = append(conditions, sql.Equal(sql.Column(alias, key), f.Args[i+1]))
 		}
 	}
-	stmts, err := sql.Parse(fmt.Sprintf(`SELECT (SELECT any_value("value of lookup") FROM (SELECT %s FROM %s) AS "table of lookup" WHERE %s)`,
-		strings.Join(given[1:], ", "), given[0], strings.Join(conditions, " AND ")), false)
-	if err != nil {
-		return nil, bad
-	}
-	sub := Unplaced(stmts[0].Node.GetSelectStmt().TargetList[0].GetResTarget().Val)
-	var places []*pg.Node
-	walkSyntax(sub.ProtoReflect(), func(m protoreflect.Message) {
-		if n, _ := m.Interface().(*pg.Node); n.GetParamRef() != nil {
-			places = append(places, n)
-		}
-	})
-	for _, n := range places {
-		n.Node = values[n.GetParamRef().Number-1].Node
-	}
-	e, err := x.expr(sub)
+	e, err := x.expr(sql.Select{
+		Columns: []*pg.Node{sql.Call("any_value", sql.Column(alias, value))}, From: []*pg.Node{table.As(alias)}, Where: conditions,
+	}.Scalar())
 	if err != nil {
 		return nil, at(err, int(f.Location))
 	}

@@ -3,6 +3,8 @@ package plan
 import (
 	"context"
 
+	pg "github.com/sqlc-dev/oliphant"
+
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/sql"
@@ -39,7 +41,22 @@ func leafIn(dialect fn.Dialect, ctx *fn.Context, t *schema.Table, text string) (
 	if err != nil || len(stmts) != 1 {
 		return nil, err
 	}
-	q, err := Prepare(ctx, &stmts[0], Options{Catalog: OneTable{Table: t}, Dialect: dialect})
+	return planLeaf(dialect, ctx, t, &stmts[0])
+}
+
+// FilteredLeafOf is LeafOf for the rows that satisfy a stored condition.
+func FilteredLeafOf(ctx *fn.Context, t *schema.Table, condition string) (*Leaf, error) {
+	var b sql.Builder
+	where, err := b.Expression(condition)
+	if err != nil {
+		return nil, err
+	}
+	q := sql.Select{Columns: []*pg.Node{sql.Int(1)}, From: sql.From(sql.Table("", "t", "")), Where: []*pg.Node{where}}
+	return planLeaf(fn.Postgres, ctx, t, b.Statement(q.Node()))
+}
+
+func planLeaf(dialect fn.Dialect, ctx *fn.Context, t *schema.Table, stmt *sql.Statement) (*Leaf, error) {
+	q, err := Prepare(ctx, stmt, Options{Catalog: OneTable{Table: t}, Dialect: dialect})
 	if err != nil || len(q.ParamTypes) > 0 {
 		return nil, err
 	}

@@ -6,7 +6,8 @@ import "context"
 // statement has written. Everything else resolves as in Base.
 type Overlay struct {
 	Base Catalog
-	// Relations are found by their exact, unqualified names, and hide relations of Base.
+	// Relations are found by their exact, unqualified names, and hide relations of Base. Use
+	// sql.HiddenName for the names if the client wrote any part of the statement.
 	Relations map[string]*Relation
 }
 

@@ -56,6 +56,9 @@ type Statement struct {
 	Target    *pg.RangeVar
 	TargetFor uint32
 	Unguarded bool
+	// Built is true if a Builder made the tree. Text then does not identify the statement, and
+	// locations do not refer to it.
+	Built bool
 	// Secret tells that Text has the password of a role, in this statement or another.
 	Secret bool
 	// located is the text that the tree's locations refer to; "" means Text.

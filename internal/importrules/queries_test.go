@@ -1,0 +1,112 @@
+package importrules
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// parsePackage parses the files of a package, without its tests.
+func parsePackage(t *testing.T, positions *token.FileSet, dir string) (files []*ast.File) {
+	t.Helper()
+	names, err := filepath.Glob(filepath.Join("../..", dir, "*.go"))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("no Go files in %s: %v", dir, err)
+	}
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(positions, name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, file)
+	}
+	return files
+}
+
+// TestOneWayToRunAQuery keeps the queries of a session on the path that flushes the write buffer,
+// and keeps internal queries from being assembled as SQL text.
+func TestOneWayToRunAQuery(t *testing.T) {
+	want := map[string][]string{
+		"plan.Prepare": {"compile"},
+		"rel.Run":      {"runPlan"},
+		// These parse the text of a client's statement, view or function.
+		"sql.Parse":  {"parse", "readSelect"},
+		"s.parse":    {"Parse", "ownTree", "planAlike"},
+		"readSelect": {"createFunction", "defineView"},
+	}
+	got := map[string][]string{}
+	for _, file := range parsePackage(t, token.NewFileSet(), "broker/session") {
+		for _, decl := range file.Decls {
+			user := "a package-level declaration"
+			if f, ok := decl.(*ast.FuncDecl); ok {
+				user = f.Name.Name
+			}
+			for node := range ast.Preorder(decl) {
+				var name string
+				switch n := node.(type) {
+				case *ast.SelectorExpr:
+					name = types.ExprString(n)
+				case *ast.Ident:
+					name = n.Name
+				}
+				if want[name] != nil && name != user {
+					got[name] = append(got[name], user)
+				}
+			}
+		}
+	}
+	for name, allowed := range want {
+		slices.Sort(got[name])
+		if users := slices.Compact(got[name]); !slices.Equal(users, allowed) {
+			t.Errorf("%s is used by %v, want only %v: see broker/session/query.go", name, users, allowed)
+		}
+	}
+}
+
+// TestNoOptionalInterfaces rejects type assertions to the exported interfaces of the SQL layer. A
+// wrapper that lacks an optional method changes behavior without a compile error, so the method
+// belongs in the main interface.
+func TestNoOptionalInterfaces(t *testing.T) {
+	// This assertion is mandatory: it panics if the method is missing.
+	allowed := []string{"catalog.Viewer"}
+
+	positions, interfaces := token.NewFileSet(), map[string]bool{}
+	assertions := map[token.Pos]string{}
+	for _, dir := range []string{
+		"broker", "broker/catalog", "broker/scatter", "broker/session", "broker/write",
+		"internal/auth", "query/fn", "query/plan", "query/rel",
+	} {
+		for _, file := range parsePackage(t, positions, dir) {
+			for node := range ast.Preorder(file) {
+				switch n := node.(type) {
+				case *ast.TypeSpec:
+					if _, ok := n.Type.(*ast.InterfaceType); ok && n.Name.IsExported() {
+						interfaces[file.Name.Name+"."+n.Name.Name] = true
+					}
+				case *ast.TypeAssertExpr:
+					switch to := n.Type.(type) {
+					case *ast.Ident:
+						assertions[n.Pos()] = file.Name.Name + "." + to.Name
+					case *ast.SelectorExpr:
+						assertions[n.Pos()] = types.ExprString(to)
+					case *ast.InterfaceType:
+						t.Errorf("%s asserts an unnamed interface", positions.Position(n.Pos()))
+					}
+				}
+			}
+		}
+	}
+	for at, name := range assertions {
+		if interfaces[name] && !slices.Contains(allowed, name) {
+			t.Errorf("%s asserts the interface %s", positions.Position(at), name)
+		}
+	}
+}

@@ -1,0 +1,324 @@
+package sql
+
+import (
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	pg "github.com/sqlc-dev/oliphant"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+)
+
+// Builder assembles the syntax tree of one internal statement, such as the search for duplicate
+// keys. Names and values become nodes without passing through SQL text, so they need no quoting and
+// are matched exactly. The zero value is ready to use.
+//
+// The methods create the parts that need state. The functions in this file create all other nodes.
+type Builder struct {
+	aliases int
+	// source holds the texts given to Expression, each at the offset that its nodes refer to.
+	source     string
+	extensions map[int]Extension
+}
+
+const (
+	// noLocation is the location of a node that was not parsed.
+	noLocation = -1
+	// Extensions are keyed by location, so a built table with time clauses needs a location of its
+	// own. These count down from firstKey, which is clear of the negative values that have a meaning.
+	firstKey = -16
+)
+
+// Alias returns a new name for a relation or an output column. It differs from the builder's other
+// aliases and from every table and column name, because those cannot begin with a dollar sign.
+func (b *Builder) Alias(hint string) string {
+	b.aliases++
+	return "$" + hint + strconv.Itoa(b.aliases)
+}
+
+// HiddenName returns the name under which a built tree refers to a relation that exists only for
+// one statement. SQL text cannot contain the result, so the relation neither hides a table from the
+// client's part of the statement nor is hidden by a common table expression. The name is only a
+// key: it must not be shown.
+func HiddenName(name string) string { return "\x00" + name }
+
+// Expression parses an expression that is stored as text, such as a CHECK constraint. The result
+// keeps the spelling of its names and its extension syntax, but only in the builder's statement.
+func (b *Builder) Expression(text string) (*pg.Node, error) {
+	own := expressionPrefix + text + expressionSuffix
+	list, err := Parse(strings.Repeat(" ", len(b.source))+own, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(list) != 1 || !Balanced(text) {
+		return nil, sqlerr.New(sqlerr.SyntaxError, "expected a single expression: %s", text)
+	}
+	b.source += own
+	b.extend(list[0].Extensions)
+	return list[0].Node.GetSelectStmt().TargetList[0].GetResTarget().Val, nil
+}
+
+// WithTimes returns a copy of table that has FOR SYSTEM_TIME or FOR VALID_TIME clauses in the
+// builder's statement.
+func (b *Builder) WithTimes(table *pg.RangeVar, times Times) *pg.RangeVar {
+	key := firstKey - len(b.extensions)
+	times.At = noLocation
+	b.extend(map[int]Extension{key: {Kind: ExtTimes, Start: key, End: key, Times: &times}})
+	return &pg.RangeVar{Schemaname: table.Schemaname, Relname: table.Relname, Alias: table.Alias, Inh: true, Location: int32(key)}
+}
+
+func (b *Builder) extend(extensions map[int]Extension) {
+	if b.extensions == nil {
+		b.extensions = maps.Clone(extensions)
+		return
+	}
+	maps.Copy(b.extensions, extensions)
+}
+
+// Statement returns the statement whose tree is root. Its Text is empty.
+func (b *Builder) Statement(root *pg.Node) *Statement {
+	return &Statement{Node: root, Extensions: b.extensions, Built: true, located: b.source}
+}
+
+// PrintedStatement is Statement for a statement whose text is logged. The text omits extension
+// syntax.
+func (b *Builder) PrintedStatement(root *pg.Node) (*Statement, error) {
+	text, err := pg.Deparse(&pg.ParseResult{Stmts: []*pg.RawStmt{{Stmt: root}}})
+	if err != nil {
+		return nil, sqlerr.New(sqlerr.InternalError, "could not print an internal statement: %w", err)
+	}
+	stmt := b.Statement(root)
+	stmt.Text, stmt.End = text, len(text)
+	return stmt, nil
+}
+
+// Select describes a query. Only the clauses that are set appear in it.
+type Select struct {
+	// Columns are expressions, or results of As.
+	Columns []*pg.Node
+	From    []*pg.Node
+	// Where lists conditions that must all hold.
+	Where   []*pg.Node
+	GroupBy []*pg.Node
+	Having  *pg.Node
+	// OrderBy lists ascending sort keys.
+	OrderBy []*pg.Node
+	Limit   *pg.Node
+}
+
+// Node returns the syntax tree of the query.
+func (q Select) Node() *pg.Node {
+	sel := &pg.SelectStmt{
+		FromClause: q.From, WhereClause: And(q.Where...), GroupClause: q.GroupBy, HavingClause: q.Having,
+		LimitCount: q.Limit, LimitOption: pg.LimitOption_LIMIT_OPTION_DEFAULT, Op: pg.SetOperation_SETOP_NONE,
+	}
+	if q.Limit != nil {
+		sel.LimitOption = pg.LimitOption_LIMIT_OPTION_COUNT
+	}
+	for _, c := range q.Columns {
+		if c.GetResTarget() == nil {
+			c = As(c, "")
+		}
+		sel.TargetList = append(sel.TargetList, c)
+	}
+	for _, key := range q.OrderBy {
+		by := &pg.SortBy{Node: key, SortbyDir: pg.SortByDir_SORTBY_DEFAULT, SortbyNulls: pg.SortByNulls_SORTBY_NULLS_DEFAULT, Location: noLocation}
+		sel.SortClause = append(sel.SortClause, &pg.Node{Node: &pg.Node_SortBy{SortBy: by}})
+	}
+	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: sel}}
+}
+
+// As returns the query as an item of FROM.
+func (q Select) As(alias string) *pg.Node {
+	return &pg.Node{Node: &pg.Node_RangeSubselect{RangeSubselect: &pg.RangeSubselect{Subquery: q.Node(), Alias: &pg.Alias{Aliasname: alias}}}}
+}
+
+// Exists returns EXISTS of the query.
+func (q Select) Exists() *pg.Node { return q.subLink(pg.SubLinkType_EXISTS_SUBLINK) }
+
+// Scalar returns the query as a scalar subquery.
+func (q Select) Scalar() *pg.Node { return q.subLink(pg.SubLinkType_EXPR_SUBLINK) }
+
+func (q Select) subLink(kind pg.SubLinkType) *pg.Node {
+	return &pg.Node{Node: &pg.Node_SubLink{SubLink: &pg.SubLink{SubLinkType: kind, Subselect: q.Node(), Location: noLocation}}}
+}
+
+// Update returns an UPDATE of all rows of a table. The assignments are results of As.
+func Update(table *pg.RangeVar, assignments []*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_UpdateStmt{UpdateStmt: &pg.UpdateStmt{Relation: table, TargetList: assignments}}}
+}
+
+// Table names a relation. The schema and the alias may be empty.
+func Table(schema, name, alias string) *pg.RangeVar {
+	table := &pg.RangeVar{Schemaname: schema, Relname: name, Inh: true, Location: noLocation}
+	if alias != "" {
+		table.Alias = &pg.Alias{Aliasname: alias}
+	}
+	return table
+}
+
+// From returns tables as items of FROM.
+func From(tables ...*pg.RangeVar) []*pg.Node {
+	items := make([]*pg.Node, len(tables))
+	for i, table := range tables {
+		items[i] = &pg.Node{Node: &pg.Node_RangeVar{RangeVar: table}}
+	}
+	return items
+}
+
+// LeftJoin returns left LEFT JOIN right ON condition as a FROM clause.
+func LeftJoin(left *pg.Node, right *pg.RangeVar, condition *pg.Node) []*pg.Node {
+	join := &pg.JoinExpr{Jointype: pg.JoinType_JOIN_LEFT, Larg: left, Rarg: From(right)[0], Quals: condition}
+	return []*pg.Node{{Node: &pg.Node_JoinExpr{JoinExpr: join}}}
+}
+
+// As returns an output column, or an assignment of UPDATE.
+func As(value *pg.Node, name string) *pg.Node {
+	return &pg.Node{Node: &pg.Node_ResTarget{ResTarget: &pg.ResTarget{Name: name, Val: value, Location: noLocation}}}
+}
+
+// Column returns a reference to a column, which the name of its relation may precede.
+func Column(parts ...string) *pg.Node {
+	return &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: nameNodes(parts...), Location: noLocation}}}
+}
+
+// Star returns the * of SELECT *.
+func Star() *pg.Node {
+	star := &pg.Node{Node: &pg.Node_AStar{AStar: &pg.A_Star{}}}
+	return &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{star}, Location: noLocation}}}
+}
+
+func nameNodes(parts ...string) []*pg.Node {
+	nodes := make([]*pg.Node, len(parts))
+	for i, part := range parts {
+		nodes[i] = &pg.Node{Node: &pg.Node_String_{String_: &pg.String{Sval: part}}}
+	}
+	return nodes
+}
+
+func constantNode(c *pg.A_Const) *pg.Node {
+	c.Location = noLocation
+	return &pg.Node{Node: &pg.Node_AConst{AConst: c}}
+}
+
+// Int returns an integer constant.
+func Int(n int64) *pg.Node {
+	if n < math.MinInt32 || n > math.MaxInt32 { // The grammar keeps such a number as text.
+		return constantNode(&pg.A_Const{Val: &pg.A_Const_Fval{Fval: &pg.Float{Fval: strconv.FormatInt(n, 10)}}})
+	}
+	return constantNode(&pg.A_Const{Val: &pg.A_Const_Ival{Ival: &pg.Integer{Ival: int32(n)}}})
+}
+
+// String returns a string constant.
+func String(s string) *pg.Node {
+	return constantNode(&pg.A_Const{Val: &pg.A_Const_Sval{Sval: &pg.String{Sval: s}}})
+}
+
+// True returns the constant TRUE.
+func True() *pg.Node {
+	return constantNode(&pg.A_Const{Val: &pg.A_Const_Boolval{Boolval: &pg.Boolean{Boolval: true}}})
+}
+
+// Null returns the constant NULL.
+func Null() *pg.Node { return constantNode(&pg.A_Const{Isnull: true}) }
+
+// Default returns the DEFAULT of an assignment.
+func Default() *pg.Node {
+	return &pg.Node{Node: &pg.Node_SetToDefault{SetToDefault: &pg.SetToDefault{Location: noLocation}}}
+}
+
+// Version returns VERSION commit as a point in system time.
+func Version(commit uint64) TimePoint { return TimePoint{Kind: PointVersion, Node: Int(int64(commit))} }
+
+// Op applies a binary operator.
+func Op(a *pg.Node, operator string, b *pg.Node) *pg.Node {
+	e := &pg.A_Expr{Kind: pg.A_Expr_Kind_AEXPR_OP, Name: nameNodes(operator), Lexpr: a, Rexpr: b, Location: noLocation}
+	return &pg.Node{Node: &pg.Node_AExpr{AExpr: e}}
+}
+
+// Equal returns a = b.
+func Equal(a, b *pg.Node) *pg.Node { return Op(a, "=", b) }
+
+// NotDistinct returns a IS NOT DISTINCT FROM b.
+func NotDistinct(a, b *pg.Node) *pg.Node {
+	n := Equal(a, b)
+	n.GetAExpr().Kind = pg.A_Expr_Kind_AEXPR_NOT_DISTINCT
+	return n
+}
+
+// IsNull returns value IS NULL.
+func IsNull(value *pg.Node) *pg.Node { return nullTest(value, pg.NullTestType_IS_NULL) }
+
+// IsNotNull returns value IS NOT NULL.
+func IsNotNull(value *pg.Node) *pg.Node { return nullTest(value, pg.NullTestType_IS_NOT_NULL) }
+
+func nullTest(value *pg.Node, kind pg.NullTestType) *pg.Node {
+	return &pg.Node{Node: &pg.Node_NullTest{NullTest: &pg.NullTest{Arg: value, Nulltesttype: kind, Location: noLocation}}}
+}
+
+// And returns the conjunction of the conditions that are not nil, or nil if there is none.
+func And(conditions ...*pg.Node) *pg.Node {
+	conditions = slices.DeleteFunc(slices.Clone(conditions), func(n *pg.Node) bool { return n == nil })
+	switch len(conditions) {
+	case 0:
+		return nil
+	case 1:
+		return conditions[0]
+	}
+	return boolExpr(pg.BoolExprType_AND_EXPR, conditions...)
+}
+
+// Not returns NOT condition.
+func Not(condition *pg.Node) *pg.Node { return boolExpr(pg.BoolExprType_NOT_EXPR, condition) }
+
+func boolExpr(op pg.BoolExprType, args ...*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_BoolExpr{BoolExpr: &pg.BoolExpr{Boolop: op, Args: args, Location: noLocation}}}
+}
+
+// Coalesce returns COALESCE of its arguments.
+func Coalesce(args ...*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_CoalesceExpr{CoalesceExpr: &pg.CoalesceExpr{Args: args, Location: noLocation}}}
+}
+
+// Greatest returns GREATEST of its arguments.
+func Greatest(args ...*pg.Node) *pg.Node { return minMax(pg.MinMaxOp_IS_GREATEST, args) }
+
+// Least returns LEAST of its arguments.
+func Least(args ...*pg.Node) *pg.Node { return minMax(pg.MinMaxOp_IS_LEAST, args) }
+
+func minMax(op pg.MinMaxOp, args []*pg.Node) *pg.Node {
+	return &pg.Node{Node: &pg.Node_MinMaxExpr{MinMaxExpr: &pg.MinMaxExpr{Op: op, Args: args, Location: noLocation}}}
+}
+
+// Cast converts a value to a type.
+func Cast(value *pg.Node, to *pg.TypeName) *pg.Node {
+	return &pg.Node{Node: &pg.Node_TypeCast{TypeCast: &pg.TypeCast{Arg: value, TypeName: to, Location: noLocation}}}
+}
+
+// Call calls a built-in function, whatever the search path is.
+func Call(name string, args ...*pg.Node) *pg.Node {
+	return CallNamed([]string{"pg_catalog", name}, args...)
+}
+
+// CallNamed calls the function that a possibly qualified name resolves to.
+func CallNamed(name []string, args ...*pg.Node) *pg.Node {
+	call := &pg.FuncCall{Funcname: nameNodes(name...), Args: args, Funcformat: pg.CoercionForm_COERCE_EXPLICIT_CALL, Location: noLocation}
+	return &pg.Node{Node: &pg.Node_FuncCall{FuncCall: call}}
+}
+
+// CountAll returns count(*).
+func CountAll() *pg.Node {
+	n := Call("count")
+	n.GetFuncCall().AggStar = true
+	return n
+}
+
+// FromCall returns a call of a set-returning function as a FROM clause.
+func FromCall(call *pg.Node) []*pg.Node {
+	// The grammar pairs each call with its column definitions, which are an empty node here.
+	pair := &pg.Node{Node: &pg.Node_List{List: &pg.List{Items: []*pg.Node{call, {}}}}}
+	return []*pg.Node{{Node: &pg.Node_RangeFunction{RangeFunction: &pg.RangeFunction{Functions: []*pg.Node{pair}}}}}
+}

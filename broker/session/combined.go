@@ -15,6 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
 	"github.com/alluviumdb/alluvium/query/plan"
+	"github.com/alluviumdb/alluvium/query/sql"
 )
 
 // Statements in WITH may write. Each of them runs once, whether its rows are read or not, in the order in
@@ -31,9 +32,11 @@ type withPart struct {
 	rows *column.Batch // that it gave in the execution at hand
 }
 
-// partPrefix and the number of a part name the relation with the part's rows. Only syntax trees
-// that are built here use such names.
+// partPrefix is the schema under which EXPLAIN finds the relations with the rows of parts.
 const partPrefix = "~with"
+
+// partName names the relation with the rows of part i.
+func partName(i int) string { return sql.HiddenName(partPrefix + strconv.Itoa(i)) }
 
 // withOf returns where a statement keeps its WITH, nil for one that has none.
 func withOf(n *pg.Node) **pg.WithClause {
@@ -98,7 +101,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 			known = known[:len(known)-1]
 		}
 		known = append(known, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: &pg.CommonTableExpr{
-			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll("", partPrefix+strconv.Itoa(len(c.parts)-1)), Location: cte.Location,
+			Ctename: cte.Ctename, Aliascolnames: names, Ctequery: selectAll(partName(len(c.parts) - 1)), Location: cte.Location,
 		}}})
 	}
 	if hasLockingClause(last) {
@@ -112,10 +115,8 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 }
 
 // selectAll returns SELECT * of a relation.
-func selectAll(space, name string) *pg.Node {
-	star := &pg.Node{Node: &pg.Node_ColumnRef{ColumnRef: &pg.ColumnRef{Fields: []*pg.Node{{Node: &pg.Node_AStar{AStar: &pg.A_Star{}}}}, Location: -1}}}
-	from := &pg.Node{Node: &pg.Node_RangeVar{RangeVar: &pg.RangeVar{Schemaname: space, Relname: name, Inh: true, Location: -1}}}
-	return &pg.Node{Node: &pg.Node_SelectStmt{SelectStmt: &pg.SelectStmt{TargetList: []*pg.Node{resTarget(star)}, FromClause: []*pg.Node{from}}}}
+func selectAll(name string) *pg.Node {
+	return sql.Select{Columns: []*pg.Node{sql.Star()}, From: sql.From(sql.Table("", name, ""))}.Node()
 }
 
 // readersOf counts who reads a query of WITH: others of them, or the statement behind.
@@ -243,7 +244,7 @@ func (s *Session) names() plan.Catalog {
 	}
 	parts := map[string]*plan.Relation{}
 	for i, x := range s.combined.parts {
-		parts[partPrefix+strconv.Itoa(i)] = x.relation()
+		parts[partName(i)] = x.relation()
 	}
 	return plan.Overlay{Base: all, Relations: parts}
 }
@@ -294,12 +295,17 @@ func (c *combined) once(s *Session, r *Result, params []column.Value) error {
 	return nil
 }
 
+// mutation is the plan of an INSERT, UPDATE, DELETE or MERGE. The grammar allows no other writing
+// statement in WITH.
+type mutation interface {
+	// once executes the statement without retrying it.
+	once(s *Session, r *Result, params []column.Value) error
+}
+
 // run carries a part out; the result has its rows.
 func (x *withPart) run(s *Session, r *Result, params []column.Value) error {
-	if w, ok := x.writing.(interface {
-		once(s *Session, r *Result, params []column.Value) error
-	}); ok {
-		return w.once(s, r, params)
+	if x.writing != nil {
+		return x.writing.(mutation).once(s, r, params)
 	}
 	r.tag = "SELECT"
 	return s.each(r, x.Prepared, params, func(b *column.Batch) error {

@@ -1,13 +1,17 @@
 package kafka
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"sync"
 	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 const (
@@ -15,6 +19,8 @@ const (
 	// minDecompressedBytes.
 	maxExpansion         = 8
 	minDecompressedBytes = 64 << 20
+	// minAllowance is the smallest size to which a fetch may decompress without a lease.
+	minAllowance = 1 << 20
 	// minRecordCost is what a record is charged at least. It bounds the number of records, each of
 	// which takes far more memory in the client than the few bytes that encode it.
 	minRecordCost = 64
@@ -29,15 +35,49 @@ func decompressedLimit(fetchBytes int32) int {
 	return int(min(max(maxExpansion*int64(fetchBytes), minDecompressedBytes), math.MaxInt32))
 }
 
-// fetchDecompressor bounds the memory of a fetch response. Brokers limit only its compressed size,
-// and the client decompresses all of its batches at once.
+// fetchDecompressor bounds the memory of fetch responses. Brokers limit only their compressed size,
+// and the client decompresses all batches of a response at once.
+//
+// A response may decompress to the configured fetch size, which an uncompressed response could
+// hold as well. Memory beyond that is leased from the decode pool. If the pool is exhausted, the
+// response ends early; only a first batch that exceeds the fetch size on its own waits for memory.
 type fetchDecompressor struct {
-	batches kgo.Decompressor // rejects a batch above the limit before allocating it
-	limit   int64
-	used    atomic.Int64 // by the current response
+	// The size of a batch is not known in advance. small and large reject a batch above allowance
+	// and limit before they allocate it.
+	small, large     kgo.Decompressor
+	allowance, limit int64
+	pool             *resource.DecodePool
+	ctx              context.Context // ends waiting for memory
+	cancel           context.CancelFunc
+
+	mu      sync.Mutex
+	current *responseMemory
+	// The client requests a response after the previous one has been polled. The previous one
+	// stays in use until the reader's caller has finished with the last batch.
+	batchInUse bool
+	polled     []*resource.Lease
 }
 
-func newFetchDecompressor(limit int) (*fetchDecompressor, error) {
+// responseMemory is the memory of one fetch response.
+type responseMemory struct {
+	used  atomic.Int64
+	lease *resource.Lease
+}
+
+func newFetchDecompressor(allowance, limit int, pool *resource.DecodePool) (*fetchDecompressor, error) {
+	d := &fetchDecompressor{allowance: int64(allowance), limit: int64(limit), pool: pool, current: &responseMemory{lease: pool.NewLease()}}
+	var err error
+	if d.small, err = newBatchDecompressor(allowance); err != nil {
+		return nil, err
+	}
+	if d.large, err = newBatchDecompressor(limit); err != nil {
+		return nil, err
+	}
+	d.ctx, d.cancel = context.WithCancel(context.Background())
+	return d, nil
+}
+
+func newBatchDecompressor(limit int) (kgo.Decompressor, error) {
 	// kgo builds a decompressor with a limit only for a client. This client never connects.
 	cl, err := kgo.NewClient(kgo.MaxDecompressBatchBytes(limit))
 	if err != nil {
@@ -48,27 +88,89 @@ func newFetchDecompressor(limit int) (*fetchDecompressor, error) {
 	if !ok {
 		return nil, errors.New("the client has no decompressor")
 	}
-	return &fetchDecompressor{batches: batches, limit: int64(limit)}, nil
+	return batches, nil
 }
 
 // beginResponse resets the budget. The first batch of a response always fits, so fetches progress.
-func (d *fetchDecompressor) beginResponse() { d.used.Store(0) }
+func (d *fetchDecompressor) beginResponse() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.batchInUse {
+		d.polled = append(d.polled, d.current.lease)
+	} else {
+		d.current.lease.Release()
+	}
+	d.current = &responseMemory{lease: d.pool.NewLease()}
+}
+
+// setBatchInUse records whether the reader's caller holds a batch.
+func (d *fetchDecompressor) setBatchInUse(inUse bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.batchInUse = inUse; !inUse {
+		for _, lease := range d.polled {
+			lease.Release()
+		}
+		d.polled = d.polled[:0]
+	}
+}
+
+// close ends waiting and releases all memory.
+func (d *fetchDecompressor) close() {
+	d.cancel()
+	d.setBatchInUse(false)
+	d.beginResponse()
+}
 
 // Decompress implements kgo.Decompressor.
 func (d *fetchDecompressor) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
-	if d.used.Load() >= d.limit {
+	d.mu.Lock()
+	m := d.current
+	d.mu.Unlock()
+	defer func() {
+		if m.lease.Shrink(max(m.used.Load()-d.allowance, 0)); !d.isCurrent(m) {
+			m.lease.Release() // The client has abandoned the response.
+		}
+	}()
+	if m.used.Load() >= d.limit || !d.reserve(m, d.allowance) {
 		return nil, errFetchFull
 	}
-	out, err := d.batches.Decompress(src, codec)
+	out, err := d.small.Decompress(src, codec)
 	if err != nil {
-		return nil, err
+		if !d.reserve(m, d.limit) {
+			return nil, errFetchFull
+		}
+		if out, err = d.large.Decompress(src, codec); err != nil {
+			return nil, err
+		}
 	}
 	cost := max(int64(len(out)), minRecordCost*countRecords(out))
 	if cost > d.limit {
 		return nil, kgo.ErrMaxDecompress
 	}
-	d.used.Add(cost)
+	if !d.reserve(m, cost) {
+		return nil, errFetchFull
+	}
+	m.used.Add(cost)
 	return out, nil
+}
+
+func (d *fetchDecompressor) isCurrent(m *responseMemory) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return m == d.current && d.ctx.Err() == nil
+}
+
+// reserve reports whether a response may take n more bytes for a batch.
+func (d *fetchDecompressor) reserve(m *responseMemory, n int64) bool {
+	used := m.used.Load()
+	switch {
+	case used < d.allowance && n <= d.allowance:
+		return true
+	case used == 0:
+		return m.lease.Grow(d.ctx, n-d.allowance) == nil
+	}
+	return m.lease.TryGrow(used + n - d.allowance)
 }
 
 // countRecords counts the length-prefixed records of a decompressed batch. It stops at anything

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -47,7 +48,7 @@ func TestOversizedBatchIsRejected(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := newFetchDecompressor(1000)
+	d, err := newFetchDecompressor(100, 1000, resource.NewDecodePool(1000))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,4 +57,53 @@ func TestOversizedBatchIsRejected(t *testing.T) {
 			t.Errorf("too many %s: %v", name, err)
 		}
 	}
+}
+
+func TestReadersShareTheDecodePool(t *testing.T) {
+	compressor, err := kgo.DefaultCompressor(kgo.SnappyCompression())
+	if err != nil {
+		t.Fatal(err)
+	}
+	const allowance, limit, poolBytes = 100, 1000, 300
+	pool := resource.NewDecodePool(poolBytes)
+	open := func() *fetchDecompressor {
+		d, err := newFetchDecompressor(allowance, limit, pool)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return d
+	}
+	decompress := func(d *fetchDecompressor, size int) error {
+		_, err := d.Decompress(compressor.Compress(new(bytes.Buffer), make([]byte, size)))
+		return err
+	}
+	// fill decompresses one response and returns its size.
+	fill := func(d *fetchDecompressor) (size int) {
+		for d.beginResponse(); decompress(d, allowance) == nil; {
+			size += allowance
+		}
+		return size
+	}
+	first, second := open(), open()
+	expect(t, "a response with the whole pool", fill(first), allowance+poolBytes)
+	expect(t, "a response with an exhausted pool", fill(second), allowance)
+
+	first.setBatchInUse(true)
+	first.beginResponse()
+	expect(t, "a response while the other's batch is in use", fill(second), allowance)
+	first.setBatchInUse(false)
+	expect(t, "a response after the other's batch", fill(second), allowance+poolBytes)
+
+	// One large batch overdraws the pool. A second one waits, until its reader is closed.
+	if err := decompress(first, limit); err != nil {
+		t.Fatal(err)
+	}
+	third := open()
+	third.close()
+	if err := decompress(third, limit); !errors.Is(err, errFetchFull) {
+		t.Errorf("a second large batch: %v", err)
+	}
+	first.close()
+	second.close()
+	expect(t, "a response after the others were closed", fill(open()), allowance+poolBytes)
 }

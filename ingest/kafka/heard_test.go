@@ -6,11 +6,17 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // A replica that was cut off must not take the answer that reaches it at last for news.
 func TestHeardOfADelayedAnswer(t *testing.T) {
-	r := reader{decompressor: &fetchDecompressor{}}
+	d, err := newFetchDecompressor(minAllowance, minDecompressedBytes, resource.NewDecodePool(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := reader{decompressor: d}
 	before := time.Now()
 	r.OnBrokerRead(kgo.BrokerMetadata{}, int16(kmsg.Fetch), 0, 0, time.Hour, nil)
 	if !r.Heard().Before(before) {

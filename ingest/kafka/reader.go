@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/alluviumdb/alluvium/ingest"
+	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
 // reader reads one partition with a client of its own, so that the fetch
@@ -71,7 +72,7 @@ func (s *Source) Open(_ context.Context, partition uint32, at ingest.Position) (
 		return nil, err
 	}
 	r := &reader{src: s, partition: int32(partition), next: next, stream: at.Stream, mark: at.Mark}
-	if r.decompressor, err = newFetchDecompressor(decompressedLimit(s.fetchBytes)); err != nil {
+	if r.decompressor, err = newFetchDecompressor(max(int(s.fetchBytes), minAllowance), decompressedLimit(s.fetchBytes), resource.Decoding()); err != nil {
 		return nil, fmt.Errorf("kafka: %w", err)
 	}
 	if err := r.connect(); err != nil {
@@ -103,6 +104,7 @@ func (r *reader) connect() error {
 
 // Close ends the reader.
 func (r *reader) Close() error {
+	r.decompressor.close()
 	r.client.Close()
 	return nil
 }
@@ -145,6 +147,7 @@ func (r *reader) report(err error) (attempt int) {
 // Fetch waits for records. It returns a batch without records where only the
 // ends of transactions were passed.
 func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
+	r.decompressor.setBatchInUse(false)
 	for {
 		if !r.sure {
 			if err := r.find(ctx); err != nil {
@@ -163,6 +166,7 @@ func (r *reader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
 		// polled again, while an error that lasts comes again.
 		if b := r.take(fetches); b != nil {
 			r.attempt.Store(0)
+			r.decompressor.setBatchInUse(true)
 			return b, nil
 		}
 		if err := ctx.Err(); err != nil {

@@ -26,6 +26,8 @@ type Budget struct {
 	Consuming int64
 	// Caches is what results and other things that can be made again may take.
 	Caches int64
+	// Decoding is what the readers of files and streams may hold while they decode (DecodePool).
+	Decoding int64
 }
 
 // Divide shares out total bytes. What is left over belongs to Go's collector,
@@ -33,7 +35,7 @@ type Budget struct {
 func Divide(total int64) Budget {
 	total = total >> 20 << 20 // whole megabytes are easier to read
 	part := func(n int64) int64 { return total / n >> 20 << 20 }
-	return Budget{Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8)}
+	return Budget{Total: total, Queries: part(2), Query: part(4), Consuming: part(8), Caches: part(8), Decoding: part(8)}
 }
 
 // yieldStep is by how much the memory beside the heap changes before the collector is told.

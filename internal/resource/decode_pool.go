@@ -1,0 +1,156 @@
+package resource
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// stallTimeout is how long readers wait for a pool in which no memory is released.
+const stallTimeout = 30 * time.Second
+
+// DecodePool is the memory that readers share to decompress and decode files and stream batches.
+// It is safe for concurrent use.
+//
+// Unlike a statement, a reader must not fail because of other readers: all replicas have to derive
+// the same rows from the same input. A reader therefore waits for memory. Readers grow their leases
+// step by step, so all of them could end up waiting for each other. To prevent that, one lease at a
+// time may overdraw the pool, and its reader never waits. The readers together hold at most the
+// size of the pool plus the limit of one reader.
+//
+// A reader can also stop with its lease held, for example because its consumer waits for a seal.
+// If nothing is released for stallTimeout, one more lease may overdraw the pool.
+type DecodePool struct {
+	size int64
+
+	mu         sync.Mutex
+	used       int64 // by the leases that do not overdraw
+	overdrafts int
+	waiters    []*leaseWaiter // oldest first
+	progress   time.Time      // the last release or admission while readers waited
+}
+
+type leaseWaiter struct {
+	lease   *Lease
+	bytes   int64
+	granted chan struct{}
+}
+
+// NewDecodePool returns a pool of size bytes.
+func NewDecodePool(size int64) *DecodePool { return &DecodePool{size: size} }
+
+// Decoding returns the pool of this process.
+var Decoding = sync.OnceValue(func() *DecodePool { return NewDecodePool(Process().Decoding) })
+
+// Lease is the part of a DecodePool that one reader holds. A goroutine must not grow one lease
+// while it holds another, because it could wait for itself.
+type Lease struct {
+	pool      *DecodePool
+	bytes     int64 // guarded by pool.mu
+	overdraws bool  // guarded by pool.mu
+}
+
+// NewLease returns an empty lease.
+func (p *DecodePool) NewLease() *Lease { return &Lease{pool: p} }
+
+// Grow raises the lease to at least n bytes. It waits for memory, and fails only if ctx ends.
+func (l *Lease) Grow(ctx context.Context, n int64) error {
+	p := l.pool
+	p.mu.Lock()
+	if p.grant(l, n, p.overdrafts == 0) {
+		p.mu.Unlock()
+		return nil
+	}
+	if len(p.waiters) == 0 {
+		p.progress = time.Now()
+	}
+	w := &leaseWaiter{lease: l, bytes: n, granted: make(chan struct{})}
+	p.waiters = append(p.waiters, w)
+	p.mu.Unlock()
+
+	ticker := time.NewTicker(stallTimeout / 4)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-w.granted:
+			return nil
+		case <-ticker.C:
+			p.admitIfStalled()
+		case <-ctx.Done():
+			p.mu.Lock()
+			p.waiters = slices.DeleteFunc(p.waiters, func(other *leaseWaiter) bool { return other == w })
+			p.mu.Unlock()
+			return ctx.Err()
+		}
+	}
+}
+
+// TryGrow raises the lease to at least n bytes if they fit in the pool and no reader waits. It is
+// for memory that the reader can do without.
+func (l *Lease) TryGrow(n int64) bool {
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return n <= l.bytes || len(p.waiters) == 0 && !l.overdraws && p.grant(l, n, false)
+}
+
+// Shrink lowers the lease to at most n bytes.
+func (l *Lease) Shrink(n int64) {
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if n >= l.bytes {
+		return
+	}
+	if !l.overdraws {
+		p.used -= l.bytes - n
+	} else if p.used+n <= p.size {
+		p.used, p.overdrafts, l.overdraws = p.used+n, p.overdrafts-1, false
+	}
+	l.bytes = n
+	if len(p.waiters) > 0 {
+		p.admit(false)
+	}
+}
+
+// Release empties the lease, which can be grown again.
+func (l *Lease) Release() { l.Shrink(0) }
+
+// grant raises a lease to n bytes if it can. mu is held.
+func (p *DecodePool) grant(l *Lease, n int64, mayOverdraw bool) bool {
+	switch {
+	case n <= l.bytes:
+		return true
+	case l.overdraws:
+	case p.used+n-l.bytes <= p.size:
+		p.used += n - l.bytes
+	case mayOverdraw:
+		p.used, p.overdrafts, l.overdraws = p.used-l.bytes, p.overdrafts+1, true
+	default:
+		return false
+	}
+	l.bytes = n
+	return true
+}
+
+// admit grants the requests that can be granted, and the oldest in any case if stalled is set. mu
+// is held.
+func (p *DecodePool) admit(stalled bool) {
+	p.progress = time.Now()
+	p.waiters = slices.DeleteFunc(p.waiters, func(w *leaseWaiter) bool {
+		ok := p.grant(w.lease, w.bytes, stalled || p.overdrafts == 0)
+		if stalled = false; ok {
+			close(w.granted)
+		}
+		return ok
+	})
+}
+
+func (p *DecodePool) admitIfStalled() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if time.Since(p.progress) >= stallTimeout {
+		p.admit(true)
+	}
+}

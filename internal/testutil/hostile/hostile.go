@@ -1,0 +1,190 @@
+// Package hostile generates extreme values and damaged encodings, and checks that code survives
+// them. The tests named TestHostile… use it on every entry of a registry of functions or decoders.
+//
+// By default each entry gets a fixed set of cases. With -hostile-time, a test repeats with fresh
+// seeds until the time is over; -hostile-seed replays the seed that a failure reports.
+package hostile
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"hash/crc32"
+	"math/rand/v2"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil"
+)
+
+var (
+	duration  = flag.Duration("hostile-time", 0, "repeat each TestHostile test with fresh seeds for this long")
+	firstSeed = flag.Uint64("hostile-seed", 0, "the seed of the first round of each TestHostile test")
+)
+
+const (
+	// A case is canceled at the first check of its context after maxChecks checks or maxCPU.
+	maxChecks = 200
+	maxCPU    = 200 * time.Millisecond
+	// The longest CPU time between two checks of the context. The fixed cases must pass on any
+	// machine, so their bound detects only gross violations.
+	maxGapFixed = 20 * time.Second
+	maxGapFresh = time.Second
+	// hangTimeout ends the test binary, because a goroutine cannot be stopped.
+	hangTimeout = 5 * time.Minute
+)
+
+// Round is one pass over a registry.
+type Round struct {
+	t      *testing.T
+	seed   uint64
+	maxGap time.Duration
+	failed map[string]bool // entries that have been reported
+}
+
+// Rounds calls run once, or repeatedly with -hostile-time. The test must not be parallel, because
+// allocations and CPU time are measured for the whole process.
+func Rounds(t *testing.T, run func(*Round)) {
+	testutil.Slow(t)
+	if testutil.RaceEnabled {
+		t.Skip("the race detector changes how much is allocated")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	r := &Round{t: t, seed: *firstSeed, maxGap: maxGapFixed, failed: map[string]bool{}}
+	if *duration > 0 && r.seed == 0 {
+		r.seed = rand.Uint64()
+	}
+	if r.seed != 0 {
+		r.maxGap = maxGapFresh
+	}
+	start, rounds := time.Now(), 0
+	for ; rounds == 0 || time.Since(start) < *duration; r.seed, rounds = r.seed+1, rounds+1 {
+		run(r)
+	}
+	t.Logf("ran %d rounds", rounds)
+}
+
+// Rand returns the generator for one entry of a registry. Adding an entry does not change the
+// cases of the others.
+func (r *Round) Rand(entry string) *rand.Rand { return NewRand(r.seed, entry) }
+
+// NewRand returns a generator that depends only on its arguments.
+func NewRand(seed uint64, entry string) *rand.Rand {
+	return rand.New(rand.NewPCG(seed, uint64(crc32.ChecksumIEEE([]byte(entry)))))
+}
+
+// Check runs one case of an entry. It fails the test if run panics, returns an error with SQLSTATE
+// XX000, allocates more than maxBytes in total, or computes for long without checking its context.
+// input is printed with a failure. An entry that has failed is not run again.
+func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run func(context.Context) error) {
+	r.t.Helper()
+	if r.failed[entry] {
+		return
+	}
+	describe := func(finding string) string {
+		return fmt.Sprintf("%s %s\n\tinput: %s\n\treplay with -hostile-seed %d", entry, finding, input, r.seed)
+	}
+	hang := time.AfterFunc(hangTimeout, func() { panic(describe("does not end")) })
+	defer hang.Stop()
+	ctx := newWatchedContext(r.t.Context())
+	defer ctx.cancel()
+
+	before := allocatedBytes()
+	crash, err := catchPanic(ctx, run)
+	allocated := allocatedBytes() - before
+	gap := ctx.finish()
+
+	var finding string
+	switch e := (*sqlerr.Error)(nil); {
+	case crash != "":
+		finding = "panics: " + crash
+	case errors.As(err, &e) && sqlerr.Code(err) == "XX000":
+		finding = fmt.Sprintf("fails with an internal error: %.300v", err)
+	case allocated > maxBytes:
+		finding = fmt.Sprintf("allocates %d MiB, more than %d MiB (error: %.100v)", allocated>>20, maxBytes>>20, err)
+	case gap > r.maxGap:
+		finding = fmt.Sprintf("computes for %v without checking for cancellation", gap)
+	default:
+		return
+	}
+	r.failed[entry] = true
+	r.t.Error(describe(finding))
+}
+
+// AsSQLError gives an error without a SQLSTATE the one that a client would see, XX000.
+func AsSQLError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return sqlerr.New(sqlerr.Code(err), "%w", err)
+}
+
+func catchPanic(ctx context.Context, run func(context.Context) error) (crash string, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			crash = fmt.Sprintf("%v\n%s", p, debug.Stack())
+		}
+	}()
+	return "", run(ctx)
+}
+
+func allocatedBytes() uint64 {
+	sample := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// watchedContext measures the CPU time between the checks of a context, and cancels the context
+// once a case has done enough work.
+type watchedContext struct {
+	context.Context
+	cancel context.CancelFunc
+
+	mu               sync.Mutex
+	checks           int
+	start, lastCheck time.Duration
+	longestGap       time.Duration
+}
+
+func newWatchedContext(parent context.Context) *watchedContext {
+	ctx, cancel := context.WithCancel(parent)
+	now := testutil.CPUTime()
+	return &watchedContext{Context: ctx, cancel: cancel, start: now, lastCheck: now}
+}
+
+func (c *watchedContext) noteCheck() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.Context.Err() != nil {
+		return // The case should have ended, so further checks do not shorten the gap.
+	}
+	now := testutil.CPUTime()
+	c.longestGap, c.lastCheck = max(c.longestGap, now-c.lastCheck), now
+	if c.checks++; c.checks >= maxChecks || now-c.start > maxCPU {
+		c.cancel()
+	}
+}
+
+// finish returns the longest CPU time that passed without an effective check.
+func (c *watchedContext) finish() time.Duration {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return max(c.longestGap, testutil.CPUTime()-c.lastCheck)
+}
+
+// Err implements context.Context.
+func (c *watchedContext) Err() error {
+	c.noteCheck()
+	return c.Context.Err()
+}
+
+// Done implements context.Context.
+func (c *watchedContext) Done() <-chan struct{} {
+	c.noteCheck()
+	return c.Context.Done()
+}

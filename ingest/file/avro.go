@@ -32,6 +32,8 @@ type avroReader struct {
 	sync  [16]byte
 	block decode.AvroReader // of the block at hand
 	left  int64             // objects of the block
+
+	blockBytes int // the memory reserved for a decompressed block
 }
 
 // avroNode says what happens to the value at a place of the record.
@@ -332,9 +334,21 @@ func (r *avroReader) nextBlock() error {
 	return err
 }
 
-// unpack decompresses a block.
+// unpack decompresses a block. A block does not declare its size, so unpack reserves memory for a
+// guess and raises the guess, for the rest of the file, until the block fits.
 func (r *avroReader) unpack(b []byte) ([]byte, error) {
-	limit := r.in.recordLimit()
+	for r.blockBytes = max(r.blockBytes, windowBytes, len(b)); ; r.blockBytes *= 4 {
+		limit := min(r.blockBytes, r.in.recordLimit())
+		if err := r.memory.reserve(pageMemory, limit); err != nil {
+			return nil, err
+		}
+		if out, err := r.unpackWithin(b, limit); !errors.Is(err, errTooLarge) || limit == r.in.recordLimit() {
+			return out, err
+		}
+	}
+}
+
+func (r *avroReader) unpackWithin(b []byte, limit int) ([]byte, error) {
 	switch r.codec {
 	case "deflate":
 		out, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(b)), int64(limit)+1))

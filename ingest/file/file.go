@@ -13,12 +13,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/ingest/decode"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/hive"
 	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -71,12 +73,14 @@ const (
 	Pinot Format = "pinot"
 )
 
+// allFormats lists the formats.
+var allFormats = []Format{Parquet, CSV, JSON, Avro, Pinot}
+
 // ParseFormat reads the name of a format; "" stays "", which means that the
 // file's name decides.
 func ParseFormat(name string) (Format, error) {
 	f := Format(strings.ToLower(name))
-	switch f {
-	case "", Parquet, CSV, JSON, Avro, Pinot:
+	if f == "" || slices.Contains(allFormats, f) {
 		return f, nil
 	}
 	return "", fmt.Errorf("unknown file format %q; the formats are parquet, csv, json, avro, pinot", name)
@@ -133,7 +137,8 @@ type Options struct {
 	// FS, if set, reads the local files: they are encrypted.
 	FS vfs.FS
 
-	content blob // of the one file that Records reads
+	content blob                 // of the one file that Records reads
+	pool    *resource.DecodePool // nil means the pool of the process
 }
 
 // null tells whether a cell of CSV that is not in quotes is NULL.

@@ -1,6 +1,11 @@
 package file
 
-import "fmt"
+import (
+	"context"
+	"fmt"
+
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
 
 // Compression and run-length encoding let a small file declare any amount of data. A reader
 // therefore limits how much decoded data it holds at a time. The limit depends only on the size of
@@ -36,10 +41,16 @@ func tooLarge(what string, limit int) error {
 }
 
 // budget is the memory shared by the columns that are decoded side by side.
-type budget struct{ limit, used int }
+type budget struct {
+	limit, used int
+	chunkBytes  int // the stored chunks, which the file's size bounds
+	memory      *reservation
+}
 
 // pageBudget returns a new budget for decoding the pages of a Parquet file.
-func (in Input) pageBudget() *budget { return &budget{limit: max(in.decodedLimit(), minPageBudget)} }
+func (in Input) pageBudget(memory *reservation) *budget {
+	return &budget{limit: max(in.decodedLimit(), minPageBudget), memory: memory}
+}
 
 // reserve charges n bytes before they are allocated.
 func (b *budget) reserve(n int) error {
@@ -47,5 +58,60 @@ func (b *budget) reserve(n int) error {
 		return tooLarge("decoding a page", b.limit)
 	}
 	b.used += n
+	return b.memory.reserve(pageMemory, b.used)
+}
+
+// memoryUse is a purpose for which a reader holds memory.
+type memoryUse int
+
+const (
+	inputMemory memoryUse = iota // column chunks, or the window of a decompressor
+	pageMemory                   // Parquet pages, or an Avro block
+	rowMemory                    // the row that is being parsed or assembled, and its copy
+	batchMemory                  // decoded rows
+	memoryUses
+)
+
+// unleasedBytes is what a reader may hold without a lease. Readers of ordinary text and Avro files
+// stay below it, and so never wait for memory.
+const unleasedBytes = 8 << 20
+
+// reservation charges the memory of one reader to the decode pool. Buffers are reused, so each use
+// is charged at its peak until release. It is used by one goroutine.
+type reservation struct {
+	ctx   context.Context // ends waiting
+	lease *resource.Lease
+	peaks [memoryUses]int
+}
+
+func (o *Options) newReservation(ctx context.Context) *reservation {
+	pool := o.pool
+	if pool == nil {
+		pool = resource.Decoding()
+	}
+	return &reservation{ctx: ctx, lease: pool.NewLease()}
+}
+
+// reserve waits until a use may take n bytes in total. It fails only if the context ends, so the
+// rows of a file never depend on other readers.
+func (r *reservation) reserve(use memoryUse, n int) error {
+	if n <= r.peaks[use] {
+		return nil
+	}
+	total := n - r.peaks[use]
+	for _, peak := range r.peaks {
+		total += peak
+	}
+	if total > unleasedBytes {
+		if err := r.lease.Grow(r.ctx, int64(total-unleasedBytes)); err != nil {
+			return err
+		}
+	}
+	r.peaks[use] = n
 	return nil
+}
+
+func (r *reservation) release() {
+	r.lease.Release()
+	clear(r.peaks[:])
 }

@@ -237,14 +237,16 @@ func (p *ParquetFile) Close() error { return p.blob.Close() }
 // field, in order and in as many runs as the file has them. A run is valid
 // until f returns, the dictionary of runs until ReadColumn does.
 func (p *ParquetFile) ReadColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error) error {
-	return p.readColumn(ctx, group, field, from, to, f, func(row int64, reason string) error { return p.misfit(group, field, row, reason) })
+	memory := p.opt.newReservation(ctx)
+	defer memory.release()
+	return p.readColumn(ctx, memory, group, field, from, to, f, func(row int64, reason string) error { return p.misfit(group, field, row, reason) })
 }
 
 // refusal is told of a row of a row group, counted from 0, whose value does not fit. If it returns nil the read goes
 // on, and the row has any value.
 type refusal func(row int64, reason string) error
 
-func (p *ParquetFile) readColumn(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
+func (p *ParquetFile) readColumn(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
 	if v := p.cols[field].standIn; v != nil {
 		f = fillNulls(v, f)
 	}
@@ -254,12 +256,12 @@ func (p *ParquetFile) readColumn(ctx context.Context, group, field int, from, to
 	case c.node == nil:
 		return f(allNull(p.schema.Fields[field].Type, int(to-from)))
 	case c.leaf == nil:
-		return p.named(field, p.readNested(ctx, group, field, from, to, f, refuse))
+		return p.named(field, p.readNested(ctx, memory, group, field, from, to, f, refuse))
 	}
 	r, err := p.chunkReader(field)
 	if err == nil {
 		r.refuse = refuse
-		err = r.read(ctx, group, from, to, f)
+		err = r.read(ctx, memory, group, from, to, f)
 		p.states.Put(r)
 	}
 	return p.named(field, err)

@@ -24,6 +24,7 @@ type assembler struct {
 	root    valueCursor
 	cursors []*leafCursor
 	limit   int // of the length of a record
+	memory  *reservation
 	rows    int
 	fault   string // why the current row is invalid
 }
@@ -44,7 +45,7 @@ type leafCursor struct {
 
 // newAssembler opens the leaves of a node that is not unsupported.
 func (p *ParquetFile) newAssembler(ctx context.Context, group int, n *parquetNode, b *budget) (*assembler, error) {
-	a := &assembler{limit: p.in.recordLimit()}
+	a := &assembler{limit: p.in.recordLimit(), memory: b.memory}
 	a.root = a.addCursors(n)
 	for _, c := range a.cursors {
 		if err := c.open(ctx, p, group, c.leaf, b); err != nil {
@@ -158,6 +159,9 @@ func (a *assembler) appendValue(dst []byte, v *valueCursor, rep int) ([]byte, er
 	}
 	if err == nil && len(dst) > a.limit {
 		err = tooLarge("a row", a.limit)
+	}
+	if err == nil {
+		err = a.memory.reserve(rowMemory, 2*cap(dst))
 	}
 	return dst, err
 }

@@ -34,12 +34,12 @@ func (p *ParquetFile) chunkReader(field int) (*chunkReader, error) {
 	return r, r.conv.init(r.col.leaf, &p.schema.Fields[field], p.opt)
 }
 
-func (r *chunkReader) read(ctx context.Context, group int, from, to int64, f func(*column.Encoded) error) error {
+func (r *chunkReader) read(ctx context.Context, memory *reservation, group int, from, to int64, f func(*column.Encoded) error) error {
 	r.group, r.row, r.from, r.to, r.emit = group, 0, from, to, f
 	defer func() {
 		r.emit, r.refuse, r.pages.rest, r.pages.dict, r.dict, r.dictFaults = nil, nil, nil, nil, nil, nil
 	}()
-	if err := r.pages.open(ctx, r.p, group, r.col.leaf, r.p.in.pageBudget()); err != nil {
+	if err := r.pages.open(ctx, r.p, group, r.col.leaf, r.p.in.pageBudget(memory)); err != nil {
 		return err
 	}
 	if r.col.node.kind == listNode {

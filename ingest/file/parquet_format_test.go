@@ -224,14 +224,14 @@ func TestReadRowsIsBounded(t *testing.T) {
 		t.Fatal(err)
 	}
 	n := p.groups[0]
-	if _, err := p.readRows(t.Context(), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
+	if _, err := p.readRows(t.Context(), p.opt.newReservation(t.Context()), 0, 0, n, int(n)*(valueBytes+1)); !errors.Is(err, errBatchTooLarge) {
 		t.Errorf("texts were not counted: %v", err)
 	}
 }
 
 func TestAvroBlockSizeIsBounded(t *testing.T) {
 	block := append(binary.AppendUvarint(nil, 900<<20), 0, 0, 0, 0)
-	if _, err := (&avroReader{stream: &stream{}, codec: "snappy"}).unpack(block); !errors.Is(err, errTooLarge) {
+	if _, err := (&avroReader{stream: &stream{memory: new(Options).newReservation(t.Context())}, codec: "snappy"}).unpack(block); !errors.Is(err, errTooLarge) {
 		t.Error(err)
 	}
 }

@@ -32,7 +32,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 		out, first = column.New(out.Type, 0), row+1
 		return r.emit(&column.Encoded{N: run.N, Values: run})
 	}
-	limit := targetBatchBytes + r.p.in.recordLimit()
+	limit, reserved := targetBatchBytes+r.p.in.recordLimit(), 0
 	for {
 		if ok, err := r.nextPage(ctx, 0); err != nil {
 			return err
@@ -78,8 +78,14 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 			case def > list.def:
 				out.Elems.AppendNull()
 			}
-			if heldBytes(out.Elems) > limit {
-				return tooLarge("a list", r.p.in.recordLimit())
+			if held := heldBytes(out.Elems); held > reserved {
+				if held > limit {
+					return tooLarge("a list", r.p.in.recordLimit())
+				}
+				reserved = min(2*held, limit)
+				if err := d.budget.memory.reserve(rowMemory, reserved); err != nil {
+					return err
+				}
 			}
 		}
 	}

@@ -15,7 +15,7 @@ const nestedKey = "v"
 
 // readNested calls f with rows from…to of a field whose values do not map to a single column chunk.
 // Each value is assembled as JSON and decoded as a record, exactly as an S3 source does it.
-func (p *ParquetFile) readNested(ctx context.Context, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
+func (p *ParquetFile) readNested(ctx context.Context, memory *reservation, group, field int, from, to int64, f func(*column.Encoded) error, refuse refusal) error {
 	c := &p.cols[field]
 	// The caller handles defaults and rejected values, so here the field accepts NULL.
 	optional := p.schema.Fields[field]
@@ -27,7 +27,7 @@ func (p *ParquetFile) readNested(ctx context.Context, group, field int, from, to
 	if err != nil {
 		return err
 	}
-	a, err := p.newAssembler(ctx, group, c.node, p.in.pageBudget())
+	a, err := p.newAssembler(ctx, group, c.node, p.in.pageBudget(memory))
 	if err != nil {
 		return err
 	}

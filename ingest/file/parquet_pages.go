@@ -126,6 +126,10 @@ func (d *pageDecoder) open(ctx context.Context, p *ParquetFile, group int, l *le
 	if l.maxRep == 0 && c.values != p.groups[group] {
 		return errPage("column chunk has %d values, but its row group has %d rows", c.values, p.groups[group])
 	}
+	b.chunkBytes += int(c.size)
+	if err := b.memory.reserve(inputMemory, b.chunkBytes); err != nil {
+		return err
+	}
 	if d.rest = make([]byte, c.size); c.size == 0 {
 		return nil
 	}

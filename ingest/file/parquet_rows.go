@@ -13,13 +13,14 @@ import (
 
 // parquetRows reads a Parquet file row by row, as much of a row group at a time as fits in memory.
 type parquetRows struct {
-	p     *ParquetFile
-	group int   // the row group to read next
-	next  int64 // its first row that has not been read
-	cols  []*column.Vector
-	at, n int // rows handed out and rows of the group at hand
-	rows  int64
-	batch column.Batch
+	p      *ParquetFile
+	group  int   // the row group to read next
+	next   int64 // its first row that has not been read
+	cols   []*column.Vector
+	at, n  int // rows handed out and rows of the group at hand
+	rows   int64
+	batch  column.Batch
+	memory *reservation // of cols
 }
 
 func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Options) (*parquetRows, error) {
@@ -27,7 +28,7 @@ func openParquetRows(ctx context.Context, in Input, s *schema.Schema, opt Option
 	if err != nil {
 		return nil, err
 	}
-	return &parquetRows{p: p}, nil
+	return &parquetRows{p: p, memory: opt.newReservation(ctx)}, nil
 }
 
 // Next implements Reader.
@@ -51,7 +52,11 @@ func (r *parquetRows) Next(ctx context.Context) (*column.Batch, error) {
 }
 
 func (r *parquetRows) load(ctx context.Context) error {
-	b, end, err := r.p.ReadRows(ctx, r.group, r.next, r.p.groups[r.group])
+	clear(r.batch.Cols)
+	r.cols = nil
+	r.memory.release()
+	r.memory = r.p.opt.newReservation(ctx)
+	b, end, err := r.p.readFittingRows(ctx, r.memory, r.group, r.next, r.p.groups[r.group])
 	if err != nil {
 		return err
 	}
@@ -66,10 +71,16 @@ func (r *parquetRows) load(ctx context.Context) error {
 // ReadRows returns rows from…end of a row group, where end is to unless that many rows would take
 // too much memory. Values that do not fit are treated as the options say.
 func (p *ParquetFile) ReadRows(ctx context.Context, group int, from, to int64) (b *column.Batch, end int64, err error) {
+	memory := p.opt.newReservation(ctx)
+	defer memory.release()
+	return p.readFittingRows(ctx, memory, group, from, to)
+}
+
+func (p *ParquetFile) readFittingRows(ctx context.Context, memory *reservation, group int, from, to int64) (b *column.Batch, end int64, err error) {
 	limit := p.in.decodedLimit()
 	// Fixed-width values alone may fill half of the limit.
 	for n := min(to-from, max(int64(limit/(2*valueBytes*len(p.cols))), 1)); ; n = max(n/4, 1) {
-		if b, err = p.readRows(ctx, group, from, from+n, limit); !errors.Is(err, errBatchTooLarge) {
+		if b, err = p.readRows(ctx, memory, group, from, from+n, limit); !errors.Is(err, errBatchTooLarge) {
 			return b, from + n, err
 		}
 		if n == 1 {
@@ -97,13 +108,17 @@ func expandedBytes(e *column.Encoded) int {
 }
 
 // readRows returns rows from…to, or errBatchTooLarge if they take more than limit bytes.
-func (p *ParquetFile) readRows(ctx context.Context, group int, from, to int64, limit int) (*column.Batch, error) {
+func (p *ParquetFile) readRows(ctx context.Context, memory *reservation, group int, from, to int64, limit int) (*column.Batch, error) {
 	b, leftOut := &column.Batch{N: int(to - from)}, map[int64]*Error{}
+	used := 0
 	for i := range p.schema.Fields {
 		v, excused := column.New(p.schema.Fields[i].Type, min(b.N, 1<<20)), map[int]bool{}
-		err := p.readColumn(ctx, group, i, from, to, func(e *column.Encoded) error {
-			if limit -= expandedBytes(e); limit < 0 {
+		err := p.readColumn(ctx, memory, group, i, from, to, func(e *column.Encoded) error {
+			if used += expandedBytes(e); used > limit {
 				return errBatchTooLarge
+			}
+			if err := memory.reserve(batchMemory, used); err != nil {
+				return err
 			}
 			e.AppendTo(v)
 			return nil
@@ -199,4 +214,7 @@ func (r *parquetRows) BytesRead() int64 {
 }
 
 // Close implements Reader.
-func (r *parquetRows) Close() error { return r.p.Close() }
+func (r *parquetRows) Close() error {
+	r.memory.release()
+	return r.p.Close()
+}

@@ -31,7 +31,9 @@ func parquetRecords(ctx context.Context, in Input, opt Options, each EachRecord)
 // read. A column that turns out to be unsupported or too large is omitted from the rest of the row
 // group and marked as unreadable, which rejects the rows only in a table that uses the column.
 func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.FileInfo, each EachRecord) (err error) {
-	columns, memory := make([]*assembler, len(p.root.children)), p.in.pageBudget()
+	memory := p.opt.newReservation(ctx)
+	defer memory.release()
+	columns, pages := make([]*assembler, len(p.root.children)), p.in.pageBudget(memory)
 	readable := 0
 	omit := func(i int, cause error) error {
 		if columns[i], readable = nil, readable-1; readable == 0 || !errors.Is(cause, ErrUnsupported) {
@@ -51,7 +53,7 @@ func (p *ParquetFile) groupRecords(ctx context.Context, group int, info *ingest.
 		if n.unsupported != nil {
 			continue
 		}
-		if columns[i], err = p.newAssembler(ctx, group, n, memory); err != nil {
+		if columns[i], err = p.newAssembler(ctx, group, n, pages); err != nil {
 			if err := omit(i, err); err != nil {
 				return err
 			}

@@ -21,6 +21,7 @@ type stream struct {
 	closer func()
 	raw    counter
 	packed bool // compressed
+	memory *reservation
 
 	buf []byte
 	at  int   // what is before it was consumed
@@ -64,7 +65,7 @@ func openPacked(ctx context.Context, in Input, opt Options) (*stream, error) {
 	if err != nil {
 		return nil, &Error{Path: in.Path, Err: err}
 	}
-	s := &stream{in: in, blob: b, closer: func() {}}
+	s := &stream{in: in, blob: b, closer: func() {}, memory: opt.newReservation(ctx)}
 	if s.src, err = b.Stream(ctx); err == nil {
 		s.raw.r = s.src
 		err = s.decompress()
@@ -109,6 +110,10 @@ func (s *stream) fill() bool {
 	}
 	want := min(max(window, rest), s.in.recordLimit()-rest) // doubling, as a long record is looked at anew
 	if cap(s.buf)-rest < want {
+		if err := s.memory.reserve(rowMemory, 2*(rest+want)); err != nil {
+			s.err = &Error{Path: s.in.Path, Err: err}
+			return false
+		}
 		s.buf = append(make([]byte, 0, rest+want), s.buf...)
 	}
 	n, err := io.ReadFull(s.text, s.buf[rest:rest+want])
@@ -132,6 +137,7 @@ func (s *stream) ended() bool {
 
 func (s *stream) close() {
 	s.closer()
+	s.memory.release()
 	if s.src != nil {
 		_ = s.src.Close() // opened for reading
 	}

@@ -48,7 +48,11 @@ func (s *stream) decompress() error {
 		s.text, err = gzip.NewReader(raw)
 		return err
 	case bytes.HasPrefix(head, magicZstd):
-		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(s.in.decodedLimit())))
+		window := zstdWindow(head, s.in.decodedLimit())
+		if err := s.memory.reserve(inputMemory, window); err != nil {
+			return err
+		}
+		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(window, commonZstdWindow))))
 		if err == nil {
 			s.text, s.closer = z, z.Close
 		}
@@ -70,6 +74,22 @@ func (s *stream) decompress() error {
 	}
 	s.packed = false
 	return nil
+}
+
+// commonZstdWindow is the window that the zstd format recommends every decoder to support.
+const commonZstdWindow = 8 << 20
+
+// zstdWindow returns the size of the window that the first frame declares, up to limit. Later
+// frames must not need more than that or commonZstdWindow.
+func zstdWindow(head []byte, limit int) int {
+	var h zstd.Header
+	if h.Decode(head) != nil {
+		return 0 // The decoder reports the error.
+	}
+	if h.SingleSegment {
+		h.WindowSize = h.FrameContentSize
+	}
+	return int(min(h.WindowSize, uint64(limit)))
 }
 
 func looksLikeText(head []byte) bool {

@@ -19,8 +19,9 @@ const (
 	// minDecompressedBytes.
 	maxExpansion         = 8
 	minDecompressedBytes = 64 << 20
-	// minAllowance is the smallest size to which a fetch may decompress without a lease.
-	minAllowance = 1 << 20
+	// minAllowance is the smallest size to which a fetch may decompress without a lease. It
+	// covers the window that zstd producers declare even for a small batch.
+	minAllowance = 8 << 20
 	// minRecordCost is what a record is charged at least. It bounds the number of records, each of
 	// which takes far more memory in the client than the few bytes that encode it.
 	minRecordCost = 64

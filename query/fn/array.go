@@ -92,11 +92,14 @@ func registerArraySearch(r *registry) {
 		}
 		return c.null()
 	})
-	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return c.putBool(containsAll(Flat(c.list(0, i)), Flat(c.list(1, i)))) })
-	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return c.putBool(containsAll(Flat(c.list(1, i)), Flat(c.list(0, i)))) })
+	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return c.putContainsAll(Flat(c.list(0, i)), Flat(c.list(1, i))) })
+	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return c.putContainsAll(Flat(c.list(1, i)), Flat(c.list(0, i))) })
 	r.row("&&(anyarray,anyarray) bool", func(c *call, i int) error {
 		a, b := Flat(c.list(0, i)), Flat(c.list(1, i))
 		for k := range a.N {
+			if err := c.spend(b.N); err != nil {
+				return err
+			}
 			if !a.IsNull(k) && holdsElement(b, a, k) {
 				return c.putBool(true)
 			}
@@ -162,15 +165,18 @@ func holdsElement(list, v *column.Vector, i int) bool {
 	return false
 }
 
-// containsAll reports whether every element of part occurs in whole; NULL
+// putContainsAll appends whether every element of part occurs in whole; NULL
 // never does.
-func containsAll(whole, part *column.Vector) bool {
+func (c *call) putContainsAll(whole, part *column.Vector) error {
 	for k := range part.N {
+		if err := c.spend(whole.N); err != nil {
+			return err
+		}
 		if part.IsNull(k) || !holdsElement(whole, part, k) {
-			return false
+			return c.putBool(false)
 		}
 	}
-	return true
+	return c.putBool(true)
 }
 
 // arrayOfFirst is the array type over the element type that the arguments agree on.

@@ -29,10 +29,14 @@ func registerBytea(r *registry) {
 }
 
 func trimBytes(b, set []byte, left, right bool) []byte {
-	for left && len(b) > 0 && bytes.IndexByte(set, b[0]) >= 0 {
+	var inSet [256]bool
+	for _, x := range set {
+		inSet[x] = true
+	}
+	for left && len(b) > 0 && inSet[b[0]] {
 		b = b[1:]
 	}
-	for right && len(b) > 0 && bytes.IndexByte(set, b[len(b)-1]) >= 0 {
+	for right && len(b) > 0 && inSet[b[len(b)-1]] {
 		b = b[:len(b)-1]
 	}
 	return b

@@ -21,6 +21,22 @@ type call struct {
 	stop func() error
 	// taken is what the row announced to the statement's account.
 	taken int64
+	// steps is the work that spend has counted since it last checked for cancellation.
+	steps int
+}
+
+// spend counts n steps of a loop that is not linear in the size of the arguments, and returns an
+// error once the statement has been canceled. A nil call counts nothing.
+func (c *call) spend(n int) error {
+	const stepsPerCheck = 1 << 16
+	if c == nil {
+		return nil
+	}
+	if c.steps += n; c.steps < stepsPerCheck {
+		return nil
+	}
+	c.steps = 0
+	return c.ctx.Canceled()
 }
 
 // ints returns n numbers of undefined value, for use within a row.

@@ -169,6 +169,11 @@ type constGeos [2]*geo.Geometry
 
 // geoPair reads two geometries; a constant one only once.
 func (c *call) geoPair(i int) (a, b *geo.Geometry, err error) {
+	// Two shapes are compared edge by edge, without checks for cancellation.
+	const pointBytes, maxEdgePairs = 16, 1 << 30
+	if times(c.size(0, i)/pointBytes, c.size(1, i)/pointBytes) > maxEdgePairs {
+		return nil, nil, sqlerr.New("54000", "the geometries have too many points to be compared")
+	}
 	m, ok := c.memo.(*constGeos)
 	if !ok {
 		m = &constGeos{}

@@ -249,45 +249,60 @@ func containsRow(c *call, whole, part []byte) error {
 			b = []any{b}
 		}
 	}
-	return c.putBool(jsonContains(a, b))
+	contains, err := c.jsonContains(a, b)
+	if err != nil {
+		return err
+	}
+	return c.putBool(contains)
 }
 
 // jsonContains is jsonb's containment.
-func jsonContains(a, b any) bool {
+func (c *call) jsonContains(a, b any) (bool, error) {
 	switch b := b.(type) {
 	case jsonb.Object:
 		o, ok := a.(jsonb.Object)
 		if !ok {
-			return false
+			return false, nil
 		}
 		for _, m := range b {
-			if v, found := o.Get(m.Key); !found || !jsonContains(v, m.Value) {
-				return false
+			v, found := o.Get(m.Key)
+			if err := c.spend(len(o)); err != nil || !found {
+				return false, err
+			}
+			if ok, err := c.jsonContains(v, m.Value); !ok {
+				return false, err
 			}
 		}
-		return true
+		return true, nil
 	case []any:
 		l, ok := a.([]any)
 		if !ok {
-			return false
+			return false, nil
 		}
 		for _, x := range b {
-			if !anyContains(l, x) {
-				return false
+			if ok, err := c.anyContains(l, x); !ok {
+				return false, err
 			}
 		}
-		return true
+		return true, nil
 	}
-	return bytes.Equal(appendOrderKey(nil, a), appendOrderKey(nil, b))
+	keyA, keyB := appendOrderKey(nil, a), appendOrderKey(nil, b)
+	if err := c.spend(len(keyA) + len(keyB)); err != nil {
+		return false, err
+	}
+	return bytes.Equal(keyA, keyB), nil
 }
 
-func anyContains(l []any, x any) bool {
+func (c *call) anyContains(l []any, x any) (bool, error) {
+	if err := c.spend(len(l)); err != nil {
+		return false, err
+	}
 	for _, e := range l {
-		if jsonContains(e, x) {
-			return true
+		if ok, err := c.jsonContains(e, x); ok || err != nil {
+			return ok, err
 		}
 	}
-	return false
+	return false, nil
 }
 
 func jsonHas(b []byte, key string) bool {

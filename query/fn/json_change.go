@@ -221,12 +221,14 @@ func (p *pathEdit) element(l []any, depth int) (any, error) {
 
 // deleteKeys drops members, or the strings of an array.
 func deleteKeys(keys ...string) jsonEdit {
+	slices.Sort(keys)
+	listed := func(key string) bool { _, found := slices.BinarySearch(keys, key); return found }
 	return func(v any) (any, error) {
 		switch v := v.(type) {
 		case jsonb.Object:
-			return slices.DeleteFunc(v, func(m jsonb.Member) bool { return slices.Contains(keys, m.Key) }), nil
+			return slices.DeleteFunc(v, func(m jsonb.Member) bool { return listed(m.Key) }), nil
 		case []any:
-			return slices.DeleteFunc(v, func(x any) bool { s, ok := x.(string); return ok && slices.Contains(keys, s) }), nil
+			return slices.DeleteFunc(v, func(x any) bool { s, ok := x.(string); return ok && listed(s) }), nil
 		}
 		return nil, sqlerr.New(sqlerr.InvalidParameter, "cannot delete from scalar")
 	}

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"strconv"
 	"strings"
@@ -46,6 +47,7 @@ func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
 		return nil, err
 	}
 	inputs, inputBytes := []any{out.value}, len(c.bytes(0, i))
+	var variables map[string]any
 	if len(c.args) > 2 {
 		vars, err := plainJSONValue(c.bytes(2, i))
 		if err != nil {
@@ -56,15 +58,21 @@ func (c *call) pathCall(i int, silent, zone bool) (*pathCall, error) {
 			return nil, sqlerr.New(sqlerr.InvalidParameter, "\"vars\" argument is not an object").
 				WithDetail("Jsonpath parameters should be encoded as key-value pairs of \"vars\" object.")
 		}
-		out.opts = append(out.opts, exec.WithVars(m))
+		variables, out.opts = m, append(out.opts, exec.WithVars(m))
 		inputs, inputBytes = append(inputs, vars), inputBytes+len(c.bytes(2, i))
 	}
-	if jsonPathFanOut(p.Root(), 1) > 1 {
+	fanOut := jsonPathFanOut(p.Root(), 1)
+	if fanOut > 1 {
 		// The library builds its sequences outside the memory budget. Each item has at least one
 		// byte in the document, and takes an interface value in a slice that grows by doubling.
 		const itemBytes = 32
-		fanOut := jsonPathFanOut(p.Root(), plainJSONDepth(inputs))
+		fanOut = jsonPathFanOut(p.Root(), plainJSONDepth(inputs))
 		if err := c.work(times(fanOut, inputBytes*itemBytes)); err != nil {
+			return nil, err
+		}
+	}
+	if pathBytes := len(c.bytes(1, i)); times(fanOut, inputBytes+pathBytes) > minCostlyInputBytes {
+		if err := checkPredicateCost(c.ctx, p.Root(), pathBytes, out.value, variables); err != nil {
 			return nil, err
 		}
 	}
@@ -185,7 +193,8 @@ func (c *call) pathError(err error) error {
 // registerJSONPath makes the functions and operators that take a jsonpath.
 func registerJSONPath(r *registry) {
 	truth := func(match, silent, zone bool) rowFunc {
-		return func(c *call, i int) error {
+		return func(c *call, i int) (err error) {
+			defer recoverNumberRange(&err)
 			p, err := c.pathCall(i, silent, zone)
 			if err != nil {
 				return err
@@ -212,7 +221,8 @@ func registerJSONPath(r *registry) {
 		for _, args := range []string{"(jsonb,jsonpath)", "(jsonb,jsonpath,jsonb)", "(jsonb,jsonpath,jsonb,bool)"} {
 			r.row("jsonb_path_exists"+zone+args+" bool", truth(false, false, zone != ""))
 			r.row("jsonb_path_match"+zone+args+" bool", truth(true, false, zone != ""))
-			query := func(c *call, i int) ([]any, error) {
+			query := func(c *call, i int) (_ []any, err error) {
+				defer recoverNumberRange(&err)
 				p, err := c.pathCall(i, false, zone != "")
 				if err != nil {
 					return nil, err
@@ -220,6 +230,11 @@ func registerJSONPath(r *registry) {
 				list, err := p.path.Query(c.ctx, p.value, p.opts...)
 				if err != nil && !errors.Is(err, exec.NULL) {
 					return nil, c.pathError(err)
+				}
+				for _, v := range list {
+					if f, ok := v.(float64); ok && (math.IsNaN(f) || math.IsInf(f, 0)) {
+						return nil, errPathNumberRange()
+					}
 				}
 				return list, nil
 			}

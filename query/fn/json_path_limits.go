@@ -1,6 +1,8 @@
 package fn
 
 import (
+	"strconv"
+
 	"github.com/theory/sqljson/path"
 	"github.com/theory/sqljson/path/ast"
 
@@ -13,7 +15,8 @@ const maxJSONPathBytes = 32 << 10
 
 // compileJSONPath parses a jsonpath. It fails with 54001 if the path is too long and with 42601
 // if the path is malformed.
-func compileJSONPath(s string) (*path.Path, error) {
+func compileJSONPath(s string) (_ *path.Path, err error) {
+	defer recoverNumberRange(&err)
 	if len(s) > maxJSONPathBytes {
 		return nil, sqlerr.New(sqlerr.StatementTooComplex, "jsonpath expression is too long").
 			WithDetail("A jsonpath expression can have at most %d bytes.", maxJSONPathBytes)
@@ -23,6 +26,22 @@ func compileJSONPath(s string) (*path.Path, error) {
 		return nil, sqlerr.New(sqlerr.SyntaxError, "invalid input syntax for type jsonpath: %q", s).WithDetail("%v", err)
 	}
 	return p, nil
+}
+
+func errPathNumberRange() error {
+	return sqlerr.Unsupported("a number in a jsonpath that exceeds the range of bigint or double precision")
+}
+
+// recoverNumberRange turns the library's panic for a number beyond int64 or float64 into an error.
+// It must be deferred.
+func recoverNumberRange(err *error) {
+	switch p := recover().(type) {
+	case nil:
+	case *strconv.NumError:
+		*err = errPathNumberRange()
+	default:
+		panic(p)
+	}
 }
 
 // jsonPathFanOut returns an upper bound on how often one item of a document can occur in a

@@ -2,6 +2,7 @@ package fn
 
 import (
 	"bytes"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -16,6 +17,10 @@ type LikePattern struct {
 	head, tail bool
 	fold       bool
 }
+
+// longLikePart is the number of characters between two % above which the search for a part that
+// contains _ checks for cancellation.
+const longLikePart = 64
 
 // likePart is literal text between two %; one holds the offsets of _.
 type likePart struct {
@@ -86,26 +91,38 @@ func (p *LikePattern) PrefixOnly() bool {
 	return !p.fold && len(p.parts) == 2 && p.parts[0].wild == nil && len(p.parts[1].text) == 0
 }
 
+// Slow reports whether matching can take many steps for each character of the text. Match cannot be
+// canceled, so such a pattern should be evaluated by the LIKE operator instead.
+func (p *LikePattern) Slow() bool {
+	last := max(len(p.parts)-1, 1)
+	return slices.ContainsFunc(p.parts[1:last], func(l likePart) bool { return l.wild != nil && l.n > longLikePart })
+}
+
 // Match reports whether the whole text matches.
 func (p *LikePattern) Match(b []byte) bool {
+	ok, _ := p.match(nil, b) // Only a call can be canceled.
+	return ok
+}
+
+func (p *LikePattern) match(c *call, b []byte) (_ bool, err error) {
 	if p.fold {
 		b = bytes.ToLower(b)
 	}
 	n, ok := p.parts[0].matchPrefix(b)
 	if !ok {
-		return false
+		return false, nil
 	}
 	b = b[n:]
 	last := len(p.parts) - 1
 	if last == 0 {
-		return len(b) == 0
+		return len(b) == 0, nil
 	}
 	for _, part := range p.parts[1:last] {
-		if b, ok = part.find(b); !ok {
-			return false
+		if b, ok, err = part.find(c, b); !ok {
+			return false, err
 		}
 	}
-	return p.parts[last].matchSuffix(b)
+	return p.parts[last].matchSuffix(b), nil
 }
 
 // matchPrefix matches the part at the beginning of b and returns its length there.
@@ -132,20 +149,25 @@ func (l *likePart) matchPrefix(b []byte) (int, bool) {
 }
 
 // find returns what follows the first occurrence of the part.
-func (l *likePart) find(b []byte) ([]byte, bool) {
+func (l *likePart) find(c *call, b []byte) ([]byte, bool, error) {
 	if l.wild == nil {
 		k := bytes.Index(b, l.text)
 		if k < 0 {
-			return nil, false
+			return nil, false, nil
 		}
-		return b[k+len(l.text):], true
+		return b[k+len(l.text):], true, nil
 	}
 	for {
 		if n, ok := l.matchPrefix(b); ok {
-			return b[n:], true
+			return b[n:], true, nil
 		}
-		if len(b) == 0 {
-			return nil, false
+		if len(b) < l.n {
+			return nil, false, nil
+		}
+		if l.n > longLikePart {
+			if err := c.spend(l.n); err != nil {
+				return nil, false, err
+			}
 		}
 		_, n := utf8.DecodeRune(b)
 		b = b[n:]
@@ -192,7 +214,11 @@ func likeRow(fold, not bool) rowFunc {
 		if c.args[0].Type.ID == schema.TypeChar {
 			b = padChar(b, int(c.args[0].Type.Length))
 		}
-		return c.putBool(p.Match(b) != not)
+		matches, err := p.match(c, b)
+		if err != nil {
+			return err
+		}
+		return c.putBool(matches != not)
 	}
 }
 

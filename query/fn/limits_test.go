@@ -1,13 +1,17 @@
 package fn
 
 import (
+	"context"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/geo"
 	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
 )
 
 // callWithin calls a function with a memory limit of 16 MB.
@@ -30,12 +34,20 @@ func callWithin(t *testing.T, name string, args ...column.Value) (column.Value, 
 }
 
 func TestJSONPathLimits(t *testing.T) {
+	long := `{"a": [1` + strings.Repeat(",1", 12000) + `], "b": [2` + strings.Repeat(",2", 12000) + "]}"
 	for _, c := range []struct{ document, path, code string }{
 		{"1", "$" + strings.Repeat("+$", maxJSONPathBytes), sqlerr.StatementTooComplex},
 		{"1", "$" + strings.Repeat("+$", 1000), ""},
 		{"1", "$" + strings.Repeat("[0,0,0,0,0,0,0,0]", 12), sqlerr.OutOfMemory},
 		{"1", "$ ? (-$" + strings.Repeat("[0,0,0,0,0,0,0,0]", 12) + " == 2)", sqlerr.OutOfMemory},
 		{strings.Repeat("[", 50) + "1" + strings.Repeat("]", 50), "$" + strings.Repeat(".**", 12), sqlerr.OutOfMemory},
+		{long, "$.a[*] == $.b[*]", "54000"},
+		{long, "$ ? (!(@.a.abs() == @.keyvalue().value))", "54000"},
+		{long, "$.a[*] ? (@ == $.b[0])", ""},
+		{long, "$.a.size() == $.b[*]", ""},
+		{"1", "$.decimal(1000,1000)", sqlerr.FeatureNotSupported},
+		{"1", "$ + 9223372036854775808", sqlerr.FeatureNotSupported},
+		{"1" + strings.Repeat("0", 400), "$ > 1", sqlerr.FeatureNotSupported},
 		{"[1, 2]", "$ ? ($[0,1] == 3" + strings.Repeat(" || $[0,1] == 3", 40) + ")", ""},
 	} {
 		_, err := callWithin(t, "jsonb_path_query_array",
@@ -67,4 +79,67 @@ func TestNestedRowsAreBounded(t *testing.T) {
 		}
 	}
 	t.Error("a row whose text has 2^40 bytes was accepted")
+}
+
+// expiringContext is canceled after a number of checks.
+type expiringContext struct {
+	context.Context
+	checks int
+}
+
+func (c *expiringContext) Err() error {
+	if c.checks--; c.checks < 0 {
+		return context.Canceled
+	}
+	return nil
+}
+
+func TestQuadraticFunctionsCanBeCanceled(t *testing.T) {
+	const n = 2000
+	one, two := column.IntValue(schema.Int32, 1), column.IntValue(schema.Int32, 2)
+	ones := slices.Repeat([]column.Value{one}, n)
+	twos := hostile.List(schema.Int32.AsList(), slices.Repeat([]column.Value{two}, n)...)
+	document := func(text string) column.Value { return column.BytesValue(schema.JSONB, []byte(text)) }
+	for _, c := range []struct {
+		name string
+		a, b column.Value
+	}{
+		{"&&", hostile.List(twos.Type, ones...), twos},
+		{"@>", hostile.List(twos.Type, append(ones, two)...), twos},
+		{"@>", document("[" + strings.Repeat("1, ", n) + "2]"), document("[" + strings.Repeat("2, ", n) + "2]")},
+		{"~~", column.TextValue(strings.Repeat("a", 2*n)), column.TextValue("%" + strings.Repeat("_", n) + "b%")},
+	} {
+		f, _, err := Resolve(c.name, []schema.Type{c.a.Type, c.b.Type}, Postgres)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ctx := &Context{Context: &expiringContext{context.Background(), 5}}
+		err = f.Eval(ctx, []*column.Vector{column.NewConst(c.a, 1), column.NewConst(c.b, 1)}, 1, nil, &column.Vector{})
+		if err == nil || sqlerr.Code(err) != sqlerr.QueryCanceled {
+			t.Errorf("%v %s %v: got %v, want SQLSTATE 57014", c.a.Type, c.name, c.b.Type, err)
+		}
+	}
+}
+
+func TestTrimWithLongCutset(t *testing.T) {
+	cutset := column.TextValue(strings.Repeat("é", maxScannedCutset) + "ü")
+	for name, want := range map[string]string{"btrim": "aé b", "ltrim": "aé bü", "rtrim": "üéaé b"} {
+		if got, err := callWithin(t, name, column.TextValue("üéaé bü"), cutset); err != nil || string(got.B) != want {
+			t.Errorf("%s: got %q, %v, want %q", name, got.B, err, want)
+		}
+	}
+}
+
+func TestDateTruncOfNullWithInvalidUnit(t *testing.T) {
+	if _, err := callWithin(t, "date_trunc", column.TextValue("fortnight"), column.NullValue(schema.Timestamp)); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestHugeGeometriesAreNotCompared(t *testing.T) {
+	line := geo.Geometry{Kind: geo.KindLineString, Points: make([]geo.Point, 40_000)}
+	v := column.BytesValue(schema.Bytea, line.AppendBytes(nil))
+	if _, err := callWithin(t, "st_distance", v, v); err == nil || sqlerr.Code(err) != "54000" {
+		t.Errorf("got %v, want SQLSTATE 54000", err)
+	}
 }

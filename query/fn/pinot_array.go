@@ -274,6 +274,9 @@ func joinElements(c *call, i int) error {
 // valueIn keeps the elements that are among the other arguments.
 func valueIn(c *call, i int) error {
 	for v, j, to := c.span(0, i); j < to; j++ {
+		if err := c.spend(len(c.args)); err != nil {
+			return err
+		}
 		if !v.IsNull(j) && slices.ContainsFunc(c.args[1:], func(a *column.Vector) bool { return sameElement(v, j, a, at(a, i)) }) {
 			c.out.Elems.AppendFrom(v, j)
 		}

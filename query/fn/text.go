@@ -157,8 +157,32 @@ func registerTrim(r *registry) {
 		"btrim": bytes.Trim, "trim": bytes.Trim, "ltrim": bytes.TrimLeft, "rtrim": bytes.TrimRight,
 	} {
 		r.row(name+"(text) text", func(c *call, i int) error { return c.putBytes(f(c.bytes(0, i), " ")) })
-		r.row(name+"(text,text) text", func(c *call, i int) error { return c.putBytes(f(c.bytes(0, i), c.str(1, i))) })
+		r.row(name+"(text,text) text", func(c *call, i int) error {
+			if c.size(1, i) <= maxScannedCutset {
+				return c.putBytes(f(c.bytes(0, i), c.str(1, i)))
+			}
+			return c.putBytes(trimRunes(c.bytes(0, i), c.str(1, i), name != "rtrim", name != "ltrim"))
+		})
 	}
+}
+
+// maxScannedCutset bounds the characters for bytes.Trim, which scans them for each one it removes.
+const maxScannedCutset = 256
+
+// trimRunes removes the characters of cutset from the ends of b in linear time.
+func trimRunes(b []byte, cutset string, left, right bool) []byte {
+	set := map[rune]bool{}
+	for _, r := range cutset {
+		set[r] = true
+	}
+	inSet := func(r rune) bool { return set[r] }
+	if left {
+		b = bytes.TrimLeftFunc(b, inSet)
+	}
+	if right {
+		b = bytes.TrimRightFunc(b, inSet)
+	}
+	return b
 }
 
 func registerPad(r *registry) {

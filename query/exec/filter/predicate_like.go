@@ -2,6 +2,7 @@ package filter
 
 import (
 	"bytes"
+	"errors"
 
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
@@ -40,10 +41,16 @@ func asTextTest(e plan.Expr, i int) (t textTest, ok bool) {
 	return t, false
 }
 
+// errSlowPattern leaves a pattern to the general evaluator, which can be canceled.
+var errSlowPattern = errors.New("slow pattern")
+
 func likeTest(pattern string) (t textTest, err error) {
 	p, err := fn.CompileLike(pattern, '\\', false)
 	if err != nil {
 		return t, err
+	}
+	if p.Slow() {
+		return t, errSlowPattern
 	}
 	t.prefix, _ = p.Prefix()
 	t.prefixOnly = p.PrefixOnly()

@@ -10,6 +10,7 @@ package regex
 
 import (
 	"regexp"
+	"regexp/syntax"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -21,6 +22,7 @@ type Regexp struct {
 	longest *regexp.Regexp // where, for expressions that prefer the longest match
 	root    *node
 	groups  int
+	size    int    // the approximate number of instructions
 	flags   string // Go's, as a prefix of the text of each part
 	linear  *linear
 	// lazy tells that the shortest match counts, anchored that the text around a
@@ -32,6 +34,36 @@ type Regexp struct {
 
 // maxBytes bounds the text of a pattern.
 const maxBytes = 32 << 10
+
+// maxThreadSlots bounds the group positions, of 16 bytes each, that one search can hold.
+const maxThreadSlots = 1 << 21
+
+// programSize estimates the instructions of an expression in Go's syntax, or returns 0 if the
+// expression is invalid.
+func programSize(text string) int {
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return 0
+	}
+	return treeSize(tree)
+}
+
+func treeSize(x *syntax.Regexp) int {
+	size := 1
+	if x.Op == syntax.OpLiteral {
+		size = len(x.Rune)
+	}
+	for _, sub := range x.Sub {
+		size += treeSize(sub)
+	}
+	if x.Op == syntax.OpRepeat {
+		size *= max(x.Min, x.Max, 1)
+	}
+	return size
+}
+
+// slow reports whether the search of n bytes can take so long that it must be stoppable.
+func (re *Regexp) slow(n int) bool { return n >= largeText || n*re.size >= 256*largeText }
 
 // Compile reads an advanced regular expression (ARE); flags are those of the regexp
 // functions: i, c, n, m, s, p, w, x, q. Back references, lookaround and collating
@@ -45,6 +77,10 @@ func Compile(pattern, flags string) (*Regexp, error) {
 		return nil, err
 	}
 	text := re.flags + re.root.text(true)
+	// Go's automaton has up to one thread per instruction, and each thread records every group.
+	if re.size = programSize(text); re.size*(re.groups+1) > maxThreadSlots {
+		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: regular expression is too complex")
+	}
 	if re.test, err = regexp.Compile(text); err != nil {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: %s", message(err))
 	}
@@ -78,7 +114,7 @@ func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 	case re.words:
 		start, _ := r.search(0)
 		return start >= 0, r.err
-	case stop != nil && len(src) >= largeText:
+	case stop != nil && re.slow(len(src)):
 		start, _ := r.span(0)
 		return start >= 0, r.err
 	}

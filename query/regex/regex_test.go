@@ -4,6 +4,8 @@ import (
 	"errors"
 	"strings"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
 // show prints a match with its groups.
@@ -104,5 +106,19 @@ func TestStop(t *testing.T) {
 		if _, err := re.MatchUntil(src, func() error { return stopped }); err != stopped {
 			t.Errorf("%s: %v", pattern, err)
 		}
+	}
+}
+
+func TestLargeExpressions(t *testing.T) {
+	if _, err := Compile(strings.Repeat("(a|b)", 4000), ""); err == nil || sqlerr.Code(err) != sqlerr.InvalidRegexp {
+		t.Errorf("4,000 groups: got %v, want SQLSTATE 2201B", err)
+	}
+	re, err := Compile(strings.Repeat("[ab]{200}", 10)+"c", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	stopped := errors.New("stopped")
+	if _, err := re.MatchUntil([]byte(strings.Repeat("x", largeText/2)), func() error { return stopped }); !errors.Is(err, stopped) {
+		t.Errorf("a large expression on a short text: got %v, want it to be stopped", err)
 	}
 }

@@ -55,7 +55,7 @@ func (r *run) span(from int) (start, end int) {
 // longest asks Go's automaton, in a large text through a reader that can end.
 func (r *run) longest(from int) []int {
 	src := r.src[from:]
-	if r.stop == nil || len(src) < largeText {
+	if r.stop == nil || !r.re.slow(len(src)) {
 		return r.re.longest.FindIndex(src)
 	}
 	return r.re.longest.FindReaderIndex(&reader{run: r, pos: from})
@@ -68,7 +68,7 @@ type reader struct {
 }
 
 func (r *reader) ReadRune() (rune, int, error) {
-	if r.pos >= len(r.run.src) || !r.run.goOn(1) {
+	if r.pos >= len(r.run.src) || !r.run.goOn(1+r.run.re.size/64) {
 		return 0, 0, io.EOF
 	}
 	c, n := utf8.DecodeRune(r.run.src[r.pos:])

@@ -55,6 +55,9 @@ func (e *Engine) CancelHere(r CancelRequest) bool {
 	if q := s.running.Load(); q != nil {
 		q.cancel(why)
 	}
+	if cancel := s.cancelPlanning.Load(); cancel != nil {
+		(*cancel)(why)
+	}
 	return true
 }
 

@@ -49,18 +49,22 @@ func (s *Session) parse(text string, pinot bool) ([]Statement, error) {
 }
 
 // prepares begins parsing or planning a text. The work ends with statement_timeout, because even
-// a short text can fold an expensive constant. Work on a long text is also listed as a running
-// statement, so that it can be canceled, and is charged to the statement's memory. done ends it.
+// a short text can fold an expensive constant, and with a cancel request. Work on a long text is
+// also listed as a running statement and charged to the statement's memory. done ends it.
 func (s *Session) prepares(ctx context.Context, text string) (_ context.Context, done func(), err error) {
 	limit := s.eng.cfg.MaxStatementTime
 	if t := s.settings.known().timeout; t > 0 {
 		limit = min(limit, t)
 	}
 	ctx, stop := context.WithTimeoutCause(ctx, limit, errTimeout)
-	if len(text) < longText {
-		return ctx, stop, nil
-	}
 	ctx, cancel := context.WithCancelCause(ctx)
+	if len(text) < longText {
+		outer := s.cancelPlanning.Swap(&cancel)
+		return ctx, func() {
+			s.cancelPlanning.Store(outer)
+			stop()
+		}, nil
+	}
 	memory := s.eng.cfg.Memory.Open(ctx.Done(), s.MemoryLimit(), cancel)
 	q := &runningQuery{id: s.newID(), session: s, text: text, start: s.eng.now(), cancel: cancel}
 	s.eng.begin(q)

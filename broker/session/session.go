@@ -62,9 +62,11 @@ type Session struct {
 	inbox    inbox
 	changed  map[string]bool // reported settings that changed since last asked
 	running  atomic.Pointer[runningQuery]
-	hangUp   atomic.Pointer[func()] // ends the client's connection
-	rests    resting
-	numbers  lastNumbers
+	// cancelPlanning is set while a statement is planned that is not listed as running.
+	cancelPlanning atomic.Pointer[context.CancelCauseFunc]
+	hangUp         atomic.Pointer[func()] // ends the client's connection
+	rests          resting
+	numbers        lastNumbers
 	// partial is what the client was told last: whether its latest answer was
 	// incomplete.
 	partial bool

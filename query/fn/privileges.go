@@ -131,7 +131,7 @@ func (p *privileges) has(c *call, i, object int) error {
 		if p.kind == "column" && c.args[object+1].Kind() == schema.KindBytes {
 			q.Column = c.str(object+1, i)
 		} else if p.kind == "column" {
-			q.Number = int(c.i64(object+1, i))
+			q.Number = int(c.i32(object+1, i))
 		}
 		has := false
 		for word := range strings.SplitSeq(c.str(len(c.args)-1, i), ",") {

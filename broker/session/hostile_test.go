@@ -1,0 +1,97 @@
+package session_test
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/broker/internal/testengine"
+	"github.com/alluviumdb/alluvium/broker/session"
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/sqlerr"
+	"github.com/alluviumdb/alluvium/internal/testutil/hostile"
+	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/plan"
+)
+
+func TestCancelInterruptsPlanning(t *testing.T) {
+	var e *session.Engine
+	var s *session.Session
+	e = testengine.New(t).Engine(session.Config{Statistics: func(uint32) plan.Statistics {
+		pid, secret := s.Key()
+		e.CancelHere(session.CancelRequest{PID: pid, Secret: secret})
+		return nil
+	}})
+	s = openSession(t, e, session.Options{})
+	stmts, err := s.Parse("SELECT count(*) FROM numbers a JOIN numbers b USING (n)")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Prepare(t.Context(), &stmts[0], nil); sqlerr.Code(err) != sqlerr.QueryCanceled {
+		t.Errorf("got %v, want SQLSTATE 57014", err)
+	}
+	mustAsk(t, s, "SELECT 1")
+}
+
+// TestHostileSessionFunctions complements TestHostileArguments in query/fn, which has no session.
+func TestHostileSessionFunctions(t *testing.T) {
+	e := testengine.New(t).Engine(session.Config{})
+	values := hostile.NewGenerator(func(text string, t schema.Type) (column.Value, error) { return fn.ParseText(nil, []byte(text), t) })
+	hostile.Rounds(t, func(round *hostile.Round) {
+		for _, name := range fn.Names() {
+			for _, f := range fn.Overloads(name) {
+				if !f.NeedsSession {
+					continue
+				}
+				s, rng := openSession(t, e, session.Options{}), round.Rand(fmt.Sprint(name, f.Args))
+				var valid []column.Value
+				for _, typ := range f.Args {
+					if typ.ID == schema.TypeInvalid { // a pseudo type
+						typ = schema.Type{ID: schema.TypeText, List: typ.List}
+					}
+					valid = append(valid, slices.Concat(values.Ordinary(typ), []column.Value{column.IntValue(typ, 1)})[0])
+				}
+				for range 3 {
+					args := values.Arguments(rng, valid)
+					round.Check(name, args, 128<<20, func(ctx context.Context) error {
+						return hostile.AsSQLError(callFunction(ctx, s, name, args))
+					})
+				}
+				s.Close()
+			}
+		}
+	})
+}
+
+func callFunction(ctx context.Context, s *session.Session, name string, args []column.Value) error {
+	placeholders, types := make([]string, len(args)), make([]schema.Type, len(args))
+	for i, a := range args {
+		placeholders[i], types[i] = fmt.Sprintf("$%d", i+1), a.Type
+	}
+	stmts, err := s.Parse(fmt.Sprintf("SELECT %q(%s)", name, strings.Join(placeholders, ", ")))
+	if err != nil {
+		return err
+	}
+	p, err := s.Prepare(ctx, &stmts[0], types)
+	if err != nil {
+		return err
+	}
+	r, err := s.Execute(ctx, p, args, session.ExecuteOptions{})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	for {
+		if b, err := r.Next(); b == nil || err != nil {
+			return err
+		}
+	}
+}
+
+func TestColumnPrivilegeByNumber(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
+	mustAsk(t, s, "SELECT has_column_privilege('numbers', 1::int2, 'select')")
+}

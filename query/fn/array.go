@@ -241,6 +241,9 @@ func registerArrayBuild(r *registry) {
 		for k := range l.N {
 			if sameElement(l, k, c.args[1], i) {
 				c.out.Elems.AppendFrom(c.args[2], i)
+				if err := c.grown(c.out.Elems); err != nil {
+					return err
+				}
 			} else {
 				c.out.Elems.AppendFrom(l, k)
 			}

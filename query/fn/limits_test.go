@@ -143,3 +143,29 @@ func TestHugeGeometriesAreNotCompared(t *testing.T) {
 		t.Errorf("got %v, want SQLSTATE 54000", err)
 	}
 }
+
+func TestPowerNearOneWithHugeExponent(t *testing.T) {
+	numeric := func(text string) column.Value {
+		v, err := ParseText(nil, []byte(text), schema.Numeric)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return v
+	}
+	huge := numeric("9e131000")
+	if got, err := callWithin(t, "power", numeric("1"), huge); err != nil || FormatValue(&Context{}, got) != "1.0000000000000000" {
+		t.Errorf("a power of 1: got %v, %v", got, err)
+	}
+	if _, err := callWithin(t, "power", numeric("1.00000000000000000001"), huge); err == nil || sqlerr.Code(err) != sqlerr.NumericOutOfRange {
+		t.Errorf("got %v, want SQLSTATE 22003", err)
+	}
+}
+
+func TestArrayReplaceChargesItsResult(t *testing.T) {
+	a := column.TextValue("a")
+	list := hostile.List(schema.Text.AsList(), slices.Repeat([]column.Value{a}, 1000)...)
+	_, err := callWithin(t, "array_replace", list, a, column.TextValue(strings.Repeat("b", 50_000)))
+	if err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("got %v, want SQLSTATE 53200", err)
+	}
+}

@@ -232,6 +232,15 @@ func powReal(x, y, whole column.Numeric) (column.Numeric, error) {
 	neg := x.Coef.Sign() < 0 && whole.Coef.Bit(0) == 1
 	x.Coef = new(big.Int).Abs(x.Coef)
 	l := y.Float64() * lnFloat(x)
+	// Near 1, lnFloat has no correct digits, and ln x is x - 1.
+	switch rest := kernel.AddNumeric(x, column.Numeric{Coef: big.NewInt(-1)}); {
+	case rest.Coef.Sign() == 0 && !neg:
+		return x.Rescale(resultScale(minDigits, x, y)), nil
+	case rest.Coef.Sign() == 0:
+		return column.Numeric{Coef: big.NewInt(-1)}.Rescale(resultScale(minDigits, x, y)), nil
+	case rest.WholeDigits() < -8:
+		l, _ = new(big.Float).Mul(bigFloat(rest, 64), bigFloat(y, 64)).Float64()
+	}
 	scale := resultScale(minDigits-int(min(max(l, -maxExponent), maxExponent)*log10OfE), x, y)
 	switch {
 	case l >= maxExponent:

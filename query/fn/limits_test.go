@@ -169,3 +169,10 @@ func TestArrayReplaceChargesItsResult(t *testing.T) {
 		t.Errorf("got %v, want SQLSTATE 53200", err)
 	}
 }
+
+func TestPadWithInvalidUTF8(t *testing.T) {
+	got, err := callWithin(t, "lpad", column.TextValue("a"), column.IntValue(schema.Int32, 5), column.TextValue("\x80"))
+	if err != nil || string(got.B) != "a" {
+		t.Errorf("got %q, %v", got.B, err)
+	}
+}

@@ -199,17 +199,16 @@ func registerPad(r *registry) {
 // pad fills b with fill to n characters, or cuts it.
 func (c *call) pad(b []byte, n int, fill []byte, onLeft bool) error {
 	n = max(n, 0)
-	missing := n - runeCount(b)
-	if missing <= 0 || len(fill) == 0 {
+	missing, unit := n-runeCount(b), runeCount(fill)
+	if missing <= 0 || unit == 0 {
 		return c.putBytes(b[:runePrefix(b, n)])
 	}
-	if err := c.room(len(b) + times(missing/runeCount(fill)+1, len(fill))); err != nil {
+	if err := c.room(len(b) + times(missing/unit+1, len(fill))); err != nil {
 		return err
 	}
 	if !onLeft {
 		c.out.Data = append(c.out.Data, b...)
 	}
-	unit := runeCount(fill)
 	for ; missing >= unit; missing -= unit {
 		c.out.Data = append(c.out.Data, fill...)
 	}

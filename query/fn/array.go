@@ -92,11 +92,14 @@ func registerArraySearch(r *registry) {
 		}
 		return c.null()
 	})
-	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return c.putBool(containsAll(Flat(c.list(0, i)), Flat(c.list(1, i)))) })
-	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return c.putBool(containsAll(Flat(c.list(1, i)), Flat(c.list(0, i)))) })
+	r.row("@>(anyarray,anyarray) bool", func(c *call, i int) error { return c.putContainsAll(Flat(c.list(0, i)), Flat(c.list(1, i))) })
+	r.row("<@(anyarray,anyarray) bool", func(c *call, i int) error { return c.putContainsAll(Flat(c.list(1, i)), Flat(c.list(0, i))) })
 	r.row("&&(anyarray,anyarray) bool", func(c *call, i int) error {
 		a, b := Flat(c.list(0, i)), Flat(c.list(1, i))
 		for k := range a.N {
+			if err := c.spend(b.N); err != nil {
+				return err
+			}
 			if !a.IsNull(k) && holdsElement(b, a, k) {
 				return c.putBool(true)
 			}
@@ -150,6 +153,12 @@ func registerArrayShape(r *registry) {
 
 // sameElement compares elements with NULL equal to NULL.
 func sameElement(a *column.Vector, i int, b *column.Vector, j int) bool {
+	if len(b.Data) > maxScaleBytes && b.Kind() == schema.KindDecimal {
+		// Comparing decodes both numbers, which is too slow to repeat for each element if one is huge.
+		if len(b.Value(j).B)-len(a.Value(i).B) > maxScaleBytes {
+			return false
+		}
+	}
 	return kernel.CompareRows(a, i, b, j) == 0
 }
 
@@ -162,15 +171,18 @@ func holdsElement(list, v *column.Vector, i int) bool {
 	return false
 }
 
-// containsAll reports whether every element of part occurs in whole; NULL
+// putContainsAll appends whether every element of part occurs in whole; NULL
 // never does.
-func containsAll(whole, part *column.Vector) bool {
+func (c *call) putContainsAll(whole, part *column.Vector) error {
 	for k := range part.N {
+		if err := c.spend(whole.N); err != nil {
+			return err
+		}
 		if part.IsNull(k) || !holdsElement(whole, part, k) {
-			return false
+			return c.putBool(false)
 		}
 	}
-	return true
+	return c.putBool(true)
 }
 
 // arrayOfFirst is the array type over the element type that the arguments agree on.
@@ -235,6 +247,9 @@ func registerArrayBuild(r *registry) {
 		for k := range l.N {
 			if sameElement(l, k, c.args[1], i) {
 				c.out.Elems.AppendFrom(c.args[2], i)
+				if err := c.grown(c.out.Elems); err != nil {
+					return err
+				}
 			} else {
 				c.out.Elems.AppendFrom(l, k)
 			}
@@ -333,3 +348,7 @@ func parseIdent(c *call, i int) error {
 	}
 	return c.putTexts(parts)
 }
+
+// maxScaleBytes bounds by how much the encodings of two equal numerics can differ in size. Only
+// trailing zeros of the fraction make a difference, and a digit takes less than half a byte.
+const maxScaleBytes = column.MaxNumericScale/2 + 64

@@ -157,8 +157,32 @@ func registerTrim(r *registry) {
 		"btrim": bytes.Trim, "trim": bytes.Trim, "ltrim": bytes.TrimLeft, "rtrim": bytes.TrimRight,
 	} {
 		r.row(name+"(text) text", func(c *call, i int) error { return c.putBytes(f(c.bytes(0, i), " ")) })
-		r.row(name+"(text,text) text", func(c *call, i int) error { return c.putBytes(f(c.bytes(0, i), c.str(1, i))) })
+		r.row(name+"(text,text) text", func(c *call, i int) error {
+			if c.size(1, i) <= maxScannedCutset {
+				return c.putBytes(f(c.bytes(0, i), c.str(1, i)))
+			}
+			return c.putBytes(trimRunes(c.bytes(0, i), c.str(1, i), name != "rtrim", name != "ltrim"))
+		})
 	}
+}
+
+// maxScannedCutset bounds the characters for bytes.Trim, which scans them for each one it removes.
+const maxScannedCutset = 256
+
+// trimRunes removes the characters of cutset from the ends of b in linear time.
+func trimRunes(b []byte, cutset string, left, right bool) []byte {
+	set := map[rune]bool{}
+	for _, r := range cutset {
+		set[r] = true
+	}
+	inSet := func(r rune) bool { return set[r] }
+	if left {
+		b = bytes.TrimLeftFunc(b, inSet)
+	}
+	if right {
+		b = bytes.TrimRightFunc(b, inSet)
+	}
+	return b
 }
 
 func registerPad(r *registry) {
@@ -175,17 +199,16 @@ func registerPad(r *registry) {
 // pad fills b with fill to n characters, or cuts it.
 func (c *call) pad(b []byte, n int, fill []byte, onLeft bool) error {
 	n = max(n, 0)
-	missing := n - runeCount(b)
-	if missing <= 0 || len(fill) == 0 {
+	missing, unit := n-runeCount(b), runeCount(fill)
+	if missing <= 0 || unit == 0 {
 		return c.putBytes(b[:runePrefix(b, n)])
 	}
-	if err := c.room(len(b) + times(missing/runeCount(fill)+1, len(fill))); err != nil {
+	if err := c.room(len(b) + times(missing/unit+1, len(fill))); err != nil {
 		return err
 	}
 	if !onLeft {
 		c.out.Data = append(c.out.Data, b...)
 	}
-	unit := runeCount(fill)
 	for ; missing >= unit; missing -= unit {
 		c.out.Data = append(c.out.Data, fill...)
 	}

@@ -91,7 +91,7 @@ func (s *Session) prepareCombined(ctx context.Context, p *Prepared) (err error) 
 				known = append(known, n)
 				continue
 			default:
-				known, part, names = append(known, n), selectAll("", cte.Ctename), nil
+				known, part, names = append(known, n), selectAll(cte.Ctename), nil
 			}
 		}
 		if err := c.add(ctx, s, p, cte.Ctename, part, known, with.Recursive, &types); err != nil {

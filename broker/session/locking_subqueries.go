@@ -76,7 +76,7 @@ func hoistLockingSubqueries(ctes []*pg.Node, last *pg.Node) (out []*pg.Node) {
 		for _, sub := range lockingSubqueries(stmt) {
 			cte := &pg.CommonTableExpr{Ctename: lockingPrefix + strconv.Itoa(len(out)), Ctequery: &pg.Node{Node: sub.Node}, Location: -1}
 			out = append(out, &pg.Node{Node: &pg.Node_CommonTableExpr{CommonTableExpr: cte}})
-			sub.Node = selectAll("", cte.Ctename).Node
+			sub.Node = selectAll(cte.Ctename).Node
 		}
 	}
 	for _, c := range ctes {

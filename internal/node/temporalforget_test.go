@@ -80,6 +80,7 @@ func TestTemporalForgets(t *testing.T) {
 	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '1 second'", "")
 	awaitAnswer(t, w.conn, "SELECT max(committed_at) < now() - interval '1 second' FROM system.commits", "t")
 	w.exec("EXPIRE world", "")
+	w.exec("ALTER TABLE world RETAIN SYSTEM_TIME '10 years'", "") // Otherwise the periodic expiry advances the horizon.
 	w.horizon = int(one[int64](t, w.conn, "SELECT max(from_commit) FROM system.lineage WHERE kind = 'horizon' AND table_name = 'world'"))
 	w.catchUp()
 	for range 12 {

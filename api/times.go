@@ -105,7 +105,7 @@ func RetentionObstacle(def *schema.Table, seg *pb.Segment, now int64) string {
 	oldest, newest, ok := SegmentTimes(def, seg)
 	overdue := oldest < now-def.Config.Retention.Microseconds()
 	if ok && (overdue && newest > now+clockSlack.Microseconds() || newest > now+farFuture.Microseconds()) {
-		return fmt.Sprintf("retention cannot expire the segment: its rows start at %s, but one row is dated %s", day(oldest), day(newest))
+		return fmt.Sprintf("retention cannot expire the segment: its oldest row is dated %s, but its newest row has the future date %s", day(oldest), day(newest))
 	}
 	return ""
 }

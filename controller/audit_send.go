@@ -90,7 +90,7 @@ func (c *Controller) keepSending(ctx context.Context, name, address string) {
 func (c *Controller) sendTo(ctx context.Context, name, address string) error {
 	target, err := sink.Parse(address)
 	if err != nil {
-		return fmt.Errorf("the address %w", err)
+		return fmt.Errorf("the destination address %w", err)
 	}
 	to, err := target.Open(ctx, c.State().ClusterID, c.cfg.AuditSinks)
 	if err != nil {

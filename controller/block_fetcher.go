@@ -102,7 +102,7 @@ func (f *blockFetcher) fetch(ctx context.Context, st *state.State, b *pb.WriteBl
 		errs = append(errs, fmt.Errorf("server %s: %w", id, err))
 	}
 	if len(errs) == 0 {
-		errs = append(errs, errors.New("none of their servers is registered"))
+		errs = append(errs, errors.New("no server that holds the rows is registered"))
 	}
 	return nil, fmt.Errorf("%w of table %q: %w", errBlockUnavailable, st.Table(b.TableId).GetName(), errors.Join(errs...))
 }

@@ -90,7 +90,7 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 		if rights.SeesFigures(table) && !slices.ContainsFunc(c.madeOf(table.ID), hidden) {
 			return nil
 		}
-		return forbidden(r, "SELECT on all of table %s, or MONITOR if no policy hides its rows", table.Name)
+		return forbidden(r, "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
 	case reads:
 		need = access.Monitor
 	case ofTable && ofOneTable[rt.path[strings.LastIndex(rt.path, "/")+1:]] && len(rights.Filters()) == 0 && rights.On(table, 0).Has(access.Operate):

@@ -39,7 +39,7 @@ func (a *announced) instance() (*pb.Instance, error) {
 	const ports = 1 << 16
 	switch {
 	case kind == "CONTROLLER":
-		return nil, invalid("type: controllers are added with POST /v1/controllers/{id}")
+		return nil, invalid("type must not be CONTROLLER: add a controller with POST /v1/controllers/{id}")
 	case role == pb.Role_ROLE_UNSPECIFIED:
 		return nil, invalid("type must be SERVER, BROKER or MINION, not %q", a.Type)
 	case a.Host == "" || strings.ContainsAny(a.Host, "/ \\%?#"):

@@ -235,7 +235,7 @@ func (c *Controller) copyTable(r *http.Request, m *pb.Manifest, req restoreReque
 	}
 	for _, d := range list {
 		if d.config.Retention > 0 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to %s", d.config.Retention, d.table()))
+			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.config.Retention, d.table()))
 		}
 	}
 	_, out.Served = c.awaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return served(st, req.Name) })

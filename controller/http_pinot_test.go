@@ -340,7 +340,7 @@ func testReplaceSegments(t *testing.T) {
 	}
 	l.ask(t, []asked{
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{}`, 400, "are both empty"},
-		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "already involves segment a"},
+		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "already adding or replacing segment a"},
 		{"POST", segments + "/endReplaceSegments" + id, "", 409, "not uploaded yet: b"},
 		{"POST", segments + "/endReplaceSegments?segmentLineageEntryId=x", "", 404, "x"},
 	})

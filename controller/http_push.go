@@ -123,7 +123,7 @@ func (c *Controller) postSegmentList(r *http.Request) (any, error) {
 	for pair := range slices.Chunk(lines, 2) {
 		var name string
 		if tab, name, err = c.fetchPushed(r, p, strings.TrimSpace(pair[1])); err != nil {
-			return nil, withContext(err, "segment %s, after %d were added", strings.TrimSpace(pair[0]), len(names))
+			return nil, withContext(err, "could not add segment %s (%d earlier segments were added)", strings.TrimSpace(pair[0]), len(names))
 		}
 		names = append(names, name)
 	}

@@ -383,7 +383,7 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 func (c *Controller) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := c.State().Partition(tab.Id, api.WritePartition)
 	if p.GetStop().GetSegment() != s.Name {
-		return nil, conflict("segment %s is consuming, and none of its rows are confirmed lost: every server that held them must respond, so remove permanently failed servers from the cluster first", s.Name)
+		return nil, conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
 	}
 	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: schema.ResumeLast}
 	if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {

@@ -201,7 +201,7 @@ func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 		case doc.TableName != "" && doc.TableName != d.name:
 			return nil, invalid("tableName %q differs from the config's %q", doc.TableName, d.name)
 		case d.typ != typ:
-			return nil, invalid("the config under %s has table type %s", strings.ToLower(string(typ)), d.typ)
+			return nil, invalid("field %q contains a table config with the wrong tableType %s", strings.ToLower(string(typ)), d.typ)
 		}
 		out = append(out, d)
 	}

@@ -41,7 +41,7 @@ func testUsers(t *testing.T) {
 	f(root, "POST", "/users", `{"username":"bob","password":"pw-3","rol":"ADMIN"}`, 400, "did you mean role")
 	f(root, "POST", "/users", `{"username":"a:b","password":"pw-3"}`, 400, "invalid characters")
 	f(root, "POST", "/users", `{"username":"bob"}`, 400, "password is empty")
-	f(root, "POST", "/users", `{"username":5}`, 400, "strings")
+	f(root, "POST", "/users", `{"username":5}`, 400, "string fields")
 	f(root, "GET", "/users", "", 200, `"ann":{"username":"ann","password":"********","role":"USER"`)
 	f(root, "GET", "/users/ann?component=BROKER", "", 200, "USER")
 	f(root, "GET", "/users/bob", "", 404, "bob")

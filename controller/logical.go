@@ -261,7 +261,7 @@ func inOldOrder(s *schema.Schema, old *logicalTable) (*schema.Schema, error) {
 	for _, c := range was.Columns {
 		at := slices.IndexFunc(rest, func(f schema.Field) bool { return f.Name == c.Name && f.Type.String() == c.Type })
 		if at < 0 {
-			return nil, conflict("cannot change the type while logical table %q uses column %q as %s", old.config.Name, c.Name, c.Type)
+			return nil, conflict("logical table %q uses column %q with type %s, so the column's type cannot be changed", old.config.Name, c.Name, c.Type)
 		}
 		out.Fields = append(out.Fields, rest[at])
 		rest = slices.Delete(rest, at, at+1)

@@ -137,7 +137,7 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	sources := c.tablesOfQuery(text)
 	brokers := slices.DeleteFunc(c.liveBrokers(ctx), func(in *pb.Instance) bool { return !answersAll(in, sources) })
 	if len(brokers) == 0 {
-		return errors.New("no broker is available for its tables")
+		return errors.New("no broker is available for the view's source tables")
 	}
 	if c.cfg.WithDefaultLimit == nil {
 		return errors.New("this controller cannot parse SQL")

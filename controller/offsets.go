@@ -205,7 +205,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 	}
 	m.Note = strings.Join(notes, "; ")
 	if len(m.Segments) == 0 {
-		m.Problem = fmt.Sprintf("the stream begins at %s and no longer covers any whole segment", o.EarliestText)
+		m.Problem = fmt.Sprintf("no segment can be re-ingested in full because the stream's records before %s have expired", o.EarliestText)
 		return m, nil
 	}
 	return m, move

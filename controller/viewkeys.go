@@ -132,7 +132,7 @@ func (c *Controller) inheritKey(ctx context.Context, view *pb.Table, sources []*
 		err = c.changeKey(ctx, view, config.EncryptionConfig, "the tables of the view")
 	}
 	if err != nil {
-		return fmt.Errorf("could not apply the encryption key of its source tables to view %q: %w", view.Name, err)
+		return fmt.Errorf("could not encrypt view %q with the key of its source tables: %w", view.Name, err)
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func (k *keySet) resume() {
 	x, err := k.readKept()
 	if err == nil && x.First() > k.begin {
 		x.Close()
-		err = errors.New("the partition now starts at an earlier row")
+		err = errors.New("the key checkpoint does not cover the first rows of the partition")
 	}
 	if err != nil {
 		k.srv.log.Warn("rebuilding primary key index from all rows", "table", k.def.Name, "partition", k.id.partition, "err", err)

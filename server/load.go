@@ -276,7 +276,7 @@ func (s *Server) openBuilt(seg *pb.Segment) (*immutable.Segment, error) {
 	m := file.Metadata()
 	if m.Name != seg.Name || m.EndOffset != string(seg.EndOffset) || uint64(m.NumDocs) != seg.Rows || m.SealedMicros != seg.EndedMicros {
 		file.Release()
-		return nil, fmt.Errorf("file does not match the committed end of segment %s", seg.Name)
+		return nil, fmt.Errorf("file does not match the committed name, end offset, row count or seal time of segment %s", seg.Name)
 	}
 	return file, nil
 }

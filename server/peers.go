@@ -58,7 +58,7 @@ func (p *peers) close() {
 }
 
 // errNoPeer is returned when no other server can be asked for a segment.
-var errNoPeer = errors.New("no other server is available to provide it")
+var errNoPeer = errors.New("no other server is available to provide the segment")
 
 // peersOf lists the servers that may have a copy of a segment, those that answer
 // queries of it first, then those that should have one, then all others: one that a

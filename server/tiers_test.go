@@ -222,7 +222,7 @@ func testFilesWaitForRoom(t *testing.T) {
 	for range 2 {
 		eventually(t, "the reason why there are no files", func() bool {
 			health, ready := c.srv.Health()
-			return ready && strings.Contains(health["segments"], "until there is disk space")
+			return ready && strings.Contains(health["segments"], "not enough disk space for the segment")
 		})
 		c.forms(true)
 		c.holds(1000)

@@ -150,7 +150,7 @@ func (c *Catalog) MadeOf(oid uint32) (from []access.Object, query *plan.Relation
 	}
 	if e.store == nil {
 		refused := sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for materialized view %s: it is computed from rows or values that are hidden from you", e.name)
-		return from, &plan.Relation{Refused: refused.WithHint("Create a policy on the view itself. If the table has only masks, a mask on the view is sufficient.")}, nil
+		return from, &plan.Relation{Refused: refused.WithHint("Create a policy on the materialized view itself. If its source table has masks but no row policies, a mask on the view is sufficient.")}, nil
 	}
 	query, err = c.queryOf(e)
 	return from, query, err
@@ -229,7 +229,7 @@ func mayScan(rights *access.Rights, d *relDef) error {
 		return nil
 	}
 	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for view %s", d.name).
-		WithHint("This view requires the MONITOR privilege on the database, which role %s has.", access.Analyst)
+		WithHint("This view requires the MONITOR privilege on the database. Members of role %s have that privilege.", access.Analyst)
 }
 
 // ProtectedIn returns the objects of a kind in a schema.

@@ -245,7 +245,7 @@ func (c *onConflict) replace(s *Session, r *Result, k *intake, params []column.V
 		return nil, err
 	}
 	if k.more, err = frees.settle(s, r, c.update, gone, k.keys); err == nil && frees != nil && len(frees.later) > 0 {
-		err = sqlerr.Unsupported("ON CONFLICT DO UPDATE of a key that has ON UPDATE actions").WithHint("Use UPDATE instead.")
+		err = sqlerr.Unsupported("using ON CONFLICT DO UPDATE to change a key that is referenced by a foreign key with an ON UPDATE action").WithHint("Use UPDATE instead.")
 	}
 	return gone, err
 }

@@ -27,7 +27,7 @@ func (k *copyIn) readWhere(ctx context.Context, s *Session, where *pg.Node) erro
 	}
 	for _, f := range k.where.fields {
 		if !slices.Contains(k.cols, f) {
-			return sqlerr.Unsupported("COPY FROM with a WHERE clause on omitted column " + k.ins.table.Schema.Fields[f].Name)
+			return sqlerr.Unsupported("a COPY FROM WHERE condition on column " + k.ins.table.Schema.Fields[f].Name + ", which is not in the column list,")
 		}
 	}
 	return nil

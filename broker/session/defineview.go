@@ -30,7 +30,7 @@ func (c *recorder) lasting() error {
 	if c.own == "" {
 		return nil
 	}
-	return sqlerr.Unsupported("a definition that references temporary relation " + c.own)
+	return sqlerr.Unsupported("a permanent view, function or policy that references temporary relation " + c.own)
 }
 
 // Relation implements plan.Catalog.
@@ -100,7 +100,7 @@ func readSelect(text string) (*sql.Statement, error) {
 		return nil, err
 	}
 	if len(list) != 1 || list[0].Node.GetSelectStmt() == nil {
-		return nil, sqlerr.Unsupported("a definition that is not a single SELECT")
+		return nil, sqlerr.Unsupported("a view or function body that is not a single SELECT")
 	}
 	return &list[0], nil
 }

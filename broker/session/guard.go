@@ -121,7 +121,8 @@ func (g *guard) Relation(r *plan.Relation, use plan.Use) (*plan.Restriction, err
 	case err != nil:
 		return nil, err
 	case dividesLogical(r, use, x):
-		return nil, sqlerr.Unsupported("computing the time boundary of a logical table from hidden rows or masked times of " + o.Name)
+		return nil, sqlerr.Unsupported("querying a logical table whose time boundary depends on hidden data").
+			WithDetail("The time boundary is computed from table %q, in which a policy hides rows or masks the time column.", o.Name)
 	case hides && g.s.explaining == explainedAndRun:
 		return nil, sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for EXPLAIN ANALYZE of table %s", o.Name).
 			WithHint("Its statistics would reveal rows and values that policies hide from you. Use EXPLAIN without ANALYZE to see the plan.")
@@ -238,7 +239,7 @@ func (g *guard) filters(x *plan.Restriction, o access.Object, t *schema.Table) e
 func (g *guard) seesColumns(x *plan.Restriction, o access.Object, rule *plan.RowRule) error {
 	for _, id := range slices.Sorted(maps.Keys(rule.Reads)) {
 		if x.Masks[id] != nil || !g.s.rights().On(o, id).Has(access.Select) {
-			return fmt.Errorf("column %s is masked or not readable for the creator of the token", rule.Reads[id])
+			return fmt.Errorf("the token's creator cannot read unmasked values of column %s", rule.Reads[id])
 		}
 	}
 	return nil
@@ -381,7 +382,7 @@ func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privil
 	}
 	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.stmt, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
-			WithHint("With policies, rows can be written only by INSERT, COPY, UPDATE and DELETE, and not in temporal or upsert tables.")
+			WithHint("Row-level security supports only COPY, UPDATE, DELETE, and INSERT without ON CONFLICT DO UPDATE. It does not support writes to temporal or upsert tables.")
 	}
 	if rights.On(o, 0).Has(need) {
 		return nil
@@ -438,7 +439,7 @@ func checkPolicy(ctx *fn.Context, policy *plan.Query, t *schema.Table, rows *col
 	if err != nil {
 		return err
 	}
-	x, err := rowExprOf(root, "a policy on written rows", "it contains a subquery", t.Schema.IndexID)
+	x, err := rowExprOf(root, "a policy check expression", "it contains a subquery", t.Schema.IndexID)
 	if err != nil {
 		return err
 	}

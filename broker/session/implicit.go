@@ -144,7 +144,7 @@ func CheckRequest(stmts []Statement) error {
 	}
 	switch last.Node.Node.(type) {
 	case *pg.Node_VariableSetStmt, *pg.Node_PrepareStmt, *pg.Node_DeclareCursorStmt, *pg.Node_ListenStmt:
-		return sqlerr.Unsupported("changing session state at the end of a request").At(last.Offset).WithHint(hint)
+		return sqlerr.Unsupported("ending a request with SET, PREPARE, DECLARE or LISTEN").At(last.Offset).WithHint(hint)
 	}
 	return nil
 }

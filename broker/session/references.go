@@ -204,7 +204,7 @@ func (s *Session) settleReferences(ctx context.Context, t *ddl.Table, raw string
 		case k == nil:
 			return sqlerr.New(sqlerr.UndefinedTable, "relation %q does not exist", ref.To.Relname).At(loc)
 		case k.Temporary || k.Table == nil || k.Offline != nil || k.Table.Config.Stream != nil:
-			return sqlerr.New(sqlerr.WrongObjectType, "referenced relation %q has no enforced keys", ref.To.Relname).At(loc)
+			return sqlerr.New(sqlerr.WrongObjectType, "a foreign key cannot reference relation %q because keys are not enforced on it", ref.To.Relname).At(loc)
 		default:
 			f.Table, keys, other = k.Raw, k.Table.Keys(), k.Table.Schema
 		}

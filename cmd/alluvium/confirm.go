@@ -53,7 +53,7 @@ func confirm(cmd *cobra.Command, action string) error {
 	}
 	in, ok := cmd.InOrStdin().(*os.File)
 	if !ok || !term.IsTerminal(int(in.Fd())) {
-		return fmt.Errorf("this would %s, but %w", action, errConfirmationRequired)
+		return fmt.Errorf("confirmation is required to %s, but %w", action, errConfirmationRequired)
 	}
 	return prompt(cmd.Context(), in, cmd.ErrOrStderr(), action)
 }

@@ -47,7 +47,7 @@ func rollOut(ctx context.Context, k *kubernetes, name string, period time.Durati
 	set, err := k.partition(ctx, name, 0)
 	for said := ""; err == nil && !set.rolledOut(); set, err = k.statefulSet(ctx, name) {
 		if p := set.Spec.UpdateStrategy.RollingUpdate.Partition; p != 0 {
-			return fmt.Errorf("its partition was changed to %d during the rollout; another upgrade may be running", p)
+			return fmt.Errorf("its rollingUpdate.partition was changed to %d during the rollout; another upgrade may be running", p)
 		}
 		now := fmt.Sprintf("%s: %d pods, %d updated, %d available", name, set.Spec.Replicas, set.Status.UpdatedReplicas, set.Status.AvailableReplicas)
 		if now != said {

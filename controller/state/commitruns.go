@@ -99,11 +99,11 @@ func (t *tx) archiveCommits(c *pb.ArchiveCommits) (proto.Message, error) {
 	}
 	switch {
 	case last == nil || r.GetFirst() != first || !bytes.Equal(last.Hash, r.Hash):
-		return nil, conflict("commits %d to %d are not the oldest in the state, which begins at commit %d", r.GetFirst(), r.GetLast(), first)
+		return nil, conflict("cannot archive commits %d to %d: they do not match the oldest unarchived commits, which begin at commit %d", r.GetFirst(), r.GetLast(), first)
 	case last.Number == t.head:
-		return nil, conflict("commit %d is the latest", last.Number)
+		return nil, conflict("cannot archive commit %d because it is the latest commit", last.Number)
 	case r.Object == "" && len(c.Records) == 0:
-		return nil, invalid("commits %d to %d would have no records", r.First, r.Last)
+		return nil, invalid("cannot archive commits %d to %d: the command has neither their records nor a deep store location", r.First, r.Last)
 	}
 	for n := r.First; n <= r.Last; n++ {
 		t.commits.delete(indexKey(n))

@@ -42,7 +42,7 @@ func TestOldCommits(t *testing.T) {
 	h.must(h.archive(3, "commits/c/1"))
 	gap := h.archive(2, "x")
 	gap.GetArchiveCommits().Run.First++
-	h.refused(api.ErrConflict, "not the oldest", gap)
+	h.refused(api.ErrConflict, "do not match the oldest", gap)
 	if before, list := h.st.OldCommits(2, 2); list != nil {
 		t.Errorf("%d of 3 commits would go, behind %x", len(list), before)
 	}

@@ -104,7 +104,7 @@ func (t *tx) moveBoundary(c *pb.MoveBoundary) (proto.Message, error) {
 	}
 	if c.Boundary != nil {
 		if last := t.lastBoundary(tab.Id); last == nil || last.Time < c.Boundary.Time {
-			return nil, conflict("the rows of %s_OFFLINE do not reach the time boundary %d", tab.Name, c.Boundary.Time)
+			return nil, conflict("the data in %s_OFFLINE ends before the requested time boundary %d", tab.Name, c.Boundary.Time)
 		}
 	}
 	t.setBoundary(tab, clone(c.Boundary))

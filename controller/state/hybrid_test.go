@@ -94,7 +94,7 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m, off, _ := hybrid(t)
 	m.boundary(off, 19) // what was seen before the other half came is seen still
 	m.must(moveBoundary(m, off, 5))
-	m.refused(api.ErrConflict, "do not reach", moveBoundary(m, off, 20))
+	m.refused(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 20))
 	stale := moveBoundary(m, off, 7)
 	m.must(moveBoundary(m, off, 19))
 	m.refused(api.ErrConflict, "moved concurrently", stale)
@@ -114,7 +114,7 @@ func TestBoundaryNeverLeavesAHole(t *testing.T) {
 	m.boundary(off, 12)
 	m.must(deleteOf(off, "anew2"))
 	m.boundary(off, nil)
-	m.refused(api.ErrConflict, "do not reach", moveBoundary(m, off, 0))
+	m.refused(api.ErrConflict, "ends before the requested time boundary", moveBoundary(m, off, 0))
 }
 
 func TestBoundaryGoesWithTheOtherHalf(t *testing.T) {

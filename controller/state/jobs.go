@@ -90,7 +90,7 @@ func (t *tx) openJob(id string) (*pb.Job, error) {
 		return nil, notFound("job %q does not exist", id)
 	}
 	if !JobOpen(j) {
-		return nil, conflict("job %s has already finished: it is %s", id, JobStatusName(j.Status))
+		return nil, conflict("job %s has already finished with status %s", id, JobStatusName(j.Status))
 	}
 	return clone(j), nil
 }

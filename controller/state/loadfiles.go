@@ -93,7 +93,7 @@ func (s *State) checkFiles(l *pb.Load) error {
 	}
 	for _, f := range s.LoadedFiles(l.TableId, l.Files) {
 		if f.State == FileLoaded {
-			return conflict("load %d loaded some of these files after load %d started", f.Load, l.Id)
+			return conflict("some of these files were loaded concurrently by load %d while load %d was in progress", f.Load, l.Id)
 		}
 	}
 	return nil

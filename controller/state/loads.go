@@ -101,7 +101,7 @@ func (t *tx) beginLoad(c *pb.BeginLoad) (proto.Message, error) {
 	}
 	if old := t.loadOfKey(tab.Id, c.Key); old != nil && standing(old) {
 		if old.Mode != c.Mode || old.FromTime != c.FromTime || old.ToTime != c.ToTime {
-			return nil, conflict("load %d has the same key but replaces different data", old.Id)
+			return nil, conflict("load %d has the same idempotency key but a different mode or time range", old.Id)
 		}
 		return t.touchLoad(old), nil
 	}

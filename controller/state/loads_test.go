@@ -108,7 +108,7 @@ func TestBeginLoadIsIdempotent(t *testing.T) {
 	if again := m.load(begin(tab, "k", all)); again.Id != first.Id {
 		t.Errorf("an open load was begun again")
 	}
-	m.refused(api.ErrConflict, "replaces different data", begin(tab, "k", pb.LoadMode_LOAD_APPEND))
+	m.refused(api.ErrConflict, "a different mode or time range", begin(tab, "k", pb.LoadMode_LOAD_APPEND))
 	m.must(stage(first.Id, "a", 1))
 	m.must(commitOf(first.Id, 1))
 	if again := m.load(begin(tab, "k", all)); again.Id != first.Id || again.Status != pb.LoadStatus_LOAD_COMMITTED {
@@ -294,7 +294,7 @@ func TestLoadedFiles(t *testing.T) {
 	f("[{0 0}]", 1, 10)
 	m.must(commitOf(a, 1))
 	f(fmt.Sprintf("[{1 %d} {2 %d} {0 0}]", a, a), 1, 10, 2, 21, 3, 30)
-	m.refused(api.ErrConflict, "loaded some of these files", commitOf(other, 1))
+	m.refused(api.ErrConflict, "files were loaded concurrently", commitOf(other, 1))
 	m.must(tidy(a))
 	for i := range maxFinishedLoads + 5 {
 		l := loadFiles(fmt.Sprint("more", i), uint64(100+i), 1)

@@ -37,7 +37,7 @@ func (s *State) checkAnnounced(c *pb.BeginLoad) error {
 	for _, names := range [][]string{c.Announced, c.Replaces} {
 		for _, name := range names {
 			if id := taken[name]; id != 0 {
-				return conflict("load %d already involves segment %s", id, name)
+				return conflict("load %d is already adding or replacing segment %s", id, name)
 			}
 		}
 	}

@@ -21,7 +21,7 @@ func TestReplaceSegments(t *testing.T) {
 	m.refused(api.ErrConflict, "new names", begin("2", []string{"a"}, []string{"a"}))
 	m.refused(api.ErrConflict, "none", begin("2", []string{"none"}, []string{"b"}))
 	second := m.must(begin("2", []string{"a"}, []string{"b"})).Index
-	m.refused(api.ErrConflict, "already involves segment a", begin("3", []string{"a"}, []string{"c"}))
+	m.refused(api.ErrConflict, "already adding or replacing segment a", begin("3", []string{"a"}, []string{"c"}))
 	m.must(stage(second, "b", 2))
 	m.sees(id, "a")
 	m.must(commitOf(second, 1))

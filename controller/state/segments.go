@@ -164,11 +164,11 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 	case order == 0 && (r.Rows > 0 || r.Records > 0):
 		return invalid("segment %s: %d records in an empty offset range", seg.Name, r.Records)
 	case r.Gap != nil && r.PartitionDone:
-		return invalid("segment %s: gap is after the end of the partition", seg.Name)
+		return invalid("segment %s: an offset gap cannot follow the last segment of a closed partition", seg.Name)
 	case r.NewGeneration && r.Gap == nil:
 		return invalid("segment %s: new stream has no start offset", seg.Name)
 	case r.Gap != nil && !r.NewGeneration && bytes.Compare(r.Gap.ToOffset, r.EndOffset) < 0:
-		return invalid("segment %s: the gap ends before the segment does", seg.Name)
+		return invalid("segment %s: the offset gap ends before the segment's end offset", seg.Name)
 	}
 	return nil
 }

@@ -188,7 +188,7 @@ func sameAccount(tab *pb.Table, forgets bool, old, made []*pb.Segment) error {
 	}
 	switch {
 	case dropped != 0 && tab.GetTemporal() && !forgets:
-		return invalid("table %q is temporal and cannot lose rows, but the new segments are missing some", tab.Name)
+		return invalid("table %q is temporal, so its new segments must contain all rows of the segments that they replace", tab.Name)
 	case was != is:
 		return invalid("the new segments cover %d rows, but the old ones cover %d", is, was)
 	case dropped == 0 && known && len(versions) == 1 && wasSum != isSum:
@@ -275,7 +275,7 @@ func (t *tx) runsOn(l *pb.Load) error {
 		return nil
 	}
 	if job := t.JobNumbered(l.Job); job.GetStatus() != pb.JobStatus_JOB_RUNNING {
-		return conflict("the job of load %d is %s", l.Id, JobStatusName(job.GetStatus()))
+		return conflict("load %d belongs to a job that is not running (status %s)", l.Id, JobStatusName(job.GetStatus()))
 	}
 	if !l.Built {
 		return conflict("load %d is still in progress", l.Id)

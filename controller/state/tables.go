@@ -157,7 +157,7 @@ func (t *tx) checkTableName(in *pb.Table) (other *pb.Table, err error) {
 		case old.Type == in.Type:
 			return nil, conflict("table %s_%s already exists", old.Name, old.Type)
 		case t.cmd.Version < withReplicas:
-			return nil, conflict("table %s_%s exists; a table of both types is not supported yet", old.Name, old.Type)
+			return nil, conflict("table %s_%s exists; hybrid tables are not supported until the cluster has been upgraded", old.Name, old.Type)
 		}
 		other = old
 	}

@@ -117,7 +117,7 @@ func (c *debezium) fillMetadata(op []byte, millis int64, known bool) (reason str
 	change := c.current()
 	removes := change.Op == ingest.ChangeDelete || change.Op == ingest.ChangeTruncate
 	if change.Op == ingest.ChangeTruncate && len(c.d.levels) > 1 {
-		return "TRUNCATE is not supported for a table whose rows are array elements"
+		return "TRUNCATE is not supported for a table that unnests arrays into rows"
 	}
 	fill := func(key string, put func(*Filler) string) {
 		for _, t := range c.d.root.targetsOf(key) {

@@ -101,7 +101,7 @@ func (t *tables) record(message []byte) (Record, error) {
 
 func entry(table [][]byte, i uint64) ([]byte, error) {
 	if i >= uint64(len(table)) {
-		return nil, fmt.Errorf("a subrecord refers to key %d of %d", i, len(table))
+		return nil, fmt.Errorf("a subrecord's key index %d is out of range for %d keys", i, len(table))
 	}
 	return table[i], nil
 }

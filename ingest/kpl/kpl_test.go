@@ -40,8 +40,8 @@ func TestUnpack(t *testing.T) {
 	f([]byte("{}"), "too short")
 	f(theirs[:len(theirs)-1], "checksum")
 	f(sealed("\x0a\x05k"), "not a valid Protobuf message")
-	f(sealed("\x0a\x01k\x1a\x05\x08\x01\x1a\x01x"), "key 1 of 1")
-	f(sealed("\x0a\x01k\x1a\x07\x08\x00\x10\x00\x1a\x01x"), "key 0 of 0")
+	f(sealed("\x0a\x01k\x1a\x05\x08\x01\x1a\x01x"), "key index 1 is out of range")
+	f(sealed("\x0a\x01k\x1a\x07\x08\x00\x10\x00\x1a\x01x"), "key index 0 is out of range")
 	f(sealed("\x0a\x01k\x1a\x02\x08\x00"), "has no partition key or no data")
 }
 

@@ -99,7 +99,7 @@ func (r *runs) next() ([]uint32, error) {
 			continue
 		}
 		if first != r.row {
-			return nil, corrupt("a run begins at row %d, not %d", first, r.row)
+			return nil, corrupt("a run of sorted values begins at row %d, expected %d", first, r.row)
 		}
 		r.end = last + 1
 	}

@@ -169,7 +169,7 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 	start, err1 := strconv.ParseInt(s.indexes[key+".startOffset"], 10, 64)
 	size, err2 := strconv.ParseInt(s.indexes[key+".size"], 10, 64)
 	if err1 != nil || err2 != nil || s.files[indexesFile] == nil {
-		return nil, corrupt("%s has no location", kind)
+		return nil, corrupt("%s has no location in index_map", kind)
 	}
 	if size == 0 {
 		return nil, unsupported("a %s stored outside the segment", kind)

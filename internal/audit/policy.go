@@ -130,7 +130,7 @@ func (p *Policy) setEvents(v string) (err error) {
 		case slices.Contains(allKinds, Kind(w)):
 			p.Kinds = append(p.Kinds, Kind(w))
 		default:
-			err = fmt.Errorf("must be none, or a list of all, changes, login, rights, ddl, admin, erasure, write and query, not %q", w)
+			err = fmt.Errorf("must be \"none\" or a list of event kinds (all, changes, login, rights, ddl, admin, erasure, write, query), not %q", w)
 		}
 	}
 	slices.Sort(p.Kinds)

@@ -153,7 +153,7 @@ func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
 	}
 	refused(ann, TokenRequest{Life: time.Hour, Roles: []string{"shop"}}, "only administrators")
 	refused(eve, TokenRequest{Life: time.Hour, Roles: []string{"sales"}}, "only administrators")
-	refused(ann, TokenRequest{Life: time.Hour, Attributes: shop.Attributes}, "require roles")
+	refused(ann, TokenRequest{Life: time.Hour, Attributes: shop.Attributes}, "must also specify roles")
 	refused(asToken, TokenRequest{Life: time.Hour}, "outlive")
 	refused(b.emergency(), TokenRequest{Life: time.Hour}, "outlive")
 	refused(root, TokenRequest{Life: MaxTokenTime + 1}, "token lifetime")

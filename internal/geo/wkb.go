@@ -200,7 +200,7 @@ func (r *wkbReader) head(depth int) Kind {
 	switch {
 	case r.err != nil:
 	case code&(zFlag|mFlag) != 0 || kind > 1000 && kind < 4000:
-		r.err = fmt.Errorf("%w: more than two coordinates", ErrUnsupported)
+		r.err = fmt.Errorf("%w: points with Z or M coordinates", ErrUnsupported)
 	case kind < uint32(KindPoint) || kind > uint32(KindCollection):
 		r.fail("unknown geometry type %d", kind)
 	}
@@ -214,7 +214,7 @@ const partSize = 9
 func (r *wkbReader) geometry(only Kind, depth int) Geometry {
 	g := Geometry{Kind: r.head(depth)}
 	if only != 0 && r.err == nil && g.Kind != only {
-		r.fail("%s in a Multi%s", g.Kind, only)
+		r.fail("a %s is not allowed in a Multi%s", g.Kind, only)
 	}
 	if depth > maxNesting {
 		r.fail("collections are nested more than %d levels deep", maxNesting)

@@ -143,7 +143,7 @@ func TestRolesOverHTTP(t *testing.T) {
 	}{
 		{"ann", "POST /sql", query("SELECT x, user_attribute('desk') FROM a"), 200, `[[1,"eu"]]`},
 		{"ann", "GET /tables", "", 200, ""},
-		{"ann", "GET /tables/a/size", "", 403, "SELECT on all of table a"},
+		{"ann", "GET /tables/a/size", "", 403, `on all rows and columns of table \"a\" (or MONITOR`},
 		{"ann", "GET /tables/c/size", "", 200, ""},
 		{"ann", "GET /segments/a/any", "", 403, ""},
 		{"ann", "GET /instances", "", 403, "MONITOR"},

@@ -214,7 +214,7 @@ func (f *folder) GetRange(_ context.Context, key string, off int64, p []byte) er
 	}
 	defer file.Close()
 	if _, err := file.ReadAt(p, off); errors.Is(err, io.EOF) {
-		return fmt.Errorf("%w: %s from %d", ErrRange, key, off)
+		return fmt.Errorf("%w: %s at offset %d", ErrRange, key, off)
 	} else if err != nil {
 		return err
 	}

@@ -149,7 +149,7 @@ func (s *s3Store) GetRange(ctx context.Context, key string, off int64, p []byte)
 	defer out.Body.Close()
 	n, err := io.ReadFull(out.Body, p)
 	if errors.Is(err, io.ErrUnexpectedEOF) && int64(n) == aws.ToInt64(out.ContentLength) {
-		return fmt.Errorf("%w: %s from %d", ErrRange, key, off)
+		return fmt.Errorf("%w: %s at offset %d", ErrRange, key, off)
 	}
 	return err
 }

@@ -106,7 +106,7 @@ func (r *Rule) term(term string, lane bool) error {
 	case lane && (key == "slots" || key == "queue" || key == "rows"):
 		return r.number(key, v)
 	default:
-		return fmt.Errorf("unknown key %q: use user, application, text or shape, or for lanes also rows, slots or queue", key)
+		return fmt.Errorf("unknown key %q: use user, application, text or shape; a workload queue also accepts rows, slots and queue", key)
 	}
 	return nil
 }

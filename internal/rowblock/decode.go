@@ -110,7 +110,7 @@ func (r *reader) nulls(n int) column.Bitmap {
 		out[i] = binary.LittleEndian.Uint64(raw[8*i:])
 	}
 	if rest := n & 63; rest != 0 && words == column.Words(n) && out[words-1]>>rest != 0 {
-		r.fail("NULL flags after the last row")
+		r.fail("the NULL bitmap has bits set past the last row")
 	}
 	return out
 }
@@ -192,7 +192,7 @@ func numbers[T number](r *reader, n int) []T {
 	width := r.count(8)
 	low, used := binary.Varint(r.data)
 	if used <= 0 || width != 0 && width != 1 && width != 2 && width != 4 && width != 8 {
-		r.fail("numbers have no width")
+		r.fail("invalid header of an integer array")
 		return nil
 	}
 	r.data = r.data[used:]

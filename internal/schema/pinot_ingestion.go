@@ -156,7 +156,7 @@ func (r *tableReader) readComplexTypes(o *object) {
 	switch mode, _ := o.str("collectionNotUnnestedToJson"); strings.ToUpper(mode) {
 	case "", "NON_PRIMITIVE":
 	case "ALL", "NONE":
-		o.warn("collectionNotUnnestedToJson", "the column type decides: a multi-value column receives the array's elements, and any other column receives its JSON")
+		o.warn("collectionNotUnnestedToJson", "has no effect: a multi-value column stores the array's elements, and any other column stores the array as JSON")
 	default:
 		o.fail("collectionNotUnnestedToJson", "%q is not one of NON_PRIMITIVE, ALL or NONE", mode)
 	}

@@ -225,7 +225,7 @@ func (r *tableReader) readGroups(m *object) {
 			m.fail(key, "must be CONSUMING, COMPLETED, OFFLINE or a tier with a serverTag")
 		}
 		if (name == GroupsOffline) == (r.typ == Realtime) && (name == GroupsOffline || name == GroupsConsuming || name == GroupsCompleted) {
-			m.fail(key, "a table of type %s has no such segments", r.typ)
+			m.fail(key, "does not apply to a table of type %s", r.typ)
 		}
 		r.cfg.Placement.Groups[name] = o.readGroup()
 	}
@@ -275,7 +275,7 @@ func (o *object) readReplicaGroups(p *object, g *GroupConfig) {
 		p.fail("replicaGroupBased", "must be true when numPartitions or numInstancesPerReplicaGroup is set")
 	}
 	if g.PerReplicaGroup > 0 && g.PerPartition > g.PerReplicaGroup {
-		p.fail("numInstancesPerPartition", "%d is more than the %d servers of a replica group", g.PerPartition, g.PerReplicaGroup)
+		p.fail("numInstancesPerPartition", "%d exceeds numInstancesPerReplicaGroup (%d)", g.PerPartition, g.PerReplicaGroup)
 	}
 	p.silent("minimizeDataMovement")
 	p.ignore("partitionColumn") // partitions are those of the segments

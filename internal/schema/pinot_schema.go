@@ -136,7 +136,7 @@ func readField(o *object, role Role) Field {
 	f.Transform = o.expression("transformFunction")
 	o.ignore("virtualColumnProvider", "maxLengthExceedStrategy", "allowTrailingZeros")
 	if kind, ok := o.str("fieldType"); ok && !strings.EqualFold(kind, role.String()) {
-		o.fail("fieldType", "%q conflicts with the list that contains the field", kind)
+		o.fail("fieldType", "%q does not match the list (dimensionFieldSpecs, metricFieldSpecs or dateTimeFieldSpecs) that contains the field", kind)
 	}
 	o.silent("tags")
 	o.done()

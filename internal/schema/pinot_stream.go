@@ -174,7 +174,7 @@ func (r *tableReader) readOldSize(o *object) {
 	case n < 0:
 		o.fail(key, "must not be negative")
 	case n > 0:
-		o.warn(key, "a number without a unit is a row count")
+		o.warn(key, "the value has no unit, so it is treated as a row count")
 		r.cfg.Stream.FlushRows = n
 	}
 }

@@ -107,7 +107,7 @@ func TestTableErrors(t *testing.T) {
 		{`,"tierConfigs":[{"name":"x"}]`, "tierConfigs[0].serverTag: is missing"},
 		{`,"tierConfigs":[{"name":"x","serverTag":"a","segmentSelectorType":"time","segmentAge":"old"}]`, `tierConfigs[0].segmentAge: "old" is not a period`},
 		{`,"tierConfigs":[{"name":"OFFLINE","serverTag":"a","segmentSelectorType":"fixed"}]`, "reserved"},
-		{`,"instanceAssignmentConfigMap":{"OFFLINE":{}}`, "a table of type REALTIME has no such segments"},
+		{`,"instanceAssignmentConfigMap":{"OFFLINE":{}}`, "does not apply to a table of type REALTIME"},
 		{`,"instanceAssignmentConfigMap":{"cold":{}}`, "must be CONSUMING, COMPLETED, OFFLINE or a tier"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"replicaGroupPartitionConfig":{"replicaGroupBased":true}}}`, "numReplicaGroups: is missing"},
 		{`,"instanceAssignmentConfigMap":{"CONSUMING":{"constraintConfig":{"constraints":["a"]}}}`, "constraintConfig: is not supported yet"},

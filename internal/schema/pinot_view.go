@@ -13,7 +13,7 @@ func (r *tableReader) readView(o *object) {
 	const path = "task.taskTypeConfigsMap." + TaskMaterializedView
 	switch is := o.boolean("isMaterializedView", false); {
 	case !is && task != nil:
-		o.fail("isMaterializedView", "must be true for a table with %s, which replaces its rows", TaskMaterializedView)
+		o.fail("isMaterializedView", "must be true when %s is configured, because that task overwrites the table's rows", TaskMaterializedView)
 	case is && strings.TrimSpace(task[ViewQuery]) == "":
 		o.doc.fail(path+"."+ViewQuery, "is required: specify the query of the materialized view")
 	}

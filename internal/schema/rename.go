@@ -51,7 +51,7 @@ func RenameField(doc []byte, old, now string, rename ExpressionRenamer) ([]byte,
 	}
 	at := s.Index(old)
 	if at < 0 || s.Index(now) >= 0 {
-		return nil, fmt.Errorf("schema %q has no column %q, or already has %q", s.Name, old, now)
+		return nil, fmt.Errorf("schema %q: cannot rename column %q to %q: the column does not exist, or the new name is already in use", s.Name, old, now)
 	}
 	if err := s.Rename(at, now, rename); err != nil {
 		return nil, err

@@ -111,7 +111,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 		case s.Writable && cfg.Upsert == nil:
 			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig: other stream tables cannot be written with SQL", keyWritable)
 		case s.Commits != (StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
-			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.… and alluvium.op apply only to temporal tables (temporalConfig)")
+			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
 		}
 		return
 	}

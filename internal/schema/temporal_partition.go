@@ -48,7 +48,7 @@ func (v *validator) partitionBy(t *Temporal) {
 		case term.Column != t.ValidFrom && !t.InKey(term.Column):
 			v.fail("%s: %q is neither a key column nor the valid-time start column %q", path, term.Column, t.ValidFrom)
 		case term.Unit != 0 && term.Column != t.ValidFrom:
-			v.fail("%s: only %q can be truncated, not %q", path, t.ValidFrom, term.Column)
+			v.fail("%s: a time unit can be applied only to the valid-time start column %q, not to %q", path, t.ValidFrom, term.Column)
 		case term.Unit != 0 && term.Unit < GranularityDay && at >= 0 && v.schema.Fields[at].Type.ID == TypeDate:
 			v.fail("%s: %q is a date and cannot be truncated to %s", path, term.Column, term.Unit)
 		}

@@ -49,5 +49,5 @@ func registerHistory(r *registry) {
 
 func forgotten(message string, args ...any) error {
 	return sqlerr.New(sqlerr.PastForgotten, message, args...).
-		WithHint("The table is read as of a time taken from each row on the other side of the join. Use WHERE to exclude rows with earlier times.")
+		WithHint("Each row on the other side of the join supplies the time at which the table is read. Use WHERE to exclude rows whose time is before the retained history.")
 }

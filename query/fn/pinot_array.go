@@ -229,7 +229,7 @@ func generateArray(c *call, i int) error {
 		n = float64((end.I-x.I)/step.I + 1)
 	}
 	if !(n >= 0) || math.IsInf(n, 0) {
-		return sqlerr.New(sqlerr.InvalidParameter, "the step does not lead from the start value to the end value")
+		return sqlerr.New(sqlerr.InvalidParameter, "the end value cannot be reached from the start value with this step")
 	}
 	if err := c.listRoom(int(min(n, math.MaxInt32))); err != nil {
 		return err

@@ -18,10 +18,10 @@ func (x *exprBinder) validAtSample(f *pg.FuncCall) (Expr, error) {
 	case code == sqlerr.UndefinedColumn && !x.hidesValidTime(validFrom):
 		return &Const{Value: column.BoolValue(true)}, nil
 	case code == sqlerr.UndefinedColumn:
-		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a view or subquery that hides the valid time of a temporal table").
+		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a view or subquery that omits the valid-time columns of a temporal table").
 			WithHint("Include _valid_from and _valid_to in its select list, or read the table with FOR VALID_TIME AS OF.")
 	case code == sqlerr.UndefinedTable:
-		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a table that is hidden by a join")
+		return nil, sqlerr.Unsupported("VALID_TIME EVERY over a table whose name is hidden by a join alias")
 	default:
 		return nil, err
 	}

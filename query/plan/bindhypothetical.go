@@ -25,7 +25,7 @@ func (x *exprBinder) hypothetical(f *pg.FuncCall, name string) (Expr, error) {
 		return nil, sqlerr.New(sqlerr.UndefinedFunction, "%s requires as many arguments as there are ORDER BY expressions", name).At(int(f.Location))
 	}
 	if x.sel != nil && x.sel.hasGroupingSets() && slices.ContainsFunc(f.Args, hasColumnRef) {
-		return nil, sqlerr.Unsupported(name + " WITHIN GROUP of a column with grouping sets").At(int(f.Location))
+		return nil, sqlerr.Unsupported("a column reference in a direct argument of " + name + " in a query with grouping sets").At(int(f.Location))
 	}
 	s := syntax{f.Location}
 	before, equal := s.places(f)

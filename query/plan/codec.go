@@ -348,7 +348,7 @@ func (d *decoder) expr() Expr {
 func (d *decoder) colRef() Expr {
 	i := d.uvarint()
 	if i >= uint64(len(d.cols)) {
-		d.fail("column %d of %d", i, len(d.cols))
+		d.fail("column index %d is out of range for %d columns", i, len(d.cols))
 		return nullExpr
 	}
 	c := &d.cols[i]

@@ -353,7 +353,7 @@ func (d *decoder) settings() map[string]string {
 	for i := range n {
 		k := d.string()
 		if i > 0 && k <= prev {
-			d.fail("settings out of order")
+			d.fail("settings are not sorted by name")
 		}
 		prev = k
 		m[k] = d.string()

@@ -48,7 +48,7 @@ func (d *decoder) joins(l *Leaf) {
 	for i := range l.Cols {
 		c := &l.Cols[i]
 		if c.Join, c.BuildCol = d.uint32(), d.uint32(); c.Join > uint32(n-1) || c.Join > 0 && (c.ID != 0 || c.Pseudo != "") {
-			d.fail("column refers to join %d of %d", c.Join, n-1)
+			d.fail("invalid column reference to join %d (the leaf has %d joins)", c.Join, n-1)
 		}
 	}
 	for range n - 1 {

@@ -51,7 +51,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
 		if text == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "%s has more than %d steps, or a mode that is not a string constant", name, n).At(nodeLoc(m))
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "the arguments of %s after its %d step predicates are modes and must be string constants", name, n).At(nodeLoc(m))
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}

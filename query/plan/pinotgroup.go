@@ -24,7 +24,7 @@ func elementOf(list Expr) Expr {
 	return &Call{Args: []Expr{list}, Typ: t.Elem(), Fn: &fn.Func{
 		Name: elementName, Args: []schema.Type{t}, Ret: t.Elem(), Volatility: fn.Volatile,
 		Eval: func(*fn.Context, []*column.Vector, int, column.Bitmap, *column.Vector) error {
-			return sqlerr.Unsupported("using an element of a multi-value column outside of its GROUP BY")
+			return sqlerr.Unsupported("using an element of a multi-value column outside the query that groups by the column")
 		},
 	}}
 }

@@ -140,7 +140,7 @@ func (d *decoder) split(send *Send) *Split {
 		s.Bounds = append(s.Bounds, d.varint())
 	}
 	if s.Key >= len(send.Keys) || slices.Max(s.Owners) >= len(send.To) || !slices.IsSorted(s.Bounds) {
-		d.fail("invalid partitioning by key %d of %d among %d receivers", s.Key, len(send.Keys), len(send.To))
+		d.fail("invalid range partitioning: key index %d, %d keys, %d receivers", s.Key, len(send.Keys), len(send.To))
 	}
 	return s
 }

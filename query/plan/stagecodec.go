@@ -233,7 +233,7 @@ func (d *decoder) joinNode() Node {
 		n.Asof.Right = d.expr()
 	}
 	if n.Kind > JoinAnti || len(n.LeftKeys) == 0 || len(n.LeftKeys) != len(n.RightKeys) {
-		d.fail("invalid join of type %d with %d and %d keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
+		d.fail("invalid join: type %d, %d left keys, %d right keys", n.Kind, len(n.LeftKeys), len(n.RightKeys))
 		return nothing
 	}
 	n.Out = slices.Clone(n.Left.Columns())

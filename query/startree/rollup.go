@@ -125,7 +125,7 @@ func (r *rollup) key(e plan.Expr) {
 		f := &r.table.Schema.Fields[i]
 		switch {
 		case isTime(f.Type):
-			r.fail("it uses individual timestamps of %s instead of date_trunc in UTC", f.Name)
+			r.fail("it uses time column %s without truncating it with date_trunc in UTC", f.Name)
 		case !schema.CanSplitStarTree(f.Type) || r.table.Config != nil && slices.Contains(r.table.Config.Indexing.NoDictionary, f.Name):
 			r.fail("%s has no dictionary", f.Name)
 		}

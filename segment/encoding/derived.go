@@ -72,7 +72,7 @@ func (d *DerivedIDs[T]) over(base IDs) IDs { return &DerivedIDs[T]{base, d.table
 func newDerived[T tableEntry](body []byte, base IDs, baseCard, card int) (IDs, error) {
 	var t T
 	if len(body) != baseCard*int(unsafe.Sizeof(t)) {
-		return nil, segment.Corruptf("table of %d ids does not match a buffer of %d bytes", baseCard, len(body))
+		return nil, segment.Corruptf("dictionary id mapping with %d entries does not match a buffer of %d bytes", baseCard, len(body))
 	}
 	d := &DerivedIDs[T]{base, View[T](body)}
 	for _, id := range d.table {

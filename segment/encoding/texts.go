@@ -62,7 +62,7 @@ func NewTexts(buf []byte, n int, t schema.Type) (*Texts, error) {
 	}
 	x := &Texts{typ: t, n: n, size: int64(binary.LittleEndian.Uint64(buf)), shift: buf[8]}
 	if x.size < 0 || x.size > math.MaxUint32 || x.shift > maxTextsShift {
-		return nil, segment.Corruptf("invalid packed strings of %d bytes in blocks of 2^%d", x.size, x.shift)
+		return nil, segment.Corruptf("invalid packed string header: total size %d bytes, block size 2^%d", x.size, x.shift)
 	}
 	count := (n-1)>>x.shift + 1
 	table, heads := align64(count*textsEntryBytes), 4*(count+1)

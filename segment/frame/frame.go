@@ -101,7 +101,7 @@ func (r *Reader) Int() int64 {
 func (r *Reader) Count() int {
 	n := r.Uint()
 	if n > uint64(len(r.dir)) {
-		r.fail("more parts than bytes")
+		r.fail("element count exceeds the remaining size of the directory")
 		return 0
 	}
 	return int(n)

@@ -165,7 +165,7 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	v := e.Values
 	switch {
 	case v == nil || e.N != rows || e.IDs == nil && v.N != rows || e.IDs != nil && len(e.IDs) != rows:
-		return fmt.Errorf("%w: vector without %d rows", ErrBatch, rows)
+		return fmt.Errorf("%w: a vector is missing or does not have %d rows", ErrBatch, rows)
 	case v.Kind() != w.typ.Kind() || v.Const:
 		return fmt.Errorf("%w: %s vector (constant: %t) for type %s", ErrBatch, v.Kind(), v.Const, w.typ)
 	case v.Kind() == schema.KindList && v.Elems.Kind() != w.typ.Elem().Kind():

@@ -212,7 +212,7 @@ func readValues(r *frame.Reader, t schema.Type, fresh bool) (values, error) {
 func readCoded[T any](r *frame.Reader, c *code[T]) (values, error) {
 	buf := r.Array()
 	if len(buf) != segment.BlockRows*c.size {
-		return nil, segment.Corruptf("invalid block of %d bytes with values of %d bytes", len(buf), c.size)
+		return nil, segment.Corruptf("invalid block size of %d bytes for %d-byte values", len(buf), c.size)
 	}
 	return &codedValues[T]{buf: buf, code: c}, nil
 }

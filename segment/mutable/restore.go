@@ -94,7 +94,7 @@ func (w *columnWriter) learn(p *part, fresh *column.Vector, scratch []uint32) er
 		}
 	}
 	if w.dict.size() != p.known || p.ids != nil && int(p.hi) >= max(p.known, 1) {
-		return segment.Corruptf("invalid ids up to %d with %d of %d dictionary values", p.hi, w.dict.size(), p.known)
+		return segment.Corruptf("block does not match its dictionary: highest id %d, %d dictionary values, expected %d values", p.hi, w.dict.size(), p.known)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ func (r *resolver) extended(s *source) (segment.Segment, error) {
 			v.add(x.ID(), r.commits(s, x, nil))
 		case SystemTo: // of all rows NULL, as is a column that is not there
 		default:
-			return nil, fmt.Errorf("unknown extra column %d", x.Kind)
+			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
 		}
 	}
 	return v, nil
@@ -126,7 +126,7 @@ func (r *resolver) cutView(s *source, cuts []cut) (*view, error) {
 		case x.Kind == SystemTo:
 			v.add(id, r.moments(x, cuts, func(c *cut) uint64 { return c.until }))
 		case x.Kind > Commit:
-			return nil, fmt.Errorf("unknown extra column %d", x.Kind)
+			return nil, fmt.Errorf("unknown kind of temporal system column: %d", x.Kind)
 		default:
 			v.add(id, r.extra(s, x, docs, from, to))
 		}

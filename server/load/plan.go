@@ -95,7 +95,7 @@ func plan(ctx context.Context, opt *Options, inputs []file.Input) (*planner, err
 		u := &p.units[i]
 		u.name = p.name(u)
 		if seen[u.name] {
-			return nil, fmt.Errorf("inputs %v are listed twice", u.inputs(inputs)[0].Path)
+			return nil, fmt.Errorf("input %v is listed twice", u.inputs(inputs)[0].Path)
 		}
 		seen[u.name] = true
 	}

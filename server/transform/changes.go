@@ -117,9 +117,9 @@ func (r *changeRules) begin(p *pipeline, changes []ingest.Change) {
 	for _, record := range p.origin {
 		switch op := changes[record].Op; {
 		case op == ingest.ChangeTruncate && !r.truncates:
-			p.reject(record, "TRUNCATE requires an upsert table with deleted_by and a NOT NULL key that is not writable with SQL")
+			p.reject(record, "TRUNCATE events require an upsert table that has a deleted_by column and a NOT NULL key and does not accept SQL writes")
 		case op == ingest.ChangeDelete && r.ignoresDeletes:
-			p.reject(record, "a delete requires a boolean column named by deleted_by")
+			p.reject(record, "delete events require the table option deleted_by, which names a boolean column")
 		}
 	}
 	for i, record := range p.origin {

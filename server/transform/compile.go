@@ -325,7 +325,7 @@ func (c *compiler) raw(name string) *value {
 // emit lays out what a rule computes. Rows that have a value as own keep it.
 func (c *compiler) emit(r *rule, to schema.Field, own *value) *value {
 	if r.emitted {
-		c.fail(r.describe(), errors.New("it is computed from an array that depends on it"))
+		c.fail(r.describe(), errors.New("it has a circular dependency through an unnested array"))
 		return &value{}
 	}
 	r.emitted = true

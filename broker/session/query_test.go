@@ -516,3 +516,17 @@ func TestManySessions(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+func TestLookupTableNames(t *testing.T) {
+	s := openSession(t, testengine.New(t).Engine(session.Config{}), session.Options{})
+	for table, code := range map[string]string{
+		"events": "", "public.events": "", testengine.Database + ".public.events": "",
+		".": sqlerr.InvalidParameter, "events.": sqlerr.InvalidParameter, ".events": sqlerr.InvalidParameter,
+		"a.b.public.events": sqlerr.InvalidParameter,
+	} {
+		_, err := ask(s, "SELECT lookup('"+table+"', 'product', 'qty', qty) FROM events")
+		if (err != nil || code != "") && sqlerr.Code(err) != code {
+			t.Errorf("%q: got %v, want SQLSTATE %q", table, err, code)
+		}
+	}
+}

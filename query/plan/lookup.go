@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"slices"
+	"strings"
+
 	pg "github.com/sqlc-dev/oliphant"
 
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/sql"
 )
@@ -27,8 +29,14 @@ func (x *exprBinder) lookUp(f *pg.FuncCall) (Expr, error) {
 		case name == "":
 			return nil, bad
 		case i == 0:
-			space, relation := schema.SplitSchema(name)
-			table.From = sql.From(sql.Table(space, relation, ""))
+			parts := strings.Split(name, ".")
+			if len(parts) > 3 || slices.Contains(parts, "") {
+				return nil, bad
+			}
+			parts = append(make([]string, 3-len(parts)), parts...) // database, schema, table
+			from := sql.Table(parts[1], parts[2], "")
+			from.Catalogname = parts[0]
+			table.From = sql.From(from)
 		case i == 1:
 			table.Columns = append(table.Columns, sql.As(sql.Column(name), value))
 		default:

@@ -466,6 +466,8 @@ func TestFormatsAgree(t *testing.T) {
 	f("a.csv", csv)
 	f("a.csv.gz", gzipBytes(csv))
 	f("a.csv.zst", zstdBytes(csv))
+	// The second frame is empty, and declares a larger window (16 MiB) than the first.
+	f("a.csv.zst", append(zstdBytes(csv), "\x28\xb5\x2f\xfd\x00\x70\x01\x00\x00"...))
 	f("a.tsv", writeCSVWith(rows, "\t"))
 	f("a.json", lines)
 	f("a.ndjson.gz", gzipBytes(lines))

@@ -48,11 +48,11 @@ func (s *stream) decompress() error {
 		s.text, err = gzip.NewReader(raw)
 		return err
 	case bytes.HasPrefix(head, magicZstd):
-		window := zstdWindow(head, s.in.decodedLimit())
-		if err := s.memory.reserve(inputMemory, window); err != nil {
+		limit := s.in.decodedLimit()
+		if err := s.memory.reserve(inputMemory, zstdWindow(head, limit)); err != nil {
 			return err
 		}
-		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(max(window, commonZstdWindow))))
+		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)))
 		if err == nil {
 			s.text, s.closer = z, z.Close
 		}
@@ -76,11 +76,8 @@ func (s *stream) decompress() error {
 	return nil
 }
 
-// commonZstdWindow is the window that the zstd format recommends every decoder to support.
-const commonZstdWindow = 8 << 20
-
 // zstdWindow returns the size of the window that the first frame declares, up to limit. Later
-// frames must not need more than that or commonZstdWindow.
+// frames may declare a larger window, which only limit bounds.
 func zstdWindow(head []byte, limit int) int {
 	var h zstd.Header
 	if h.Decode(head) != nil {

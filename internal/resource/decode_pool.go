@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// stallTimeout is how long readers wait for a pool in which no memory is released.
+// stallTimeout is how long the oldest request waits before it may overdraw the pool.
 const stallTimeout = 30 * time.Second
 
 // DecodePool is the memory that readers share to decompress and decode files and stream batches.
@@ -20,7 +20,7 @@ const stallTimeout = 30 * time.Second
 // size of the pool plus the limit of one reader.
 //
 // A reader can also stop with its lease held, for example because its consumer waits for a seal.
-// If nothing is released for stallTimeout, one more lease may overdraw the pool.
+// If the oldest request is not granted for stallTimeout, one more lease may overdraw the pool.
 type DecodePool struct {
 	size int64
 
@@ -28,7 +28,7 @@ type DecodePool struct {
 	used       int64 // by the leases that do not overdraw
 	overdrafts int
 	waiters    []*leaseWaiter // oldest first
-	progress   time.Time      // the last release or admission while readers waited
+	progress   time.Time      // when the oldest request began to wait or its predecessor was granted
 }
 
 type leaseWaiter struct {
@@ -137,10 +137,13 @@ func (p *DecodePool) grant(l *Lease, n int64, mayOverdraw bool) bool {
 // admit grants the requests that can be granted, and the oldest in any case if stalled is set. mu
 // is held.
 func (p *DecodePool) admit(stalled bool) {
-	p.progress = time.Now()
+	oldest := true
 	p.waiters = slices.DeleteFunc(p.waiters, func(w *leaseWaiter) bool {
 		ok := p.grant(w.lease, w.bytes, stalled || p.overdrafts == 0)
-		if stalled = false; ok {
+		if ok && oldest {
+			p.progress = time.Now()
+		}
+		if stalled, oldest = false, false; ok {
 			close(w.granted)
 		}
 		return ok

@@ -62,3 +62,25 @@ func TestDecodePoolSurvivesStalledReader(t *testing.T) {
 		}
 	})
 }
+
+// Small readers that come and go must not keep a large request waiting behind a stalled reader.
+func TestDecodePoolDoesNotStarveLargeRequest(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		p := NewDecodePool(100)
+		if err := p.NewLease().Grow(t.Context(), 500); err != nil {
+			t.Fatal(err)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2*stallTimeout)
+		var small sync.WaitGroup
+		defer small.Wait()
+		defer cancel()
+		small.Go(func() {
+			for l := p.NewLease(); ctx.Err() == nil && l.Grow(ctx, 10) == nil; l.Release() {
+				time.Sleep(time.Second)
+			}
+		})
+		if err := p.NewLease().Grow(ctx, 200); err != nil {
+			t.Error(err)
+		}
+	})
+}

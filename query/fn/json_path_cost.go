@@ -81,7 +81,7 @@ func (c *predicateCostChecker) walk(node ast.Node, item, current any, emit func(
 	case *ast.ArrayIndexNode:
 		for _, subscript := range n.Subscripts() {
 			c.walk(subscript, item, current, discardItem)
-			eachSubscripted(item, subscript, next)
+			c.eachSubscripted(item, subscript, next)
 		}
 	case *ast.AnyNode:
 		eachDescendant(item, next)
@@ -182,16 +182,50 @@ func eachDescendant(item any, f func(any)) {
 	}
 }
 
-// eachSubscripted calls f for the element at a constant subscript, and otherwise for all elements.
-func eachSubscripted(item any, subscript ast.Node, f func(any)) {
+// eachSubscripted calls f for the elements that a constant subscript or range selects, and otherwise
+// for all elements.
+func (c *predicateCostChecker) eachSubscripted(item any, subscript ast.Node, f func(any)) {
 	elements, isArray := item.([]any)
-	if bounds, ok := subscript.(*ast.BinaryNode); ok && isArray && bounds.Right() == nil {
-		if index, ok := bounds.Left().(*ast.IntegerNode); ok && index.Next() == nil {
-			if i := index.Int(); i >= 0 && i < int64(len(elements)) {
+	if bounds, ok := subscript.(*ast.BinaryNode); ok && isArray {
+		last := int64(len(elements)) - 1
+		from, known := c.constantIndex(bounds.Left(), last)
+		to := from
+		if known && bounds.Right() != nil {
+			to, known = c.constantIndex(bounds.Right(), last)
+		}
+		if known {
+			for i := max(from, 0); i <= min(to, last); i++ {
 				f(elements[i])
 			}
 			return
 		}
 	}
 	unwrapItem(item, f)
+}
+
+// constantIndex evaluates sums and differences of integers, integer variables and last.
+func (c *predicateCostChecker) constantIndex(node ast.Node, last int64) (index int64, ok bool) {
+	if node == nil || node.Next() != nil {
+		return 0, false
+	}
+	switch n := node.(type) {
+	case *ast.IntegerNode:
+		return n.Int(), true
+	case *ast.ConstNode:
+		return last, n.Const() == ast.ConstLast
+	case *ast.VariableNode:
+		number, _ := c.vars[n.Text()].(json.Number)
+		i, err := number.Int64()
+		return i, err == nil
+	case *ast.BinaryNode:
+		if op := n.Operator(); op == ast.BinaryAdd || op == ast.BinarySub {
+			left, leftOK := c.constantIndex(n.Left(), last)
+			right, rightOK := c.constantIndex(n.Right(), last)
+			if op == ast.BinarySub {
+				right = -right
+			}
+			return left + right, leftOK && rightOK
+		}
+	}
+	return 0, false
 }

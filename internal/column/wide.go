@@ -115,6 +115,16 @@ func (v *Vector) digits(i int) []byte {
 	return v.Data[from:to:to]
 }
 
+// WideDigits returns an upper bound on the number of decimal digits of the wide number in row i,
+// or 0 if the number is not wide. A number such as 1e-16000 has far more digits than bytes.
+func (v *Vector) WideDigits(i int) int {
+	b := v.Value(i).B
+	if len(b) < wideHeader {
+		return 0
+	}
+	return max(int(binary.LittleEndian.Uint16(b))+1, (len(b)-wideHeader)*5/2+1)
+}
+
 // AppendNumeric appends n to a vector of KindDecimal.
 func (v *Vector) AppendNumeric(n Numeric) { v.Append(NumericValue(v.Type, n)) }
 

@@ -379,6 +379,12 @@ func castLists(c *castArgs) error {
 	if v.Type.More != c.to.More && from < to {
 		return ErrMixedDimensions()
 	}
+	if v.Elems.Wide() {
+		// Each element alone can be too small to be charged.
+		if err := c.ctx.Room(int64(listBytes(v, from, to))); err != nil {
+			return err
+		}
+	}
 	elems := v.Elems.Slice(from, to)
 	if err := castRows(c.ctx, elems, c.to.Elem(), nil, c.out.Elems, true); err != nil {
 		return err

@@ -179,3 +179,20 @@ func TestPadWithInvalidUTF8(t *testing.T) {
 		t.Errorf("got %q, %v", got.B, err)
 	}
 }
+
+func TestArraysOfWideNumericsAreCharged(t *testing.T) {
+	tiny, err := ParseText(nil, []byte("1e-16000"), schema.Numeric)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := hostile.List(schema.Numeric.AsList(), slices.Repeat([]column.Value{tiny}, 2000)...)
+	if _, err := callWithin(t, "array_to_string", list, column.TextValue(",")); err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("array_to_string: got %v, want SQLSTATE 53200", err)
+	}
+	for _, to := range []schema.Type{schema.Text, schema.Text.AsList()} {
+		ctx := &Context{Context: t.Context(), Memory: resource.NewAccount(16 << 20)}
+		if _, err := CastValue(ctx, list, to); err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("the cast to %v: got %v, want SQLSTATE 53200", to, err)
+		}
+	}
+}

@@ -127,7 +127,7 @@ func heavy(args []*column.Vector) int {
 	every := 0
 	for _, a := range args {
 		switch {
-		case a.Elems != nil && 8*a.Elems.N > smallBytes:
+		case a.Elems != nil && (8*a.Elems.N > smallBytes || a.Elems.Wide()):
 			return 1
 		case len(a.Data) <= smallBytes:
 		case a.Kind() != schema.KindBytes || widest(a)*workFactor*len(args) > smallBytes:
@@ -170,14 +170,15 @@ func (c *call) argBytes(i int) int {
 	return n
 }
 
-// size is that of one argument, 0 for fixed widths.
+// size is that of one argument, 0 for fixed widths. A wide numeric counts with its digits, which
+// printing or comparing it produces.
 func (c *call) size(k, i int) int {
 	v := c.args[k]
 	switch v.Kind() {
 	case schema.KindBytes:
 		return len(v.Bytes(i))
 	case schema.KindDecimal:
-		return len(v.Value(i).B)
+		return v.WideDigits(i)
 	case schema.KindList:
 		i = at(v, i)
 		return listBytes(v, int(v.Offsets[i]), int(v.Offsets[i+1]))
@@ -190,6 +191,10 @@ func listBytes(v *column.Vector, from, to int) int {
 	n := 8 * (to - from)
 	if e := v.Elems; e.Kind() == schema.KindBytes && to > from && len(e.Offsets) > to {
 		n += int(e.Offsets[to] - e.Offsets[from])
+	} else if e.Wide() {
+		for k := from; k < to; k++ {
+			n += e.WideDigits(k)
+		}
 	}
 	return n
 }

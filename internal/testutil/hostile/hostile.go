@@ -28,7 +28,9 @@ var (
 )
 
 const (
-	// A case is canceled at the first check of its context after maxChecks checks or maxCPU.
+	// A case is canceled after maxChecks checks of its context. With fresh seeds it is also canceled
+	// at the first check after maxCPU. The fixed cases are not, because a faster machine would then
+	// allocate more.
 	maxChecks = 200
 	maxCPU    = 200 * time.Millisecond
 	// The longest CPU time between two checks of the context. The fixed cases must pass on any
@@ -91,7 +93,7 @@ func (r *Round) Check(entry string, input fmt.Stringer, maxBytes uint64, run fun
 	}
 	hang := time.AfterFunc(hangTimeout, func() { panic(describe("does not end")) })
 	defer hang.Stop()
-	ctx := newWatchedContext(r.t.Context())
+	ctx := newWatchedContext(r.t.Context(), r.seed != 0)
 	defer ctx.cancel()
 
 	before := allocatedBytes()
@@ -144,6 +146,7 @@ func allocatedBytes() uint64 {
 type watchedContext struct {
 	context.Context
 	cancel context.CancelFunc
+	timed  bool // whether maxCPU applies
 
 	mu               sync.Mutex
 	checks           int
@@ -151,10 +154,10 @@ type watchedContext struct {
 	longestGap       time.Duration
 }
 
-func newWatchedContext(parent context.Context) *watchedContext {
+func newWatchedContext(parent context.Context, timed bool) *watchedContext {
 	ctx, cancel := context.WithCancel(parent)
 	now := testutil.CPUTime()
-	return &watchedContext{Context: ctx, cancel: cancel, start: now, lastCheck: now}
+	return &watchedContext{Context: ctx, cancel: cancel, timed: timed, start: now, lastCheck: now}
 }
 
 func (c *watchedContext) noteCheck() {
@@ -165,7 +168,7 @@ func (c *watchedContext) noteCheck() {
 	}
 	now := testutil.CPUTime()
 	c.longestGap, c.lastCheck = max(c.longestGap, now-c.lastCheck), now
-	if c.checks++; c.checks >= maxChecks || now-c.start > maxCPU {
+	if c.checks++; c.checks >= maxChecks || c.timed && now-c.start > maxCPU {
 		c.cancel()
 	}
 }

@@ -45,6 +45,9 @@ func TestJSONPathLimits(t *testing.T) {
 		{long, "$ ? (!(@.a.abs() == @.keyvalue().value))", "54000"},
 		{long, "$.a[*] ? (@ == $.b[0])", ""},
 		{long, "$.a.size() == $.b[*]", ""},
+		{long, "$.a[last] == $.b[last - 1]", ""},
+		{long, "$.a[0 to 1] == $.b[*]", ""},
+		{long, "$.a[0 to last] == $.b[*]", "54000"},
 		{"1", "$.decimal(1000,1000)", sqlerr.FeatureNotSupported},
 		{"1", "$ + 9223372036854775808", sqlerr.FeatureNotSupported},
 		{"1" + strings.Repeat("0", 400), "$ > 1", sqlerr.FeatureNotSupported},
@@ -174,5 +177,22 @@ func TestPadWithInvalidUTF8(t *testing.T) {
 	got, err := callWithin(t, "lpad", column.TextValue("a"), column.IntValue(schema.Int32, 5), column.TextValue("\x80"))
 	if err != nil || string(got.B) != "a" {
 		t.Errorf("got %q, %v", got.B, err)
+	}
+}
+
+func TestArraysOfWideNumericsAreCharged(t *testing.T) {
+	tiny, err := ParseText(nil, []byte("1e-16000"), schema.Numeric)
+	if err != nil {
+		t.Fatal(err)
+	}
+	list := hostile.List(schema.Numeric.AsList(), slices.Repeat([]column.Value{tiny}, 2000)...)
+	if _, err := callWithin(t, "array_to_string", list, column.TextValue(",")); err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+		t.Errorf("array_to_string: got %v, want SQLSTATE 53200", err)
+	}
+	for _, to := range []schema.Type{schema.Text, schema.Text.AsList()} {
+		ctx := &Context{Context: t.Context(), Memory: resource.NewAccount(16 << 20)}
+		if _, err := CastValue(ctx, list, to); err == nil || sqlerr.Code(err) != sqlerr.OutOfMemory {
+			t.Errorf("the cast to %v: got %v, want SQLSTATE 53200", to, err)
+		}
 	}
 }

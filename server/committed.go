@@ -27,7 +27,7 @@ func committed(f *plan.Fragment, segs []segment.Segment) ([]segment.Segment, err
 	for i, seg := range segs {
 		m := seg.Metadata()
 		at := slices.IndexFunc(ends, func(e plan.SnapshotMark) bool { return e.Partition == m.Partition })
-		if at < 0 || m.FirstSeq == privateSeq || m.FirstSeq+uint64(seg.NumDocs()) <= ends[at].Seq {
+		if at < 0 || isPrivate(seg) || m.FirstSeq+uint64(seg.NumDocs()) <= ends[at].Seq {
 			continue
 		}
 		end := ends[at].Seq

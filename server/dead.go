@@ -83,7 +83,7 @@ func deadSetsAt(seg *pb.Segment, index uint64) ([]*pb.DeadSet, error) {
 // hold them before the state has arrived.
 func crossesBoundary(seg segment.Segment, recorded *pb.Segment) bool {
 	if recorded == nil {
-		return seg.Metadata().FirstSeq != privateSeq
+		return !isPrivate(seg)
 	}
 	return recorded.Partition == api.WritePartition && recorded.Status != pb.SegmentStatus_SEGMENT_CONSUMING &&
 		uint64(seg.NumDocs()) > api.Numbers(recorded)

@@ -63,25 +63,31 @@ func (p *privates) find(first string, now time.Time) *privateRows {
 	return r
 }
 
-// private returns what the transaction of a fragment has written to the table: a segment for
-// each schema that the rows were written by.
+// isPrivate reports whether a segment holds uncommitted rows of the query's own transaction.
+func isPrivate(seg segment.Segment) bool { return seg.Metadata().FirstSeq >= privateSeq }
+
+// private returns the rows that a fragment's transaction has written to the table, as one segment
+// for each schema version. Sequence numbers continue from one segment to the next, because they
+// order the writes to a temporal table and make ctid unique.
 func (s *Server) private(ctx context.Context, f *plan.Fragment) (out []segment.Segment, err error) {
+	firstSeq := uint64(privateSeq)
 	for list := f.Private; len(list) > 0; {
 		n := 1
 		for n < len(list) && list[n].SchemaVersion == list[0].SchemaVersion {
 			n++
 		}
-		seg, err := s.privateSegment(ctx, f.Leaf.Table.ID, list[:n], f.Dead)
+		seg, err := s.privateSegment(ctx, f.Leaf.Table.ID, firstSeq, list[:n], f.Dead)
 		if err != nil {
 			releaseAll(out)
 			return nil, err
 		}
 		out, list = append(out, seg), list[n:]
+		firstSeq += uint64(seg.NumDocs())
 	}
 	return out, nil
 }
 
-func (s *Server) privateSegment(ctx context.Context, table uint32, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
+func (s *Server) privateSegment(ctx context.Context, table uint32, firstSeq uint64, blocks []plan.PrivateBlock, dead []plan.DeadRows) (segment.Segment, error) {
 	r := s.privates.find(blocks[0].ID, s.cfg.Now())
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -97,7 +103,7 @@ func (s *Server) privateSegment(ctx context.Context, table uint32, blocks []plan
 		}
 		r.ids, r.ends = nil, nil
 		if r.live, err = mutable.New(mutable.Config{
-			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: privateSeq, CreatedMicros: s.cfg.Now().UnixMicro(),
+			Name: api.PrivateSegment(blocks[0].ID), Table: def, Partition: api.WritePartition, FirstSeq: firstSeq, CreatedMicros: s.cfg.Now().UnixMicro(),
 		}); err != nil {
 			return nil, err
 		}

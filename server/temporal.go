@@ -104,7 +104,7 @@ func (s *Server) resolveTimes(fctx *fn.Context, leaf *plan.Leaf, segs []segment.
 	}
 	s.askSystem(q, table, leaf.Temporal.System, leaf.Temporal.Base)
 	for _, seg := range segs {
-		if seg.Metadata().FirstSeq == privateSeq { // rows of the statement's own transaction
+		if isPrivate(seg) {
 			q.Seen = append(q.Seen, temporal.Rows{From: privateSeq, To: math.MaxInt64})
 			break
 		}

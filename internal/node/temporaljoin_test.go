@@ -63,6 +63,23 @@ func TestBacktestIgnoresLaterCommits(t *testing.T) {
 		sqlBlock("SELECT _sys_from_at = known FROM (SELECT known, _sys_from_at"+join+") x", "t"))
 }
 
+func TestOwnWritesKeepTheirOrderAcrossAlter(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	script(t, conn,
+		"CREATE TABLE own_facts (id int, vf date, vt date, KEY (id), PERIOD FOR VALID_TIME (vf, vt)) WITH SYSTEM VERSIONING",
+		"PUT INTO own_facts VALUES (1, '2024-01-02', '2024-01-06')",
+		"CREATE TABLE own_rows (id int)",
+		"BEGIN",
+		"DELETE FROM own_facts",
+		"ALTER TABLE own_facts ADD n int",
+		"PUT INTO own_facts VALUES (1, '2024-01-01', 'infinity', 7)",
+		"INSERT INTO own_rows VALUES (1)",
+		"ALTER TABLE own_rows ADD n int",
+		"INSERT INTO own_rows VALUES (2, 7)")
+	mustAnswer(t, conn, "SELECT concat_ws(' ', vf, vt, n) FROM own_facts", "2024-01-01 infinity 7")
+	mustAnswer(t, conn, "SELECT count(DISTINCT ctid) FROM own_rows", "2")
+}
+
 // sqlBlock returns a statement and its expected rows in the format of runText.
 func sqlBlock(sql string, rows ...string) string {
 	return "```sql\n" + sql + ";\n```\n```\n" + strings.Join(rows, "\n") + "\n```\n"

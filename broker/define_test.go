@@ -3,12 +3,14 @@ package broker
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/clusterview"
 )
 
 // noQuorum retries every call until its context ends, as api.Client does.
@@ -28,7 +30,7 @@ func TestDefinerDoesNotWaitForStatementTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		d := &definer{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}}}}
+		d := &definer{src: &source{b: &Broker{cfg: Config{Controller: noQuorum{}}, view: clusterview.New("broker", slog.Default())}}}
 		if _, err := d.Define(ctx, &pb.DefineRequest{}); !errors.Is(err, api.ErrUnavailable) || ctx.Err() != nil {
 			t.Errorf("Define returned %v; the statement's context has the error %v", err, ctx.Err())
 		}

@@ -174,7 +174,7 @@ func testPushByAddress(t *testing.T) {
 	}
 	list := func(lines string) string { return tarGz("all/all_segments_metadata", lines) }
 	p.push("/segments/batchUpload?tableName=events", list("b\n"), 400, "a name line")
-	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c, after 1 were added")
+	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c (1 earlier segments were added)")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/c\n"), 200, "segments: [b, c] of")
 	p.has("a:1")
 	p.ask(t, []asked{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})

@@ -106,7 +106,7 @@ func testFutureRowsAreReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, setting := range []string{doubtfulKeep, doubtfulArrival, doubtfulDelete} {
-		if names, kept := expired(n.State(), def, now, setting); len(names) > 0 || len(kept) != 2 || !strings.Contains(kept[0], "dated 2026-02-09") {
+		if names, kept := expired(n.State(), def, now, setting); len(names) > 0 || len(kept) != 2 || !strings.Contains(kept[0], "future date 2026-02-09") {
 			t.Errorf("%s: expired %v, reported %q", setting, names, kept)
 		}
 	}

@@ -154,8 +154,8 @@ func TestSwapConflicts(t *testing.T) {
 		m.balanced(tab)
 	}
 	f("was deleted or replaced", func(m *machine, _ *pb.Job, tab uint32, names []string) { m.must(deleteSegments(tab, names[0])) })
-	f("is PAUSED", func(m *machine, job *pb.Job, _ uint32, _ []string) { m.must(steer(job.Id, pb.JobStatus_JOB_PAUSED)) })
-	f("is CANCELLED", func(m *machine, job *pb.Job, _ uint32, _ []string) { m.must(steer(job.Id, pb.JobStatus_JOB_CANCELLED)) })
+	f("status PAUSED", func(m *machine, job *pb.Job, _ uint32, _ []string) { m.must(steer(job.Id, pb.JobStatus_JOB_PAUSED)) })
+	f("status CANCELLED", func(m *machine, job *pb.Job, _ uint32, _ []string) { m.must(steer(job.Id, pb.JobStatus_JOB_CANCELLED)) })
 	f("being re-ingested", func(m *machine, _ *pb.Job, tab uint32, names []string) {
 		m.must(&pb.Command{Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab, Moves: []*pb.OffsetMove{
 			{Segment: m.consuming(tab), Offset: offset(0), Reread: true}}}}})

@@ -40,7 +40,7 @@ func (p *people) Account(user string) (a Account, ok bool) {
 }
 
 func (p *people) Superuser(who *Principal) (ok bool) {
-	p.change(func() { ok = store(p.accounts).Superuser(who) })
+	p.change(func() { ok = p.accounts.Superuser(who) })
 	return ok
 }
 

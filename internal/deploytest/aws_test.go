@@ -99,6 +99,9 @@ func checkMonitoring(t *testing.T, c *cloud, roles map[string][]*machine) {
 			value, measured := line.at(alarm.at("MetricName").text()).v.(float64)
 			limit, below := alarm.at("Threshold").v.(float64), strings.HasPrefix(alarm.at("ComparisonOperator").text(), "Less")
 			rings := below && value < limit || !below && value > limit
+			if !measured && alarm.at("MetricName").text() == "LossHorizon" {
+				continue // It is published only while a partition is behind.
+			}
 			if !measured || rings && !strings.Contains(id, "DiskFills") { // this machine's disk may be full
 				return fmt.Errorf("%s would ring, or has no figure: %v", id, line.v)
 			}

@@ -116,6 +116,17 @@ type history struct {
 	http  *http.Client
 }
 
+func (h *history) reads() (n int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, op := range h.ops {
+		if op.Input.(registerOp).write == "" {
+			n++
+		}
+	}
+	return n
+}
+
 func (h *history) add(client int, in registerOp, call time.Duration, out string, known bool) {
 	end := time.Since(h.start)
 	if !known {
@@ -219,13 +230,16 @@ func TestLinearizable(t *testing.T) {
 		}
 		return out
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), length)
+	// On a slow machine, the run continues until enough reads have been answered.
+	const minReads = 20
+	ctx, cancel := context.WithTimeout(t.Context(), length+testutil.Timeout)
 	defer cancel()
+	end := time.Now().Add(length)
 	var clients sync.WaitGroup
 	for id := 1; id <= 5; id++ {
 		clients.Go(func() { h.client(ctx, id, urls) })
 	}
-	for fault := 0; ctx.Err() == nil; fault++ {
+	for fault := 0; ctx.Err() == nil && (time.Now().Before(end) || h.reads() < minReads); fault++ {
 		time.Sleep(700 * time.Millisecond)
 		l := leader(t, nodes)
 		if fault%3 < 2 { // paused for less, and for more, than an election takes
@@ -247,15 +261,11 @@ func TestLinearizable(t *testing.T) {
 		}
 		mu.Unlock()
 	}
+	cancel()
 	clients.Wait()
-	reads := 0
-	for _, op := range h.ops {
-		if op.Input.(registerOp).write == "" {
-			reads++
-		}
-	}
+	reads := h.reads()
 	t.Logf("%d operations, %d of them reads", len(h.ops), reads)
-	if reads < 20 {
+	if reads < minReads {
 		t.Error("too few reads were answered to prove anything")
 	}
 	if res := porcupine.CheckOperationsTimeout(register3, h.ops, time.Minute); res == porcupine.Illegal {

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -91,11 +93,35 @@ func (c *Controller) suggestStream(r *http.Request) (any, error) {
 	case len(res.Sample) == 0:
 		return nil, invalid("%s", strings.Join(append(res.Warnings, "the stream returned no records: produce some records, or send a sample file to POST /v1/suggest"), "; "))
 	}
-	out, err := c.suggestFor(r.Context(), of.Table, "records.json", bytes.NewReader(bytes.Join(res.Sample, []byte("\n"))), of.StreamConfigs)
+	lines, notes, err := JoinStreamSample(res.Sample)
+	if err != nil {
+		return nil, invalid("%v", err)
+	}
+	out, err := c.suggestFor(r.Context(), of.Table, "records.json", bytes.NewReader(lines), of.StreamConfigs)
+	out.Notes = append(out.Notes, notes...)
 	for _, record := range res.Sample[:min(len(res.Sample), shownRecords)] {
 		out.Sample = append(out.Sample, string(record[:min(len(record), shownBytes)]))
 	}
 	return out, err
+}
+
+// JoinStreamSample returns the records that are JSON objects or arrays as the contents of one JSON
+// file, from which a schema can be inferred. It skips other records, which ingestion would reject,
+// and reports them in notes. It fails if no record remains.
+func JoinStreamSample(records [][]byte) (contents []byte, notes []string, err error) {
+	var kept [][]byte
+	for _, record := range records {
+		if text := bytes.TrimSpace(record); json.Valid(text) && (text[0] == '{' || text[0] == '[') {
+			kept = append(kept, text)
+		}
+	}
+	switch skipped := len(records) - len(kept); {
+	case len(kept) == 0:
+		return nil, nil, errors.New("no sampled record is a JSON object: a schema can be inferred only from JSON records")
+	case skipped > 0:
+		notes = []string{fmt.Sprintf("Skipped %d of the %d sampled records because they are not JSON objects.", skipped, len(records))}
+	}
+	return bytes.Join(kept, []byte("\n")), notes, nil
 }
 
 // suggestFor proposes a table for the bytes of a file.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/ddl"
+	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
@@ -71,7 +71,7 @@ func (o *suggestion) run(cmd *cobra.Command, args []string) error {
 		if ask.Stream, err = streamSettings(args[0], o.settings); err != nil {
 			return err
 		}
-		sample, err := sampleStream(cmd.Context(), o.files.table, ask.Stream)
+		sample, err := sampleStream(cmd.Context(), cmd.ErrOrStderr(), o.files.table, ask.Stream)
 		if err != nil {
 			return fmt.Errorf("%s: %w", args[0], err)
 		}
@@ -141,8 +141,8 @@ const (
 	sampledBytes   = 16 << 20
 )
 
-// sampleStream puts the first records of a stream into a file of JSON.
-func sampleStream(ctx context.Context, table string, settings map[string]string) (path string, err error) {
+// sampleStream writes the first records of a stream to a temporary JSON file.
+func sampleStream(ctx context.Context, stderr io.Writer, table string, settings map[string]string) (path string, err error) {
 	cfg, _, _, _, err := schema.ParsePinotTable(api.StreamTable(table, settings))
 	if err != nil {
 		return "", err
@@ -159,11 +159,18 @@ func sampleStream(ctx context.Context, table string, settings map[string]string)
 	if len(records) == 0 {
 		return "", errors.New("the stream has no records yet")
 	}
+	contents, notes, err := controller.JoinStreamSample(records)
+	if err != nil {
+		return "", err
+	}
+	for _, note := range notes {
+		fmt.Fprintln(stderr, "note:", note)
+	}
 	f, err := os.CreateTemp("", "sample-*.json")
 	if err != nil {
 		return "", err
 	}
-	_, err = f.Write(bytes.Join(records, []byte("\n")))
+	_, err = f.Write(contents)
 	return f.Name(), errors.Join(err, f.Close())
 }
 

@@ -362,7 +362,7 @@ func (c *Controller) validateTags(r *http.Request) (any, error) {
 	}
 	var wishes []tagWish
 	if err := json.Unmarshal(b, &wishes); err != nil {
-		return nil, invalid("request body must be a list of instanceName and newTags: %s", jsontext.Explain(err))
+		return nil, invalid("request body must be a list of objects with the fields instanceName and newTags: %s", jsontext.Explain(err))
 	}
 	observed, out := c.observed(r.Context()), []dropCheck{}
 	for _, w := range wishes {

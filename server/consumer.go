@@ -96,6 +96,8 @@ type consumer struct {
 	refused           int64
 	first             int64 // stream timestamp of the first record, µs, 0 until there is one
 
+	endAsked endAsked // see hasRowsBeforeRequest
+
 	unmatched int // fields of the decoder that rt.fields has seen
 
 	// other is a stream that was read before and shows itself again, since when.
@@ -531,7 +533,7 @@ func (c *consumer) due() string {
 		return "full"
 	case c.rt.table().Schema.Version > c.seg.SchemaVersion && !c.yields():
 		return "schema"
-	case c.askedToEnd():
+	case c.askedToEnd() && c.hasRowsBeforeRequest():
 		return "force"
 	case c.records == 0:
 		return ""

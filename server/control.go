@@ -35,6 +35,26 @@ func (c *consumer) askedToEnd() bool {
 	return len(c.srv.view.State().Segment(c.table.ID, c.seg.Name).GetCommitJobs()) > 0
 }
 
+// endAsked records when a consumer of the write partition first saw a request to end its segment.
+type endAsked struct {
+	at      time.Time
+	written ingest.Offset // the end of the committed rows at that time
+}
+
+// hasRowsBeforeRequest reports whether the segment has all SQL writes that were committed before
+// the request to end it. A forced commit or a purge would otherwise miss acknowledged rows. The
+// wait is limited to endTimeout, because a block can be unavailable.
+func (c *consumer) hasRowsBeforeRequest() bool {
+	if c.seg.Partition != api.WritePartition {
+		return true
+	}
+	if c.endAsked.at.IsZero() {
+		written := c.srv.view.State().Tables[c.table.ID].Written()
+		c.endAsked = endAsked{at: time.Now(), written: ingest.Offset(api.WriteOffset(written))}
+	}
+	return c.next >= c.endAsked.written || time.Since(c.endAsked.at) >= endTimeout
+}
+
 // skipTo returns the offset ahead at which the partition is to go on, "" for none.
 func (c *consumer) skipTo() ingest.Offset {
 	if to := ingest.Offset(c.order().GetSkipTo()); to > c.next {

@@ -38,3 +38,28 @@ func testSchemaChangeRejectsNoBlock(t *testing.T) {
 		t.Errorf("rejected records: got %v, %v; want none", rejected, err)
 	}
 }
+
+func TestForcedCommitIncludesAcknowledgedWrites(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.start()
+		c.makeWritten("one")
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		const rows = 20
+		release := c.link.lag.hold(t) // The server learns of the rows and of the request together.
+		for range rows {
+			if _, err := conn.Exec(t.Context(), "INSERT INTO one VALUES (1, 1)"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		c.call("POST", "/tables/one/forceCommit", nil)
+		release()
+		testutil.Eventually(t, func() error {
+			first := c.srv.View().State().TableByName("one").Sorted()
+			if len(first) == 0 || first[0].Rows != rows {
+				return fmt.Errorf("got the segments %v, want %d rows in the first", first, rows)
+			}
+			return nil
+		})
+	})
+}

@@ -34,7 +34,7 @@ type exprBinder struct {
 
 // expr binds an expression.
 func (x *exprBinder) expr(n *pg.Node) (Expr, error) {
-	key := x.volatileKey(n)
+	key := x.sharedKey(n)
 	if key != nil && key.expr != nil {
 		return key.expr, nil
 	}

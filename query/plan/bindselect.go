@@ -148,7 +148,7 @@ type selectBinder struct {
 	// It is nil unless the query has grouping sets.
 	groupTargets map[int]int
 
-	volatileKeys []volatileKey
+	sharedKeys []sharedKey
 
 	fills  []fillCall  // that wait for their windows
 	around *exprBinder // of the subquery that is being bound
@@ -164,7 +164,7 @@ func (b *binder) selectQuery(s *pg.SelectStmt, outer *scope) (*query, error) {
 		body: &selectBody{from: &fromGroup{}}, windows: map[string]*windowDef{},
 	}
 	sb.sc.sel = sb
-	sb.findVolatileKeys(s.GroupClause)
+	sb.findSharedKeys(s.GroupClause)
 	for _, step := range []func() error{
 		sb.from, sb.where, sb.namedWindows, sb.targets, sb.group, sb.groupByElements, sb.having, sb.distinct, sb.order, sb.qualify, sb.unusedWindows, sb.gapFill, sb.settleSets, sb.settleGrouping, sb.checkGrouping, sb.groupRefs,
 	} {
@@ -395,7 +395,7 @@ func (sb *selectBinder) outputExpr(n *pg.Node, clause string) (Expr, error) {
 	x := sb.exprs(clause)
 	x.aggs, x.windows, x.sets, x.outputs = true, true, true, sb.pinot()
 	e, err := x.expr(n)
-	if err != nil || !hasVolatile(e) {
+	if err != nil || !hasVolatile(e) && !hasSubExpr(e) {
 		return e, err
 	}
 	// A key that repeats an output means that output, not another call.

@@ -196,7 +196,17 @@ func (b *binder) castColumns(q *query, types []schema.Type, loc int) error {
 	if slices.EqualFunc(q.cols[:len(types)], types, func(c queryCol, t schema.Type) bool { return c.typ == t }) {
 		return nil
 	}
-	if q.comparesOutputs() && mergesValues(q.cols, types) {
+	if q.comparesOutputs() && mergesValues(q.cols, types) || q.castsSetCall(types) {
+		// The casts go into an outer query, but untyped literals must be converted where they stand.
+		literals := slices.Clone(types)
+		for i := range literals {
+			if t := q.cols[i].typ; t.ID != schema.TypeUnknown {
+				literals[i] = t
+			}
+		}
+		if err := b.castColumns(q, literals, loc); err != nil {
+			return err
+		}
 		inner := *q
 		*q = *selectFrom(newQueryRelation("", &inner), inner.cols)
 	}
@@ -239,16 +249,27 @@ func (q *query) comparesOutputs() bool {
 }
 
 // mergesValues reports whether converting the columns can make different values equal. Among the
-// implicit casts, those to a float can. Untyped literals must be converted where they stand.
+// implicit casts, those to a float can.
 func mergesValues(cols []queryCol, types []schema.Type) bool {
-	merges := false
 	for i, t := range types {
-		if cols[i].typ.ID == schema.TypeUnknown {
-			return false
+		if from := cols[i].typ; from != t && from.ID != schema.TypeUnknown && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64) {
+			return true
 		}
-		merges = merges || t != cols[i].typ && (t.ID == schema.TypeFloat32 || t.ID == schema.TypeFloat64)
 	}
-	return merges
+	return false
+}
+
+// castsSetCall reports whether converting the columns would put a cast around a set-returning
+// function. A projection expands such a function only if it is a whole output.
+func (q *query) castsSetCall(types []schema.Type) bool {
+	if b, ok := q.body.(*selectBody); ok {
+		for i, t := range types {
+			if t != q.cols[i].typ && isSetCall(b.targets[i].expr) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // selectFrom returns SELECT * FROM rel, where rel has the given columns.

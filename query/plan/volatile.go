@@ -3,9 +3,6 @@ package plan
 import (
 	"slices"
 
-	pg "github.com/sqlc-dev/oliphant"
-	"google.golang.org/protobuf/reflect/protoreflect"
-
 	"github.com/alluviumdb/alluvium/query/fn"
 )
 
@@ -62,54 +59,6 @@ func (s *sharedOperands) bind(body Expr) Expr {
 		body = &let
 	}
 	return body
-}
-
-// volatileKey is a GROUP BY expression that calls a volatile function. Two such calls are never equal,
-// so every repetition of the key after aggregation is bound to the same expression.
-type volatileKey struct {
-	syntax *pg.Node
-	expr   Expr // nil until the first occurrence is bound
-}
-
-// findVolatileKeys finds the volatile keys in GROUP BY, before the select list is bound.
-func (sb *selectBinder) findVolatileKeys(items []*pg.Node) {
-	for _, n := range items {
-		switch item := n.Node.(type) {
-		case *pg.Node_ColumnRef, *pg.Node_AConst:
-		case *pg.Node_GroupingSet:
-			sb.findVolatileKeys(item.GroupingSet.Content)
-		case *pg.Node_RowExpr:
-			sb.findVolatileKeys(item.RowExpr.Args)
-		default:
-			if namesVolatile(n) {
-				sb.volatileKeys = append(sb.volatileKeys, volatileKey{syntax: n})
-			}
-		}
-	}
-}
-
-func namesVolatile(n *pg.Node) (found bool) {
-	walkSyntax(n.ProtoReflect(), func(m protoreflect.Message) {
-		if call, ok := m.Interface().(*pg.FuncCall); ok {
-			name := lower(call.Funcname[len(call.Funcname)-1].GetString_().GetSval())
-			found = found || slices.ContainsFunc(fn.Overloads(name), func(f *fn.Func) bool { return f.Volatility == fn.Volatile })
-		}
-	})
-	return found
-}
-
-// volatileKey returns the group key that n repeats, nil if there is none or if n is evaluated before
-// aggregation.
-func (x *exprBinder) volatileKey(n *pg.Node) *volatileKey {
-	if x.sel == nil || n == nil || x.inAgg || !x.aggs && x.clause != "GROUP BY" {
-		return nil
-	}
-	for i := range x.sel.volatileKeys {
-		if key := &x.sel.volatileKeys[i]; x.sameExpr(key.syntax, n) {
-			return key
-		}
-	}
-	return nil
 }
 
 // computeQualified adds a column for each volatile output or sort key that QUALIFY refers to, so that

@@ -1,7 +1,6 @@
 package agg
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"strings"
@@ -10,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // arg_min(x, by) and arg_max(x, by) are x of the row with the least or the
@@ -135,7 +135,7 @@ func keep(old, x column.Value) column.Value {
 func compareValues(x, y column.Value) int {
 	switch x.Type.Kind() {
 	case schema.KindBytes:
-		return bytes.Compare(x.B, y.B)
+		return kernel.CompareBytes(x.Type, x.B, y.B)
 	case schema.KindFloat32, schema.KindFloat64:
 		return cmp.Compare(orderFloat(x.F), orderFloat(y.F))
 	case schema.KindDecimal, schema.KindInterval:

@@ -90,6 +90,11 @@ func wordKey(v *column.Vector, i int) (uint64, bool) {
 }
 
 func (h *hasher) one(v *column.Vector, i int) uint64 {
+	if kernel.IsStructured(v.Type) { // Existing sketches hold hashes of the stored bytes.
+		stored := *v
+		stored.Type = schema.Bytea
+		v = &stored
+	}
 	h.key = kernel.AppendKey(h.key[:0], v, i)
 	return xxhash.Sum64(h.key)
 }

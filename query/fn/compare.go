@@ -23,7 +23,7 @@ func CompareValues(a, b column.Value) int {
 		if a.Type.ID == schema.TypeChar || b.Type.ID == schema.TypeChar {
 			return bytes.Compare(trimBlanks(a.B), trimBlanks(b.B))
 		}
-		return bytes.Compare(a.B, b.B)
+		return kernel.CompareBytes(a.Type, a.B, b.B)
 	case schema.KindList:
 		return compareListValues(a.List, b.List)
 	}
@@ -253,6 +253,8 @@ func compareFloatSlices[T float32 | float64](op cmpOp, a, b []T, aConst, bConst 
 func compareBytes(op cmpOp, a, b *column.Vector, out []bool) {
 	padded := a.Type.ID == schema.TypeChar || b.Type.ID == schema.TypeChar
 	switch {
+	case kernel.IsStructured(a.Type):
+		compareRows(op, a, b, out)
 	case padded:
 		for i := range out {
 			out[i] = op.holds(bytes.Compare(trimBlanks(a.Bytes(i)), trimBlanks(b.Bytes(i))))

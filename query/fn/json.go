@@ -286,7 +286,7 @@ func (c *call) jsonContains(a, b any) (bool, error) {
 		}
 		return true, nil
 	}
-	keyA, keyB := appendOrderKey(nil, a), appendOrderKey(nil, b)
+	keyA, keyB := jsonb.AppendOrderKey(nil, jsonb.Append(nil, a)), jsonb.AppendOrderKey(nil, jsonb.Append(nil, b))
 	if err := c.spend(len(keyA) + len(keyB)); err != nil {
 		return false, err
 	}

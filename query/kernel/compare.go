@@ -1,7 +1,6 @@
 package kernel
 
 import (
-	"bytes"
 	"cmp"
 
 	"github.com/alluviumdb/alluvium/internal/column"
@@ -40,7 +39,7 @@ func CompareRows(a *column.Vector, i int, b *column.Vector, j int) int {
 	case schema.KindInterval:
 		return CompareIntervals(a.Intervals[i], b.Intervals[j])
 	case schema.KindBytes:
-		return bytes.Compare(a.Bytes(i), b.Bytes(j))
+		return CompareBytes(a.Type, a.Bytes(i), b.Bytes(j))
 	}
 	return compareLists(a, i, b, j)
 }

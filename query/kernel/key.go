@@ -60,6 +60,9 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 	switch v.Kind() {
 	case schema.KindBytes:
 		b := v.Bytes(i)
+		if IsStructured(v.Type) {
+			return appendStructuredKey(dst, v.Type, b)
+		}
 		dst = binary.AppendUvarint(dst, uint64(len(b)))
 		return append(dst, b...)
 	case schema.KindDecimal:
@@ -108,4 +111,12 @@ func AnyNull(cols []*column.Vector, i int) bool {
 		}
 	}
 	return false
+}
+
+// EqualImpliesIdentical reports whether equal values of t have the same representation. It is false
+// for types with values such as -0 and 0, or 1.0 and 1.00, which a function can tell apart and a
+// dictionary stores separately.
+func EqualImpliesIdentical(t schema.Type) bool {
+	k := t.Kind()
+	return k == schema.KindBool || k == schema.KindInt32 || k == schema.KindInt64 || IsBytewise(t)
 }

@@ -55,6 +55,9 @@ func appendOrdered(dst []byte, v *column.Vector, i int) []byte {
 		hi, lo := IntervalSpan(v.Intervals[i])
 		return be.AppendUint64(be.AppendUint64(dst, uint64(hi)^1<<63), lo)
 	case schema.KindBytes:
+		if IsStructured(v.Type) {
+			return appendStructuredKey(dst, v.Type, v.Bytes(i))
+		}
 		return appendOrderedBytes(dst, v.Bytes(i))
 	case schema.KindList:
 		for j := int(v.Offsets[i]); j < int(v.Offsets[i+1]); j++ {

@@ -56,6 +56,9 @@ func hashPlain(h []uint64, v *column.Vector, from int) bool {
 			h[i] = HashWord(h[i] ^ uint64(x))
 		}
 	case schema.KindBytes:
+		if IsStructured(v.Type) {
+			return false
+		}
 		start := v.Offsets[from]
 		for i, end := range v.Offsets[from+1 : from+1+len(h)] {
 			h[i] = HashWord(h[i] ^ maphash.Bytes(rowSeed, v.Data[start:end]))
@@ -74,7 +77,7 @@ func hashValue(v *column.Vector, i int) uint64 {
 	if k, ok := WordKey(v, i); ok {
 		return uint64(k)
 	}
-	if v.Kind() == schema.KindBytes {
+	if IsBytewise(v.Type) {
 		return maphash.Bytes(rowSeed, v.Bytes(i))
 	}
 	var room [64]byte
@@ -99,7 +102,9 @@ func SameKey(a *column.Vector, i int, b *column.Vector, j int) bool {
 	case schema.KindInt64:
 		return a.Int64s[i] == b.Int64s[j]
 	case schema.KindBytes:
-		return bytes.Equal(a.Data[a.Offsets[i]:a.Offsets[i+1]], b.Data[b.Offsets[j]:b.Offsets[j+1]])
+		if !IsStructured(a.Type) {
+			return bytes.Equal(a.Data[a.Offsets[i]:a.Offsets[i+1]], b.Data[b.Offsets[j]:b.Offsets[j+1]])
+		}
 	case schema.KindDecimal:
 		if x, y := a.Decimals[i], b.Decimals[j]; !x.IsWide() && !y.IsWide() {
 			return x == y || Canonical(x) == Canonical(y)

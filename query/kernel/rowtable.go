@@ -155,7 +155,7 @@ func refute(keys, v *column.Vector, from int, ids []uint32) {
 		refuteNumbers(keys.Int32s, v.Int32s[from:], ids)
 	case plain && v.Kind() == schema.KindInt64:
 		refuteNumbers(keys.Int64s, v.Int64s[from:], ids)
-	case plain && v.Kind() == schema.KindBytes:
+	case plain && IsBytewise(v.Type):
 		for i, c := range ids {
 			if c != 0 && !bytes.Equal(keys.Data[keys.Offsets[c-1]:keys.Offsets[c]], v.Data[v.Offsets[from+i]:v.Offsets[from+i+1]]) {
 				ids[i] = 0

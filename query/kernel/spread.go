@@ -33,7 +33,7 @@ func spreadValue(v *column.Vector, i int) uint64 {
 	if k, ok := WordKey(v, i); ok {
 		return uint64(k)
 	}
-	if v.Kind() == schema.KindBytes {
+	if IsBytewise(v.Type) {
 		return xxhash.Sum64(v.Bytes(i))
 	}
 	var room [64]byte

@@ -42,7 +42,7 @@ func code(dst []uint64, v *column.Vector) {
 			rank(dst, v)
 		}
 	case schema.KindBytes:
-		if !codeShort(dst, v) {
+		if kernel.IsStructured(v.Type) || !codeShort(dst, v) {
 			rank(dst, v)
 		}
 	default:
@@ -104,7 +104,7 @@ func rank(dst []uint64, v *column.Vector) {
 		if v.Nulls.Get(i) {
 			continue
 		}
-		if v.Kind() == schema.KindBytes {
+		if kernel.IsBytewise(v.Type) {
 			key = v.Bytes(i)
 		} else {
 			key = kernel.AppendOrderKey(key[:0], v, i, false, false)

@@ -1,6 +1,11 @@
 package plan
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/query/kernel"
+)
 
 // Stage is what a server computes of rows that others send: the operators between a Gather
 // or Redistribute and the next ones below it.
@@ -70,6 +75,9 @@ func (w *encoder) exchange(f *Fragment, version uint32) {
 	}
 	w.bool(f.Send != nil)
 	if s := f.Send; s != nil {
+		if version < structuredKeyFragment && slices.ContainsFunc(s.Keys, hasStructuredType) {
+			w.err = olderThan(structuredKeyFragment, "exchanges by jsonb or record keys")
+		}
 		w.uvarint(uint64(s.Port))
 		w.exprs(s.Keys)
 		w.uvarint(uint64(len(s.To)))
@@ -80,6 +88,9 @@ func (w *encoder) exchange(f *Fragment, version uint32) {
 		w.split(s.Split)
 	}
 }
+
+// hasStructuredType reports whether e is a jsonb value, a record, or an array of either.
+func hasStructuredType(e Expr) bool { return kernel.IsStructured(schema.Type{ID: e.Type().ID}) }
 
 func (d *decoder) exchange(f *Fragment) {
 	if d.bool() {

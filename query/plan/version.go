@@ -38,6 +38,10 @@ const horizonFragment = 8
 // perCommitFragment is the first version that supports TimeSpan.PerCommit.
 const perCommitFragment = 9
 
+// structuredKeyFragment is the first version in which servers hash jsonb values and records by their
+// contents. An older server would send such a key to a different receiver.
+const structuredKeyFragment = 9
+
 // ServersSendSides reports whether servers that read a version of fragments can send each other
 // the rows that leaves are joined with.
 func ServersSendSides(version uint32) bool { return version >= sidesFragment }

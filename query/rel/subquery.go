@@ -111,8 +111,7 @@ func (s *subquery) forRow(in *column.Batch, i int) (*subResult, error) {
 // appendMemoKey appends row i of v to a cache key. Values that are equal but that a subquery can tell
 // apart, such as 1.5 and 1.50, or '1 day' and '24 hours', get different keys.
 func appendMemoKey(key []byte, v *column.Vector, i int) []byte {
-	switch v.Kind() {
-	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindBytes:
+	if kernel.EqualImpliesIdentical(v.Type) {
 		return kernel.AppendKey(key, v, i)
 	}
 	return column.AppendValueOf(key, v.Value(i))

@@ -26,8 +26,9 @@ var (
 		{"k", schema.Int32}, {"v", schema.Int32}, {"w", schema.Int16},
 		{"n", schema.Type{ID: schema.TypeNumeric, Precision: 8, Scale: 3}},
 		{"s", schema.Text}, {"t", schema.Text}, {"u", schema.Text}, {"f", schema.Bool}, {"ts", schema.Timestamp},
+		{"j", schema.JSONB},
 	}
-	datasetKinds = []kind{kInt, kInt, kInt, kNum, kText, kText, kText, kBool, kTime}
+	datasetKinds = []kind{kInt, kInt, kInt, kNum, kText, kText, kText, kBool, kTime, kJSON}
 )
 
 // domains are the values of columns and literals. They are few, so that joins and filters match.
@@ -35,6 +36,7 @@ var domains = map[kind][]string{
 	kInt:  {"0", "1", "2", "3", "4"},
 	kNum:  {"0.5", "1", "1.234", "1.23", "1.2", "2", "2.496", "2.5"},
 	kText: {"a", "b", "c"},
+	kJSON: {"1", "1.0", "9", "10", `"a"`, "null"},
 	kBool: {"true", "false"},
 	kTime: {"2024-01-01 00:00:00", "2024-01-01 12:00:00", "2024-01-02 00:00:00", "2024-01-03 06:00:00"},
 }

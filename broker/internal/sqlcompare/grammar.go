@@ -50,7 +50,7 @@ func (g *grammar) swarm() {
 			g.odds[f] = 0.8
 		}
 	}
-	g.focus = oneOf(g.r, kInt, kInt, kInt, kNum, kNum, kText, kTime)
+	g.focus = oneOf(g.r, kInt, kInt, kInt, kNum, kNum, kText, kTime, kJSON)
 }
 
 func (g *grammar) uses(f feature) bool { return g.r.Float64() < g.odds[f] }

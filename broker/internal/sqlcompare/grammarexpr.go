@@ -9,6 +9,9 @@ import (
 // for both values, provided that the coin is tossed once.
 const kCoin kind = "coin"
 
+// kJSON represents the types whose order and equality differ from those of their stored bytes.
+const kJSON kind = "jsonb"
+
 // operators are the ways to build an expression of each kind. {int} stands for an expression of that
 // kind, {=int} for a literal, and {@coin} for a column that is the same throughout the pattern.
 // Values stay small and no divisor is zero, because the row that fails first depends on the plan.
@@ -27,7 +30,9 @@ var operators = map[kind][]string{
 	},
 	kText: {"({text} || {text})", "coalesce({text}, {text})", "nullif({text}, {text})", "concat({text}, {int})", "({int})::text", "left({text}, 1)"},
 	kTime: {"date_trunc('day', {timestamp})", "({timestamp})::date::timestamp", "({timestamp} + interval '12 hours')", "coalesce({timestamp}, {timestamp})"},
+	kJSON: {"to_jsonb({int})", "coalesce({jsonb}, {jsonb})", "nullif({jsonb}, {jsonb})", "greatest({jsonb}, {jsonb})", "CASE WHEN {bool} THEN {jsonb} ELSE {jsonb} END"},
 	kBool: {
+		"({jsonb} = {jsonb})", "({jsonb} < {=jsonb})", "({jsonb} = ANY (ARRAY[{=jsonb}, {=jsonb}]))", "({jsonb} IS DISTINCT FROM {jsonb})",
 		"({int} = {int})", "({int} < {int})", "({int} <> {=int})", "({int} = {=int})", "({int} >= {=int})", "({int} > {=numeric})",
 		"({int} IN ({=int}, {=int}))", "({int} NOT IN ({int}, {=int}))", "({int} BETWEEN {=int} AND {int})", "(({int})::float8 <= {=numeric})",
 		"({numeric} = {=numeric})", "({numeric} <> {=numeric})", "({numeric} < {=numeric})", "({numeric} IN ({=numeric}, {=numeric}))", "({numeric} >= {numeric})",
@@ -99,8 +104,8 @@ func (g *grammar) operator(s scope, k kind, depth int) *Syntax {
 func (g *grammar) literal(k kind) *Syntax {
 	value := oneOf(g.r, domains[k]...)
 	switch {
-	case k == kText:
-		return seq("'", value, "'::text")
+	case k == kText, k == kJSON:
+		return seq("'", value, "'::", string(k))
 	case k == kTime:
 		return seq("timestamp '", value, "'")
 	case k == kNum && !strings.Contains(value, "."):
@@ -122,7 +127,7 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 	case s.rows != nil && (local == "" || g.one(2)):
 		e = g.aggregate(*s.rows, k)
 	case s.outerRows != nil && g.one(10):
-		if c := pickKind(g.r, s.outerRows.local(), k); c != "" && k != kBool {
+		if c := pickKind(g.r, s.outerRows.local(), k); c != "" && k != kBool && k != kJSON {
 			e = seq("max(", c, ")")
 		}
 	case outer != "" && (local == "" || g.one(3)):
@@ -157,6 +162,9 @@ var aggregates = map[kind][]string{
 func (g *grammar) aggregate(s scope, k kind) *Syntax {
 	s.outer = nil
 	arg := g.exprs(s, []kind{k}, 1)[0]
+	if k == kJSON { // jsonb has no min or max
+		return oneOf(g.r, seq("(array_agg(", arg, " ORDER BY ", arg, "))[1]"), seq("to_jsonb(count(DISTINCT ", arg, "))"))
+	}
 	if k == kInt {
 		arg = seq("(", arg, ")::int") // the sum of bigints would be a numeric
 	}

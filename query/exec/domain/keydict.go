@@ -41,10 +41,10 @@ type Dict struct {
 // NewDict returns an empty dictionary of values of a type.
 func NewDict(t schema.Type) *Dict {
 	d := &Dict{Values: column.New(t, 0), slots: make([]uint32, 16), mask: 15}
-	switch t.Kind() {
-	case schema.KindBytes:
+	switch k := t.Kind(); {
+	case kernel.IsBytewise(t):
 		d.seed, d.enc = maphash.MakeSeed(), d.Values
-	case schema.KindDecimal, schema.KindInterval, schema.KindList:
+	case k == schema.KindDecimal, k == schema.KindInterval, k == schema.KindList, kernel.IsStructured(t):
 		d.seed, d.enc = maphash.MakeSeed(), column.New(schema.Bytea, 0)
 	default:
 		d.Word = true

@@ -98,7 +98,7 @@ func (m *matches) with(v *column.Vector, from int) matches {
 
 // lookupDict handles comparisons and IN by looking values up.
 func lookupDict(c *scan.Column, i int, e plan.Expr, neg bool) (idSet, bool) {
-	if !c.CanLookup() || !exactLookup(c.Type.Kind()) {
+	if !c.CanLookup() || !kernel.EqualImpliesIdentical(c.Type) {
 		return idSet{}, false
 	}
 	if in, ok := e.(*plan.In); ok {
@@ -148,16 +148,6 @@ func unorderedSet(values *segment.Values, cmp comparison) (idSet, bool) {
 		set = set.complement()
 	}
 	return set, true
-}
-
-// exactLookup reports whether equal values of a kind have equal bytes, so that
-// a dictionary finds them: not so for -0 and 0, NaN, or 1.0 and 1.00.
-func exactLookup(k schema.Kind) bool {
-	switch k {
-	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindBytes:
-		return true
-	}
-	return false
 }
 
 // orderedSet is the ids of a range comparison in a sorted dictionary.

@@ -173,7 +173,7 @@ func (s *listSearch) evalSingles(ctx *fn.Context, call *plan.Call, col int) (*co
 // by their values.
 func (s *listSearch) lookup(call *plan.Call) (idSet, bool) {
 	typ := s.c.Type.Elem()
-	if !exactLookup(typ.Kind()) || !plainOrder(typ) {
+	if !kernel.EqualImpliesIdentical(typ) || !plainOrder(typ) {
 		return idSet{}, false
 	}
 	if len(call.Args) == 3 {
@@ -262,7 +262,7 @@ func (s *listSearch) lookupAll(list *column.Vector) idSet {
 // containing answers column @> constant: the lists that hold all elements.
 func (s *listSearch) containing(call *plan.Call) (*found, error) {
 	k, typ := constOf(call), s.c.Type.Elem()
-	if !exactLookup(typ.Kind()) || !plainOrder(typ) || !scan.SameValues(k.Type.Elem(), typ) || k.List.N == 0 {
+	if !kernel.EqualImpliesIdentical(typ) || !plainOrder(typ) || !scan.SameValues(k.Type.Elem(), typ) || k.List.N == 0 {
 		return nil, nil
 	}
 	var all *roaring.Bitmap

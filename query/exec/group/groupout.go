@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/eval"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 )
 
@@ -26,7 +27,7 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 	op.keyOf = map[int]int{}
 	op.findSideKeys(groupBy)
 	for _, e := range groupBy {
-		if c, ok := e.(*plan.ColRef); ok && equalIsSame(c.Typ) && !op.sides.has(c.Index) {
+		if c, ok := e.(*plan.ColRef); ok && kernel.EqualImpliesIdentical(c.Typ) && !op.sides.has(c.Index) {
 			if _, known := op.keyOf[c.Index]; !known {
 				op.keyOf[c.Index] = op.addKey(e)
 			}
@@ -37,7 +38,7 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 		c, isCol := e.(*plan.ColRef)
 		switch {
 		case isCol && op.sides.has(c.Index): // follows from a partner
-		case isCol && equalIsSame(c.Typ):
+		case isCol && kernel.EqualImpliesIdentical(c.Typ):
 			out.Key = op.keyOf[c.Index]
 		case slices.ContainsFunc(out.cols, func(c int) bool { return !op.hasColumn(c) }) || len(out.cols) == 0:
 			out.Key = op.addKey(e)
@@ -50,16 +51,6 @@ func (op *Operator) splitKeys(groupBy []plan.Expr) {
 func (op *Operator) hasColumn(c int) bool {
 	_, ok := op.keyOf[c]
 	return ok || op.sides.has(c)
-}
-
-// equalIsSame reports whether values that are equal as group keys are the same
-// to every function: floats have two zeros, decimals several scales.
-func equalIsSame(t schema.Type) bool {
-	switch t.Kind() {
-	case schema.KindBool, schema.KindInt32, schema.KindInt64, schema.KindBytes:
-		return true
-	}
-	return false
 }
 
 func (op *Operator) addKey(e plan.Expr) int {

@@ -9,6 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/exec/domain"
 	"github.com/alluviumdb/alluvium/query/exec/filter"
 	"github.com/alluviumdb/alluvium/query/exec/scan"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/segment"
 )
 
@@ -74,6 +75,9 @@ func (q *input) domain(i int, build bool) (*domain.Dict, map[*scan.Segment]*doma
 			return nil, nil
 		}
 		c := sp.Cols[s.Col]
+		if kernel.IsStructured(c.Type) {
+			return nil, nil // Domains merge dictionaries by their bytes.
+		}
 		key = domain.Key{Table: sp.Meta.TableID, Column: c.Meta.ID, Type: c.Type}
 		dicts = append(dicts, domain.Source{Identity: c.Dict.Identity(), Values: c.Values, Ordered: c.Ordered, NoNulls: !c.HasNulls()})
 	}
@@ -133,6 +137,9 @@ func (q *input) dictSize(i int) float64 {
 func distinctValues(sp *scan.Segment, i int) bool {
 	s := sp.Exprs[i]
 	if s.Mode != scan.ModeColumn || !sp.Cols[s.Col].IsDict() || sp.Cols[s.Col].Cast || sp.Cols[s.Col].IsSide() {
+		return false
+	}
+	if kernel.IsStructured(sp.Cols[s.Col].Type) {
 		return false
 	}
 	if sp.Cols[s.Col].Values.Packed() {

@@ -20,7 +20,7 @@ func (s *sideKeys) findAlike(j int, groupBy []plan.Expr) {
 	t := s.op.q.Leaf.Joins[j].Table
 	var cols []int // of the leaf
 	for _, e := range groupBy {
-		if c, ok := e.(*plan.ColRef); ok && int(s.op.q.Leaf.Cols[c.Index].Join) == j+1 && equalIsSame(c.Typ) {
+		if c, ok := e.(*plan.ColRef); ok && int(s.op.q.Leaf.Cols[c.Index].Join) == j+1 && kernel.EqualImpliesIdentical(c.Typ) {
 			cols = append(cols, c.Index)
 		}
 	}

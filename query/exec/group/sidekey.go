@@ -104,7 +104,7 @@ func (s *sideKeys) equal(c int) (j, buildCol int, ok bool) {
 			continue
 		}
 		for i, k := range x.Keys {
-			if r, ok := k.(*plan.ColRef); ok && r.Index == c && equalIsSame(r.Typ) && r.Typ == x.Table.Rows().Cols[x.BuildKeys[i]].Type {
+			if r, ok := k.(*plan.ColRef); ok && r.Index == c && kernel.EqualImpliesIdentical(r.Typ) && r.Typ == x.Table.Rows().Cols[x.BuildKeys[i]].Type {
 				return j, x.BuildKeys[i], true
 			}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/exec/pool"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 	"github.com/alluviumdb/alluvium/query/plan"
 	"github.com/alluviumdb/alluvium/segment"
 )
@@ -127,7 +128,7 @@ func (c *Column) openDict(ctx *fn.Context) error {
 	if c.Dict == nil {
 		return nil
 	}
-	c.Values, c.Ordered = c.Dict.Values(), c.Dict.Sorted()
+	c.Values, c.Ordered = c.Dict.Values(), c.Dict.Sorted() && !kernel.IsStructured(c.Type)
 	if !c.Cast {
 		return nil
 	}

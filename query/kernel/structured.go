@@ -1,0 +1,56 @@
+package kernel
+
+import (
+	"bytes"
+
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/jsonb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// IsStructured reports whether values of t are stored as bytes but compare by their contents. For
+// example, the jsonb values 1 and 1.0 are equal, and so are records that differ only in their field
+// names. Such values must not be hashed, sorted or looked up in a dictionary by their stored bytes.
+func IsStructured(t schema.Type) bool {
+	return (t.ID == schema.TypeJSONB || t.ID == schema.TypeRecord) && !t.List
+}
+
+// IsBytewise reports whether values of t are stored as bytes and compare as those bytes.
+func IsBytewise(t schema.Type) bool { return t.Kind() == schema.KindBytes && !IsStructured(t) }
+
+// CompareBytes orders two values of type t, whose kind is schema.KindBytes.
+func CompareBytes(t schema.Type, a, b []byte) int {
+	if IsStructured(t) && !bytes.Equal(a, b) {
+		a, b = appendStructuredKey(nil, t, a), appendStructuredKey(nil, t, b)
+	}
+	return bytes.Compare(a, b)
+}
+
+// appendStructuredKey appends a self-delimiting key that defines both the order and the equality of a
+// structured value.
+func appendStructuredKey(dst []byte, t schema.Type, value []byte) []byte {
+	if t.ID == schema.TypeJSONB {
+		return jsonb.AppendOrderKey(dst, value)
+	}
+	fields, err := column.Record(value)
+	if err != nil {
+		return appendOrderedBytes(dst, value) // The error surfaces when the value is read.
+	}
+	for _, f := range fields {
+		dst = AppendOrderKey(dst, column.NewConst(comparableField(f.Value), 1), 0, false, false)
+	}
+	return append(dst, 0)
+}
+
+// comparableField converts a record field to a representation that does not depend on its type
+// modifier or integer width, because the records of one column may come from different tables.
+func comparableField(v column.Value) column.Value {
+	switch {
+	case v.Null || v.Type.List:
+	case v.Type.IsInteger() || v.Type.IsScaled():
+		return column.NumericValue(schema.Numeric, v.Numeric())
+	case v.Type.ID == schema.TypeChar:
+		v.B = bytes.TrimRight(v.B, " ")
+	}
+	return v
+}

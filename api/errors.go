@@ -131,7 +131,7 @@ func plain(text string) string {
 func CheckVersion(version uint32) error {
 	if version > ProtocolVersion {
 		return Errorf(http.StatusUnprocessableEntity,
-			"protocol version %d is newer than this instance's %d: upgrade it first", version, ProtocolVersion)
+			"the request uses protocol version %d, but this instance supports only version %d: upgrade this instance", version, ProtocolVersion)
 	}
 	return nil
 }

@@ -70,8 +70,8 @@ func (b *Broker) closeTime(ctx context.Context, micros int64) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return sqlerr.New(sqlerr.CannotConnectNow, "could not determine the commits up to the requested system time").
-		WithDetail("%v", err).WithHint("FOR SYSTEM_TIME AS OF VERSION does not need a controller.")
+	return sqlerr.New(sqlerr.CannotConnectNow, "could not determine which commits are visible at the requested system time").
+		WithDetail("%v", err).WithHint("Use FOR SYSTEM_TIME AS OF VERSION, which works even if no controller is reachable.")
 }
 
 // awaitIndex waits until this broker's state includes a log index.

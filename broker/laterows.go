@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-const lateRowsWarning = "has late rows: the OFFLINE table already covered the segment's earliest timestamp when the segment was sealed, " +
+const lateRowsWarning = "has late rows: the segment was sealed after the OFFLINE table had covered its earliest timestamp, " +
 	"so queries on the hybrid table may not see all of its rows"
 
 // offlineCoverage records when the OFFLINE half of a hybrid table first reached each point in time.

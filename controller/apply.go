@@ -123,7 +123,7 @@ func (d *described) add(doc applyDocument) error {
 		}
 	}
 	if len(errs) == 1 {
-		return errors.New("realtime or offline is missing")
+		return errors.New(`field "realtime" or "offline" is missing`)
 	}
 	return errors.Join(errs...)
 }

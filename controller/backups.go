@@ -41,7 +41,7 @@ var (
 // manifest seals a table and describes it once all that it had is in the deep store.
 func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
 	if tab.Temporal || c.State().OtherHalf(tab) != nil {
-		if err := c.allKnow("manifests of temporal and hybrid tables", knowsAncestors); err != nil {
+		if err := c.allKnow("backups, clones and branches of temporal and hybrid tables", knowsAncestors); err != nil {
 			return nil, err
 		}
 	}
@@ -218,7 +218,7 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 		}
 	}
 	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
-		return nil, invalid("backups do not contain stream secrets, and no existing table has them: supply them in tableConfig (--table-config): %v", oneLine(err))
+		return nil, invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", oneLine(err))
 	}
 	d, err := c.readTableWith(secrets, config, schemaJSON)
 	if err != nil {

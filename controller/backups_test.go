@@ -112,5 +112,5 @@ func testSharingWaitsForUpgrades(t *testing.T) {
 	encrypted.Encryption.SSE = objstore.SSES3
 	refused(n.checkConfig(t.Context(), def, &encrypted), "encryptionConfig")
 	_, err = n.manifest(t.Context(), &pb.Table{Temporal: true}, false, testutil.Timeout)
-	refused(err, "manifests of temporal and hybrid tables")
+	refused(err, "backups, clones and branches of temporal and hybrid tables")
 }

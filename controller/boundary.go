@@ -347,7 +347,7 @@ func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int
 	case !rows:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot set a time boundary: %s has no rows with a time value", typedName(offline))
 	case at != nil && *at > to.Time:
-		return nil, conflict("%s has no rows at or after that time", typedName(offline))
+		return nil, conflict("cannot set the time boundary: %s has no rows at or after the requested time", typedName(offline))
 	case at != nil:
 		to.Time = *at
 	}

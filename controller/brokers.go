@@ -32,7 +32,7 @@ func (c *Controller) brokersFor(id string) (n uint32) {
 func (c *Controller) checkBrokers(cfg *schema.TableConfig) error {
 	tag := assign.BrokerTag(cfg.BrokerTenant)
 	if assign.TenantOf(tag) != schema.DefaultTenant && len(c.membersOf(pb.Role_ROLE_BROKER, tag)) == 0 {
-		return api.Errorf(http.StatusUnprocessableEntity, "table config: no broker has tag %s, so the table could not be queried", tag)
+		return api.Errorf(http.StatusUnprocessableEntity, "table config: no broker has tag %s, so no broker could serve queries on the table", tag)
 	}
 	return nil
 }

@@ -219,7 +219,7 @@ func (c *Config) validate() error {
 		errs = append(errs, errors.New("the controller id is required when peers are specified"))
 	}
 	if _, in := c.Peers[c.ID]; len(c.Peers) > 0 && !in {
-		errs = append(errs, fmt.Errorf("peers do not contain this controller's id %q", c.ID))
+		errs = append(errs, fmt.Errorf("the peer list does not contain this controller's id %q", c.ID))
 	}
 	return errors.Join(errs...)
 }

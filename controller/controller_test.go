@@ -27,7 +27,7 @@ func TestNewRefuses(t *testing.T) {
 	}
 	f("no password", "ALLUVIUM_ADMIN_PASSWORD", func(c *Config) { c.Demo = false })
 	f("no secret", "cluster secret is missing", func(c *Config) { c.Secret = "" })
-	f("not among the peers", "do not contain", func(c *Config) { c.ID, c.Peers = "a", map[string]string{"b": "x:1"} })
+	f("not among the peers", "peer list does not contain", func(c *Config) { c.ID, c.Peers = "a", map[string]string{"b": "x:1"} })
 	f("no address", "HTTP address is missing", func(c *Config) { c.AdvertiseHTTP = "" })
 }
 

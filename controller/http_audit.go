@@ -91,7 +91,7 @@ func (c *Controller) leaderHealth(ctx context.Context) map[string]string {
 func (c *Controller) getAuditEntries(w http.ResponseWriter, r *http.Request) {
 	from, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("from"), "0"), 10, 64)
 	if err != nil {
-		writeError(w, invalid("parameter from must be an entry number"))
+		writeError(w, invalid(`parameter "from" must be an entry number`))
 		return
 	}
 	var lines [][]byte

@@ -279,7 +279,7 @@ func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]stri
 		case err != nil:
 			return invalid("partition %d: %v", id, err)
 		case at == schema.ResumeLast:
-			return invalid("partition %d: the position is missing or equals the current position", id)
+			return invalid("partition %d: specify a position other than lastConsumed", id)
 		case c.fedPartitions(tab)[id] == nil && c.State().Partition(tab.Id, id) == nil:
 			return notFound("table %q has no partition %d", tab.Name, id)
 		}

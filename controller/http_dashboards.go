@@ -133,7 +133,7 @@ func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuth
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
 	case len(c.docs(kind)) >= maxKept:
-		return nil, conflict("the limit of %d documents of type %s has been reached: delete some first", maxKept, kind)
+		return nil, conflict("cannot save more than %d objects of this type (%s): delete some first", maxKept, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)

@@ -202,7 +202,7 @@ func (c *Controller) postLoad(r *http.Request) (any, error) {
 	}
 	var req beginRequest
 	if err := json.Unmarshal(raw, &req); err != nil {
-		return nil, invalid("request body must be JSON with key, mode, from and to: %s", jsontext.Explain(err))
+		return nil, invalid(`request body must be JSON with the fields "key", "mode", "from" and "to": %s`, jsontext.Explain(err))
 	}
 	b, err := req.command(tab)
 	if err != nil {
@@ -233,7 +233,7 @@ func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
 	b.Again = q.Again
 	ranged := b.Mode == pb.LoadMode_LOAD_REPLACE_RANGE
 	if ranged != (q.From != "" && q.To != "") || !ranged && (q.From != "" || q.To != "") {
-		return nil, invalid("mode replace-range requires both from and to, and other modes accept neither")
+		return nil, invalid(`mode replace-range requires both "from" and "to", and other modes accept neither`)
 	}
 	if !ranged {
 		return b, nil

@@ -145,7 +145,7 @@ func (c *Controller) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instan
 		p.Partitions, p.ReplicaGroups = max(p.Partitions, uint32(i)+1), max(p.ReplicaGroups, uint32(j)+1)
 	}
 	if int(p.Partitions*p.ReplicaGroups) != len(doc.Parts) || len(doc.Parts) == 0 {
-		return nil, invalid("partitionToInstancesMap: got %d entries, which does not match %d partitions times %d replica groups", len(doc.Parts), p.Partitions, p.ReplicaGroups)
+		return nil, invalid("partitionToInstancesMap has %d entries, but needs one for each combination of %d partitions and %d replica groups", len(doc.Parts), p.Partitions, p.ReplicaGroups)
 	}
 	group := map[string]int{}
 	for i := range len(doc.Parts) {

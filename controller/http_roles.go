@@ -158,7 +158,7 @@ func (s roleState) object(g *grantDoc) (access.Object, error) {
 			return access.Object{Kind: g.On, ID: o.Id, Name: o.Name}, nil
 		}
 	}
-	return access.Object{}, invalid("cannot grant privileges on %s %q: it does not exist", cmp.Or(g.On, "(on is missing)"), g.Name)
+	return access.Object{}, invalid("cannot grant privileges on %s %q: it does not exist", cmp.Or(g.On, `(field "on" is missing)`), g.Name)
 }
 
 // grants returns what a document grants to a role.

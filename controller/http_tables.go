@@ -184,7 +184,7 @@ func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 	}
 	switch {
 	case present(doc.Realtime) == nil && present(doc.Offline) == nil:
-		return nil, invalid("realtime or offline is missing")
+		return nil, invalid(`field "realtime" or "offline" is missing`)
 	case present(doc.Schema) == nil:
 		return nil, invalid("schema is missing")
 	}
@@ -199,7 +199,7 @@ func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 		case err != nil:
 			return nil, err
 		case doc.TableName != "" && doc.TableName != d.name:
-			return nil, invalid("tableName %q differs from the config's %q", doc.TableName, d.name)
+			return nil, invalid("tableName %q differs from the name %q in the table config", doc.TableName, d.name)
 		case d.typ != typ:
 			return nil, invalid("field %q contains a table config with the wrong tableType %s", strings.ToLower(string(typ)), d.typ)
 		}

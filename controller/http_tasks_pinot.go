@@ -431,7 +431,7 @@ func (c *Controller) workerProgress(r *http.Request) (any, error) {
 		wanted = strings.Split(v, ",")
 	}
 	if s := r.URL.Query().Get("subTaskState"); s != "" && !strings.EqualFold(s, "IN_PROGRESS") {
-		return nil, invalid("parameter subTaskState: only IN_PROGRESS subtasks have workers, not %q", s)
+		return nil, invalid("parameter subTaskState must be IN_PROGRESS, not %q", s)
 	}
 	out := map[string]map[string]string{}
 	return out, c.runningUnits(func(job *pb.Job, i int, u *tasks.UnitState) {

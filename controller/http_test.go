@@ -101,7 +101,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("POST", "/tableConfigs", both, 200, "TableConfigs events successfully added")
 	f("GET", "/tableConfigs", "", 200, `["events"]`)
 	f("GET", "/tableConfigs/events", "", 200, `"realtime":{`, `"schema":{`)
-	f("POST", "/tableConfigs", `{"tableName":"x"}`, 400, "realtime or offline is missing")
+	f("POST", "/tableConfigs", `{"tableName":"x"}`, 400, `field \"realtime\" or \"offline\" is missing`)
 	f("DELETE", "/tableConfigs/events", "", 200)
 	f("GET", "/schemas", "", 200, "[]")
 

@@ -215,7 +215,7 @@ func (c *Controller) renameColumn(r *http.Request) (any, error) {
 	}
 	old, now := r.PathValue("column"), r.URL.Query().Get("to")
 	if now == "" || now == old {
-		return nil, invalid("parameter to must be a new name for column %q", old)
+		return nil, invalid(`parameter "to" must be a new name for column %q`, old)
 	}
 	s, _, err := schema.ParsePinotSchema(tab.SchemaJson)
 	switch {

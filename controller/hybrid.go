@@ -50,7 +50,7 @@ func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
 	case a.Together() || b.Together():
 		return invalid("upsertConfig and dedupConfig: %s cannot be a hybrid table, because rows cannot replace each other across the REALTIME and OFFLINE tables", s.Name)
 	case a.Temporal != nil || b.Temporal != nil:
-		return invalid("temporalConfig: %s cannot be both temporal and hybrid, because a temporal table needs a single order for all of its rows", s.Name)
+		return invalid("temporalConfig: %s cannot be both temporal and hybrid", s.Name)
 	case at >= 0 && !s.Fields[at].CanDivide():
 		return invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %q",
 			a.TimeColumn, s.Name)

@@ -53,7 +53,7 @@ func (c *Controller) keepLenience(ctx context.Context) (err error) {
 		}
 		d, failed := c.readTableWith(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
 		if failed == nil {
-			_, failed = c.changeTable(ctx, tab, d, liveChange{words: "continueOnError takes effect"})
+			_, failed = c.changeTable(ctx, tab, d, liveChange{words: "enabled continueOnError"})
 		}
 		err = errors.Join(err, failed)
 	}

@@ -230,7 +230,7 @@ func (u *tableUnion) division() (older, later string) {
 	column := u.tables[config.RefOffline].Config.TimeColumn
 	at := u.schema.Index(column)
 	if at < 0 || !u.schema.Fields[at].CountsTime() || u.schema.Fields[at].Type.ID == schema.TypeDate {
-		u.fail("time column %q of %s must be in the schema as a timestamp or epoch number to define the time boundary", column, config.RefOffline)
+		u.fail("time column %q of %s cannot define the time boundary: it must be a timestamp or epoch column in the logical table's schema", column, config.RefOffline)
 		return "", ""
 	}
 	var ends []string

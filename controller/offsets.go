@@ -180,7 +180,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 			move.Reread, move.FromSequence = true, seg.Sequence
 			m.Action, m.To, move.OffsetText = moveReread, seg.StartOffsetText, seg.StartOffsetText
 			if bytes.Compare(seg.StartOffset, o.At) < 0 {
-				notes = append(notes, "only whole segments can be replaced: the first one begins at "+seg.StartOffsetText)
+				notes = append(notes, "only whole segments can be replaced, so the replay starts at offset "+seg.StartOffsetText)
 			}
 		}
 		m.Segments = append(m.Segments, seg.Name)

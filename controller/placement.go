@@ -197,7 +197,7 @@ func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConf
 // are refused here and not where configs are read, since earlier releases took them without effect, and such tables must stay readable.
 func (c *Controller) checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
-		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers, because the key index reads all rows")
+		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
 	}
 	if !slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Remote || t.StorageClass != "" }) {
 		return nil

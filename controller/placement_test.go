@@ -193,7 +193,7 @@ func testTenants(t *testing.T) {
 		return strings.Replace(strings.Replace(testTable, `"tableType"`, `"tenants":{"server":"`+tenant+`"},"tableType"`, 1), `"replication":"1"`, `"replication":"`+replication+`"`, 1)
 	}
 	f("POST", "/tables", on("y", "1"), 422, "no server has tag y_REALTIME")
-	f("POST", "/tables", on("x", "3"), 422, "replication 3 requires that many servers with tag x_REALTIME, found 2")
+	f("POST", "/tables", on("x", "3"), 422, "replication 3 requires at least as many servers with tag x_REALTIME, but the cluster has 2")
 	f("POST", "/tables", on("x", "2"), 200)
 	tab := n.State().TableByName("events")
 	propose(t, n, tab.Id, 0, 1)
@@ -201,7 +201,7 @@ func testTenants(t *testing.T) {
 		t.Error("the table lies on another tenant's server")
 	}
 	f("POST", "/instances/updateTags/validate", `[{"instanceName":"Server_b_1","newTags":["DefaultTenant"]}]`, 200, `"isSafe":false`,
-		"replication 2 requires that many servers with tag x_REALTIME, found 1")
+		"replication 2 requires at least as many servers with tag x_REALTIME, but the cluster has 1")
 	f("GET", "/tenants/x/tables", "", 200, "events_REALTIME")
 	f("DELETE", "/tenants/x?type=server", "", 409, "has 1 tables")
 	f("GET", "/tables/events/instancePartitions", "", 200, `"0_0":["Server_b_1","Server_c_1"]`)

@@ -83,7 +83,7 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 		return nil, invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
 	}
 	if strings.TrimSpace(req.Where) == "" {
-		return nil, invalid("where is required: specify a predicate for the rows to purge")
+		return nil, invalid(`field "where" is required: specify a predicate for the rows to purge`)
 	}
 	if c.cfg.CheckCondition != nil {
 		if err := c.cfg.CheckCondition(def, req.Where); err != nil {

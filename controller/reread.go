@@ -16,7 +16,7 @@ func (c *Controller) waitingFor(ctx context.Context, l *pb.Load) []string {
 	st := c.State()
 	out := unloaded(st, l, c.observed(ctx))
 	if st.WaitsForEnd(l) {
-		out = append([]string{"a consuming segment has not ended yet"}, out...)
+		out = append([]string{"a consuming segment has not been sealed yet"}, out...)
 	}
 	return out[:min(len(out), maxWaiting)]
 }

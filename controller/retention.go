@@ -82,7 +82,7 @@ func (d *doubts) health() string {
 	if d.count() == 0 {
 		return "ok"
 	}
-	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments, and cluster setting %s for segments with implausible timestamps", d.segments, d.first, settingDoubtful)
+	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", d.segments, d.first, settingDoubtful)
 }
 
 // expired returns the committed segments of a table that hold only rows older

@@ -97,7 +97,7 @@ func (c *consumer) over(end, next *pb.Segment, reason string) {
 // abandon drops rows that cannot be brought up to the fixed end. Those in the data
 // folder stay, in case nobody else has the segment.
 func (c *consumer) abandon(end *pb.Segment, why error) {
-	c.srv.log.Warn("replica cannot reach the end of the segment; downloading it from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
+	c.srv.log.Warn("replica cannot consume up to the segment's end offset; downloading the segment from another replica", "segment", end.Name, "end", end.EndOffsetText, "err", why)
 	if err := c.keep(); err != nil {
 		c.srv.keptFailed(c.name(), err)
 	}

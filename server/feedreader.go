@@ -263,7 +263,7 @@ func (r *partFeeder) lost(err error) error {
 	case errors.As(err, &out) && out.Earliest > out.Wanted && resumes:
 		return r.leap(out.Earliest, r.at.Stream, &pb.Gap{Missing: out.Missing, Reason: out.Reason})
 	case errors.As(err, &out):
-		why := fmt.Errorf(`%w: requested offset %s, but the stream has %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
+		why := fmt.Errorf(`%w: requested offset %s, but the stream has offsets %s to %s; set "alluvium.on.gap": "resume" in the table's streamConfigs to skip lost records`,
 			err, r.at.OffsetText, f.src.FormatOffset(out.Earliest), f.src.FormatOffset(out.Latest))
 		r.report.set(consumerStoppedGap, why)
 		sleep(f.ctx, gapRecheck)

@@ -234,7 +234,7 @@ func (s *Server) rowsLeftOver(st *clusterview.State, tableID uint32, name string
 // takeUpAgain restores a segment that is not yet built after its files in the data
 // folder could not be read: from what is whole of them, and from the stream.
 func (s *Server) takeUpAgain(name string, cause error) {
-	s.log.Error("could not read rows of unbuilt segment; recovering them again", "segment", name, "err", cause)
+	s.log.Error("could not read the journal of an unbuilt segment; restarting its recovery", "segment", name, "err", cause)
 	s.task("take up "+name, func(context.Context) error {
 		s.set.remove(name)
 		s.tables.stopConsumer(name)

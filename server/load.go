@@ -145,7 +145,7 @@ func (s *Server) openLocal(seg *pb.Segment) (*immutable.Segment, error) {
 func checkIdentity(m *segment.Metadata, seg *pb.Segment) error {
 	clusterview.NameShared(m, seg)
 	if m.Name != seg.Name || uint64(m.NumDocs) != seg.Rows {
-		return segment.Corruptf("file holds segment %s with %d rows", m.Name, m.NumDocs)
+		return segment.Corruptf("file does not match the expected segment: it holds segment %s with %d rows", m.Name, m.NumDocs)
 	}
 	return nil
 }
@@ -386,7 +386,7 @@ func (c *consumer) fetchAgain(ctx context.Context) (*ingest.RawBatch, error) {
 	defer cancel()
 	b, err := c.nextBatch(fctx)
 	if err != nil && fctx.Err() != nil && ctx.Err() == nil {
-		return nil, fmt.Errorf("the stream returned no records for %v at offset %s; the segment ends at %s",
+		return nil, fmt.Errorf("timed out after %v waiting for the stream record at offset %s; the segment ends at offset %s",
 			rereadStall, c.src.FormatOffset(c.next), c.seg.EndOffsetText)
 	}
 	return b, err

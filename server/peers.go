@@ -302,7 +302,7 @@ func (c *consumer) further(dir string) error {
 	}
 	j.Close()
 	if at := live.Snapshot().Position(); ingest.Offset(at.NextOffset) <= c.next {
-		return fmt.Errorf("its copy has %d rows and is not ahead of this server, which has %d", at.Rows, c.live.Rows())
+		return fmt.Errorf("the other server's copy (%d rows) is not ahead of the local copy (%d rows)", at.Rows, c.live.Rows())
 	}
 	return nil
 }
@@ -411,7 +411,7 @@ func (s *Server) answerProbe(seg *pb.Segment, send func(*pb.CopySegmentChunk) er
 func (s *Server) sendFile(path, name string, send func(*pb.CopySegmentChunk) error) error {
 	f, err := s.cfg.FS.Open(path)
 	if err != nil {
-		return api.Errorf(http.StatusNotFound, "no such copy on this server: %v", err)
+		return api.Errorf(http.StatusNotFound, "could not open the segment file on this server: %v", err)
 	}
 	defer f.Close()
 	size, err := f.Size()

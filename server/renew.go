@@ -67,7 +67,7 @@ func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done b
 	start := e.Start
 	if last := c.lastOf(e.Is); last != nil {
 		if !c.insists(e.Is) {
-			return false, fmt.Errorf("%w; the table consumed this stream earlier, and ingestion will switch back to it if the change persists", e)
+			return false, fmt.Errorf("%w; the table has consumed this stream before and will switch back to it if the change persists", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}
@@ -152,5 +152,5 @@ func (c *consumer) rereadFailed(err error) error {
 
 // giveUp names the call that lets a table go on without a segment.
 func (c *consumer) giveUp() string {
-	return fmt.Sprintf("if the segment is on no server and not in the deep store, abandon it with DELETE /segments/%s/%s?lost=true", c.table.Name, c.seg.Name)
+	return fmt.Sprintf("if neither a server nor the deep store has the segment, abandon it with DELETE /segments/%s/%s?lost=true", c.table.Name, c.seg.Name)
 }

@@ -34,7 +34,7 @@ func openSides(ctx *fn.Context, leaf *plan.Leaf, sides [][]byte) error {
 		}
 		for _, k := range j.BuildKeys {
 			if k >= len(rows.Cols) {
-				return sqlerr.New(sqlerr.InternalError, "join %d has %d columns but uses column %d as a key", i+1, len(rows.Cols), k)
+				return sqlerr.New(sqlerr.InternalError, "the build side of join %d has %d columns, so key column %d is out of range", i+1, len(rows.Cols), k)
 			}
 		}
 		need := join.Need(rows.N)

@@ -13,7 +13,7 @@ import (
 )
 
 // errStopped tells that a stopped partition may look again.
-var errStopped = errors.New("stopped by a gap")
+var errStopped = errors.New("ingestion stopped at an offset gap")
 
 // gapRecheck is how often a stopped partition looks whether it may go on.
 const gapRecheck = 10 * time.Second
@@ -60,7 +60,7 @@ func (c *consumer) goOn(ctx context.Context, l *leap) (done bool, err error) {
 func (c *consumer) loss(out *ingest.OutOfRangeError) error {
 	call := "POST /tables/" + c.table.Name + "/resumeConsumption?consumeFrom="
 	if out.Earliest <= out.Wanted {
-		return fmt.Errorf("offset %s is beyond the end of the stream (%s), which was truncated: use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
+		return fmt.Errorf("offset %s is beyond the end of the stream (%s) because the stream was truncated: use %slargest to continue with new records, or %ssmallest to re-ingest the whole stream", c.src.FormatOffset(out.Wanted), c.src.FormatOffset(out.Latest), call, call)
 	}
 	if out.Reason != "" {
 		return fmt.Errorf("%s; use %ssmallest to resume after the gap", out.Reason, call)

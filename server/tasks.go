@@ -211,7 +211,7 @@ const viewLag = 5 * time.Second
 // that the step just taken is not begun again.
 func (s *Server) awaitStatus(ctx context.Context, seg *pb.Segment, status pb.SegmentStatus) error {
 	if !s.awaitSegment(ctx, seg, func(now *pb.Segment) bool { return now == nil || now.Status >= status }) {
-		return fmt.Errorf("the state does not show segment %s as %s", seg.Name, status)
+		return fmt.Errorf("timed out waiting for segment %s to reach status %s in the cluster state", seg.Name, status)
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func (m *metadata) arrange(s *Shape) (*layout, error) {
 		if was == "" {
 			was = "another program"
 		}
-		return nil, sqlerr.New(duplicateFile, "the Iceberg table at %s was written from %s, not from %s", m.Location, was, s.Source).WithHint("Use a different location.")
+		return nil, sqlerr.New(duplicateFile, "the Iceberg table at %s was exported from %s, not from %s", m.Location, was, s.Source).WithHint("Use a different location.")
 	}
 	m.Properties[propertySource] = s.Source
 	l := &layout{}

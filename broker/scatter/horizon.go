@@ -47,7 +47,7 @@ func (r *runner) remembered(ctx *fn.Context, leaf *plan.Leaf, st *clusterview.St
 	case t.Valid.From < known.From || t.Valid.From >= known.To || !t.Valid.AsOf && t.Valid.To > known.To:
 		typ := leaf.Table.ValidType()
 		return nil, sqlerr.New(sqlerr.PastForgotten, "the history of table %q has expired for the requested valid time", leaf.Table.Name).
-			WithDetail("As of that commit, valid time from %s to %s is retained.", validText(ctx, typ, known.From), validText(ctx, typ, known.To))
+			WithDetail("At the requested commit, only valid time from %s to %s is retained.", validText(ctx, typ, known.From), validText(ctx, typ, known.To))
 	default:
 		t.Known = known
 	}

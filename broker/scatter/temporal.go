@@ -295,7 +295,7 @@ func (m *moments) value(p plan.TimePoint, t schema.Type) (int64, error) {
 	c, ok := p.Expr.(*plan.Const)
 	switch {
 	case !ok:
-		return 0, sqlerr.Unsupported("a time expression that varies by row")
+		return 0, sqlerr.Unsupported("a FOR SYSTEM_TIME or FOR VALID_TIME expression that varies by row")
 	case c.Value.Null:
 		return 0, sqlerr.New(sqlerr.InvalidParameter, "the time in a FOR SYSTEM_TIME or FOR VALID_TIME clause must not be null")
 	case c.Value.Type == t:

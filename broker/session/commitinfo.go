@@ -53,7 +53,7 @@ func (s *Session) inform(t *Transaction, cmds []*pb.Command) error {
 		}
 	}
 	if c := s.tx.clause; !found && c != nil {
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot commit with a message, token or condition because the transaction has not written to a temporal table").
+		return sqlerr.New(sqlerr.ObjectNotInState, "COMMIT with MESSAGE, TOKEN or IF HEAD requires a transaction that has written to a temporal table").
 			WithHint("Use a plain COMMIT instead.")
 	}
 	return nil

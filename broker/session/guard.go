@@ -382,7 +382,7 @@ func (s *Session) mayWriteTo(p *Prepared, rel *plan.Relation, need access.Privil
 	}
 	if rights.Rows(o, access.Select) != nil && !heedsPolicies(p.stmt, rel.Table) {
 		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied for table %s: this statement could change rows that its policies hide", o.Name).
-			WithHint("Row-level security supports only COPY, UPDATE, DELETE, and INSERT without ON CONFLICT DO UPDATE. It does not support writes to temporal or upsert tables.")
+			WithHint("With row-level security, the only supported writes are INSERT (without ON CONFLICT DO UPDATE), COPY, UPDATE and DELETE. Temporal and upsert tables cannot be written.")
 	}
 	if rights.On(o, 0).Has(need) {
 		return nil

@@ -84,7 +84,7 @@ func (s *Session) lockRows(r *Result, t lockedTable, rows []locks.Rows) error {
 		return sqlerr.New(locks.NotAvailable, "could not obtain lock on row in relation %q", nameIn(t.Name))
 	}
 	// LIMIT has already been applied, so skipping the row could return too few rows.
-	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: a row of relation %q is locked, and SKIP LOCKED cannot skip it", nameIn(t.Name)).
+	return sqlerr.New(sqlerr.SerializationFailure, "could not serialize access: SKIP LOCKED could not skip a locked row of relation %q", nameIn(t.Name)).
 		WithHint("The transaction might succeed if retried.")
 }
 

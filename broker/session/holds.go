@@ -25,7 +25,7 @@ func (s *Session) createHold(r *Result, c *sql.Command) error {
 		h.From = now.GetCommit()
 	}
 	if h.To > 0 && h.To < h.From {
-		return sqlerr.New(sqlerr.InvalidPeriod, "the hold cannot end at commit %d, which is before its start", h.To)
+		return sqlerr.New(sqlerr.InvalidPeriod, "the legal hold cannot end at commit %d because it starts at a later commit", h.To)
 	}
 	if h.Where != "" {
 		if err := s.keyCondition(r, t, h.Where); err != nil {
@@ -78,7 +78,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 // holdTag makes a tag together with a hold of its name, which keeps its state.
 func (s *Session) holdTag(r *Result, c *sql.Command, tag *api.Tag) error {
 	if tag.Table == 0 {
-		return sqlerr.New(sqlerr.SyntaxError, "a tag with a hold requires ON and a table name")
+		return sqlerr.New(sqlerr.SyntaxError, "CREATE TAG … HOLD requires ON and a table name")
 	}
 	if s.catalog().ObjectNamed(catalog.KindHold, c.Tag) != nil {
 		return sqlerr.New(duplicateObject, "hold %q already exists", c.Tag)

@@ -143,7 +143,7 @@ func (k *intake) admit(b *column.Batch) (_ *column.Batch, err error) {
 func (k *intake) check(b *column.Batch) error {
 	for i, v := range b.Cols {
 		if k.temp == nil && (v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide()) {
-			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The column is %q.", k.table.Schema.Fields[i].Name)
+			return sqlerr.Unsupported("storing a numeric of more than 38 digits").WithDetail("The value is in column %q.", k.table.Schema.Fields[i].Name)
 		}
 	}
 	return nil

@@ -218,7 +218,7 @@ func (s *Session) mayRefill(d *catalog.Defined) error {
 	if owner == s.rights().Name() || !slices.ContainsFunc(from, m.OfRole(owner).Restricted) {
 		return err
 	}
-	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of its source data from its owner", nameIn(d.Name)).
+	return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied to refresh materialized view %s: policies hide some of the source data from the view's owner", nameIn(d.Name)).
 		WithHint("Run SET ROLE %s first.", quoteIdent(owner))
 }
 

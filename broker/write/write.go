@@ -273,7 +273,7 @@ func refusal(err error) error {
 	}
 	switch e.Code {
 	case api.HeadMoved:
-		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the commits made since then, and retry the transaction.")
+		return sqlerr.New(sqlerr.HeadMoved, "%w", err).WithHint("Review the newer commits in system.commits, and retry the transaction.")
 	case api.TokenReused:
 		return sqlerr.New(sqlerr.TokenReused, "%w", err).WithHint("Use a unique token for each commit. Reuse a token only to retry a commit with the same rows.")
 	case api.Forgotten:

@@ -61,7 +61,7 @@ func TestFromPinot(t *testing.T) {
 		f(s[1], strings.Split(s[2], "\n")...)
 	}
 	const imports = "import pinot --controller http://pinot:9000 "
-	f(imports+"--table orders --segments --yes", "orders: already exists", "nothing more is copied")
+	f(imports+"--table orders --segments --yes", "orders: already exists", "so no segments are copied")
 	f(imports+"--table nothing", `table "nothing" does not exist`)
 	f(imports+"--into http://pinot:9000", "cannot be both")
 	f("import pinot http://pinot:9000 --table orders", "orders: already exists")

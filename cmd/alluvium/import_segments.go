@@ -196,7 +196,7 @@ func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []ma
 	}
 	// Merges are loads too. They bring no rows to a stream's table, whereas a task may move some to an OFFLINE half.
 	if slices.ContainsFunc(known.Loads, func(l load) bool { return l.Status == "COMMITTED" && (l.Mode == "append" || len(streams) == 0) }) {
-		t.note("the %s table already has loaded rows; nothing more is copied", typ)
+		t.note("the %s table already has loaded rows, so no segments are copied", typ)
 		return nil
 	}
 	var begun offsets

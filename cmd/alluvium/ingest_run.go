@@ -58,7 +58,7 @@ func (in *ingestion) run(ctx context.Context, paths []string) error {
 	in.inputs = inputs
 	err = in.attempt(ctx)
 	if errors.Is(err, file.ErrMismatch) && in.proposed && !in.readAll {
-		fmt.Fprintf(in.out, "note: the types inferred from a sample do not fit (%v); inferring them from all rows\n", err)
+		fmt.Fprintf(in.out, "note: the types inferred from a sample do not fit all rows (%v); inferring them from all rows\n", err)
 		if err := in.dropTable(ctx); err != nil {
 			return err
 		}

@@ -80,8 +80,8 @@ func privacyErase(c *client) *cobra.Command {
 			return errors.New("some rows might remain; see \"left\" in the receipt")
 		},
 	}
-	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have one of the columns")
-	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh stored materialized views that depend on these tables but have none of the columns")
+	cmd.Flags().BoolVar(&deleteBackups, "delete-backups", false, "delete all backups of tables that have any of the specified columns")
+	cmd.Flags().BoolVar(&refreshViews, "refresh-views", false, "refresh stored materialized views that depend on the affected tables but have none of the specified columns")
 	return cmd
 }
 

@@ -68,7 +68,7 @@ func (r *receipt) seeToViews(cmd *cobra.Command, c *client, traces []*trace, tab
 		switch {
 		case store < 0 || slices.Contains(purged, v.name):
 		case !refreshes:
-			r.Left = append(r.Left, fmt.Sprintf("materialized view %q depends on these tables but has none of the columns: use --refresh-views to refresh it", v.name))
+			r.Left = append(r.Left, fmt.Sprintf("materialized view %q may still contain data derived from the erased rows: use --refresh-views to refresh it", v.name))
 		default:
 			if err := v.refresh(cmd, c, tables[store]); err != nil {
 				return fmt.Errorf("materialized view %s: %w", v.name, err) // those behind it may read it

@@ -127,7 +127,7 @@ func verifyTrail(cmd *cobra.Command, c *client, files []string, v *audit.Verifie
 		return err
 	}
 	if v.First.Seq > 1 && !x.excused {
-		return fmt.Errorf("%w: the log starts at entry %d, but no retention entry accounts for the earlier entries", audit.ErrBroken, v.First.Seq)
+		return fmt.Errorf("%w: the log starts at entry %d, but does not record that the earlier entries were removed by retention", audit.ErrBroken, v.First.Seq)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func TestAuditVerify(t *testing.T) {
 	}
 	f(1, 5, "", "Entries 1 to 5 are intact.\nLast link: "+last.String(), "verify", "--expect", second.String())
 	f(3, 5, "", "Entries 3 to 5 are intact", "verify", "--expect", second.String())
-	f(4, 5, "", "no retention entry accounts for the earlier entries", "verify")
+	f(4, 5, "", "does not record that the earlier entries were removed by retention", "verify")
 	f(1, 4, "", "entries 5 to 5 are missing", "verify")
 	f(1, 5, "", "entries 1 to 5 do not include the entry number and hash given with --expect (2:ab)", "verify", "--expect", "2:ab")
 	f(1, 5, "", lines[3]+lines[4], "export", "--from", "4")

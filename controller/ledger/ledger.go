@@ -123,7 +123,7 @@ func (p *Partition) generation(s *pb.Segment) {
 	}
 	for _, g := range p.Generations {
 		if s.Stream != "" && g.Stream == s.Stream && bytes.Compare(s.StartOffset, g.end) < 0 {
-			p.fault("segment %s begins at offset %s, but the stream had been consumed up to %s", s.Name, s.StartOffsetText, g.End)
+			p.fault("segment %s begins at offset %s, but the stream had already been consumed up to %s", s.Name, s.StartOffsetText, g.End)
 		}
 	}
 	p.Generations = append(p.Generations, Generation{Number: s.Generation, Stream: s.Stream, Start: s.StartOffsetText, End: s.StartOffsetText})

@@ -46,7 +46,7 @@ func (n *Node) outgrow(past <-chan uint64) {
 		select {
 		case index := <-past:
 			if err := n.snapshotBehind(index); err != nil {
-				n.fsm.log.Warn("could not take snapshot for a controller with a longer log", "err", err)
+				n.fsm.log.Warn("could not take a snapshot to resynchronize a follower whose log is longer than the leader's", "err", err)
 			}
 		case <-n.closing:
 			return

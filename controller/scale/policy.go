@@ -137,7 +137,7 @@ func ParsePolicy(name, value string) (Policy, error) {
 		"lag": duration(&p.Lag), "disk": duration(&p.Disk), "hold": duration(&p.Hold),
 	})
 	if err == nil && p.Max > 0 && p.Min > p.Max {
-		err = fmt.Errorf("has a minimum above its maximum")
+		err = fmt.Errorf("has a minimum that is greater than its maximum")
 	}
 	return p, err
 }

@@ -127,7 +127,7 @@ func TestSettings(t *testing.T) {
 		{PolicyPrefix + "server", "min=2; max=5; cpu=70%", ""},
 		{PolicyPrefix + "server.a.b", "hold=1m", ""},
 		{PolicyPrefix + "tenant", "min=2", "does not name a role"},
-		{PolicyPrefix + "broker", "min=5; max=2", "above its maximum"},
+		{PolicyPrefix + "broker", "min=5; max=2", "greater than its maximum"},
 		{PolicyPrefix + "broker", "cpu=170%", "cpu must be a percentage"},
 		{PolicyPrefix + "broker", "min=2; min=3", "duplicate"},
 		{PolicyPrefix + "broker", "size=2", `unknown key "size"`},

@@ -35,7 +35,7 @@ func (t *tx) putUser(c *pb.PutUser) (proto.Message, error) {
 		if c.Deleted {
 			return nil, conflict("user %q cannot be deleted: there is no other administrator", name)
 		}
-		return nil, conflict("user %q is the only administrator and must keep role ADMIN and a password login that does not expire", name)
+		return nil, conflict("user %q is the only administrator, so it must keep the ADMIN role and a non-expiring password login", name)
 	case c.Deleted:
 		return nil, t.dropRole(old)
 	}

@@ -115,7 +115,7 @@ func (t *tx) archiveAudit(head *pb.AuditHead, run *pb.AuditBlock) error {
 		return nil
 	}
 	if run.Object == "" || run.First != head.Archived+1 || run.Last < run.First || last == nil || last.Hash != run.Hash {
-		return conflict("audit log entries %d to %d are not the next to be archived", run.First, run.Last)
+		return conflict("cannot archive audit log entries %d to %d: they are not the oldest unarchived entries", run.First, run.Last)
 	}
 	for b := range t.AuditBlocks(run.First) { // of the state before
 		if b.Last > run.Last {

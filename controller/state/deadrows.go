@@ -145,7 +145,7 @@ func alive(seg *pb.Segment, d *pb.DeadRows) (*roaring.Bitmap, error) {
 		return rows, nil
 	case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING || uint64(rows.Maximum()) < api.Numbers(seg):
 	case seg.Partition == api.WritePartition: // whoever chose the rows read them where it still consumes
-		return nil, conflict("segment %s was sealed before row %d, which is in the next segment", seg.Name, rows.Maximum())
+		return nil, conflict("segment %s was sealed concurrently, and row %d moved to the next segment", seg.Name, rows.Maximum())
 	default:
 		return nil, invalid("segment %s has no row %d", seg.Name, rows.Maximum())
 	}

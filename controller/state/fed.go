@@ -35,7 +35,7 @@ func (t *tx) feed(tab *pb.Table, p *pb.Partition, ranges []*pb.FedRange) error {
 		case at < 0 && r.From == nil:
 			p.Fed = append(p.Fed, r.To)
 		case at < 0 || r.From == nil || !bytes.Equal(p.Fed[at].Offset, r.From.Offset) || p.Fed[at].Stream != r.From.Stream:
-			return conflict("partition %d of table %q is committed up to offset %s, not %s",
+			return conflict("partition %d of table %q is committed up to offset %s, but the new records start at offset %s",
 				r.To.Partition, tab.Name, offsetText(p.Fed, at), r.From.GetOffsetText())
 		default:
 			p.Fed[at] = r.To

@@ -122,7 +122,7 @@ func TestWritePartitionComesBack(t *testing.T) {
 	write("1")
 	first := m.st.writeSegment(tab).Name
 	follow(end(first, string(api.WriteOffset(2)), 2, func(r *pb.EndSegmentRequest) { r.InstanceId = "a" }))
-	m.refused(api.ErrConflict, "in the next segment", deleteRows(tab, first, 0, 3)) // chosen where it still consumes
+	m.refused(api.ErrConflict, "moved to the next segment", deleteRows(tab, first, 0, 3)) // chosen where it still consumes
 	follow(&pb.Command{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{Segment: first, InstanceId: "a", Crc: 1}}})
 	follow(durable(first, "there"))
 	write("2")

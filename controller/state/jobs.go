@@ -111,7 +111,7 @@ func (t *tx) advanceJob(c *pb.AdvanceJob) (proto.Message, error) {
 	case pb.JobStatus_JOB_DONE, pb.JobStatus_JOB_FAILED:
 		t.finishJob(j, c.Status, c.Error)
 	default:
-		return nil, invalid("a step cannot set the job status to %s", JobStatusName(c.Status))
+		return nil, invalid("a progress update cannot set the job status to %s", JobStatusName(c.Status))
 	}
 	return j, nil
 }

@@ -70,7 +70,7 @@ func (s *State) Replay(r io.Reader, open func(*pb.Command)) (*State, error) {
 			return &next, nil
 		}
 		if rec.GetEntry() == nil {
-			return nil, fmt.Errorf("%w: a record is not a log entry", ErrSnapshot)
+			return nil, fmt.Errorf("%w: the journal contains a record that is not a log entry", ErrSnapshot)
 		}
 		cmd := &pb.Command{}
 		if err := proto.Unmarshal(rec.GetEntry().Command, cmd); err != nil {

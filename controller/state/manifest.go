@@ -248,7 +248,7 @@ func (t *tx) adoptManifest(c *pb.AdoptManifest) error {
 		tab := t.TableOfType(c.Table, m.GetTable().GetType())
 		switch {
 		case tab == nil || tab.Version != 1 || tab.CreatedMicros != t.cmd.TimeMicros:
-			return conflict("table %q was not created in the same command as its segments", c.Table)
+			return conflict("cannot restore or clone segments into table %q because it is not a new table", c.Table)
 		case len(t.TablesNamed(c.Table)) != len(halves):
 			return conflict("table %q already exists", c.Table)
 		}

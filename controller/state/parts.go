@@ -18,7 +18,7 @@ func partKey(key string, number uint32) string { return key + "/" + tableKey(num
 
 func (t *tx) putPart(c *pb.CommandPart) error {
 	if c.Key == "" {
-		return invalid("the command part has no key")
+		return invalid("a part of a multipart command has no key")
 	}
 	t.dropCommandParts(func(p *pb.CommandPart) bool { return t.cmd.TimeMicros-p.TimeMicros > partsLast.Microseconds() })
 	t.parts.set(partKey(c.Key, c.Number), &pb.CommandPart{Key: c.Key, Number: c.Number, Data: c.Data, TimeMicros: t.cmd.TimeMicros})
@@ -39,7 +39,7 @@ func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 	for n := range c.Parts {
 		p, ok := t.parts.get(partKey(c.Key, n))
 		if !ok {
-			return nil, conflict("part %d of %d of the change is missing: retry the request", n+1, c.Parts)
+			return nil, conflict("part %d of %d of a multipart command is missing: retry the request", n+1, c.Parts)
 		}
 		raw = append(raw, p.Data...)
 	}
@@ -49,7 +49,7 @@ func (t *tx) joinParts(c *pb.JoinParts) (proto.Message, error) {
 	}
 	whole, outer := &pb.Command{}, t.cmd
 	if proto.Unmarshal(raw, whole) != nil || whole.GetJoinParts() != nil || whole.Version > outer.Version {
-		return nil, invalid("the parts do not form a valid command")
+		return nil, invalid("could not reassemble a multipart command from its parts")
 	}
 	whole.User, whole.TimeMicros = outer.User, outer.TimeMicros
 	t.cmd = whole

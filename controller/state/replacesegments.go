@@ -73,7 +73,7 @@ func (t *tx) revertLoad(c *pb.RevertLoad) (proto.Message, error) {
 		brought = append(brought, seg)
 	}
 	if uint64(len(brought)) != l.Segments {
-		return nil, conflict("of the %d segments that load %d added, only %d remain", l.Segments, l.Id, len(brought))
+		return nil, conflict("cannot revert the replacement: %d segments were added by load %d, but only %d of them still exist", l.Segments, l.Id, len(brought))
 	}
 	for _, seg := range brought {
 		t.retire(seg)

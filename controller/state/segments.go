@@ -151,7 +151,7 @@ func (t *tx) ownSegment(name, instance string) (*pb.Segment, error) {
 		return nil, notFound("segment %q does not exist", name)
 	}
 	if !slices.Contains(seg.Replicas, instance) {
-		return nil, fenced("segment %s is not assigned to %q but to %v", name, instance, seg.Replicas)
+		return nil, fenced("segment %s is not assigned to %q; its replicas are on %v", name, instance, seg.Replicas)
 	}
 	return seg, nil
 }
@@ -162,7 +162,7 @@ func checkEnd(seg *pb.Segment, r *pb.EndSegmentRequest) error {
 	case order < 0:
 		return invalid("segment %s: end offset %s is before start offset %s", seg.Name, r.EndOffsetText, seg.StartOffsetText)
 	case order == 0 && (r.Rows > 0 || r.Records > 0):
-		return invalid("segment %s: %d records in an empty offset range", seg.Name, r.Records)
+		return invalid("segment %s has %d records, but its offset range is empty", seg.Name, r.Records)
 	case r.Gap != nil && r.PartitionDone:
 		return invalid("segment %s: an offset gap cannot follow the last segment of a closed partition", seg.Name)
 	case r.NewGeneration && r.Gap == nil:

@@ -19,7 +19,7 @@ func (t *tx) validateReads(c *pb.ValidateReads) error {
 		case read.Name != "" && read.Name != tab.Name:
 			return conflict("table %s has been renamed since the transaction read it", read.Name)
 		case t.streamOnly(tab):
-			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction that writes cannot read stream table %q", tab.Name)
+			return api.Errorf(http.StatusUnprocessableEntity, "a serializable transaction cannot both write data and read stream table %q", tab.Name)
 		case t.changedSince(read):
 			return conflict("table %q has changed since the transaction read it", tab.Name)
 		}

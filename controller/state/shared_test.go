@@ -150,8 +150,8 @@ func TestCommandInParts(t *testing.T) {
 	}
 	m.must(part("a", 0, raw[:5]))
 	m.must(part("b", 0, raw[:5]))
-	m.refused(api.ErrConflict, "part 2 of 2 of the change is missing", join("a", 2))
-	m.refused(api.ErrInvalid, "not form a valid command", join("b", 1))
+	m.refused(api.ErrConflict, "part 2 of 2 of a multipart command is missing", join("a", 2))
+	m.refused(api.ErrInvalid, "could not reassemble", join("b", 1))
 	m.must(join("b", 0))
 	m.must(part("a", 1, raw[5:]))
 	if m.st, err = Read(bytes.NewReader(snapshotOf(t, m.st))); err != nil || m.st.TableByName("t") != nil {

@@ -271,7 +271,7 @@ func TestEndSegment(t *testing.T) {
 	id := m.table()
 	seg := m.last(id, 0)
 	m.refused(api.ErrInvalid, "before start", end(seg.Name, "", 0))
-	m.refused(api.ErrInvalid, "empty offset range", end(seg.Name, "000", 1))
+	m.refused(api.ErrInvalid, "offset range is empty", end(seg.Name, "000", 1))
 	m.refused(api.ErrFenced, "is not assigned to", end(seg.Name, "001", 1, func(r *pb.EndSegmentRequest) { r.InstanceId = "x" }))
 	m.refused(api.ErrNotFound, `segment "x" does not exist`, end("x", "001", 1))
 	m.refused(api.ErrInvalid, "gap", end(seg.Name, "005", 5, func(r *pb.EndSegmentRequest) { r.Gap = &pb.Gap{ToOffset: []byte("004")} }))

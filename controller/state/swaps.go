@@ -208,7 +208,7 @@ func samePlaces(old, made []*pb.Segment) error {
 			return api.LastSequence(o) == api.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return invalid("segment %s does not end at the boundary of an old segment", s.Name)
+			return invalid("new segment %s does not end where one of the replaced segments ends", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||

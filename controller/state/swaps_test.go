@@ -97,11 +97,11 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 	m.refused(api.ErrConflict, "assigned to w", beginSwap(job.Number, 0, "x", tab, names[:3]...))
 	good := merged(m, "m", names[:3]...)
 	for what, change := range map[string]func(*pb.Segment){
-		"cover 29 rows":                     func(s *pb.Segment) { s.Rows-- },
-		"checksum":                          func(s *pb.Segment) { s.RowSum++ },
-		"does not cover":                    func(s *pb.Segment) { s.EndOffset = offset(29) },
-		"at the boundary of an old segment": func(s *pb.Segment) { s.LastSequence = 7 },
-		"has no name or no ":                func(s *pb.Segment) { s.Uri = "" },
+		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
+		"checksum":       func(s *pb.Segment) { s.RowSum++ },
+		"does not cover": func(s *pb.Segment) { s.EndOffset = offset(29) },
+		"where one of the replaced segments ends": func(s *pb.Segment) { s.LastSequence = 7 },
+		"has no name or no ":                      func(s *pb.Segment) { s.Uri = "" },
 	} {
 		bad := clone(good)
 		change(bad)

@@ -115,7 +115,7 @@ func (t *tx) createTable(c *pb.CreateTable) (proto.Message, error) {
 	sch := t.Schema(in.Name)
 	switch {
 	case other != nil && c.Schema != nil && string(sch.GetJson()) != string(c.Schema.Json):
-		return nil, conflict("schema %q is also used by table %s_%s; change it there first", in.Name, other.Name, other.Type)
+		return nil, conflict("schema %q is also used by table %s_%s; update that table's schema first", in.Name, other.Name, other.Type)
 	case c.Schema != nil && (sch == nil || string(sch.Json) != string(c.Schema.Json)):
 		sch = &pb.Schema{Name: in.Name, Version: sch.GetVersion() + 1, Json: c.Schema.Json}
 		t.setSchema(sch)

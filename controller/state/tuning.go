@@ -64,7 +64,7 @@ func (t *tx) divideInstances(c *pb.DivideInstances) (proto.Message, error) {
 	tab := clone(old)
 	for _, p := range c.Partitions {
 		if p.Class == "" || len(p.Groups) != int(p.Partitions*p.ReplicaGroups) {
-			return nil, invalid("instance partitions of %q: got %d groups of servers, which does not match %d partitions times %d replica groups",
+			return nil, invalid("instance partitions of %q have %d server groups, but need one for each combination of %d partitions and %d replica groups",
 				p.Class, len(p.Groups), p.Partitions, p.ReplicaGroups)
 		}
 		tab.InstancePartitions = slices.DeleteFunc(tab.InstancePartitions, func(o *pb.InstancePartitions) bool { return o.Class == p.Class })

@@ -156,7 +156,7 @@ func (t *tx) write(w *pb.TableWrites) error {
 			return conflict("the columns of table %q were modified concurrently", tab.Name)
 		}
 		if len(in.Data) == 0 && t.cmd.TimeMicros-in.StagedMicros > api.StagedFor.Microseconds() {
-			return fenced("cannot commit because the transaction wrote to table %q more than %v ago", tab.Name, api.StagedFor)
+			return fenced("cannot commit because the transaction's writes to table %q have expired: they are more than %v old", tab.Name, api.StagedFor)
 		}
 		if in.StagedMicros < p.StagedFromMicros { // also one with its data: servers put it into a file later
 			return conflict("rows of table %q were erased after the transaction wrote to it", tab.Name)
@@ -241,7 +241,7 @@ func mayLose(seg *pb.Segment, r *pb.EndSegmentRequest, wish *pb.PartitionResume)
 	if seg.Partition != api.WritePartition || r.Gap == nil || wish != nil {
 		return nil
 	}
-	return conflict("segment %s: rows %s to %s have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
+	return conflict("segment %s: cannot skip committed rows %s to %s because they have not been marked as lost", seg.Name, r.Gap.FromText, r.Gap.ToText)
 }
 
 // writeSegment returns the segment that takes the written rows of a table, nil if it has none.

@@ -87,7 +87,7 @@ func (r *avroRows) read(b []byte) (reason string) {
 	case reason != "" || !row:
 		return reason
 	case r.in.Left() > 0:
-		return fmt.Sprintf("malformed Avro: %d bytes follow the record", r.in.Left())
+		return fmt.Sprintf("malformed Avro: %d unexpected bytes after the record", r.in.Left())
 	}
 	if reason := r.d.endRow(); reason != "" {
 		return reason

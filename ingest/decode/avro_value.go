@@ -44,7 +44,7 @@ func (a *AvroReader) Left() int { return len(a.b) }
 // step accounts for a value.
 func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
-		return errors.New("too many values for the size of the record")
+		return errors.New("the record declares too many values for its size")
 	}
 	if depth > MaxAvroDepth {
 		return errors.New("nested too deeply")

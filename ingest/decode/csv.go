@@ -60,7 +60,7 @@ func (r *csvRows) read(b []byte) (reason string) {
 		b, reason = r.header(b)
 	}
 	if b = bytes.TrimLeft(b, "\r\n"); len(b) == 0 && reason == "" {
-		return "record has no row"
+		return "the CSV record has no data row"
 	}
 	for len(b) > 0 && reason == "" {
 		b, reason = r.row(b)

@@ -147,7 +147,7 @@ func (c *debezium) noteFlattened() {
 // noteUnchanged records that the event has a placeholder for the value at n.
 func (c *debezium) noteUnchanged(n *node) (reason string) {
 	if n.explodes {
-		return n.key + ": the event omits this unchanged array, whose elements are rows"
+		return n.key + ": the event omits this unchanged array, so it cannot be unnested into rows"
 	}
 	change := c.current()
 	for _, t := range n.leaves {
@@ -328,7 +328,7 @@ func (c *debezium) value(b []byte, typ *connectType, n *node) (reason string) {
 	hasPaths := len(n.kids) > 0 || n.items != nil
 	switch {
 	case typ == nil && isImplausibleTime(b, n) && c.current().Op != ingest.ChangeDelete:
-		return fmt.Sprintf("%s: %s is not a time in milliseconds, and the event has no schema that gives its unit", n.targets[0].name, b)
+		return fmt.Sprintf("%s: %s is not a time in milliseconds, and the event has no schema to specify another unit", n.targets[0].name, b)
 	case n != &d.root && (typ == nil || !typ.logical || b[0] == 'n'):
 		return c.plain(b, n)
 	case hasPaths && b[0] == '"' && typ.Name == connectJSON:

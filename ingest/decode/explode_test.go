@@ -42,7 +42,7 @@ func TestJSONExplode(t *testing.T) {
 	}
 
 	for path, want := range map[string]string{
-		"other[*].px": "another field unnests a different array", "[*].px": "when a record is an array, each element is already a separate row", "quotes[*].": "empty key",
+		"other[*].px": "cannot unnest two different arrays", "[*].px": "a top-level array is already split into one row per element", "quotes[*].": "empty key",
 	} {
 		_, err := NewJSON(&schema.Schema{Fields: []schema.Field{field("a", "quotes[*].a"), field("b", path)}}, Options{})
 		if err == nil || !strings.Contains(err.Error(), want) {

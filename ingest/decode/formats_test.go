@@ -97,8 +97,8 @@ func TestAvroRecords(t *testing.T) {
 		"5,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL",
 		"#2 id: 1099511627776 is out of range for INT",
 		"#3 malformed Avro: a value is truncated",
-		"#4 malformed Avro: 1 bytes follow the record",
-		"#6 malformed Avro: too many values for the size of the record",
+		"#4 malformed Avro: 1 unexpected bytes after the record",
+		"#6 malformed Avro: the record declares too many values for its size",
 		"#7 schema 9: the schema does not exist in the registry",
 		`#8 schema 10: schema: unknown type "Unknown"`,
 		"#10 "+string(unframed))
@@ -239,7 +239,7 @@ var commas = schema.RecordFormat{Delimiter: ',', ListDelimiter: ';', Quote: '"',
 func TestCSVRecords(t *testing.T) {
 	fields := []schema.Field{{Name: "id", Type: schema.Int32}, {Name: "state", Type: schema.Text}, {Name: "tags", Type: schema.Int32.AsList()}}
 	opt := Options{Format: commas}
-	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), "state,id\r\nx,1\r\ny,2\r\n", "id\n3", "id"), "1,x,NULL", "2,y,NULL", "3,NULL,NULL", "#2 record has no row")
+	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), "state,id\r\nx,1\r\ny,2\r\n", "id\n3", "id"), "1,x,NULL", "2,y,NULL", "3,NULL,NULL", "#2 the CSV record has no data row")
 	opt.Format.Header = "id, other ,state,tags"
 	expect(t, decodeAll(decoderOf(t, "csv", opt, fields...), `1,x,"a,""b""",1;2`, `2,,"",`, "3,,\\N,\n4,,\"\n\",5", "5,,,\n6,,,1;x", "7", `8,,"a`, `9,,"a"b,`, "10,,\xff,"),
 		`1,a,"b",[1|2]`, "2,,NULL", "3,NULL,NULL", "4,\n,[5]",

@@ -26,7 +26,7 @@ type level struct {
 	places []uint32 // of the rows, while a batch has columns that name them
 }
 
-var errTwoArrays = errors.New("another field unnests a different array ([*]), and neither array is nested in the other")
+var errTwoArrays = errors.New("cannot unnest two different arrays ([*]) unless one is nested in the other")
 
 // items returns the node of the elements of an array that lies at n.
 func (d *jsonDecoder) items(n *node) (*node, error) {

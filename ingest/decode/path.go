@@ -62,7 +62,7 @@ func parseSteps(path string) ([][]string, error) {
 		last := len(steps) - 1
 		tail, all := strings.CutPrefix(rest, "[*]")
 		if all && last == 0 && len(steps[0]) == 0 {
-			return nil, fmt.Errorf("path %q: when a record is an array, each element is already a separate row", path)
+			return nil, fmt.Errorf("path %q cannot start with [*]: a top-level array is already split into one row per element", path)
 		}
 		if all {
 			steps = append(steps, nil)

@@ -202,7 +202,7 @@ func (r *avroReader) makePlan() error {
 }
 
 // errPathIntoMap is returned by openAvro for a schema that needs a recordReader.
-var errPathIntoMap = errors.New("a path refers into a map")
+var errPathIntoMap = errors.New("a field path points into an Avro map")
 
 // avroPlanner lists the values that fields can take, with their dotted names.
 type avroPlanner struct {

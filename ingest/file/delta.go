@@ -110,7 +110,7 @@ func appendDeltaInts(v *column.Vector, b []byte, n int) error {
 		return err
 	}
 	if len(values) != n {
-		return errPage("found %d deltas for %d values", len(values), n)
+		return errPage("found %d delta-encoded values, expected %d", len(values), n)
 	}
 	switch v.Kind() {
 	case schema.KindInt64:
@@ -133,7 +133,7 @@ func appendDeltaLengths(v *column.Vector, b []byte, n int) error {
 		return err
 	}
 	if len(lengths) != n {
-		return errPage("found %d lengths for %d values", len(lengths), n)
+		return errPage("found %d value lengths, expected %d", len(lengths), n)
 	}
 	for _, l := range lengths {
 		if l < 0 || l > int64(len(b)) {
@@ -161,7 +161,7 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 		return err
 	}
 	if len(prefixes) != n {
-		return errPage("found %d prefixes for %d values", len(prefixes), n)
+		return errPage("found %d prefix lengths, expected %d", len(prefixes), n)
 	}
 	var last []byte
 	for i, p := range prefixes {
@@ -185,7 +185,7 @@ func appendDeltaStrings(v *column.Vector, b []byte, n int, reserve func(int) err
 func appendSplit(v *column.Vector, b []byte, n int, t parquet.Type, length int) error {
 	width := fixedWidth(t, length)
 	if width <= 0 || bits.Len(uint(n)) > 31 || len(b) != n*width {
-		return errPage("%d byte-stream-split values of %d bytes do not match a buffer of %d bytes", n, width, len(b))
+		return errPage("wrong data size for %d BYTE_STREAM_SPLIT values of %d bytes each: got %d bytes", n, width, len(b))
 	}
 	joined := make([]byte, len(b))
 	for k := range width {

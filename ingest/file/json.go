@@ -148,7 +148,7 @@ func (r *jsonReader) errorOf(x ingest.Rejected) *Error {
 
 // errWindow tells that the next object needs more of the file while objects of
 // the batch point into the window.
-var errWindow = errors.New("window is full")
+var errWindow = errors.New("the read buffer is full")
 
 // jsonState says what may come next.
 type jsonState uint8

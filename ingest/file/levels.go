@@ -27,7 +27,7 @@ func appendHybrid(dst []uint32, b []byte, width, n int) ([]uint32, uint32, error
 			run := min(uint64(n), head>>1)
 			bytes := (width + 7) / 8
 			if run == 0 || len(b) < bytes {
-				return dst, 0, errPage("invalid run")
+				return dst, 0, errPage("invalid run in run-length data")
 			}
 			v := littleEndian(b[:bytes])
 			b = b[bytes:]

@@ -83,7 +83,7 @@ func (p *ParquetFile) readMetadata(ctx context.Context) error {
 			return errPage("row group has %d columns, but the file has %d", len(g.chunks), leaves)
 		}
 		if p.rows += g.rows; p.rows > maxGroupRows {
-			return errPage("more than %d rows", int64(maxGroupRows))
+			return errPage("the file declares more than %d rows", int64(maxGroupRows))
 		}
 		p.groups, p.chunks = append(p.groups, g.rows), append(p.chunks, g.chunks)
 	}

@@ -93,7 +93,7 @@ func (a *assembler) checkEnd() error {
 		if more, err := c.more(); err != nil {
 			return err
 		} else if more {
-			return errPage("a column has more values than its row group has rows")
+			return errPage("a column has more values than the row count of its row group")
 		}
 	}
 	return nil
@@ -124,7 +124,7 @@ func (c *leafCursor) peek(rep int) (def int, err error) {
 	case err != nil:
 		return 0, err
 	case !more:
-		return 0, errPage("a column has fewer values than its row group has rows")
+		return 0, errPage("a column has fewer values than the row count of its row group")
 	case levelAt(c.reps, c.entry) != rep:
 		return 0, errPage("the repetition levels of a nested value are inconsistent")
 	}

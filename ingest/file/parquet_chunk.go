@@ -82,7 +82,7 @@ func (r *chunkReader) values() (_ *column.Vector, _ []fault, err error) {
 func (r *chunkReader) flat() error {
 	d, n, first := &r.pages, r.pages.n, r.row
 	if int64(n) > r.p.groups[r.group]-first {
-		return errPage("more values than the row group's %d rows", r.p.groups[r.group])
+		return errPage("column chunk has more values than the %d rows of its row group", r.p.groups[r.group])
 	}
 	r.row += int64(n)
 	lo, hi := max(r.from-first, 0), min(r.to-first, int64(n))

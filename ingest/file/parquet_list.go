@@ -52,7 +52,7 @@ func (r *chunkReader) readLists(ctx context.Context) error {
 					return err
 				}
 				if row++; row == r.p.groups[r.group] {
-					return errPage("more lists than the row group's %d rows", row)
+					return errPage("column chunk has more lists than the %d rows of its row group", row)
 				} else if row == r.to {
 					return nil
 				}

@@ -239,7 +239,7 @@ func (d *pageDecoder) readLevelsV1(h *pageHeader, stored []byte) ([]byte, error)
 func (d *pageDecoder) readLevelsV2(h *pageHeader, stored []byte) (values []byte, err error) {
 	levels := h.repBytes + h.defBytes
 	if levels > len(stored) || levels > h.size {
-		return nil, errPage("levels are truncated")
+		return nil, errPage("repetition or definition levels are truncated")
 	}
 	if d.leaf.maxRep > 0 {
 		d.reps, err = readLevels(d.reps, stored[:h.repBytes], d.leaf.maxRep, d.n)
@@ -258,7 +258,7 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 		return dst, nil, fmt.Errorf("%w: levels encoded as %v", ErrUnsupported, enc)
 	}
 	if len(b) < 4 || uint64(binary.LittleEndian.Uint32(b)) > uint64(len(b)-4) {
-		return dst, nil, errPage("levels are truncated")
+		return dst, nil, errPage("repetition or definition levels are truncated")
 	}
 	size := binary.LittleEndian.Uint32(b)
 	dst, err := readLevels(dst, b[4:4+size], highest, n)
@@ -268,7 +268,7 @@ func prefixedLevels(dst []uint32, b []byte, enc parquet.Encoding, highest, n int
 func readLevels(dst []uint32, b []byte, highest, n int) ([]uint32, error) {
 	dst, top, err := appendHybrid(dst, b, bits.Len(uint(highest)), n)
 	if err == nil && int(top) > highest {
-		err = errPage("level %d exceeds the maximum of %d", top, highest)
+		err = errPage("repetition or definition level %d exceeds the maximum of %d", top, highest)
 	}
 	return dst, err
 }
@@ -310,7 +310,7 @@ func (d *pageDecoder) readValues(b []byte, enc parquet.Encoding) error {
 func (d *pageDecoder) readIDs(b []byte) error {
 	switch {
 	case d.dict == nil:
-		return errPage("dictionary ids without a dictionary")
+		return errPage("dictionary-encoded page has no dictionary")
 	case len(b) == 0:
 		return errPage("dictionary ids are truncated")
 	}

@@ -124,7 +124,7 @@ func userOf(p *properties, module string) (user, pass string, err error) {
 	case user == "" && pass == "":
 		return credentials(jaas, module)
 	case jaas != "" || user == "":
-		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together, and not with sasl.jaas.config")
+		return "", "", fmt.Errorf("kafka: sasl.username and sasl.password must be set together, and cannot be combined with sasl.jaas.config")
 	}
 	return user, pass, nil
 }

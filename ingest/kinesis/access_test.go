@@ -93,7 +93,7 @@ func TestFaultsAreNamed(t *testing.T) {
 	f("GetRecords", "KMSAccessDeniedException", "kms:Decrypt")
 	f("GetRecords", "KMSDisabledException", "enable the key")
 	f("GetRecords", "ExpiredTokenException", "have expired")
-	f("GetRecords", "ProvisionedThroughputExceededException", "are throttled by a limit that all its consumers share")
+	f("GetRecords", "ProvisionedThroughputExceededException", "are throttled (all consumers of a shard share its read limit)")
 }
 
 // The SDK learns Amazon's time from the refusal, so that one call fails.
@@ -166,8 +166,8 @@ func TestOptionsOfAccess(t *testing.T) {
 	f("need a roleArn", "s", "externalId", "e")
 	f("are aliases but have different values", "s", "region", "a", "stream.region", "b")
 	f("neither true nor false", "s", "fanOut", "enhanced")
-	f("need fanOut", "s", "consumerName", "c")
+	f("require fanOut", "s", "consumerName", "c")
 	f("letters", "s", "fanOut", "true", "consumerName", "a b")
 	f("are mutually exclusive", "events", "fanOut", "true", "consumerName", "c", "consumerArn", otherStream+"/consumer/c:1")
-	f("is not the ARN of stream s", "s", "fanOut", "true", "consumerArn", otherStream+"/consumer/c:1")
+	f("is not a consumer ARN of stream s", "s", "fanOut", "true", "consumerArn", otherStream+"/consumer/c:1")
 }

@@ -226,7 +226,7 @@ func (o *options) checkConsumer() error {
 	case o.consumerName == "" && o.consumerARN == "":
 		return nil
 	case !o.fanOut:
-		return errors.New("consumerName and consumerArn need fanOut to be true")
+		return errors.New("consumerName and consumerArn require fanOut to be true")
 	case o.consumerARN == "" && !consumerNameText.MatchString(o.consumerName):
 		return fmt.Errorf("consumerName %q must be at most 128 letters, digits, underscores, periods and hyphens", o.consumerName)
 	case o.consumerARN == "":
@@ -236,7 +236,7 @@ func (o *options) checkConsumer() error {
 	}
 	m := consumerARNText.FindStringSubmatch(o.consumerARN)
 	if m == nil || o.name != m[1] && o.name != m[2] {
-		return fmt.Errorf("consumerArn %q is not the ARN of stream %s followed by /consumer/name:time", o.consumerARN, o.name)
+		return fmt.Errorf("consumerArn %q is not a consumer ARN of stream %s: expected <stream ARN>/consumer/<name>:<timestamp>", o.consumerARN, o.name)
 	}
 	return nil
 }

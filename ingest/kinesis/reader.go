@@ -183,7 +183,7 @@ func (p *poller) report(attempt int, err error) {
 		if attempt < patience {
 			return
 		}
-		err = fmt.Errorf("kinesis: reads of shard %s are throttled by a limit that all its consumers share: %w", p.shard.id, err)
+		err = fmt.Errorf("kinesis: reads of shard %s are throttled (all consumers of a shard share its read limit): %w", p.shard.id, err)
 	}
 	p.src.events.FetchRetry(p.partition, attempt, err)
 }

@@ -126,14 +126,14 @@ func openLists(r *io.SectionReader, total, width int) (*lists, error) {
 	}
 	l := &lists{starts: newBitReader(starts, 1), ids: newBitReader(io.NewSectionReader(r, r.Size()-idBytes, idBytes), width), left: total}
 	if l.starts.next() != 1 {
-		return nil, cmp.Or(l.starts.err, corrupt("the first value does not start a row"))
+		return nil, cmp.Or(l.starts.err, corrupt("the multi-value forward index does not start at a row boundary"))
 	}
 	return l, nil
 }
 
 func (l *lists) next() ([]uint32, error) {
 	if l.left == 0 {
-		return nil, corrupt("fewer lists than rows")
+		return nil, corrupt("the multi-value forward index has fewer entries than the segment has rows")
 	}
 	for l.row = l.row[:0]; len(l.row) < maxListValues; {
 		l.row = append(l.row, l.ids.next())
@@ -179,7 +179,7 @@ const maxHeldIDs = 1 << 28
 func unpackAll(r *io.SectionReader, start, n int64, width int) ([]uint32, error) {
 	part, err := section(r, start, packedBytes(n, width))
 	if err != nil || n > maxHeldIDs {
-		return nil, cmp.Or(err, unsupported("%d ids in one block", n))
+		return nil, cmp.Or(err, unsupported("oversized block of %d dictionary ids", n))
 	}
 	b, out := newBitReader(part, width), make([]uint32, n)
 	for i := range out {

@@ -206,7 +206,7 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 		return nil, err
 	}
 	if size > maxBufferBytes {
-		return nil, unsupported("a block as large as %d bytes", size)
+		return nil, unsupported("oversized block of %d bytes", size)
 	}
 	b := make([]byte, size)
 	_, err = io.ReadFull(part, b)

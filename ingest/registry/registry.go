@@ -160,7 +160,7 @@ func (c *Client) Resolve(ctx context.Context, records []ingest.Record) error {
 		return err
 	}
 	if wanted, doubt = c.give(records, now); doubt == nil && len(wanted) > 0 { // time ran out, or room
-		return fmt.Errorf("schema registry: schema %d must be fetched again", wanted[0])
+		return fmt.Errorf("schema registry: schema %d is no longer cached and must be fetched again", wanted[0])
 	}
 	return doubt
 }

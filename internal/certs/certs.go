@@ -256,7 +256,7 @@ func (t *TLS) Dialer() Dialer {
 		if err := c.tls.HandshakeContext(ctx); err != nil {
 			raw.Close()
 			if errors.As(err, new(tls.RecordHeaderError)) {
-				err = fmt.Errorf("%w; start all nodes with --cluster-certs and --cluster-tls=allow before setting prefer on any of them", err)
+				err = fmt.Errorf("%w; start all nodes with --cluster-certs and --cluster-tls=allow before setting --cluster-tls=prefer on any of them", err)
 			}
 			return nil, &net.OpError{Op: "dial", Net: "tcp", Addr: raw.RemoteAddr(), Err: fmt.Errorf("TLS: %w", err)}
 		}

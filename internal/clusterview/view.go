@@ -234,7 +234,7 @@ func (v *View) receive(in *receiver, ev *pb.WatchEvent) error {
 		return err
 	}
 	if now := v.State().Index; st.Index < now {
-		return fmt.Errorf("%w: it is at index %d, but index %d has already been seen", ErrBehind, st.Index, now)
+		return fmt.Errorf("%w: it is at log index %d, but this instance has already seen index %d", ErrBehind, st.Index, now)
 	}
 	st.Synced = true
 	v.show(st, deleted)
@@ -254,7 +254,7 @@ func (v *View) checkCluster(id string) error {
 	case id == "":
 		return fmt.Errorf("%w: it has no state yet", ErrBehind)
 	}
-	return fmt.Errorf("%w: this instance belongs to cluster %s, the controller to %s", ErrOtherCluster, want, id)
+	return fmt.Errorf("%w: this instance belongs to cluster %s, but the controller belongs to cluster %s", ErrOtherCluster, want, id)
 }
 
 // mayJoinRecovered reports whether st is the state of a cluster that has replaced the expected one

@@ -44,7 +44,7 @@ func TestWKT(t *testing.T) {
 	f("POINT(1 2", "invalid WKT at position 10: ')' expected")
 	f("POINT(1)", "invalid WKT at position 8: number expected")
 	f("POINT(1 2 3)", "invalid WKT at position 11: only two coordinates are supported")
-	f("POINT(1 2) x", `invalid WKT at position 12: "x" follows the geometry`)
+	f("POINT(1 2) x", `invalid WKT at position 12: unexpected text "x" after the geometry`)
 	f("CIRCLE(1 2)", `invalid WKT at position 7: unknown geometry type "CIRCLE"`)
 	f("", "invalid WKT at position 1: geometry type expected")
 	f("POINT(1 1e999)", "invalid WKT at position 9: number expected")

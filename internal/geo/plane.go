@@ -164,7 +164,7 @@ func Distance(a, b *Geometry) (d float64, ok bool, err error) {
 }
 
 func errMixed() error {
-	return fmt.Errorf("%w: both must be geometries or both geographies", ErrArgument)
+	return fmt.Errorf("%w: cannot mix a geometry and a geography", ErrArgument)
 }
 
 func notPoint(a, b *Geometry) *Geometry {

@@ -130,7 +130,7 @@ func ParseBytes(b []byte) (*Geometry, error) {
 	r := wkbReader{b: b}
 	g := r.geometry(0, 0)
 	if r.err == nil && len(r.b) > 0 {
-		r.fail("%d bytes follow the geometry", len(r.b))
+		r.fail("%d unexpected bytes after the geometry", len(r.b))
 	}
 	if r.err != nil {
 		return nil, r.err

@@ -61,7 +61,7 @@ func ParseWKT(text string) (*Geometry, error) {
 	g := p.geometry(0)
 	p.space()
 	if p.err == nil && p.at < len(text) {
-		p.fail("%q follows the geometry", clip(text[p.at:]))
+		p.fail("unexpected text %q after the geometry", clip(text[p.at:]))
 	}
 	if p.err != nil {
 		return nil, p.err

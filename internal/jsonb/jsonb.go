@@ -43,7 +43,7 @@ func (o Object) Get(key string) (value any, ok bool) {
 	return nil, false
 }
 
-var errTrailing = errors.New("text after the JSON value")
+var errTrailing = errors.New("unexpected text after the JSON value")
 
 // Decode reads a JSON text into nil, bool, json.Number, string, []any and Object.
 func Decode(s []byte) (any, error) {

@@ -38,7 +38,7 @@ func Parse(s string) (*Cond, error) {
 	n := 0
 	c.Tests(func(t *Cond) { t.atom = n; n++ })
 	if n > maxTests {
-		return nil, fmt.Errorf("the condition has more than %d tests", maxTests)
+		return nil, fmt.Errorf("the condition has more than %d comparisons", maxTests)
 	}
 	return c, nil
 }

@@ -86,5 +86,5 @@ func writeSecretFile(path string, data []byte) error {
 
 // errNoSecret refuses to start a role that could talk to nobody.
 func errNoSecret(why string) error {
-	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET; a controller started without one generates it in %s in its data directory", why, secretFile)
+	return fmt.Errorf("the cluster secret is missing: %s. Set --cluster-secret-file or ALLUVIUM_CLUSTER_SECRET. A controller that was started without a secret stores a generated one in the file %s in its data directory", why, secretFile)
 }

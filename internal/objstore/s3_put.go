@@ -212,7 +212,7 @@ func (s *s3Store) copyParts(ctx context.Context, t *target, source string) error
 			return types.CompletedPart{}, err
 		}
 		if out.CopyPartResult == nil {
-			return types.CompletedPart{}, errors.New("copying a part returned no result")
+			return types.CompletedPart{}, errors.New("S3 returned no result for UploadPartCopy")
 		}
 		return types.CompletedPart{PartNumber: &p.number, ETag: out.CopyPartResult.ETag, ChecksumCRC32: out.CopyPartResult.ChecksumCRC32}, nil
 	})

@@ -123,5 +123,5 @@ func tooMany(lane string, running, waiting int) error {
 			WithHint("Retry later, or add brokers.")
 	}
 	return sqlerr.New(sqlerr.TooManyConnections, "too many statements in workload queue %q: %d running and %d queued", lane, running, waiting).
-		WithHint("Retry later, or increase slots or queue in cluster setting %s%s.", LanePrefix, lane)
+		WithHint(`Retry later, or increase "slots" or "queue" in cluster setting %s%s.`, LanePrefix, lane)
 }

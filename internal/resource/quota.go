@@ -108,7 +108,7 @@ func (q *Quota) term(term string) (err error) {
 		return fmt.Errorf("unknown key %q: use user, role, table, tenant, each, queries, cpu, values, bytes, memory or storage", key)
 	}
 	if q.each = v; v != "user" && v != "table" && v != "tenant" {
-		return fmt.Errorf("each must be user, table or tenant, not %q", v)
+		return fmt.Errorf(`"each" must be user, table or tenant, not %q`, v)
 	}
 	return nil
 }
@@ -194,7 +194,7 @@ func (r *Rules) Overfull(tables []Stored) []string {
 		for i := range tables {
 			t := &tables[i]
 			if n := used[q.holder(t.Owner, t.Place)]; n > q.Storage && about(t) {
-				out[i] = fmt.Sprintf("segments use %d bytes of quota %q (%s)", n, q.Name, q.Written)
+				out[i] = fmt.Sprintf("segments use %d bytes, which exceeds quota %q (%s)", n, q.Name, q.Written)
 			}
 		}
 	}

@@ -26,7 +26,7 @@ func quotas(t *testing.T, values ...string) *Rules {
 func TestParseQuotaRefuses(t *testing.T) {
 	for value, want := range map[string]string{
 		"cpu=1s/1m": "must name", "user=bob": "must set at least one limit", "user=bob; cpu=10s": "10s/1m", "user=bob; queries=0/s": "100/s", "user=bob; values=NaN/s": "1e9/1h",
-		"user=bob; memory=much": "size", "each=role; cpu=1s/s": "each must", "user=bob; disk=1G": "unknown key", "user": "not a name=value",
+		"user=bob; memory=much": "size", "each=role; cpu=1s/s": `"each" must`, "user=bob; disk=1G": "unknown key", "user": "not a name=value",
 	} {
 		if _, err := ParseQuota(QuotaPrefix+"q", value); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", value, err, want)

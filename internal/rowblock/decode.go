@@ -93,7 +93,7 @@ func (r *reader) column(c *column.Encoded, n int) {
 	}
 	for i, id := range c.IDs {
 		if int(id) >= distinct && !nulls.Get(i) {
-			r.fail("a row has no value")
+			r.fail("a dictionary id is out of range")
 			return
 		}
 	}

@@ -73,7 +73,7 @@ func (v *validator) partitions(ix *IndexingConfig) {
 		t := v.schema.Fields[i].Type
 		text := slices.Contains([]TypeID{TypeText, TypeVarchar, TypeSymbol}, t.ID)
 		if t.List || !t.IsInteger() && (!text || p.Function == PartitionModulo) {
-			v.fail("%s: %q of type %s cannot be partitioned by this function", path, name, dataTypeName(t))
+			v.fail("%s: the partition function does not support column %q of type %s", path, name, dataTypeName(t))
 		}
 	}
 }

@@ -44,8 +44,8 @@ func TestPartitionConfig(t *testing.T) {
 	f(`{"id":{"functionName":"Modulo","numPartitions":4},"s":{"functionName":"Murmur","numPartitions":4}}`, "")
 	f(`{"id":{"functionName":"Murmur3","numPartitions":4}}`, path+`.columnPartitionMap.id.functionName: "Murmur3" is not supported; use Murmur, Modulo or HashCode`)
 	f(`{"id":{"functionName":"Murmur","numPartitions":1000000}}`, path+".columnPartitionMap.id.numPartitions: must be from 1 to 100000")
-	f(`{"x":{"functionName":"Murmur","numPartitions":4}}`, path+`: "x" of type DOUBLE cannot be partitioned by this function`)
-	f(`{"s":{"functionName":"Modulo","numPartitions":4}}`, path+`: "s" of type STRING cannot be partitioned by this function`)
+	f(`{"x":{"functionName":"Murmur","numPartitions":4}}`, path+`: the partition function does not support column "x" of type DOUBLE`)
+	f(`{"s":{"functionName":"Modulo","numPartitions":4}}`, path+`: the partition function does not support column "s" of type STRING`)
 	f(`{"nix":{"functionName":"Modulo","numPartitions":4}}`, path+`: column "nix" does not exist in the schema`)
 }
 

@@ -133,7 +133,7 @@ func (v *validator) hint(name string) string {
 func (v *validator) indexes(ix *IndexingConfig) {
 	for _, n := range ix.Inverted {
 		if slices.Contains(ix.NoDictionary, n) {
-			v.fail("tableIndexConfig.invertedIndexColumns: %q has no dictionary (noDictionaryColumns), which an inverted index needs", n)
+			v.fail("tableIndexConfig.invertedIndexColumns: %q has no dictionary (noDictionaryColumns), but an inverted index requires one", n)
 		}
 	}
 	for _, n := range slices.Concat(ix.Inverted, ix.Dictionary) {

@@ -139,7 +139,7 @@ func (r *tableReader) readOthers(root *object) {
 		}
 		differs(s.Kind != first.Kind, "streamType")
 		differs(s.Decoder != first.Decoder || s.Format != first.Format, "the decoder")
-		differs(s.Start != first.Start, "the start (auto.offset.reset)")
+		differs(s.Start != first.Start, "the start position (auto.offset.reset)")
 		differs(s.Metadata != first.Metadata, "metadata.populate")
 		differs(s.FlushRows != 0 && s.FlushRows != first.FlushRows || s.FlushTime != 0 && s.FlushTime != first.FlushTime ||
 			s.FlushBytes != 0 && s.FlushBytes != first.FlushBytes, "a flush threshold")

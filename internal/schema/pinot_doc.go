@@ -57,7 +57,7 @@ func (d *document) parseObject(b []byte) (*object, error) {
 		return nil, jsonError(b, err)
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return nil, errors.New("invalid JSON: text follows the document")
+		return nil, errors.New("invalid JSON: unexpected text after the document")
 	}
 	m, ok := v.(map[string]any)
 	if !ok {

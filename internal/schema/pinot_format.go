@@ -130,7 +130,7 @@ func checkSimple(text string, f TimeFormat) error {
 func parseOldFormat(text string) (TimeFormat, error) {
 	parts := strings.SplitN(text, ":", 4)
 	if len(parts) < 3 {
-		return TimeFormat{}, fmt.Errorf("format %q is not size:unit:EPOCH or size:unit:SIMPLE_DATE_FORMAT:pattern", text)
+		return TimeFormat{}, fmt.Errorf("format %q must have the form size:unit:EPOCH or size:unit:SIMPLE_DATE_FORMAT:pattern", text)
 	}
 	epoch, err := epochFormat(text, parts[1], parts[0])
 	if err != nil {
@@ -146,7 +146,7 @@ func parseOldFormat(text string) (TimeFormat, error) {
 		f.Pattern, f.Zone = cutZone(parts[3])
 		return f, checkSimple(text, f)
 	}
-	return TimeFormat{}, fmt.Errorf("format %q is not size:unit:EPOCH or size:unit:SIMPLE_DATE_FORMAT:pattern", text)
+	return TimeFormat{}, fmt.Errorf("format %q must have the form size:unit:EPOCH or size:unit:SIMPLE_DATE_FORMAT:pattern", text)
 }
 
 // cutZone splits "pattern tz(zone)".

@@ -80,7 +80,7 @@ func TestTextIndexConfigs(t *testing.T) {
 	f("", `{"name":"note","indexes":{"fst":{}}}`, nil, note, `the FST index of "note" is implemented by the sorted dictionary`, "")
 	f(`"fstIndexColumns":["note"]`, "", nil, note, "sorted dictionary", "")
 	f("", `{"name":"n","indexTypes":["TEXT"]}`, nil, nil, "", "a text index is not supported on type INT")
-	f(`"fstIndexColumns":["n"]`, "", nil, nil, "", `"n" of type INT cannot be matched by LIKE`)
+	f(`"fstIndexColumns":["n"]`, "", nil, nil, "", `"n" has type INT, but an FST index requires STRING`)
 	f(`"fstIndexColumns":["note"],"noDictionaryColumns":["note"]`, "", nil, nil, "", `"note" has no dictionary`)
 }
 

@@ -45,9 +45,9 @@ func (v *validator) fstIndexes(ix *IndexingConfig) {
 		i := v.schema.Index(n)
 		switch {
 		case i >= 0 && !isString(v.schema.Fields[i].Type):
-			v.fail("%s: %q of type %s cannot be matched by LIKE; an FST index needs STRING", path, n, dataTypeName(v.schema.Fields[i].Type))
+			v.fail("%s: %q has type %s, but an FST index requires STRING", path, n, dataTypeName(v.schema.Fields[i].Type))
 		case slices.Contains(ix.NoDictionary, n):
-			v.fail("%s: %q has no dictionary (noDictionaryColumns), which an FST index needs", path, n)
+			v.fail("%s: %q has no dictionary (noDictionaryColumns), but an FST index requires one", path, n)
 		}
 	}
 }

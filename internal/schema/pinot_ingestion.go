@@ -214,7 +214,7 @@ func (r *tableReader) readStreamIngestion(o *object) {
 // readDimension reads what makes a table one that LOOKUP is meant for.
 func (r *tableReader) readDimension(o *object) {
 	if r.cfg.Dimension = o.boolean("isDimTable", false); r.cfg.Dimension && r.typ != Offline {
-		o.fail("isDimTable", "a dimension table must be OFFLINE; LOOKUP can also read an upsert table")
+		o.fail("isDimTable", "a dimension table must be OFFLINE; to look up stream data, use LOOKUP on an upsert table without isDimTable")
 	}
 	if d := o.child("dimensionTableConfig"); d != nil {
 		d.ignore("disablePreload")

@@ -111,7 +111,7 @@ func (t *LogicalTable) readRef(o *object, key string, typ TableType) string {
 func (t *LogicalTable) readBoundary(o *object) {
 	b := &LogicalBoundary{}
 	if b.Strategy, _ = o.str("boundaryStrategy"); !strings.EqualFold(b.Strategy, "min") {
-		o.fail("boundaryStrategy", "must be min, not %q", b.Strategy)
+		o.fail("boundaryStrategy", `must be "min", not %q`, b.Strategy)
 	}
 	if p := o.child("parameters"); p != nil {
 		b.Parameters.Tables = p.names("includedTables")

@@ -207,7 +207,7 @@ func (o *object) readSelector(t *TierConfig) {
 	case "fixed":
 		t.Segments = names
 	default:
-		o.fail("segmentSelectorType", "%q is neither time nor fixed", kind)
+		o.fail("segmentSelectorType", `%q must be "time" or "fixed"`, kind)
 	}
 }
 

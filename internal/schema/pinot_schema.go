@@ -211,7 +211,7 @@ func checkGranularity(g string) error {
 	}
 	_, err := epochFormat(g, unit, size)
 	if err != nil {
-		return fmt.Errorf("%q is neither size:unit nor unit|size", g)
+		return fmt.Errorf("%q must have the form size:unit or unit|size", g)
 	}
 	return nil
 }

@@ -139,7 +139,7 @@ func TestSchemaErrors(t *testing.T) {
 	f(`{`, "line 1, column 2")
 	f("{\n \"a\": tru }", "line 2")
 	f(`[]`, "must be a JSON object")
-	f(`{} {}`, "text follows")
+	f(`{} {}`, "unexpected text after the document")
 	f(`{}`, "schemaName is missing", "no fields")
 	f(dim(`{"name":"a","dataType":"INT"},{"name":"b","dataType":"INT"},{"name":"c","dataType":"INT"},{"name":"d","dataType":"STRNG"}`),
 		`dimensionFieldSpecs[3].dataType: unknown type "STRNG", did you mean STRING?`)

@@ -196,7 +196,7 @@ func (r *tableReader) readPolicies(o *object) {
 		case GapStop, GapResume:
 			r.cfg.OnGap = p
 		default:
-			o.fail(keyOnGap, "%q is neither stop nor resume", v)
+			o.fail(keyOnGap, `%q must be "stop" or "resume"`, v)
 		}
 	}
 	if v, ok := o.str(keyRate); ok {

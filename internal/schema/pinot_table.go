@@ -193,7 +193,7 @@ func (r *tableReader) readSegments(o *object) {
 	}
 	r.readRetention(o)
 	if s, ok := o.str("schemaName"); ok && s != r.name && s != "" {
-		o.fail("schemaName", "%q must be the table's name %q", s, r.name)
+		o.fail("schemaName", "%q must match the table name %q", s, r.name)
 	}
 	o.refuse("crypterClassName")
 	o.ignoreFilled("replicaGroupStrategyConfig")
@@ -230,7 +230,7 @@ func (r *tableReader) readRetention(o *object) {
 	case hasUnit && unit != "" && !hasValue:
 		o.fail("retentionTimeValue", "is required when retentionTimeUnit is set")
 	case n > 0 && int64(n) > math.MaxInt64/int64(u.size):
-		o.fail("retentionTimeValue", "%d %s is too long", n, unit)
+		o.fail("retentionTimeValue", "a retention period of %d %s is too long", n, unit)
 	default:
 		r.cfg.Retention = time.Duration(n) * u.size
 	}

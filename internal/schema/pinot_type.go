@@ -144,7 +144,7 @@ func numericType(text string, nums []int) (Type, error) {
 		scale = nums[1]
 	}
 	if nums[0] < 1 || nums[0] > MaxPrecision || scale > nums[0] {
-		return typ, fmt.Errorf("type %q: the precision must be between 1 and %d, the scale at most the precision", text, MaxPrecision)
+		return typ, fmt.Errorf("type %q: the precision must be between 1 and %d, and the scale must not exceed the precision", text, MaxPrecision)
 	}
 	typ.Precision, typ.Scale = uint8(nums[0]), uint8(scale)
 	return typ, nil

@@ -95,7 +95,7 @@ func readStarTree(o *object) StarTreeConfig {
 		a.done()
 	}
 	if len(t.Metrics) == 0 {
-		o.fail("functionColumnPairs", "neither functionColumnPairs nor aggregationConfigs name an aggregation")
+		o.fail("functionColumnPairs", "functionColumnPairs or aggregationConfigs must specify at least one aggregation")
 	}
 	o.done()
 	return t
@@ -198,7 +198,7 @@ func (v *validator) starTreeDimension(path, name string, ix *IndexingConfig) {
 	case i < 0:
 		v.columns(path, []string{name})
 	case slices.Contains(ix.NoDictionary, name):
-		v.fail("%s: %q has no dictionary (noDictionaryColumns), which a dimension of a star-tree needs", path, name)
+		v.fail("%s: %q has no dictionary (noDictionaryColumns), but a star-tree dimension requires one", path, name)
 	case !CanSplitStarTree(v.schema.Fields[i].Type):
 		v.fail("%s: %q of type %s cannot be a dimension of a star-tree", path, name, dataTypeName(v.schema.Fields[i].Type))
 	}

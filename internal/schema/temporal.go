@@ -120,7 +120,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 		valid = append(valid, t.ValidTo)
 	}
 	if t.Forward && !t.RetainValid.Forever() {
-		v.fail("temporalConfig.retainValidTime requires mode PERIOD: in a FORWARD table, retracting a row makes the previous row valid again, however old it is")
+		v.fail("temporalConfig.retainValidTime requires mode PERIOD: a FORWARD table must keep old rows, which become valid again when a newer row is deleted")
 	}
 	v.columns("temporalConfig.keyColumns", t.Key)
 	v.columns("temporalConfig", valid)

@@ -37,7 +37,7 @@ type Counter interface {
 }
 
 func malformed(b []byte, kind string) error {
-	return fmt.Errorf("%w: %d bytes are not a valid %s", ErrMalformed, len(b), kind)
+	return fmt.Errorf("%w: a value of %d bytes is not a valid %s", ErrMalformed, len(b), kind)
 }
 
 // guarded calls a decoder of a library, which trusts its input, and makes an error of its panic.

@@ -141,6 +141,6 @@ var States = []State{
 	{"TM005", "unknown_commit", "The commit or tag does not exist.", "Check `system.commits` and `system.tags`."},
 	{"TM006", "past_forgotten", "The commit or valid time is before the table's retention boundary.", "The message names the earliest commit or time that can be read."},
 	{"TM007", "rows_held", "A legal hold protects rows that ERASE or DROP TABLE would remove.", "Check `system.holds` for the reason. DROP HOLD removes the hold."},
-	{"XX000", "internal_error", "An internal error occurred in Alluvium.", "Report it, including the number in the message and the log."},
+	{"XX000", "internal_error", "An internal error occurred in Alluvium.", "Report it, and include the error ID from the message and the matching log entries."},
 	{"XX001", "data_corrupted", "A checksum did not match, and the damaged copy was quarantined.", "No action is needed if another replica exists. Otherwise restore the segment from the deep store."},
 }

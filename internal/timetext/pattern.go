@@ -106,7 +106,7 @@ func (p *Pattern) addPart(pattern string, i int) (int, error) {
 	case c == 'M' && count >= 3:
 		op.letter = 'L'
 	case numeric && count > 9:
-		return 0, fmt.Errorf("%d consecutive %q letters are too many", count, c)
+		return 0, fmt.Errorf("too many (%d) consecutive %q letters", count, c)
 	case numeric:
 		op.max = max(count, width)
 		op.min = count

@@ -105,7 +105,7 @@ func TestCompilePatternRefuses(t *testing.T) {
 	f("yyyy-MM-dd zzzz", "", `time pattern "yyyy-MM-dd zzzz": 4 consecutive 'z' letters are not supported`)
 	f("ww-dd", "", `time pattern "ww-dd": week-based and month-based pattern letters cannot be combined`)
 	f("yyyy 'at", "", `time pattern "yyyy 'at": unterminated quoted text`)
-	f("yyyyyyyyyy", "", `time pattern "yyyyyyyyyy": 10 consecutive 'y' letters are too many`)
+	f("yyyyyyyyyy", "", `time pattern "yyyyyyyyyy": too many (10) consecutive 'y' letters`)
 	f("yyyy", "Local", `time pattern "yyyy": unknown time zone "Local"`)
 }
 

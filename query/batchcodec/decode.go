@@ -133,7 +133,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 			v = v.Elems
 		}
 		if !v.CheckWide() {
-			return nil, fmt.Errorf("%w: column %d is missing the digits of its large numeric values", ErrMalformed, i)
+			return nil, fmt.Errorf("%w: column %d is missing the digit buffer for its large numeric values", ErrMalformed, i)
 		}
 	}
 	return b, nil
@@ -142,7 +142,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 // decodeDigits gives the last column of b the digits of its long numerics.
 func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 	if !arrow.TypeEqual(f.Type, arrow.BinaryTypes.Binary) || len(b.Cols) == 0 {
-		return fmt.Errorf("%w: numeric digits do not belong to any column", ErrMalformed)
+		return fmt.Errorf("%w: a numeric digit buffer does not belong to any column", ErrMalformed)
 	}
 	digits, err := decodeVector(d, schema.Bytea)
 	if err != nil {
@@ -153,7 +153,7 @@ func decodeDigits(d arrow.ArrayData, f arrow.Field, b *column.Batch) error {
 		v = v.Elems
 	}
 	if v.Kind() != schema.KindDecimal {
-		return fmt.Errorf("%w: numeric digits follow a column of non-numeric type %s", ErrMalformed, v.Type)
+		return fmt.Errorf("%w: a numeric digit buffer follows a column of non-numeric type %s", ErrMalformed, v.Type)
 	}
 	v.Data = digits.Data
 	return nil

@@ -49,5 +49,5 @@ func registerHistory(r *registry) {
 
 func forgotten(message string, args ...any) error {
 	return sqlerr.New(sqlerr.PastForgotten, message, args...).
-		WithHint("Each row on the other side of the join supplies the time at which the table is read. Use WHERE to exclude rows whose time is before the retained history.")
+		WithHint("The join reads the temporal table as of a time taken from each row of the other table. Use WHERE to exclude rows whose time is before the retained history.")
 }

@@ -55,7 +55,7 @@ func registerVectors(r *registry) {
 
 // MisplacedSimilarity is the error for a VECTOR_SIMILARITY that is asked of single rows, which cannot tell.
 func MisplacedSimilarity() error {
-	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, to compare a real[] column of a table with a constant vector for a constant number of rows").
+	return sqlerr.New(sqlerr.FeatureNotSupported, "VECTOR_SIMILARITY can only be used in a WHERE clause, and its arguments must be a real[] table column, a constant vector and a constant row count").
 		WithHint("Use ORDER BY l2_distance(…) LIMIT k to find the nearest neighbors in other cases.")
 }
 

@@ -66,7 +66,7 @@ func (x *exprBinder) indirection(a *pg.A_Indirection) (Expr, error) {
 			}
 			e, err = x.subscript(e, s.AIndices, loc)
 		default:
-			err = sqlerr.Unsupported("(row).* here").At(loc)
+			err = sqlerr.Unsupported("expanding a row with .* in this context").At(loc)
 		}
 		if err != nil {
 			return nil, err

@@ -25,7 +25,7 @@ func (b *binder) typeName(tn *pg.TypeName) (schema.Type, error) {
 		return schema.Type{}, sqlerr.New(sqlerr.UndefinedObject, "type %q does not exist", strings.Join(parts, ".")).At(loc)
 	}
 	if q := intervalQualifierOf(tn); q.changesValues() {
-		return schema.Type{}, sqlerr.Unsupported("using an interval type with fields or a precision anywhere except in a cast").At(loc)
+		return schema.Type{}, sqlerr.Unsupported("an interval type with a field qualifier or precision outside of a cast").At(loc)
 	}
 	if name == "char" {
 		name = `"char"`

@@ -484,7 +484,7 @@ func resolveExact(name string, args []schema.Type, d fn.Dialect) (*fn.Func, erro
 		return nil, err
 	}
 	if !slices.Equal(castTo, args) {
-		return nil, fmt.Errorf("no overload of %s takes exactly these types", name)
+		return nil, fmt.Errorf("no overload of %s matches the argument types exactly", name)
 	}
 	return f, nil
 }

@@ -209,7 +209,7 @@ func DecodeFragment(src []byte) (*Fragment, error) {
 	f.Snapshot = d.marks()
 	if d.bool() && d.err == nil {
 		if f.Leaf == nil {
-			d.fail("top-N pushdown without a leaf")
+			d.fail("top-N pushdown requires a table scan")
 			return nil, d.err
 		}
 		f.Wanted = d.wanted(f.Leaf)

@@ -51,7 +51,7 @@ func (x *exprBinder) windowFunnel(f *pg.FuncCall, name string) (Expr, error) {
 	for _, m := range modes {
 		text := m.GetAConst().GetSval()
 		if text == nil {
-			return nil, sqlerr.New(sqlerr.InvalidParameter, "the arguments of %s after its %d step predicates are modes and must be string constants", name, n).At(nodeLoc(m))
+			return nil, sqlerr.New(sqlerr.InvalidParameter, "the mode arguments of %s, which follow its %d step predicates, must be string constants", name, n).At(nodeLoc(m))
 		}
 		all = all || strings.Contains(strings.ToUpper(text.Sval), "KEEP_ALL")
 	}
@@ -69,7 +69,7 @@ func withFields(event *pg.FuncCall, args []*pg.Node) (*pg.FuncCall, []*pg.Node, 
 		n = int(args[0].GetAConst().GetIval().Ival)
 	}
 	if n < 0 || n >= len(args) {
-		return nil, nil, sqlerr.New(sqlerr.InvalidParameter, "funnelEventsFunctionEval requires the number of fields after the steps, followed by that many values").At(int(event.Location))
+		return nil, nil, sqlerr.New(sqlerr.InvalidParameter, "funnelEventsFunctionEval requires a field count after the step predicates, followed by that many fields").At(int(event.Location))
 	}
 	if n > 0 {
 		event = scalarCall("funnelfields", event.Location, append([]*pg.Node{callNode(event)}, args[1:1+n]...)...)

@@ -80,7 +80,7 @@ func (x *exprBinder) thetaSet(n *pg.Node, sketches []Expr) (Expr, error) {
 	}
 	name := thetaOperations[cmp.Or(names(n.GetFuncCall().GetFuncname())...)]
 	if name == "" {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "a set expression can only use $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "a theta sketch set expression can only use $0 to $%d, SET_UNION, SET_INTERSECT and SET_DIFF", len(sketches)-1)
 	}
 	var args []Expr
 	for _, a := range n.GetFuncCall().Args {

@@ -99,7 +99,7 @@ func (x *exprBinder) functionArgs(list []*Function, f *pg.FuncCall) (*Function, 
 	}
 	fun, args := pickFunction(list, given, names)
 	if fun == nil {
-		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s with these %d arguments does not exist", name, len(given)).At(loc)
+		e := sqlerr.New(sqlerr.UndefinedFunction, "function %s does not exist for the given %d arguments", name, len(given)).At(loc)
 		return nil, nil, e.WithHint("No function matches the given name and argument types. You might need to add explicit type casts.")
 	}
 	for i := range args {

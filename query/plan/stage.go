@@ -92,7 +92,7 @@ func (d *decoder) exchange(f *Fragment) {
 		}
 	}
 	if d.err == nil && (f.Leaf == nil) == (f.Stage == nil) {
-		d.fail("expected either a leaf or a stage")
+		d.fail("a fragment must contain either a table scan or a stage, but not both")
 	}
 	if !d.bool() || d.err != nil {
 		return

@@ -168,7 +168,7 @@ func (d *decoder) mergeAgg() Node {
 		types = append(types, m.Aggs[i].Spec.StateTypes()...)
 	}
 	if m.Groups > len(in) || !slices.EqualFunc(in[m.Groups:], types, func(c OutCol, t schema.Type) bool { return c.Type == t }) {
-		d.fail("states do not match the aggregate functions")
+		d.fail("partial aggregation states do not match the aggregate functions")
 		return nothing
 	}
 	m.Out = append(slices.Clone(in[:m.Groups]), results(m.Aggs)...)

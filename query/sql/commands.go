@@ -266,7 +266,7 @@ func skipUnchanged(s *source, toks []token, i int) (int, error) {
 			return 2, nil
 		}
 	}
-	return 0, sqlerr.New(sqlerr.SyntaxError, "SKIP UNCHANGED is only allowed after the rows of PUT INTO").At(toks[i].start)
+	return 0, sqlerr.New(sqlerr.SyntaxError, "SKIP UNCHANGED is only allowed after the VALUES list or query of PUT INTO").At(toks[i].start)
 }
 
 // SkipsUnchanged reports whether a PUT INTO leaves out rows that say what is known already.

@@ -22,7 +22,7 @@ func Rollup(ctx *fn.Context, root plan.Node) (*schema.Table, *schema.StarTreeCon
 	case len(leaf.Joins) > 0:
 		return nil, nil, errors.New("it joins tables")
 	case !leaf.Aggregate || leaf.Sample != nil || leaf.Temporal != nil:
-		return nil, nil, errors.New("it does not aggregate all rows of a table")
+		return nil, nil, errors.New("it is not an aggregate query, uses TABLESAMPLE, or reads a temporal table")
 	}
 	r := rollup{ctx: ctx, leaf: leaf, table: leaf.Table}
 	r.filter(leaf.Filter)

@@ -65,7 +65,7 @@ func TestRollup(t *testing.T) {
 	f("SELECT shop, count(DISTINCT pieces) FILTER (WHERE \"Price\" > 1) FROM sales GROUP BY 1", `shop,Price: COUNT(DISTINCT pieces)`)
 	f("SELECT at, count(*) FROM sales GROUP BY 1", "without truncating it")
 	f("SELECT count(*) FROM sales", "no GROUP BY clause")
-	f("SELECT shop FROM sales", "does not aggregate")
+	f("SELECT shop FROM sales", "is not an aggregate query")
 	f("SELECT shop, array_agg(pieces ORDER BY pieces) FROM sales GROUP BY 1", "")
 	f("SELECT a.shop, count(*) FROM sales a JOIN sales b USING (shop) GROUP BY 1", "")
 }

@@ -72,7 +72,7 @@ func (d *DerivedIDs[T]) over(base IDs) IDs { return &DerivedIDs[T]{base, d.table
 func newDerived[T tableEntry](body []byte, base IDs, baseCard, card int) (IDs, error) {
 	var t T
 	if len(body) != baseCard*int(unsafe.Sizeof(t)) {
-		return nil, segment.Corruptf("dictionary id mapping with %d entries does not match a buffer of %d bytes", baseCard, len(body))
+		return nil, segment.Corruptf("wrong buffer size for a dictionary id mapping with %d entries: got %d bytes", baseCard, len(body))
 	}
 	d := &DerivedIDs[T]{base, View[T](body)}
 	for _, id := range d.table {

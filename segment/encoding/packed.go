@@ -31,7 +31,7 @@ func PackedBytes(n int, w uint) int { return blocks(n) * 64 * int(w) }
 // every id, since callers index tables with them.
 func NewPacked(buf []byte, n int, w uint, cardinality int) (*Packed, error) {
 	if w > 32 || len(buf) != PackedBytes(n, w) {
-		return nil, segment.Corruptf("%d ids of %d bits do not match a buffer of %d bytes", n, w, len(buf))
+		return nil, segment.Corruptf("wrong buffer size for %d ids of %d bits each: got %d bytes", n, w, len(buf))
 	}
 	p := &Packed{words: View[uint64](buf), width: w}
 	if cardinality < 1 && n > 0 {

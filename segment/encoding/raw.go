@@ -20,7 +20,7 @@ var (
 func NewRaw[T Number](buf []byte, n int) (*Raw[T], error) {
 	var t T
 	if len(buf) != n*int(unsafe.Sizeof(t)) {
-		return nil, segment.Corruptf("%d raw values do not match a buffer of %d bytes", n, len(buf))
+		return nil, segment.Corruptf("wrong buffer size for %d raw values: got %d bytes", n, len(buf))
 	}
 	return &Raw[T]{values: View[T](buf)}, nil
 }

@@ -46,7 +46,7 @@ func openRunMap(buf []byte, n int) (*runMap, []byte, error) {
 	table := runHead + align64(blocks(n)*runEntryBytes)
 	body := table + maps*BlockLen/8
 	if len(buf) < body {
-		return nil, nil, segment.Corruptf("run-length data for %d rows does not match a buffer of %d bytes", n, len(buf))
+		return nil, nil, segment.Corruptf("wrong buffer size for run-length data of %d rows: got %d bytes", n, len(buf))
 	}
 	m := &runMap{entries: View[runEntry](buf[runHead:])[:blocks(n)], runs: runs}
 	if maps > 0 {

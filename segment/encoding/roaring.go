@@ -72,7 +72,7 @@ func CheckBitmap(buf []byte, limit uint32) (n uint64, err error) {
 		n += uint64(count)
 	}
 	if len(rest) != 0 {
-		return 0, segment.Corruptf("%d bytes follow a bitmap", len(rest))
+		return 0, segment.Corruptf("%d unexpected bytes after a bitmap", len(rest))
 	}
 	return n, nil
 }

@@ -27,7 +27,7 @@ var (
 // NewRuns returns a reader of n documents with ids below cardinality.
 func NewRuns(buf []byte, n, cardinality int) (*Runs, error) {
 	if cardinality < 1 || len(buf) != 4*(cardinality+1) {
-		return nil, segment.Corruptf("%d runs do not match a buffer of %d bytes", cardinality, len(buf))
+		return nil, segment.Corruptf("wrong buffer size for %d runs: got %d bytes", cardinality, len(buf))
 	}
 	starts := View[uint32](buf)
 	for i := 1; i < len(starts); i++ {

@@ -217,7 +217,7 @@ func readEntry(r *reader, c *Column, limit uint64, docs uint32) {
 		m.Min, m.Max = r.value(m.Type), r.value(m.Type)
 	}
 	if r.err == nil && (m.Nulls > docs || m.Cardinality > docs) {
-		r.fail("more values than documents")
+		r.fail("the NULL count or cardinality of a column exceeds its row count")
 	}
 	c.Buffers = make([]Buffer, r.count(9))
 	for i := range c.Buffers {
@@ -273,7 +273,7 @@ func (c *Column) readChild(r *reader, limit uint64) {
 	child := &Column{Meta: &segment.ColumnMeta{}, isChild: true}
 	readEntry(r, child, limit, c.ChildRows)
 	if r.err == nil && child.Meta.Type.Kind() == schema.KindList {
-		r.fail("list of lists")
+		r.fail("a list column contains nested lists")
 	}
 	c.Child = child
 	c.Meta.Bytes += child.Meta.Bytes

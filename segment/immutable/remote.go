@@ -78,7 +78,7 @@ func fetchTail(s *blockcache.Session, o *blockcache.Object, size uint64) ([]byte
 // footerOf verifies and reads what fetchTail has returned.
 func footerOf(tail []byte, size uint64) (*format.Footer, error) {
 	if len(tail) < format.TrailerBytes {
-		return nil, segment.Corruptf("no trailer")
+		return nil, segment.Corruptf("the file is too short to contain a trailer")
 	}
 	t, err := format.ReadTrailer(tail[len(tail)-format.TrailerBytes:], size)
 	if err != nil {
@@ -156,7 +156,7 @@ func newPieces(c *format.Column, rows uint32) *pieces {
 		p.list = &blockcache.Piece{}
 		cover(p.list, slices.Concat(c.Buffers, c.Child.Buffers))
 	case b == nil:
-		p.err = segment.Corruptf("no %v buffer", format.RoleForward)
+		p.err = segment.Corruptf("the %v buffer is missing", format.RoleForward)
 	case c.Meta.Encoding != segment.EncodingSortedRuns && c.Meta.Encoding != segment.EncodingDerived:
 		p.err = p.divide(b, rows)
 	}

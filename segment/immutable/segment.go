@@ -244,7 +244,7 @@ func (s *Segment) bytes(b *format.Buffer) ([]byte, error) {
 func (s *Segment) required(c *format.Column, role format.Role) ([]byte, error) {
 	b := c.Buffer(role)
 	if b == nil {
-		return nil, segment.Corruptf("no %v buffer", role)
+		return nil, segment.Corruptf("the %v buffer is missing", role)
 	}
 	return s.bytes(b)
 }

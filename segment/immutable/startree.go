@@ -128,7 +128,7 @@ func (t *starTree) openDimension(e *format.Column, col *Column) (*Column, error)
 		card = uint32(col.dict.Len())
 	}
 	if e.Meta.Encoding != segment.EncodingDict || e.Meta.Cardinality != card || e.Meta.Type != col.meta.Type {
-		return nil, segment.Corruptf("values do not match the column")
+		return nil, segment.Corruptf("the encoding, cardinality or type of a star-tree dimension does not match its column")
 	}
 	c := &Column{seg: t.seg, entry: e, meta: e.Meta, rows: t.entry.Meta.Records, dict: col.dict}
 	if err := c.openNulls(); err != nil || col.dict == nil {

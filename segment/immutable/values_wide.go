@@ -26,7 +26,7 @@ func (c *Column) openDecimals(raw []byte) (values, error) {
 		return nil, c.wrongEncoding()
 	}
 	if len(raw) != encoding.DecimalBytes*int(c.rows) {
-		return nil, segment.Corruptf("%d decimals do not match a buffer of %d bytes", c.rows, len(raw))
+		return nil, segment.Corruptf("wrong buffer size for %d decimals: got %d bytes", c.rows, len(raw))
 	}
 	return &rawDecimals{raw: raw, rows: int(c.rows)}, nil
 }
@@ -101,7 +101,7 @@ type intervals struct {
 
 func (c *Column) openIntervals(raw []byte) (values, error) {
 	if c.meta.Encoding != segment.EncodingRaw || len(raw) != encoding.IntervalBytes*int(c.rows) {
-		return nil, segment.Corruptf("%d intervals do not match a buffer of %d bytes", c.rows, len(raw))
+		return nil, segment.Corruptf("wrong buffer size for %d intervals: got %d bytes", c.rows, len(raw))
 	}
 	return &intervals{raw: raw}, nil
 }

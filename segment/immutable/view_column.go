@@ -141,7 +141,7 @@ func (v *View) openDictionary(c *Column, p *pieces) (err error) {
 		}
 	case !c.hasIDs():
 	case p.values() == nil:
-		err = segment.Corruptf("no %v buffer", format.RoleDictionary)
+		err = segment.Corruptf("the %v buffer is missing", format.RoleDictionary)
 	default:
 		c.dict, err = opened(v, p.values(), func(s *Segment) (*index.Dictionary, error) {
 			x := p.blank(s, c.rows)

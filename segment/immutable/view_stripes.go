@@ -119,7 +119,7 @@ type stripedIDs struct{ striped }
 // ids returns those of a stripe. Only the base of a derived column can lack them.
 func (s stripedIDs) ids(c *Column) encoding.IDs {
 	if c.ids == nil {
-		s.view.check(s.pieces, segment.Corruptf("another column derives its dictionary ids from this column, which is not dictionary-encoded"))
+		s.view.check(s.pieces, segment.Corruptf("the base column of a derived column is not dictionary-encoded"))
 	}
 	return c.ids
 }

@@ -76,7 +76,7 @@ func OpenDictionary(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 		return nil, segment.Unsupportedf("dictionary of type %v", t.Kind())
 	}
 	if n < 1 || len(buf) < want || t.Kind() != schema.KindBytes && len(buf) != want {
-		return nil, segment.Corruptf("dictionary of %d values does not match a buffer of %d bytes", n, len(buf))
+		return nil, segment.Corruptf("wrong buffer size for a dictionary of %d values: got %d bytes", n, len(buf))
 	}
 	switch t.Kind() {
 	case schema.KindBool:

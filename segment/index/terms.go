@@ -49,7 +49,7 @@ func openSections(buf []byte, n int) (sections, error) {
 		at = min(len(buf), (at+int(size)+63)&^63)
 	}
 	if at != len(buf) {
-		return nil, segment.Corruptf("%d bytes follow an index", len(buf)-at)
+		return nil, segment.Corruptf("%d unexpected bytes after an index", len(buf)-at)
 	}
 	return out, nil
 }

@@ -17,7 +17,7 @@ func zoneCount(docs int) int { return (docs + segment.BlockRows - 1) / segment.B
 func OpenZones(buf []byte, docs int, float bool) (*segment.Zones, error) {
 	n := zoneCount(docs)
 	if len(buf) != 16*n {
-		return nil, segment.Corruptf("zone map of %d blocks does not match a buffer of %d bytes", n, len(buf))
+		return nil, segment.Corruptf("wrong buffer size for a zone map of %d blocks: got %d bytes", n, len(buf))
 	}
 	if float {
 		v := encoding.View[float64](buf)

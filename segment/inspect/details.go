@@ -14,7 +14,7 @@ func indexDetails(c segment.Column) []string {
 	if x, ok := c.(segment.JSONIndexed); ok {
 		if j, ok := x.JSON().(*index.JSON); ok {
 			paths, terms, forms := j.Sizes()
-			out = append(out, fmt.Sprintf("json index: %d paths, %d values, %d flat forms", paths, terms, forms))
+			out = append(out, fmt.Sprintf("json index: %d paths, %d values, %d flattened documents", paths, terms, forms))
 		}
 	}
 	if x, ok := c.(segment.TextIndexed); ok {
@@ -31,7 +31,7 @@ func indexDetails(c segment.Column) []string {
 		v, _ := x.Vectors() // Verify tells what is wrong with it
 		if g, ok := v.(*hnsw.Graph); ok {
 			s := g.Summary()
-			out = append(out, fmt.Sprintf("vector index: %d dimensions, %v, %d layers, %d links, %d documents without such a vector",
+			out = append(out, fmt.Sprintf("vector index: %d dimensions, %v, %d layers, %d links, %d documents not indexed",
 				s.Dimensions, s.Distance, s.Layers, s.Links, s.Odd))
 		}
 	}
@@ -44,5 +44,5 @@ func geoDetails(g *index.Geo) string {
 	if geography {
 		kind = "geographies"
 	}
-	return fmt.Sprintf("geo index: %d cells of level %d, %s, %d documents without such a point", g.Len(), level, kind, g.Others())
+	return fmt.Sprintf("geo index: %d cells of level %d, %s, %d documents not indexed", g.Len(), level, kind, g.Others())
 }

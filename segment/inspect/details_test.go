@@ -56,8 +56,8 @@ func TestIndexDetails(t *testing.T) {
 	}
 	for _, want := range []string{
 		"json index: ", " paths, ", "text index: 7 words",
-		"geo index: 3 cells of level 9, geographies, 1 documents without such a point", "  geo\n",
-		"vector index: 3 dimensions, COSINE, ", " layers, 16 links, 1 documents without such a vector",
+		"geo index: 3 cells of level 9, geographies, 1 documents not indexed", "  geo\n",
+		"vector index: 3 dimensions, COSINE, ", " layers, 16 links, 1 documents not indexed",
 	} {
 		if !strings.Contains(b.String(), want) {
 			t.Errorf("the dump lacks %q:\n%s", want, b.String())

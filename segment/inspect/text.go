@@ -21,7 +21,7 @@ func (r *Report) text(b *strings.Builder) {
 	fmt.Fprintf(b, "  row sum %s\n", r.RowSum)
 	if s := r.Stream; s != nil {
 		fmt.Fprintf(b, "  partition %d, first seq %d, offsets [%s, %s)\n", s.Partition, s.FirstSeq, s.StartOffset, s.EndOffset)
-		fmt.Fprintf(b, "  records %d, rejected %d, seq marks %d, kept errors %d\n", s.Records, s.Rejected, s.SeqMarks, s.Errors)
+		fmt.Fprintf(b, "  records %d, rejected %d, seq marks %d, stored errors %d\n", s.Records, s.Rejected, s.SeqMarks, s.Errors)
 	}
 	if t := r.Time; t != nil {
 		fmt.Fprintf(b, "  time column %d: %d .. %d\n", t.Column, t.Min, t.Max)

@@ -282,7 +282,7 @@ func (c *Column) collectNulls() *roaring.Bitmap {
 	}
 	bm := roaring.New()
 	if _, err := bm.FromBuffer(b.bytes()); err != nil {
-		panic("mutable: null bitmap does not read back: " + err.Error()) // our own bytes
+		panic("mutable: could not decode null bitmap: " + err.Error()) // our own bytes
 	}
 	return bm
 }

@@ -18,7 +18,7 @@ func packInts[T encoding.Integer](f *fixedValues[T]) (values, int64) {
 	buf := encoding.AppendFOR(nil, f.vals)
 	packed, err := openInts(buf, f.slot)
 	if err != nil {
-		panic("mutable: packed integers do not read back: " + err.Error()) // our own bytes
+		panic("mutable: could not decode packed integers: " + err.Error()) // our own bytes
 	}
 	return packed, int64(cap(buf))
 }

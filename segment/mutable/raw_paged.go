@@ -53,7 +53,7 @@ func (p *pagedValues) page(k uint32, u *unpacked) []byte {
 		return p.full[k]
 	case u.page != k+1:
 		if u.page = k + 1; !u.unpack(p.full[k]) {
-			panic("mutable: a page that was written or checked here cannot be decompressed")
+			panic("mutable: could not decompress a previously validated page")
 		}
 	}
 	return u.bytes[:]

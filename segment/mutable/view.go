@@ -148,6 +148,6 @@ func (v *View) Retain() bool {
 func (v *View) Release() {
 	n := v.refs.Add(-1)
 	if n < 0 {
-		invariants.Violated("view of segment %s released too often", v.st.seg.cfg.Name)
+		invariants.Violated("view of segment %s released more often than retained", v.st.seg.cfg.Name)
 	}
 }

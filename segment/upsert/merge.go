@@ -300,7 +300,7 @@ func (m *Merger) read(x *Index, old []uint64, f schema.Field) (*column.Vector, e
 		rows, void := old[out.N:], m.void[out.N:]
 		seg := x.find(rows[0])
 		if seg == nil {
-			return nil, fmt.Errorf("row %d, which a partial upsert depends on, is not in any segment", rows[0])
+			return nil, fmt.Errorf("could not apply partial upsert: previous row %d is not in any segment", rows[0])
 		}
 		n, err := gather(seg, rows, f, &part)
 		seg.Release()

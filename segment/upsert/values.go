@@ -180,7 +180,7 @@ func (x *Index) settle(b *batch, open []doubt) error {
 func (x *Index) read(b *batch, open []doubt) (n int, err error) {
 	seg := x.find(open[0].row)
 	if seg == nil {
-		return 0, fmt.Errorf("row %d, whose comparison value is needed, is no longer in any segment", open[0].row)
+		return 0, fmt.Errorf("could not read the upsert comparison value of row %d: the row is no longer in any segment", open[0].row)
 	}
 	defer seg.Release()
 	r, err := newReader(seg, &x.rule)

@@ -431,7 +431,7 @@ func (t *textUnit) full(l *lane) (bool, error) {
 		return l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= segmentMemory, nil
 	}
 	if l.b.Rows() >= t.l.opt.RowsPerSegment || l.b.MemoryBytes() >= namedMemory {
-		return false, fmt.Errorf("too many rows for the single segment %s, which is limited to %d MiB while it is built: use alluvium ingest to split them", t.name(l), namedMemory>>20)
+		return false, fmt.Errorf("too many rows for the single segment %s (memory limit %d MiB): use alluvium ingest to split the input into several segments", t.name(l), namedMemory>>20)
 	}
 	return false, nil
 }

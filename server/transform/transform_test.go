@@ -249,7 +249,7 @@ func TestComplexTypes(t *testing.T) {
 		`{"data":"[{\"name\":\"a\"},{\"name\":\"b\"}]"}`, "a; b")
 	wide := `{"s":"` + strings.Repeat("x", 1<<20) + `","l":[` + strings.Repeat("1,", 99) + `1]}`
 	got := inBatches(t, newDecoder(t, table(t, "s:STRING l:INT", complex(`"fieldsToUnnest":["l"]`))), []ingest.Record{{Value: []byte(wide)}, {Value: []byte(`{"l":[2,3]}`)}}, 2)
-	if !strings.HasPrefix(got[0], "refused: l: repeating the record's other values") || got[1] != "NULL|2; NULL|3" {
+	if !strings.HasPrefix(got[0], "refused: l: unnesting the array would exceed") || got[1] != "NULL|2; NULL|3" {
 		t.Errorf("a long text beside a long array: %.100q", got)
 	}
 }

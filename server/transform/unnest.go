@@ -264,7 +264,7 @@ func (p *pipeline) refuseWide(at int, times []uint32) (some bool, total int) {
 			total += row
 		} else {
 			some = true
-			p.reject(p.origin[i], fmt.Sprintf("%s: repeating the record's other values for each element would exceed %d MB", p.levels[at].name, maxRepeatedBytes>>20))
+			p.reject(p.origin[i], fmt.Sprintf("%s: unnesting the array would exceed %d MB, because the record's other values are repeated for each element", p.levels[at].name, maxRepeatedBytes>>20))
 		}
 	}
 	return some, total

@@ -59,7 +59,7 @@ func TestGeoIndexBySQL(t *testing.T) {
 		}
 		for _, table := range wayNames {
 			_, err := run(w.sessions["postgres"], "SELECT id FROM "+table+" WHERE ST_DISTANCE(place, ST_POINT(12, 52)) < 1")
-			if err == nil || !strings.Contains(err.Error(), "both must be geometries or both geographies") {
+			if err == nil || !strings.Contains(err.Error(), "cannot mix a geometry and a geography") {
 				t.Errorf("%s: error %v", table, err)
 			}
 		}

@@ -54,7 +54,7 @@ func TestVectorSimilarity(t *testing.T) {
 			w.gives(t, dialect, "SELECT count(*) FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 3)", "[3]")
 			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0], 0)", "must be at least 1")
 			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, ARRAY[0, 0, 0], 1)", "different vector dimensions 2 and 3")
-			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "with a constant vector")
+			w.gives(t, dialect, "SELECT id FROM "+table+" WHERE VECTOR_SIMILARITY(v, v, 1)", "a constant vector")
 			w.gives(t, dialect, "SELECT VECTOR_SIMILARITY(v, ARRAY[0, 0], 1) FROM "+table, "can only be used in a WHERE clause")
 		}
 	}

@@ -131,7 +131,7 @@ func plain(text string) string {
 func CheckVersion(version uint32) error {
 	if version > ProtocolVersion {
 		return Errorf(http.StatusUnprocessableEntity,
-			"the request uses protocol version %d, but this instance supports only version %d: upgrade this instance", version, ProtocolVersion)
+			"the request uses protocol version %d, but this instance supports only versions up to %d: upgrade this instance", version, ProtocolVersion)
 	}
 	return nil
 }

@@ -238,7 +238,7 @@ func (c *Controller) leaderClient() (pb.ControllerClient, error) {
 	id := c.node.Leader()
 	in := c.State().Instance(id)
 	if id == "" || id == c.cfg.ID || in.GetGrpcAddr() == "" {
-		return nil, fmt.Errorf("%w, and the address of leader %q is not known yet", raft.ErrNotLeader, id)
+		return nil, fmt.Errorf("%w, and the leader (%q) or its address is not known yet", raft.ErrNotLeader, id)
 	}
 	return c.peers.client(in.GrpcAddr)
 }

@@ -29,7 +29,7 @@ func (s *Server) RegisterGRPC(g *grpc.Server) { pb.RegisterServerServer(g, grpcS
 
 func checkVersion(v uint32) error {
 	if v > api.ProtocolVersion {
-		return status.Errorf(codes.FailedPrecondition, "the request uses protocol version %d, but this server supports only version %d", v, api.ProtocolVersion)
+		return status.Errorf(codes.FailedPrecondition, "the request uses protocol version %d, but this server supports only versions up to %d", v, api.ProtocolVersion)
 	}
 	return nil
 }

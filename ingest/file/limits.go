@@ -25,7 +25,7 @@ const (
 )
 
 // errTooLarge marks data that a reader refuses to hold in memory.
-var errTooLarge = fmt.Errorf("%w: the decoded data is too large relative to the size of the file", ErrUnsupported)
+var errTooLarge = fmt.Errorf("%w: the decoded data exceeds the memory limit for this file", ErrUnsupported)
 
 // decodedLimit returns the number of decoded bytes that a reader of the file may hold at a time.
 func (in Input) decodedLimit() int {

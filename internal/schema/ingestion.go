@@ -147,7 +147,7 @@ func (v *validator) ingestion(cfg *TableConfig) {
 		}
 	}
 	if cfg.Tasks[TaskLoadFiles] != nil && (cfg.Batch == nil || cfg.Stream != nil || cfg.UniqueKey) {
-		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table that has batchIngestionConfig.batchConfigMaps and does not set uniqueKey", TaskLoadFiles)
+		v.fail("task.taskTypeConfigsMap.%s: requires an OFFLINE table that has batchIngestionConfig.batchConfigMaps and does not set uniqueKey, upsertConfig or dedupConfig", TaskLoadFiles)
 	}
 	if cfg.Dimension {
 		v.primaryKey("isDimTable")

@@ -72,7 +72,7 @@ func (r *tableReader) readProtection(o *object) {
 	case p.Treatment == TreatHash && !refers, p.Treatment != TreatHash && p.Key != "":
 		o.fail("key", "a key reference is required for HASH and not allowed otherwise: %s", KeyReferenceForms)
 	case (p.Treatment == TreatTruncate) != (p.Length > 0 || p.Step > 0), p.Length > 0 && p.Step > 0:
-		o.fail("treatment", `TRUNCATE requires either "length" or "step", and other treatments accept neither`)
+		o.fail("treatment", `TRUNCATE requires exactly one of "length" and "step", and other treatments accept neither`)
 	case slices.ContainsFunc(p.Erased, func(d string) bool { return !erasedDigest.MatchString(d) }):
 		o.fail("erased", "must contain digests written by `alluvium privacy erase`, not plain values")
 	}

@@ -30,7 +30,7 @@ func TestPrivacyConfigsThatCannotBe(t *testing.T) {
 	f(`"columnName":"mail","treatment":"HASH","key":"hunter2"`, "a key reference is required")
 	f(`"columnName":"mail","treatment":"HASH","key":"${file:/etc/passwd}"`, "a key reference is required")
 	f(`"columnName":"mail"`, "not one of HASH")
-	f(`"columnName":"mail","treatment":"TRUNCATE"`, `either "length" or "step"`)
+	f(`"columnName":"mail","treatment":"TRUNCATE"`, `exactly one of "length" and "step"`)
 	f(`"columnName":"mail","treatment":"DROP","lenght":2`, "unknown key")
 	f(`"columnName":"x","treatment":"TRUNCATE","step":2`, "not an integer")
 	f(`"columnName":"id","treatment":"DROP"`, "cannot be NULL")

@@ -63,7 +63,7 @@ func typeParam(s *Spec, params []column.Value) ([]column.Value, error) {
 		return nil, badParams(s)
 	}
 	if name := string(params[0].B); !strings.EqualFold(name, s.Args[0].PinotName()) {
-		return nil, sqlerr.Unsupported(fmt.Sprintf("calling %s on a %s value with result type %s", s.Name, s.Args[0].PinotName(), name))
+		return nil, sqlerr.Unsupported(fmt.Sprintf("calling %s on %s values with result type %s", s.Name, s.Args[0].PinotName(), name))
 	}
 	return []column.Value{column.TextValue(string(params[0].B))}, nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -26,7 +27,7 @@ type kubernetes struct {
 }
 
 func addKubernetesFlags(cmd *cobra.Command, k *kubernetes) {
-	cmd.Flags().StringVar(&k.api, "kubernetes-api", inCluster(), "address of the Kubernetes API server")
+	cmd.Flags().StringVar(&k.api, "kubernetes-api", "", "address of the Kubernetes API server (default: the in-cluster address)")
 	cmd.Flags().StringVar(&k.account, "service-account", "/var/run/secrets/kubernetes.io/serviceaccount", "directory that contains the pod's service account credentials")
 }
 
@@ -63,7 +64,8 @@ func (k *kubernetes) statefulSet(ctx context.Context, name string) (set stateful
 
 // call makes a request about a StatefulSet of the pod's namespace; patch is a merge patch.
 func (k *kubernetes) call(ctx context.Context, method, name, patch string, out *statefulSet) error {
-	if k.api == "" {
+	base := cmp.Or(k.api, inCluster())
+	if base == "" {
 		return errors.New("--kubernetes-api is required outside a Kubernetes pod")
 	}
 	read := func(name string) string {
@@ -74,7 +76,7 @@ func (k *kubernetes) call(ctx context.Context, method, name, patch string, out *
 	roots.AppendCertsFromPEM([]byte(read("ca.crt")))
 	c := http.Client{Timeout: 20 * time.Second, Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true}}
 	path := "/apis/apps/v1/namespaces/" + read("namespace") + "/statefulsets/" + url.PathEscape(name)
-	req, err := http.NewRequestWithContext(ctx, method, k.api+path, strings.NewReader(patch))
+	req, err := http.NewRequestWithContext(ctx, method, base+path, strings.NewReader(patch))
 	if err != nil {
 		return err
 	}

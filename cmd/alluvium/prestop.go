@@ -24,6 +24,9 @@ the server keeps its disk. If the StatefulSet was scaled down and the pod will n
 command drains the server and waits until other servers serve all of its segments.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if pod == "" {
+				pod, _ = os.Hostname() // leavesOthers rejects an empty name
+			}
 			leaves, err := leavesOthers(cmd.Context(), k, pod)
 			if err != nil {
 				return fmt.Errorf("could not determine whether pod %s is being removed: %w", pod, err)
@@ -40,9 +43,8 @@ command drains the server and waits until other servers serve all of its segment
 	}
 	addClientFlags(cmd, c)
 	addKubernetesFlags(cmd, k)
-	host, _ := os.Hostname() // an empty one is refused below
 	cmd.Flags().StringVar(&instance, "instance", "", "ID of the server, such as Server_10.0.0.7_8098")
-	cmd.Flags().StringVar(&pod, "pod", host, "name of the pod")
+	cmd.Flags().StringVar(&pod, "pod", "", "name of the pod (default: the host name)")
 	cmd.MarkFlagRequired("instance")
 	return cmd
 }

@@ -87,3 +87,14 @@ func TestPreStop(t *testing.T) {
 		}
 	}
 }
+
+// Flag defaults appear in the generated reference, so they must not depend on the machine.
+func TestPreStopDefaultsAreMachineIndependent(t *testing.T) {
+	t.Setenv("KUBERNETES_SERVICE_HOST", "10.0.0.1")
+	cmd := newPreStop()
+	for _, name := range []string{"pod", "kubernetes-api"} {
+		if got := cmd.Flag(name).DefValue; got != "" {
+			t.Errorf("--%s has the default %q, want none", name, got)
+		}
+	}
+}

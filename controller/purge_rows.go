@@ -118,7 +118,11 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
-		return conflict("table %q uses partial upserts, which could copy purged values into new rows: pause it until the purge is done", tab.Name)
+		feature := "partial upserts"
+		if !u.Partial {
+			feature = "several comparison columns"
+		}
+		return conflict("table %q uses %s, which could copy purged values into new rows: pause it until the purge is done", tab.Name, feature)
 	}
 	return c.allKnowErasure("purges of upsert and dedup tables")
 }

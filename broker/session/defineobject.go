@@ -175,8 +175,13 @@ func (s *Session) renameViewColumn(ctx context.Context, r *Result, k *catalog.Kn
 	if at < 0 {
 		return sqlerr.New(sqlerr.UndefinedColumn, "column %q does not exist", n.Subname)
 	}
-	if _, err := s.cascade(r, "the name of column "+n.Subname+" of "+k.Raw, s.catalog().Dependents(k.ID), false); err != nil {
-		return err
+	var details []string
+	for _, o := range s.catalog().Dependents(k.ID) {
+		details = append(details, o.Kind+" "+o.Name+" depends on view "+k.Raw)
+	}
+	if len(details) > 0 {
+		return sqlerr.New(dependentObjects, "cannot rename column %q of view %q because other objects depend on the view", n.Subname, k.Raw).
+			WithDetail("%s", strings.Join(details, "\n")).WithHint("Drop the dependent objects, rename the column, and recreate them.")
 	}
 	next.Columns[at].Name = n.Newname
 	put, err := putCommand(sameObject(k.Object, k.Object.Name), next)

@@ -290,3 +290,13 @@ func TestManyKeyedInserts(t *testing.T) {
 		t.Errorf("%d rows", got)
 	}
 }
+
+func TestDependentViewBlocksColumnRename(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	scripted(t, conn, "CREATE VIEW rename_base AS SELECT 1 AS a\nCREATE VIEW rename_reader AS SELECT a FROM rename_base")
+	_, err := conn.Exec(t.Context(), "ALTER VIEW rename_base RENAME COLUMN a TO b")
+	if sqlState(err) != "2BP01" || !strings.Contains(err.Error(), `cannot rename column "a"`) {
+		t.Errorf("got %v, want 2BP01 about the rename", err)
+	}
+	scripted(t, conn, "DROP VIEW rename_base CASCADE")
+}

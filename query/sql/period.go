@@ -138,6 +138,8 @@ func (s *source) expandPeriods(m protoreflect.Message) (err error) {
 }
 
 func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
+	// Errors name the SQL keyword, not the key of periodPredicates that it resolves to.
+	keyword := strings.ToUpper(strings.TrimPrefix(word, "the nearest "))
 	from, to := endsOf(x.Lexpr)
 	ends := [4]*pg.Node{leftFrom: from, leftTo: to}
 	ends[rightFrom], ends[rightTo] = endsOf(x.Rexpr)
@@ -153,7 +155,11 @@ func comparePeriods(n *pg.Node, x *pg.A_Expr, word string) error {
 		from, ends[leftFrom] = x.Lexpr, x.Lexpr
 	}
 	if from == nil || ends[rightFrom] == nil {
-		return sqlerr.New(sqlerr.SyntaxError, "%s requires VALID_TIME and a period as its operands", strings.ToUpper(word)).At(int(x.Location)).
+		operands := "VALID_TIME and a period as its operands"
+		if keyword == "WITHIN" { // the left operand can also be a point in time
+			operands = "a period as its right operand"
+		}
+		return sqlerr.New(sqlerr.SyntaxError, "%s requires %s", keyword, operands).At(int(x.Location)).
 			WithHint("Use PERIOD (a, b), or the VALID_TIME of another table.")
 	}
 	all := &pg.BoolExpr{Boolop: pg.BoolExprType_AND_EXPR, Location: x.Location}

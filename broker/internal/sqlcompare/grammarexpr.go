@@ -123,7 +123,11 @@ func (g *grammar) leaf(s scope, k kind) *Syntax {
 	var e *Syntax
 	switch {
 	case s.windows && k == kInt && g.one(2):
-		e = g.window(s, false)
+		// PostgreSQL 15 turns a predicate on a window function into a "run condition", and returns stale
+		// rows if that predicate is correlated. Adding 0 prevents the optimization.
+		call := g.window(s, false)
+		e = seq(call)
+		e.postgres = []any{"(", call, " + 0)"}
 	case s.rows != nil && (local == "" || g.one(2)):
 		e = g.aggregate(*s.rows, k)
 	case s.outerRows != nil && g.one(10):

@@ -62,6 +62,7 @@ func TestChaos(t *testing.T) {
 	runner.Stop()
 	t.Log(runner.Summary())
 	must(t, runner.Verify(ctx))
+	must(t, runner.AwaitUploads(ctx))
 	auditTable(t, c, "events")
 }
 

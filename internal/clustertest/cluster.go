@@ -195,7 +195,13 @@ func (c *Cluster) waitExit(t *testing.T, name string) {
 // waitExitWithin is waitExit with another timeout.
 func (c *Cluster) waitExitWithin(t *testing.T, name string, timeout time.Duration) {
 	t.Helper()
-	dir := filepath.Join("/proc", strconv.Itoa(c.process(t, name).PID))
+	waitProcessExit(t, name, c.process(t, name).PID, timeout)
+}
+
+// waitProcessExit waits until a process has closed its files. The process may remain as a zombie.
+func waitProcessExit(t *testing.T, name string, pid int, timeout time.Duration) {
+	t.Helper()
+	dir := filepath.Join("/proc", strconv.Itoa(pid))
 	testutil.EventuallyWithin(t, timeout, func() error {
 		raw, err := os.ReadFile(filepath.Join(dir, "stat"))
 		if err != nil {

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
 // Apart is the setting of Up for clusters whose processes run as users of their own,
@@ -108,7 +110,8 @@ func (c *Cluster) EmptyDisk(t *testing.T, name string) {
 // StopDeepStore ends the S3 server; StartDeepStore starts it again with what it had.
 func (c *Cluster) StopDeepStore(t *testing.T) {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join(c.Dir, "s3", "pid"))
+	pidFile := filepath.Join(c.Dir, "s3", "pid")
+	raw, err := os.ReadFile(pidFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -118,6 +121,11 @@ func (c *Cluster) StopDeepStore(t *testing.T) {
 	}
 	if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
 		t.Fatal(fmt.Errorf("the S3 server: %w", err))
+	}
+	waitProcessExit(t, "the S3 server", pid, testutil.Timeout)
+	// The start script would mistake a zombie with this process ID for a running server.
+	if err := os.Remove(pidFile); err != nil {
+		t.Fatal(err)
 	}
 }
 

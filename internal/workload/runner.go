@@ -259,6 +259,19 @@ func (r *Runner) AwaitConvergence(ctx context.Context) error {
 	return nil
 }
 
+// AwaitUploads waits until every sealed segment is in the deep store. The clients must be stopped.
+func (r *Runner) AwaitUploads(ctx context.Context) error {
+	c := r.newClient(0)
+	defer c.close()
+	return poll(ctx, func() error {
+		rows, err := c.readLinearizable(ctx, "SELECT count(*) FROM system.segments WHERE state = 'COMMITTED'")
+		if err == nil && rows[0][0] > 0 {
+			err = fmt.Errorf("%d sealed segments have not been uploaded", rows[0][0])
+		}
+		return err
+	})
+}
+
 func (l *loop) progressSince(since time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()

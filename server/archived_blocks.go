@@ -22,8 +22,6 @@ import (
 const (
 	// archiveLookupTimeout limits the listing and download needed to read one block.
 	archiveLookupTimeout = 2 * time.Minute
-	// finalCatchUpTimeout limits the wait for the latest commits at shutdown.
-	finalCatchUpTimeout = time.Second
 	// finalArchiveTimeout limits the upload of committed blocks at shutdown.
 	finalArchiveTimeout = 10 * time.Second
 	// feederStopTimeout limits the wait for feeders to stop committing blocks at shutdown.
@@ -161,7 +159,7 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	st = s.latestState(ctx)
+	st, _ = s.latestState(ctx)
 	tables := func(yield func([]*pb.WriteBlock) bool) {
 		for _, t := range st.Tables {
 			if !yield(slices.Collect(t.Blocks(0))) {
@@ -172,19 +170,6 @@ func (s *Server) archiveBlocks(ctx context.Context) error {
 	return w.Upload(ctx, tables, func(ctx context.Context, b *pb.WriteBlock) ([]byte, error) {
 		return s.block(ctx, b.Id, blockSources(st.Tables[b.TableId], b), b.Crc)
 	})
-}
-
-// latestState returns a state with every commit so far or, if the controllers do not respond, the
-// latest state that this server has seen.
-func (s *Server) latestState(ctx context.Context) *clusterview.State {
-	ctx, cancel := context.WithTimeout(ctx, finalCatchUpTimeout)
-	defer cancel()
-	if index, err := s.cfg.Controller.LatestIndex(ctx); err == nil {
-		if st, err := s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index }); err == nil {
-			return st
-		}
-	}
-	return s.view.State()
 }
 
 func hasObjects(ctx context.Context, store objstore.Store, prefix string) (bool, error) {

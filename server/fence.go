@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"time"
 
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -41,4 +42,19 @@ func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 func defined(st *clusterview.State, f *plan.Fragment) bool {
 	t := st.Tables[f.Leaf.Table.ID]
 	return t != nil && t.Def != nil && t.Def.Version >= f.Leaf.Table.Version
+}
+
+// latestStateTimeout limits the wait for the view to catch up with the controllers.
+const latestStateTimeout = time.Second
+
+// latestState returns a state with every commit so far. If the controllers do not respond in time,
+// it returns the latest state that this server has seen, and current is false.
+func (s *Server) latestState(ctx context.Context) (st *clusterview.State, current bool) {
+	ctx, cancel := context.WithTimeout(ctx, latestStateTimeout)
+	defer cancel()
+	index, err := s.cfg.Controller.LatestIndex(ctx)
+	if err == nil {
+		_, err = s.view.WaitFor(ctx, func(st *clusterview.State) bool { return st.Index >= index })
+	}
+	return s.view.State(), err == nil
 }

@@ -79,6 +79,18 @@ func (c *consumer) lacksWrites(ctx context.Context, out *ingest.OutOfRangeError)
 	if c.rowsFromPeers(ctx) {
 		return true, nil
 	}
+	// Other servers delete blocks once their segment is uploaded or dropped, and this server's view may
+	// not show that yet. Missing blocks therefore prove a loss only if the latest state still needs them.
+	st, current := c.srv.latestState(ctx)
+	switch seg := st.Segment(c.seg.TableId, c.seg.Name); {
+	case !current:
+		return false, errors.New("could not locate committed rows because this server's cluster state is out of date")
+	case seg == nil:
+		return false, errNoTable
+	case seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING:
+		c.fix(seg)
+		return false, nil
+	}
 	c.stop(ctx, c.rt.table(), fmt.Errorf("%d committed rows, starting at row %s, are no longer on any server: %s", out.Missing, c.src.FormatOffset(out.Wanted), c.giveUp()))
 	return false, errStopped
 }

@@ -4,11 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
@@ -121,9 +124,7 @@ func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
 		var logged strings.Builder
 		w := newReplicatedWrites(t, 2)
 		lagging := w.servers[1]
-		lagging.tune = func(s *Server) {
-			s.log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelError}))
-		}
+		lagging.tune = logErrorsTo(&logged)
 		w.stop(lagging)
 		w.start(lagging)
 		eventually(t, "the server is ready", lagging.isReady)
@@ -150,4 +151,55 @@ func TestViewThatSkipsBlocksReportsNoLoss(t *testing.T) {
 			t.Errorf("the server has logged:\n%s", &logged)
 		}
 	})
+}
+
+// gatedListing is a deep store whose listings wait while the gate is held.
+type gatedListing struct {
+	objstore.Store
+	gate gate
+}
+
+func (s *gatedListing) List(ctx context.Context, prefix string, f func(objstore.Info) error) error {
+	s.gate.RLock()
+	defer s.gate.RUnlock()
+	return s.Store.List(ctx, prefix, f)
+}
+
+// A table is dropped while a server with a stale view searches for its blocks. No rows are lost.
+func TestStaleViewReportsNoLoss(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		store := &gatedListing{Store: c.deep.Store}
+		c.fs, c.deep.Store = vfs.NewMem(), store
+		c.start()
+		c.makeWritten("one")
+		conn := connectBroker(t, &writeSteps{Controller: c.ctl, c: c})
+		if _, err := conn.PgConn().CopyFrom(t.Context(), strings.NewReader(copyLines(1, rowsPerCopy)), "COPY one FROM STDIN"); err != nil {
+			t.Fatal(err)
+		}
+		c.srv.Close()
+
+		var logged strings.Builder
+		c.fs, c.tune = vfs.NewMem(), logErrorsTo(&logged)
+		resumeListing := store.gate.hold(t)
+		c.start()
+		time.Sleep(2 * time.Second)
+		resumeView := c.link.lag.hold(t)
+		c.call("DELETE", "/tables/one", nil)
+		resumeListing()
+		time.Sleep(5 * time.Second)
+		resumeView()
+		time.Sleep(5 * time.Second)
+		c.srv.Close()
+		if logged.Len() > 0 {
+			t.Errorf("the server has logged:\n%s", &logged)
+		}
+	})
+}
+
+// logErrorsTo returns a value for cluster.tune that records the server's error log.
+func logErrorsTo(w io.Writer) func(*Server) {
+	return func(s *Server) {
+		s.log = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelError}))
+	}
 }

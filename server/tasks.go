@@ -181,7 +181,8 @@ func (s *Server) segmentTask(seg *pb.Segment, f func(context.Context) error) {
 		}
 		deleted := func(now *pb.Segment) bool { return now == nil }
 		// The controller can know of the deletion before this server's view does.
-		if deleted(s.view.State().Segment(seg.TableId, seg.Name)) || errors.Is(err, api.ErrNotFound) && s.awaitSegment(ctx, seg, deleted) {
+		st, _ := s.latestState(ctx)
+		if deleted(st.Segment(seg.TableId, seg.Name)) || errors.Is(err, api.ErrNotFound) && s.awaitSegment(ctx, seg, deleted) {
 			return nil
 		}
 		return err

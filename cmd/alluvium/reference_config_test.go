@@ -181,8 +181,8 @@ func writeSessionSettingsPage(pages pageSet) {
 		p.row(inlineCode(s.Name), typ, def, description)
 	}
 	p.paragraph("## PostgreSQL compatibility settings")
-	p.paragraph("Clients can read these settings, and set those that PostgreSQL lets a session change, but they have no effect. " +
-		"A value that would change the behavior of statements is rejected.")
+	p.paragraph("These settings exist for compatibility and have no effect. Clients can read all of them, and can set the ones that PostgreSQL lets a session change. " +
+		"A few accept only the values that match how Alluvium behaves: for example, `exit_on_error` accepts only `off`.")
 	p.paragraph(inlineCodeList(compatibility))
 }
 

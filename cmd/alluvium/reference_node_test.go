@@ -123,7 +123,7 @@ func writeMetricsPage(t *testing.T, pages pageSet, n *node.Node) {
 	}
 	p := pages.add("metrics", "Metrics",
 		"Every component serves Prometheus metrics at `/metrics` on its HTTP port, including the standard `go_*` and `process_*` metrics. "+
-			"A metric with labels appears once it has a value. [Monitoring](../operations/monitoring.md) describes the alerts that use these metrics.")
+			"A metric with labels is not listed until its first value has been recorded. [Monitoring](../operations/monitoring.md) describes the alerts that use these metrics.")
 	for _, section := range [][2]string{
 		{"Controller", "alluvium_controller_"}, {"Broker", "alluvium_broker_"}, {"Server", "alluvium_server_"},
 		{"Minion", "alluvium_minion_"}, {"All components", "alluvium_"},

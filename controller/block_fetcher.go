@@ -74,7 +74,7 @@ func (f *blockFetcher) readInlineBlocks(after, to uint64) map[string][]byte {
 			collect(cmd)
 		}
 		if size > maxLoggedBlockBytes {
-			return errors.New("too many inline blocks")
+			return errors.New("the row blocks stored in the Raft log exceed the size limit for reading them into memory")
 		}
 		return nil
 	})

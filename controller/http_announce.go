@@ -47,7 +47,7 @@ func (a *announced) instance() (*pb.Instance, error) {
 	case a.Port == 0 || a.Port >= ports:
 		return nil, invalid("port: %d is not a valid port", a.Port)
 	case a.QueriesDisabled:
-		return nil, api.Errorf(http.StatusUnprocessableEntity, "queriesDisabled is not supported: leave the instance untagged until it should serve queries")
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "queriesDisabled is not supported: to keep queries off an instance, leave it untagged")
 	}
 	if why := assign.CheckTags(role, a.Tags); why != "" {
 		return nil, invalid("tags: %s", why)

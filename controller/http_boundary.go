@@ -121,7 +121,7 @@ func (c *Controller) putMoveMark(r *http.Request) (any, error) {
 	}
 	tab := c.State().OtherHalf(offline)
 	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
-		return nil, conflict("rows of %s have already been moved up to %d: changing the watermark would duplicate or lose rows", typedName(tab), until/1000)
+		return nil, conflict("cannot change the watermark: rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows", typedName(tab), until/1000)
 	}
 	set := &pb.TaskMark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
 	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {

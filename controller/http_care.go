@@ -129,7 +129,7 @@ func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) e
 		}
 	}
 	if target != "" && len(byServer) == 0 {
-		return notFound("instance %q hosts none of the segments", target)
+		return notFound("instance %q hosts none of the requested segments", target)
 	}
 	var silent error
 	for id, names := range byServer {

@@ -160,7 +160,7 @@ func (c *Controller) deleteDoc(kind, part string) func(*http.Request) (any, erro
 		case o == nil:
 			return nil, notFound("%s %q does not exist", kind, r.PathValue(part))
 		case !c.mayChange(r, o):
-			return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s", kind, o.Name, c.shownOwner(r, o))
+			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, c.shownOwner(r, o))
 		}
 		if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
 			return nil, err

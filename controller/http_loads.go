@@ -233,7 +233,7 @@ func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
 	b.Again = q.Again
 	ranged := b.Mode == pb.LoadMode_LOAD_REPLACE_RANGE
 	if ranged != (q.From != "" && q.To != "") || !ranged && (q.From != "" || q.To != "") {
-		return nil, invalid(`mode replace-range requires both "from" and "to", and other modes accept neither`)
+		return nil, invalid(`"from" and "to" are both required with mode replace-range, and are not allowed with other modes`)
 	}
 	if !ranged {
 		return b, nil

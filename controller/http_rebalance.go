@@ -177,7 +177,7 @@ func readRebalance(r *http.Request, replication int) (*rebalanceRequest, error) 
 		"externalViewStabilizationTimeoutInMs": func(n int64) { out.params.TimeoutMillis = n },
 		"minAvailableReplicas": func(n int64) {
 			if n > int64(replication) {
-				err = invalid("minAvailableReplicas is %d, but the table's replication is %d", n, replication)
+				err = invalid("minAvailableReplicas is %d, but must not exceed the table's replication of %d", n, replication)
 			}
 		},
 	} {

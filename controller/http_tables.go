@@ -254,7 +254,7 @@ func (c *Controller) putTableConfigs(r *http.Request) (any, error) {
 	l := liveChange{drop: force, words: "schema and config"}
 	if len(list) > 1 {
 		if l.other = list[1]; len(tables) == 1 {
-			return nil, conflict("table %q is not a hybrid table; create the other table type with POST /tables", typedName(tables[0]))
+			return nil, conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; create the missing table with POST /tables", typedName(tables[0]))
 		}
 	}
 	return c.change(r, halfOf(tables, list[0]), list[0], l)

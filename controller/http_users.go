@@ -245,7 +245,7 @@ func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, s
 	var err error
 	switch plain := !u.Limited && doc.allTables() && doc.privileges() == access.Select; {
 	case u.Admin && !doc.allTables():
-		err = invalid("an administrator has access to all tables: use role %s with permissions to restrict access", roleUser)
+		err = invalid("cannot restrict an administrator to specific tables: use role %s with permissions instead", roleUser)
 	case doc.limits() && !plain && !u.Admin:
 		var cmds []*pb.Command
 		if cmds, err = doc.limit(c.roleState(c.State()), old, u); err == nil {

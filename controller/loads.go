@@ -47,14 +47,14 @@ func (c *Controller) takesFiles(b *pb.BeginLoad) error {
 	switch {
 	case err != nil:
 	case def.Guarded():
-		return invalid("cannot load files into table %q because they could violate its keys: load a staging table, then INSERT INTO %s SELECT from it", tab.Name, tab.Name)
+		return invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
 	case def.Type == schema.Offline || tab.Temporal:
 	case !def.Config.Consumes() || def.Config.Replaces():
 		return conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", typedName(tab))
 	case b.Mode != pb.LoadMode_LOAD_APPEND:
 		return conflict("table %q consumes a stream: files can be appended but cannot replace rows", typedName(tab))
 	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
-		return conflict("table %q has moved rows to its OFFLINE table, so older rows loaded now would be invisible: load the files into the OFFLINE table", typedName(tab))
+		return conflict("cannot load files into table %q: it has moved rows to its OFFLINE table, so older rows loaded now would be invisible; load the files into the OFFLINE table", typedName(tab))
 	default:
 		b.BesideStream = true
 	}
@@ -100,7 +100,7 @@ func (c *Controller) awaitStaged(ctx context.Context, l *pb.Load, wait time.Dura
 			if n := len(missing) - 3; n > 0 {
 				more = fmt.Sprintf(" and %d more", n)
 			}
-			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because some segments are not loaded yet: %s%s",
+			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
 		if !sleep(ctx, c.ctx, pause) {

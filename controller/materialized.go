@@ -42,7 +42,7 @@ func (c *Controller) checkViewQuery(t *schema.Table) error {
 	switch own, _ := schema.SplitTableName(t.Name); {
 	case err != nil:
 	case !c.cfg.ReadsOnly(text) || len(names) == 0:
-		err = errors.New("the query must read from tables")
+		err = errors.New("the query must be read-only and must read from tables")
 	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, own) }):
 		err = errors.New("the query refers to the view itself")
 	default:

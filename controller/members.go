@@ -165,7 +165,7 @@ func (c *Controller) changeControllers(ctx context.Context, r *pb.ControllersReq
 		}
 		if !voter {
 			if r.Remove != "" {
-				return nil, api.Errorf(http.StatusServiceUnavailable, "controller %s has not caught up yet, so %s is still a voter: retry the request later", r.Add, r.Remove)
+				return nil, api.Errorf(http.StatusServiceUnavailable, "new controller %s has not caught up yet, so controller %s was not removed: retry the request later", r.Add, r.Remove)
 			}
 			return c.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
 		}
@@ -203,9 +203,9 @@ func (c *Controller) checkChange(r *pb.ControllersRequest) error {
 	case r.Add != "" && r.Add == r.Remove:
 		return conflict("controller %s cannot replace itself: restart it with an empty data directory to replicate the log from its peers", r.Add)
 	case r.Add != "" && !added && !waits:
-		return notFound("controller %s is not waiting to be added: start it with an empty data directory and --join", r.Add)
+		return notFound("cannot add controller %s because it has not asked to join: start it with an empty data directory and --join", r.Add)
 	case r.Add != "" && !added && r.Remove == "" && len(voters) >= maxVoters:
-		return conflict("the cluster already has the maximum of %d voters: replace one instead", len(voters))
+		return conflict("cannot add a controller: the cluster already has the maximum of %d voters; replace one instead", len(voters))
 	case r.Remove == "" || !there && (r.Add == "" || added):
 		return nil // it is gone: asking twice is asking once
 	case !there:
@@ -229,7 +229,7 @@ func (c *Controller) checkMajority(gone string, rest map[string]string) error {
 	slices.Sort(silent)
 	switch {
 	case len(rest) == 0:
-		return conflict("controller %s is the only voter", gone)
+		return conflict("cannot remove controller %s: it is the only voter", gone)
 	case 2*(len(rest)-len(silent)) <= len(rest):
 		return conflict("removing controller %s would lose quorum: %s is not responding", gone, strings.Join(silent, ", "))
 	}

@@ -65,7 +65,7 @@ func testChangeVoters(t *testing.T) {
 		c.ID, c.Secret, c.DataDir, c.Lease, c.ElectionTimeout = "a", "s3cret", t.TempDir(), time.Second, 300*time.Millisecond
 	})
 	a.createTable(t)
-	changeTo(t, a, "b", "", "controller b is not waiting")
+	changeTo(t, a, "b", "", "controller b because it has not asked to join")
 	changeTo(t, a, "", "a", "the only voter")
 	nodes := []*testNode{a}
 	for _, id := range []string{"b", "c", "d"} {
@@ -98,7 +98,7 @@ func testChangeVoters(t *testing.T) {
 	if res := changeTo(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "controller "+old.id+" is not a member") {
 		t.Errorf("removing it again: %s", res.Status)
 	}
-	changeTo(t, nodes[2], "e", "nobody", "controller e is not waiting")
+	changeTo(t, nodes[2], "e", "nobody", "controller e because it has not asked to join")
 	rest := 0
 	for _, m := range changeTo(t, nodes[3], "", "", "").Controllers {
 		if m.State == memberLeader || m.State == memberVoter {

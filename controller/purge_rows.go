@@ -122,7 +122,7 @@ func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut 
 		if !u.Partial {
 			feature = "several comparison columns"
 		}
-		return conflict("table %q uses %s, which could copy purged values into new rows: pause it until the purge is done", tab.Name, feature)
+		return conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
 	}
 	return c.allKnowErasure("purges of upsert and dedup tables")
 }

@@ -123,7 +123,7 @@ func (c *consumer) cut(end *pb.Segment) (*mutable.View, error) {
 	at := all.Position()
 	if at.NextOffset == string(end.EndOffset) {
 		if uint64(at.Rows) != end.Rows {
-			return nil, fmt.Errorf("consumed %d rows, expected %d", at.Rows, end.Rows)
+			return nil, fmt.Errorf("this replica consumed %d rows up to the segment's end offset, expected %d", at.Rows, end.Rows)
 		}
 		return all, nil
 	}

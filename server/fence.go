@@ -33,7 +33,7 @@ func (s *Server) fence(ctx context.Context, f *plan.Fragment) error {
 	case ctx.Err() != nil:
 		return interruption(ctx)
 	}
-	return sqlerr.New(sqlerr.IOError, "%w: server %s is at log index %d, but table %q was changed at log index %d",
+	return sqlerr.New(sqlerr.IOError, "%w: server %s has applied the cluster state only up to log index %d, but table %q was changed at log index %d",
 		plan.ErrFenced, s.cfg.Instance.Id, st.Index, f.Leaf.Table.Name, f.Fence.Index)
 }
 

@@ -67,7 +67,7 @@ func (c *consumer) renewed(ctx context.Context, e *ingest.ReplacedError) (done b
 	start := e.Start
 	if last := c.lastOf(e.Is); last != nil {
 		if !c.insists(e.Is) {
-			return false, fmt.Errorf("%w; the table has consumed this stream before and will switch back to it if the change persists", e)
+			return false, fmt.Errorf("%w; the table has consumed the reported stream before, and will switch back to it if the source keeps reporting it", e)
 		}
 		start = ingest.Offset(last.EndOffset)
 	}

@@ -109,7 +109,7 @@ func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ing
 		return nil, err
 	}
 	if l.to < out.Earliest {
-		return nil, fmt.Errorf("the stream begins at %s", c.src.FormatOffset(out.Earliest))
+		return nil, fmt.Errorf("the requested position is no longer available: the stream begins at %s", c.src.FormatOffset(out.Earliest))
 	}
 	l.anew, l.stream = cut, c.seg.Stream
 	l.missing = -1

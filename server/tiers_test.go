@@ -222,7 +222,7 @@ func testFilesWaitForRoom(t *testing.T) {
 	for range 2 {
 		eventually(t, "the reason why there are no files", func() bool {
 			health, ready := c.srv.Health()
-			return ready && strings.Contains(health["segments"], "not enough disk space for the segment")
+			return ready && strings.Contains(health["segments"], "not enough disk space to store the segment")
 		})
 		c.forms(true)
 		c.holds(1000)

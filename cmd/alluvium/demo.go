@@ -50,7 +50,7 @@ continuously until you stop it.`,
 				return listExamples(cmd, all)
 			}
 			if wantsJSON(cmd) {
-				return errors.New("--output json applies only to the list of examples")
+				return errors.New("--output json can be used only when listing the examples")
 			}
 			for _, e := range all {
 				if e.Name == args[0] {

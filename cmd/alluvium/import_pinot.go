@@ -72,7 +72,7 @@ does in other commands. See docs/migration/from-pinot.md.`,
 			case addressOf(m.ours.base) == addressOf(m.pinot.base):
 				return fmt.Errorf("%s cannot be both the source and the destination; pass Alluvium's address with --into", m.pinot.base)
 			case m.segments && cmd.Flags().Changed("start"):
-				return errors.New("--start cannot be used with --segments, which starts ingestion where Pinot's sealed segments end")
+				return errors.New("--start cannot be used with --segments: with --segments, ingestion always starts after Pinot's last sealed segment")
 			}
 			return m.run(cmd.Context())
 		},

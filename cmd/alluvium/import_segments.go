@@ -131,7 +131,7 @@ func sealedBefore(segments []pinotSegment, at offsets) (out []pinotSegment, err 
 		case !s.streamed, !s.consuming && begun && s.end <= limit:
 			out = append(out, s)
 		case begun && s.start < limit:
-			return nil, fmt.Errorf("ingestion of partition %d starts at offset %d, which is inside Pinot segment %s", s.partition, limit, s.name)
+			return nil, fmt.Errorf("cannot copy Pinot's segments: ingestion of partition %d starts at offset %d, which is inside Pinot segment %s", s.partition, limit, s.name)
 		}
 	}
 	return out, nil
@@ -158,7 +158,7 @@ func (t *importedTable) planCopy(ctx context.Context, typ string, begun offsets)
 	var rows, bytes int64
 	for _, s := range segments {
 		if begun != nil && !s.streamed {
-			return nil, fmt.Errorf("segment %s was merged or uploaded and may contain rows that were already ingested; drop the table in Alluvium and import it again", s.name)
+			return nil, fmt.Errorf("cannot copy Pinot segment %s: it was merged or uploaded, so it may contain rows that Alluvium already ingested; drop the table in Alluvium and import it again", s.name)
 		}
 		rows, bytes = rows+s.number("segment.total.docs"), bytes+s.number("segment.size.in.bytes")
 	}

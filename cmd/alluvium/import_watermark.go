@@ -83,7 +83,7 @@ func (t *importedTable) beforeWatermark(segments []pinotSegment) (out []pinotSeg
 		case s.millis("segment.start.time") >= t.held.watermark:
 			t.note("segment %s is not copied: it starts after the watermark, so its rows come from the REALTIME table", s.name)
 		case s.millis("segment.end.time") >= t.held.watermark && t.held.earlier:
-			return nil, fmt.Errorf("segment %s spans the watermark of the earlier import; drop the table in Alluvium and import it again", s.name)
+			return nil, fmt.Errorf("cannot copy segment %s: its time range spans the watermark that an earlier import set between OFFLINE and REALTIME rows; drop the table in Alluvium and import it again", s.name)
 		default:
 			out = append(out, s)
 		}

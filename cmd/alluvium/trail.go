@@ -104,7 +104,7 @@ cannot change it, and pass it to --expect later to prove that the log was not re
 				return err
 			}
 			if x.expect != "" && !x.met {
-				return fmt.Errorf("%w: entries %d to %d do not include the entry number and hash given with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
+				return fmt.Errorf("%w: none of entries %d to %d matches the entry number and hash given with --expect (%s)", audit.ErrBroken, v.First.Seq, v.Last.Seq, x.expect)
 			}
 			x.print(cmd.OutOrStdout(), v)
 			return nil

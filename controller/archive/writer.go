@@ -114,7 +114,7 @@ func (w *Writer) begin(ctx context.Context, index uint64) error {
 		return err
 	}
 	if n := len(objects); n > 0 && objects[n-1].to > index {
-		return fmt.Errorf("%w (index %d, expected %d): this data directory is out of date, or another controller is running on a copy of it", ErrOther, objects[n-1].to, index)
+		return fmt.Errorf("%w (the deep store is at log index %d, this controller at %d): this data directory is out of date, or another controller is running on a copy of it", ErrOther, objects[n-1].to, index)
 	}
 	links, reached := chain(objects)
 	w.reached, w.snapshotBytes, w.journals, w.count = reached, 0, 0, 0

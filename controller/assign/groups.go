@@ -29,7 +29,7 @@ func Divide(c *Cluster, class *Class, old *pb.InstancePartitions) (*pb.InstanceP
 	}
 	for i, g := range d.groups {
 		if len(g) == 0 || len(g) < size || len(g) < class.Groups.PerPartition {
-			return nil, fmt.Errorf("%s: replica group %d of %d would have %d servers but needs %d with tag %s%s",
+			return nil, fmt.Errorf("%s: not enough servers: replica group %d of %d would have %d servers but needs %d with tag %s%s",
 				class.Name, i, d.n, len(g), max(size, class.Groups.PerPartition, 1), class.Tag, d.inPools(i))
 		}
 	}

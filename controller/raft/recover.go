@@ -40,7 +40,7 @@ var (
 	// ErrNothingDamaged is returned for a folder that a controller can start with.
 	ErrNothingDamaged = errors.New("the log and snapshots are intact: there is nothing to recover")
 	// ErrOthers is returned for a voter of a cluster.
-	ErrOthers = errors.New("the directory belongs to a cluster with several controllers: start the controller, and it will replicate the log from its peers")
+	ErrOthers = errors.New("recovery applies only to a single-controller cluster, but this data directory belongs to a cluster with several controllers: start the controller normally, and it will replicate the log from its peers")
 )
 
 // Recover makes the folder of a lone controller that is damaged usable again: its

@@ -208,7 +208,7 @@ func samePlaces(old, made []*pb.Segment) error {
 			return api.LastSequence(o) == api.LastSequence(s) && o.Partition == s.Partition
 		})
 		if n < 0 {
-			return invalid("new segment %s does not end where one of the replaced segments ends", s.Name)
+			return invalid("cannot replace segments: the last sequence number of new segment %s does not match that of any old segment in its partition", s.Name)
 		}
 		first, last := old[0], old[n]
 		if s.Partition != first.Partition || s.Sequence != first.Sequence || s.FirstSeq != first.FirstSeq || s.Generation != first.Generation ||

@@ -100,7 +100,7 @@ func TestSwapMergesSegmentsOfAStream(t *testing.T) {
 		"cover 29 rows":  func(s *pb.Segment) { s.Rows-- },
 		"checksum":       func(s *pb.Segment) { s.RowSum++ },
 		"does not cover": func(s *pb.Segment) { s.EndOffset = offset(29) },
-		"where one of the replaced segments ends": func(s *pb.Segment) { s.LastSequence = 7 },
+		"the last sequence number of new segment": func(s *pb.Segment) { s.LastSequence = 7 },
 		"has no name or no ":                      func(s *pb.Segment) { s.Uri = "" },
 	} {
 		bad := clone(good)

@@ -254,7 +254,7 @@ COMMIT`)
 	t.Run("files", func(t *testing.T) { // nobody looks at rows that come so
 		for _, table := range []string{"jobs", "c"} {
 			status, body := callAs(t, n, "controller-addr", "admin", "POST /v1/tables/"+table+"/loads", `{"key":"k","mode":"append"}`)
-			if status != http.StatusBadRequest || !strings.Contains(body, "because they could violate its keys") {
+			if status != http.StatusBadRequest || !strings.Contains(body, "does not check its key constraints") {
 				t.Errorf("files for %s: %d %s", table, status, body)
 			}
 		}

@@ -28,7 +28,7 @@ func (p *plan) planList() error {
 	case inverted:
 		return segment.Unsupportedf("an inverted index on column %q, which has no dictionary", f.Name)
 	case p.sorted:
-		return segment.Unsupportedf("sorting by column %q of type %v", f.Name, f.Type)
+		return segment.Unsupportedf("sorting by column %q, because it is an array (type %v)", f.Name, f.Type)
 	case p.elements.dict && (p.elements.noDict || noDictKind(f.Type.Elem().Kind())):
 		return segment.Unsupportedf("a dictionary or inverted index on column %q of type %v, which is stored without a dictionary", f.Name, f.Type)
 	}

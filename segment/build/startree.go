@@ -44,7 +44,7 @@ func starTreePlan(cfg Config) (*starTrees, error) {
 		return nil, nil
 	}
 	if cfg.StarTrees == nil {
-		return nil, segment.Unsupportedf("star-trees without an aggregation compiler")
+		return nil, segment.Unsupportedf("building star-trees when no aggregation compiler is configured")
 	}
 	t := &starTrees{configs: ix.StarTrees, auto: ix.DefaultStarTree, wanted: map[uint32]bool{}, kept: map[uint32]*treeDimension{}, raw: map[uint32]bool{}}
 	for i := range t.configs {
@@ -162,7 +162,7 @@ func (b *builder) starTree(c *schema.StarTreeConfig) (*format.StarTree, error) {
 		}
 		k := b.trees.kept[id]
 		if k == nil {
-			return nil, segment.Unsupportedf("column %q as a star-tree dimension", n)
+			return nil, segment.Unsupportedf("using column %q as a star-tree dimension", n)
 		}
 		kept = append(kept, k)
 		dims = append(dims, startree.Dimension{IDs: k.ids, Nulls: k.nulls, Cardinality: k.card, NoStar: slices.Contains(c.SkipStar, n)})

@@ -78,7 +78,7 @@ func (r *Reader) Err() error { return r.err }
 func (r *Reader) Uint() uint64 {
 	x, n := binary.Uvarint(r.dir)
 	if n <= 0 {
-		r.fail("number expected")
+		r.fail("a number is missing or malformed")
 		return 0
 	}
 	r.dir = r.dir[n:]
@@ -89,7 +89,7 @@ func (r *Reader) Uint() uint64 {
 func (r *Reader) Int() int64 {
 	x, n := binary.Varint(r.dir)
 	if n <= 0 {
-		r.fail("number expected")
+		r.fail("a number is missing or malformed")
 		return 0
 	}
 	r.dir = r.dir[n:]

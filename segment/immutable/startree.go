@@ -121,7 +121,7 @@ func (t *starTree) metadata() *segment.Metadata {
 // column.
 func (t *starTree) openDimension(e *format.Column, col *Column) (*Column, error) {
 	if col == nil {
-		return nil, segment.Corruptf("no such column")
+		return nil, segment.Corruptf("the segment has no such column")
 	}
 	card := uint32(0)
 	if col.dict != nil {

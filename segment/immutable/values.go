@@ -55,7 +55,7 @@ func (c *Column) openValuesOf(raw []byte) (err error) {
 }
 
 func (c *Column) wrongEncoding() error {
-	return segment.Corruptf("encoding %d of %v", c.meta.Encoding, c.meta.Type)
+	return segment.Corruptf("encoding %d is not valid for type %v", c.meta.Encoding, c.meta.Type)
 }
 
 // openInts returns the reader for the column's encoding. It returns the

@@ -43,7 +43,7 @@ func NewDictionary(values *column.Vector) *Dictionary {
 // OpenTexts returns the dictionary of n packed texts of type t in buf.
 func OpenTexts(buf []byte, n int, t schema.Type) (*Dictionary, error) {
 	if t.Kind() != schema.KindBytes {
-		return nil, segment.Corruptf("packed strings in a column of type %v", t)
+		return nil, segment.Corruptf("a column of non-string type %v has a dictionary of packed strings", t)
 	}
 	x, err := encoding.NewTexts(buf, n, t)
 	if err != nil {

@@ -58,7 +58,7 @@ func OpenText(buf []byte, docs uint32) (x *Text, err error) {
 	err = guardFST(func() error {
 		x.fst, err = vellum.Load(s[1])
 		if err == nil && x.fst.Len() != x.words {
-			return segment.Corruptf("automaton has %d words, expected %d", x.fst.Len(), x.words)
+			return segment.Corruptf("the term dictionary of a text index has %d words, expected %d", x.fst.Len(), x.words)
 		}
 		return err
 	})
@@ -73,12 +73,12 @@ func guardFST(f func() error) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
 			if err = segment.Fault(r); err == nil {
-				err = segment.Corruptf("automaton: malformed data")
+				err = segment.Corruptf("the term dictionary of a text index is malformed")
 			}
 		}
 	}()
 	if err = f(); err != nil && !errors.Is(err, segment.ErrCorrupt) {
-		err = segment.Corruptf("automaton: %v", err)
+		err = segment.Corruptf("invalid term dictionary in a text index: %v", err)
 	}
 	return err
 }
@@ -98,7 +98,7 @@ func (x *Text) Check() error {
 		return nil
 	})
 	if err == nil && next != uint64(x.words) {
-		err = segment.Corruptf("automaton has %d words, expected %d", next, x.words)
+		err = segment.Corruptf("the term dictionary of a text index has %d words, expected %d", next, x.words)
 	}
 	if err != nil {
 		return err
@@ -113,7 +113,7 @@ func (x *Text) eachWord(prefix string, f func(word []byte, id uint64) error) err
 		it, err := x.fst.Iterator([]byte(prefix), prefixEnd([]byte(prefix)))
 		for n := 0; err == nil; n++ {
 			if n > x.words {
-				return segment.Corruptf("automaton has more than %d words", x.words)
+				return segment.Corruptf("the term dictionary of a text index has more than %d words", x.words)
 			}
 			word, id := it.Current()
 			if inner = f(word, id); inner != nil {
@@ -220,7 +220,7 @@ func (x *Text) word(word string) (*roaring.Bitmap, error) {
 // addDocs adds the documents of a word.
 func (x *Text) addDocs(id uint64, docs *roaring.Bitmap) error {
 	if id >= uint64(x.words) {
-		return segment.Corruptf("word %d is out of range (%d words)", id, x.words)
+		return segment.Corruptf("text index word %d is out of range (%d words)", id, x.words)
 	}
 	p, err := x.posts.Postings(uint32(id))
 	if err == nil {

@@ -108,7 +108,7 @@ func (o *opener) clear(names []string, rows string) {
 }
 
 var (
-	errNothing   = errors.New("no usable rows")
+	errNothing   = errors.New("the journal has no usable rows")
 	errBehindEnd = errors.New("all journal entries are past the end of the segment")
 )
 

@@ -167,9 +167,9 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	case v == nil || e.N != rows || e.IDs == nil && v.N != rows || e.IDs != nil && len(e.IDs) != rows:
 		return fmt.Errorf("%w: a vector is missing or does not have %d rows", ErrBatch, rows)
 	case v.Kind() != w.typ.Kind() || v.Const:
-		return fmt.Errorf("%w: %s vector (constant: %t) for type %s", ErrBatch, v.Kind(), v.Const, w.typ)
+		return fmt.Errorf("%w: a vector of %s values (constant: %t) cannot be stored in a column of type %s", ErrBatch, v.Kind(), v.Const, w.typ)
 	case v.Kind() == schema.KindList && v.Elems.Kind() != w.typ.Elem().Kind():
-		return fmt.Errorf("%w: list of %s for type %s", ErrBatch, v.Elems.Kind(), w.typ)
+		return fmt.Errorf("%w: a list of %s values cannot be stored in a column of type %s", ErrBatch, v.Elems.Kind(), w.typ)
 	case v.Wide() || v.Kind() == schema.KindList && v.Elems.Wide():
 		return fmt.Errorf("%w: cannot store a numeric value with more than 38 digits", ErrBatch)
 	case v.Kind() != schema.KindBytes || rows == 0:
@@ -177,7 +177,7 @@ func (w *columnWriter) check(e *column.Encoded, rows int) error {
 	}
 	size := int(v.Offsets[v.N] - v.Offsets[0])
 	if d, ok := w.dict.(*bytesDict); ok && !d.fits(size) {
-		return fmt.Errorf("%w: more than %d bytes of dictionary", ErrFull, uint32(math.MaxUint32))
+		return fmt.Errorf("%w: a column's dictionary would exceed %d bytes", ErrFull, uint32(math.MaxUint32))
 	}
 	if r, ok := w.raw.(*bytesWriter); ok && !r.fits(max(size, e.Bytes())) {
 		return fmt.Errorf("%w: more than %d bytes in one block", ErrFull, uint32(math.MaxUint32))

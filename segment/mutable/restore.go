@@ -81,7 +81,7 @@ func (w *columnWriter) restore(p *part, fresh *column.Vector, scratch []uint32) 
 func (w *columnWriter) learn(p *part, fresh *column.Vector, scratch []uint32) error {
 	if w.dict == nil && (p.ids != nil || fresh != nil) {
 		if w.dict = newDict(w.typ); w.dict == nil {
-			return segment.Corruptf("dictionary of a column of type %s", w.typ)
+			return segment.Corruptf("a block is dictionary-encoded, but a column of type %s cannot have a dictionary", w.typ)
 		}
 	}
 	if w.dict == nil {

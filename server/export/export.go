@@ -91,7 +91,7 @@ func newWriter(w io.Writer, f Format, s *schema.Schema) (writer, error) {
 	case JSON:
 		return newJSON(w, s), nil
 	}
-	return nil, fmt.Errorf("%w: format %d", ErrFormat, f)
+	return nil, fmt.Errorf("%w: unknown format %d", ErrFormat, f)
 }
 
 // read fills cols with n rows.

@@ -42,7 +42,7 @@ func FileOptions(t *schema.Table, opt file.Options) file.Options {
 // when it was made, and are taken as they are.
 func OpenFile(ctx context.Context, in file.Input, t *schema.Table, opt file.Options) (file.Reader, error) {
 	if in.Format == file.Pinot && privacy.Withholds(t.Config) {
-		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments in a table with privacyConfigs", file.ErrUnsupported)}
+		return nil, &file.Error{Path: in.Path, Err: fmt.Errorf("%w: Pinot segments cannot be loaded into a table with privacyConfigs", file.ErrUnsupported)}
 	}
 	if opt = FileOptions(t, opt); !ChangesFiles(t) || in.Format == file.Pinot {
 		return file.Open(ctx, in, t.Schema, opt)

@@ -84,7 +84,7 @@ func Preview(t *schema.Table, record []byte) (rows []map[string]string, rejectio
 		return nil, "", err
 	}
 	if len(other) != len(rows) || otherRejection != rejection {
-		return nil, "", errors.New("the outcome depends on the record's key or timestamp")
+		return nil, "", errors.New("the record cannot be previewed because the outcome depends on the record's key or timestamp")
 	}
 	for i, row := range rows {
 		maps.DeleteFunc(row, func(name, value string) bool { return other[i][name] != value })

@@ -297,12 +297,12 @@ func (t *Table) retype(c *pg.AlterTableCmd) error {
 		}
 		if t.config["temporalConfig"] != nil {
 			// The converted values would form a new column, which is NULL in every earlier commit.
-			return sqlerr.Unsupported("a type change that rewrites a column of a temporal table").
+			return sqlerr.Unsupported("changing a column of a temporal table to a type that requires a rewrite").
 				WithDetail("The history of column %q cannot be converted.", f.Name).
 				WithHint("Add a column of the new type and fill it with UPDATE.")
 		}
 		if t.Type == schema.Realtime || t.section("segmentsConfig")["timeColumnName"] == f.Name {
-			return sqlerr.Unsupported("a type change that rewrites a time column or a column of a stream table").
+			return sqlerr.Unsupported("changing the time column, or any column of a stream table, to a type that requires a rewrite").
 				WithDetail("The values of column %q would have to be converted to type %s.", f.Name, next.Type).
 				WithHint("Create a new table from a query that casts the column, then rename the new table.")
 		}

@@ -53,7 +53,7 @@ func (m *metadata) arrange(s *Shape) (*layout, error) {
 		if was == "" {
 			was = "another program"
 		}
-		return nil, sqlerr.New(duplicateFile, "the Iceberg table at %s was exported from %s, not from %s", m.Location, was, s.Source).WithHint("Use a different location.")
+		return nil, sqlerr.New(duplicateFile, "cannot export to the Iceberg table at %s: its existing data came from %s, not from %s", m.Location, was, s.Source).WithHint("Use a different location.")
 	}
 	m.Properties[propertySource] = s.Source
 	l := &layout{}
@@ -161,7 +161,7 @@ func (m *metadata) setPartition(s *Shape, l *layout) error {
 		for _, f := range old.Fields {
 			i := slices.IndexFunc(l.Schema.Fields, func(c field) bool { return c.ID == f.Source })
 			if i < 0 {
-				return sqlerr.New(sqlerr.InvalidParameter, "the Iceberg table at %s is partitioned by %s, which no longer exists", m.Location, f.Name).WithHint("Specify partition_by.")
+				return sqlerr.New(sqlerr.InvalidParameter, "the Iceberg table at %s is partitioned by %s, whose source column no longer exists", m.Location, f.Name).WithHint("Specify partition_by.")
 			}
 			l.Partitions = append(l.Partitions, Partition{i, f.Transform})
 		}

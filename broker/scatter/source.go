@@ -72,7 +72,7 @@ func (r *runner) reach(ctx context.Context, st *clusterview.State, index uint64)
 	case ctx.Err() != nil:
 		return nil, ctx.Err()
 	}
-	return nil, sqlerr.New(sqlerr.ObjectNotInState, "the snapshot requires cluster log entry %d, but this broker has only reached entry %d", index, st.Index)
+	return nil, sqlerr.New(sqlerr.ObjectNotInState, "this broker is too far behind to read the snapshot: it needs cluster log entry %d, but has only reached entry %d", index, st.Index)
 }
 
 // fixed returns what a leaf is to read of its table, nil for all that is there.

@@ -32,7 +32,7 @@ func (s *Session) prepareRepeat(ctx context.Context, p *Prepared, seq uint64) er
 	case err != nil:
 		return err
 	case line.AnswerHash == "":
-		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d because it has no hash of a complete query result", seq).WithHint("Only entries that have an answer_hash can be repeated.")
+		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat audit log entry %d: the entry has no result hash to compare with", seq).WithHint("Only entries that have an answer_hash can be repeated.")
 	case line.Context == nil || line.Snapshot == "":
 		return sqlerr.New(sqlerr.ObjectNotInState, "cannot repeat the statement of audit log entry %d", seq).
 			WithHint("The statement must be a SELECT that read at least one table, and its original text must have been logged.")

@@ -172,7 +172,7 @@ func (f *fetchedRows) Columns() []plan.OutCol { return f.c.columns }
 // Next implements rel.Rows.
 func (f *fetchedRows) Next() (*column.Batch, error) {
 	if f.turn != f.c.turn {
-		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cursor %q was used by another statement before this FETCH had returned all of its rows", f.c.name)
+		return nil, sqlerr.New(sqlerr.ObjectNotInState, "cannot continue this FETCH: another statement has used cursor %q since the FETCH began", f.c.name)
 	}
 	k, b, i, err := f.step()
 	f.r.notices = append(f.r.notices, f.c.notices...)

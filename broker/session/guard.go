@@ -331,7 +331,7 @@ type watched struct {
 func (s *Session) watch(r *Result, q *plan.Query) error {
 	a, k := s.acts(), s.settings.known()
 	if q.PolicyReads && (k.snapshot != "" || k.systemTime != nil || k.validTime != nil) {
-		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: cannot use a time travel setting with a policy that reads other tables").
+		return sqlerr.New(sqlerr.InsufficientPrivilege, "permission denied: snapshot, system_time or valid_time is set, and this query is subject to a policy that reads other tables").
 			WithHint("Reset the setting, and put AS OF SNAPSHOT or FOR SYSTEM_TIME after the table names in the statement instead.")
 	}
 	r.hides = r.hides || q.Hides

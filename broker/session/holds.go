@@ -49,7 +49,7 @@ func (s *Session) heldTime(r *Result, c *sql.Command, t *schema.Table, h *api.Ho
 	var ends [2]int64
 	for i, p := range []sql.TimePoint{c.Valid, c.Until} {
 		if p.Node == nil || p.Kind != sql.PointTime {
-			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a hold must be FROM a TO b, where a and b are dates or timestamps")
+			return sqlerr.New(sqlerr.SyntaxError, "the valid time of a legal hold must have the form FROM a TO b, where a and b are dates or timestamps")
 		}
 		v, err := s.valueOf(r, castNode(p.Node, t.ValidType()))
 		if err != nil {

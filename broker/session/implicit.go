@@ -137,7 +137,7 @@ func CheckRequest(stmts []Statement) error {
 		}
 	}
 	if open {
-		return sqlerr.Unsupported("a transaction that does not end in the same request").WithHint(hint)
+		return sqlerr.Unsupported("leaving a transaction open at the end of a request").WithHint(hint)
 	}
 	if last == nil {
 		return nil

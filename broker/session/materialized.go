@@ -92,7 +92,7 @@ func (s *Session) createRollup(ctx context.Context, r *Result, at place, v *view
 func (s *Session) editHalves(r *Result, table uint32, change func(*ddl.Table) error) (cmds []*pb.Command, err error) {
 	k := s.catalog().ByID(table)
 	if k == nil {
-		return nil, sqlerr.New(sqlerr.UndefinedTable, "the table that stores the view does not exist")
+		return nil, sqlerr.New(sqlerr.UndefinedTable, "the storage table of the materialized view does not exist")
 	}
 	for _, half := range []*schema.Table{k.Table, k.Offline} {
 		if half == nil {
@@ -132,7 +132,7 @@ func (s *Session) createStored(ctx context.Context, r *Result, at place, v *view
 		}
 		k, err := s.catalog().Find(ctx, nil, own.space, own.name)
 		if err != nil || k == nil || k.Table == nil {
-			return sqlerr.New(sqlerr.InternalError, "could not find the table that stores view %q: %v", at.name, err)
+			return sqlerr.New(sqlerr.InternalError, "could not find the storage table of materialized view %q: %v", at.name, err)
 		}
 		source, err := s.viewSource(ctx, v.stmt, v.reads, 0)
 		if err != nil {

@@ -124,7 +124,7 @@ func (s *Session) evaluate(ctx context.Context, stmt *Statement, exprs []*pg.Nod
 		return nil, sqlerr.New(sqlerr.UndefinedParameter, "there is no parameter $1")
 	}
 	if q.ReadsTables() {
-		return nil, sqlerr.Unsupported("a subquery that reads a table in an EXECUTE parameter")
+		return nil, sqlerr.Unsupported("an EXECUTE parameter whose subquery reads a table")
 	}
 	r := &Result{ctx: ctx, fnCtx: s.FnContext(ctx)}
 	root, err := q.Bind(r.fnCtx, nil)

@@ -100,7 +100,7 @@ func (w *Writer) Stage(ctx context.Context, t *schema.Table, rows *column.Batch,
 		return nil, sqlerr.New(sqlerr.NumericOutOfRange, "could not encode rows for table %q: %w", t.Name, err)
 	}
 	if len(data) > api.MaxMessageBytes-1<<16 {
-		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "%d rows for table %q take %d bytes, which exceeds the maximum block size", rows.N, t.Name, len(data))
+		return nil, sqlerr.New(sqlerr.ConfigLimitExceeded, "cannot write %d rows to table %q: their size of %d bytes exceeds the maximum block size", rows.N, t.Name, len(data))
 	}
 	seg, err := w.place(ctx, t)
 	if err != nil {

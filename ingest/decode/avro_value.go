@@ -44,7 +44,7 @@ func (a *AvroReader) Left() int { return len(a.b) }
 // step accounts for a value.
 func (a *AvroReader) step(depth int) error {
 	if a.steps--; a.steps < 0 {
-		return errors.New("the record declares too many values for its size")
+		return errors.New("the record declares more values than are allowed for a record of its size")
 	}
 	if depth > MaxAvroDepth {
 		return errors.New("nested too deeply")
@@ -82,7 +82,7 @@ func (a *AvroReader) sized() ([]byte, error) {
 func (a *AvroReader) Branch(t *AvroType) (int, error) {
 	i, err := a.long()
 	if err == nil && (i < 0 || i >= int64(len(t.Options))) {
-		err = fmt.Errorf("branch %d is out of range for a union of %d types", i, len(t.Options))
+		err = fmt.Errorf("union branch index %d is out of range: the union has %d types", i, len(t.Options))
 	}
 	return int(i), err
 }
@@ -101,7 +101,7 @@ func (a *AvroReader) blocks(f func() error) error {
 			n = -n
 		}
 		if n < 0 || n > int64(len(a.b)) && n > 1<<16 {
-			return fmt.Errorf("%d items cannot fit in %d bytes", n, len(a.b))
+			return fmt.Errorf("the declared item count %d is invalid for the remaining %d bytes", n, len(a.b))
 		}
 		for ; n > 0; n-- {
 			if err := f(); err != nil {
@@ -271,7 +271,7 @@ func (a *AvroReader) symbol(t *AvroType) (string, error) {
 		return "", err
 	}
 	if i < 0 || i >= int64(len(t.symbols)) {
-		return "", fmt.Errorf("symbol %d is out of range for an enum of %d symbols", i, len(t.symbols))
+		return "", fmt.Errorf("enum index %d is out of range: the enum has %d symbols", i, len(t.symbols))
 	}
 	return t.symbols[i], nil
 }

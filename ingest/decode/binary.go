@@ -10,7 +10,7 @@ import (
 // maxTextBytes bounds a binary value as JSON, where names and zero values take what the record does not.
 const maxTextBytes = 128 << 20
 
-var errLongText = errors.New("the value would exceed 128 MB as JSON")
+var errLongText = errors.New("the value would exceed the limit of 128 MB when converted to JSON")
 
 var errLongList = errors.New("an array would exceed 128 MB")
 

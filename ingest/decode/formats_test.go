@@ -98,7 +98,7 @@ func TestAvroRecords(t *testing.T) {
 		"#2 id: 1099511627776 is out of range for INT",
 		"#3 malformed Avro: a value is truncated",
 		"#4 malformed Avro: 1 unexpected bytes after the record",
-		"#6 malformed Avro: the record declares too many values for its size",
+		"#6 malformed Avro: the record declares more values than are allowed for a record of its size",
 		"#7 schema 9: the schema does not exist in the registry",
 		`#8 schema 10: schema: unknown type "Unknown"`,
 		"#10 "+string(unframed))
@@ -189,8 +189,8 @@ func TestProtobufRecords(t *testing.T) {
 		`3,NULL,NULL,NULL,NEW,[],{"city":"Rome","zip":5},Rome,NULL,[1|2],NULL,,NULL`,
 		"4,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL,NULL",
 		"#4 malformed Protobuf: a field is truncated or has an invalid wire type",
-		"#5 malformed Protobuf: the message index does not match any message in the schema",
-		"#6 malformed Protobuf: id has a wire type that does not match int64")
+		"#5 malformed Protobuf: the record's message index does not match any message type in the schema",
+		"#6 malformed Protobuf: the wire type of field id does not match its declared type int64")
 
 	opt := Options{Format: schema.RecordFormat{Schema: `syntax = "proto3"; message A { int32 x = 1; message B { int32 id = 1; } }`, Message: "com.shop.Outer$B"}}
 	expect(t, decodeAll(decoderOf(t, "protobuf", opt, orderFields[0]), "\x08\x07"), "7")

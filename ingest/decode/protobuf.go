@@ -329,7 +329,7 @@ func (r *protobufRows) which(b []byte) (m *protoMessage, rest []byte, err error)
 			at = next()
 		}
 		if at < 0 || at >= int64(in.Len()) {
-			return nil, nil, errors.New("the message index does not match any message in the schema")
+			return nil, nil, errors.New("the record's message index does not match any message type in the schema")
 		}
 		md = in.Get(int(at))
 		in = md.Messages()
@@ -542,7 +542,7 @@ func (r *protobufRows) entries(f *protoField, entries []protoValue, depth int) e
 func (r *protobufRows) value(f *protoField, v protoValue, n *node, depth int) error {
 	switch {
 	case v.wire != f.wire:
-		return fmt.Errorf("%s has a wire type that does not match %v", f.name, f.kind)
+		return fmt.Errorf("the wire type of field %s does not match its declared type %v", f.name, f.kind)
 	case f.message != nil:
 		return r.message(f.message, v.b, n, depth+1)
 	case f.kind == protoreflect.StringKind && !utf8.Valid(v.b):

@@ -223,7 +223,7 @@ func (t *target) checkArrival(f *schema.Field) error {
 	case t.op == opInt && f.Format.Kind != schema.FormatSimpleDate:
 		return nil
 	}
-	return fmt.Errorf("type %s with format %v cannot hold the arrival time", f.Type, formatName(f.Format))
+	return fmt.Errorf("cannot store the record's arrival time in a column of type %s with format %v", f.Type, formatName(f.Format))
 }
 
 func formatName(f schema.TimeFormat) string {

@@ -217,7 +217,7 @@ func (c *parquetColumn) check(f *schema.Field) error {
 		switch f.Type.Elem().ID {
 		case schema.TypeJSON, schema.TypeJSONB, schema.TypeText, schema.TypeSymbol, schema.TypeVarchar:
 		default:
-			return fmt.Errorf("%w: the file has lists or nested values, but the column has type %v; use JSON or text", ErrMismatch, f.Type)
+			return fmt.Errorf("%w: the file has lists or nested values, but the table column has type %v; use a JSON or text column", ErrMismatch, f.Type)
 		}
 	}
 	_, err := decode.NewFiller(f, decode.Options{})

@@ -246,7 +246,7 @@ func buildSchema(elements []schemaElement) (*parquetNode, int, error) {
 	b := &schemaBuilder{rest: elements}
 	root := b.structOf(b.take(), position{})
 	if b.err == nil && len(b.rest) > 0 {
-		b.err = errPage("schema has %d elements outside its root", len(b.rest))
+		b.err = errPage("schema has %d elements that are not descendants of the root element", len(b.rest))
 	}
 	return root, b.leaves, b.err
 }

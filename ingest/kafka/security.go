@@ -139,7 +139,7 @@ var (
 // the one of the mechanism.
 func jaasOptions(jaas, module string) (map[string]string, error) {
 	if m := jaasModule.FindStringSubmatch(jaas); m != nil && m[1] != module {
-		return nil, fmt.Errorf("kafka: sasl.jaas.config specifies %s, but sasl.mechanism requires %s", m[1], module)
+		return nil, fmt.Errorf("kafka: sasl.jaas.config specifies login module %s, but sasl.mechanism requires %s", m[1], module)
 	}
 	options := map[string]string{}
 	for _, m := range jaasField.FindAllStringSubmatch(jaas, -1) {

@@ -146,7 +146,7 @@ func (s *store) keyOfJKS(keyPassword string) ([]byte, error) {
 	}
 	keys := slices.DeleteFunc(ks.Aliases(), func(alias string) bool { return !ks.IsPrivateKeyEntry(alias) })
 	if len(keys) != 1 {
-		return nil, fmt.Errorf("found %d keys, expected exactly one", len(keys))
+		return nil, fmt.Errorf("found %d private keys, expected exactly one", len(keys))
 	}
 	e, err := ks.GetPrivateKeyEntry(keys[0], []byte(keyPassword))
 	if err != nil {

@@ -137,7 +137,7 @@ func (c *chunks) next(dst [][]byte) ([][]byte, error) {
 // load reads the next chunk.
 func (c *chunks) load() error {
 	if len(c.places) == 0 {
-		return corrupt("chunks are missing %d rows", c.left)
+		return corrupt("the forward index is truncated: the last %d rows are missing", c.left)
 	}
 	p := c.places[0]
 	c.places = c.places[1:]

@@ -172,7 +172,7 @@ func (d *dictionary) readOffsets() error {
 	d.n, d.offsets = int(n), d.data[start:]
 	for i := range d.n {
 		if end := word(d.offsets, 4*i+4); word(d.offsets, 4*i) > end || end > size {
-			return corrupt("value %d is outside the dictionary", i)
+			return corrupt("dictionary entry %d has invalid offsets", i)
 		}
 	}
 	return nil

@@ -99,7 +99,7 @@ func (r *runs) next() ([]uint32, error) {
 			continue
 		}
 		if first != r.row {
-			return nil, corrupt("a run of sorted values begins at row %d, expected %d", first, r.row)
+			return nil, corrupt("the sorted index is not contiguous: a row range begins at row %d, expected row %d", first, r.row)
 		}
 		r.end = last + 1
 	}
@@ -191,7 +191,7 @@ func unpackAll(r *io.SectionReader, start, n int64, width int) ([]uint32, error)
 func (e *entries) next() ([]uint32, error) {
 	i := int(e.rows.next())
 	if i+1 >= len(e.offsets) || e.offsets[i] > e.offsets[i+1] || int(e.offsets[i+1]) > len(e.ids) || e.offsets[i+1]-e.offsets[i] > maxListValues {
-		return nil, corrupt("list %d does not exist", i)
+		return nil, corrupt("the multi-value forward index refers to list %d, which is missing or invalid", i)
 	}
 	return e.ids[e.offsets[i]:e.offsets[i+1]], e.rows.err
 }
@@ -219,7 +219,7 @@ func (s *Segment) invert(col Column, n int) (*inverted, error) {
 		total += postings[id].GetCardinality()
 	}
 	if total != uint64(s.Rows) || total > maxHeldIDs {
-		return nil, corrupt("the inverted index covers %d of %d rows", total, s.Rows)
+		return nil, corrupt("the inverted index has an invalid size: %d entries for %d rows", total, s.Rows)
 	}
 	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows) // a row that none has is found when it is looked up
 	for id, rows := range postings {

@@ -19,7 +19,7 @@ func readProperties(f files, name string) (p properties, keys []string, err erro
 	case r == nil:
 		return nil, nil, corrupt("%s is missing", name)
 	case r.Size() > maxPropertiesBytes:
-		return nil, nil, corrupt("%s has %d bytes", name, r.Size())
+		return nil, nil, corrupt("%s is too large (%d bytes)", name, r.Size())
 	}
 	text, err := read(r, 0, r.Size())
 	if err != nil {

@@ -183,7 +183,7 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 		return nil, err
 	}
 	if binary.BigEndian.Uint64(marker) != indexMarker {
-		return nil, corrupt("%s does not start at the offset in index_map", kind)
+		return nil, corrupt("%s was not found at the offset that index_map specifies", kind)
 	}
 	return section(whole, 8, size-8)
 }
@@ -191,7 +191,7 @@ func (s *Segment) index(column, kind string) (*io.SectionReader, error) {
 // section returns a part of r that must lie within it.
 func section(r *io.SectionReader, start, size int64) (*io.SectionReader, error) {
 	if start < 0 || size < 0 || start > r.Size() || size > r.Size()-start {
-		return nil, corrupt("%d bytes at offset %d exceed the size of %d bytes", size, start, r.Size())
+		return nil, corrupt("cannot read %d bytes at offset %d: the data is only %d bytes long", size, start, r.Size())
 	}
 	return io.NewSectionReader(r, start, size), nil
 }

@@ -157,7 +157,7 @@ func (r *References) expand(value string) (out string, found []string, err error
 
 func (r *References) variable(name string) (string, error) {
 	if !slices.ContainsFunc(r.EnvPrefixes, func(p string) bool { return p != "" && strings.HasPrefix(name, p) }) {
-		return "", fmt.Errorf("streams can read only environment variables that begin with %s (server flag --secret-env)", strings.Join(r.EnvPrefixes, ", "))
+		return "", fmt.Errorf("stream properties can reference only environment variables whose names begin with %s (server flag --secret-env)", strings.Join(r.EnvPrefixes, ", "))
 	}
 	v, ok := os.LookupEnv(name)
 	if !ok {
@@ -176,10 +176,10 @@ func (r *References) inDirs(path string) bool {
 // stream config can send what it reads to any host.
 func (r *References) checkPath(path string) error {
 	if !r.inDirs(path) {
-		return fmt.Errorf("streams can read only files directly in %s (server flag --secret-dirs)", strings.Join(r.Dirs, ", "))
+		return fmt.Errorf("stream properties can reference only files located directly in %s (server flag --secret-dirs)", strings.Join(r.Dirs, ", "))
 	}
 	if _, _, isKey := schema.ParseKeyReference("${file:" + path + "}"); isKey {
-		return errors.New("streams cannot read privacy keys")
+		return errors.New("stream properties cannot reference files that contain privacy keys")
 	}
 	return nil
 }

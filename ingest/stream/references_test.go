@@ -85,7 +85,7 @@ func TestFilesAreConfined(t *testing.T) {
 		_, _, openErr := r.Open(t.Context(), &schema.StreamConfig{Kind: "kafka", Topic: "t", Properties: properties}, nil)
 		_, produceErr := r.Producer(t.Context(), "t", properties)
 		for _, err := range []error{openErr, produceErr} {
-			if err == nil || !strings.Contains(err.Error(), "streams can") {
+			if err == nil || !strings.Contains(err.Error(), "stream properties can") {
 				t.Errorf("%s: %v", key, err)
 			}
 		}

@@ -69,7 +69,7 @@ func TestVerifier(t *testing.T) {
 	f("", l[1], l[2])
 	f("entries 2 to 2 are missing", l[0], l[2])
 	f("entry 2 was modified", l[0], bytes.Replace(l[1], []byte(`"b"`), []byte(`"x"`), 1))
-	f("entry 3 does not chain to", l[0], other[1], l[2])
+	f("entry 3 does not contain the hash of", l[0], other[1], l[2])
 	f("followed by an unexpected entry", l[0], l[1], other[1])
 	f("not a valid entry", l[0], l[1][:40])
 }

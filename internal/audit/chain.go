@@ -141,7 +141,7 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 		return nil, fmt.Errorf("%w after entry %d: %w", ErrBroken, v.Last.Seq, err)
 	case v.recent == nil:
 		if l.Seq == 1 && l.Prev != Origin {
-			return nil, fmt.Errorf("%w: entry 1 refers to a previous entry", ErrBroken)
+			return nil, fmt.Errorf("%w: entry 1 must start the chain, but refers to a previous entry", ErrBroken)
 		}
 		v.First, v.recent = Link{l.Seq, l.Hash}, make([]string, maxAgain)
 	case l.Seq <= v.Last.Seq:
@@ -153,7 +153,7 @@ func (v *Verifier) Add(text []byte) (*Line, error) {
 	case l.Seq != v.Last.Seq+1:
 		return nil, fmt.Errorf("%w: entries %d to %d are missing", ErrBroken, v.Last.Seq+1, l.Seq-1)
 	case l.Prev != v.Last.Hash:
-		return nil, fmt.Errorf("%w: entry %d does not chain to entry %d", ErrBroken, l.Seq, v.Last.Seq)
+		return nil, fmt.Errorf("%w: entry %d does not contain the hash of the preceding entry %d", ErrBroken, l.Seq, v.Last.Seq)
 	}
 	v.Last, v.recent[l.Seq%maxAgain] = Link{l.Seq, l.Hash}, l.Hash
 	return l, nil

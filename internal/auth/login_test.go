@@ -164,7 +164,7 @@ func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
 	refused(asToken, TokenRequest{Life: time.Hour}, "outlive")
 	refused(b.emergency(), TokenRequest{Life: time.Hour}, "outlive")
 	refused(root, TokenRequest{Life: MaxTokenTime + 1}, "token lifetime")
-	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": " "}}, "requires a table and a predicate")
+	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": " "}}, "the table name and the predicate must not be empty")
 	refused(root, TokenRequest{Life: time.Hour, Filters: map[string]string{"t": strings.Repeat("x", maxTokenBytes)}}, "would exceed")
 	short := *eve
 	short.Until = time.Now().Add(time.Minute)

@@ -60,7 +60,7 @@ func (g *Gate) Mint(by *Login, req TokenRequest) (token string, l *Login, err er
 	p := *maker
 	switch {
 	case maker.Token || by.Method == ByEmergency:
-		return "", nil, fmt.Errorf("%w: cannot create a token when authenticated with a token or an emergency password, because the new token could outlive that login", ErrNotAllowed)
+		return "", nil, fmt.Errorf("%w: a user who logged in with a token or an emergency password cannot create tokens, because they could outlive that login", ErrNotAllowed)
 	case l.chosen && !g.accounts.Superuser(maker):
 		return "", nil, fmt.Errorf("%w: only administrators can set roles and attributes on a token; other users can only add filters", ErrNotAllowed)
 	case l.chosen:
@@ -83,13 +83,13 @@ func (req *TokenRequest) check() error {
 	case req.Life < time.Second || req.Life > MaxTokenTime:
 		return fmt.Errorf("token lifetime must be between 1 and %.0f seconds", MaxTokenTime.Seconds())
 	case len(req.Roles) == 0 && (req.Subject != "" || len(req.Attributes) > 0):
-		return errors.New("a token with a subject or attributes must also specify roles, because a token without roles acts as its creator")
+		return errors.New("a token with a subject or attributes must also specify roles; otherwise it would have its creator's identity")
 	case len(req.Subject) > maxSubjectBytes || strings.ContainsFunc(req.Subject, unicode.IsControl):
 		return fmt.Errorf("a subject must be a single line of at most %d bytes", maxSubjectBytes)
 	}
 	for table, condition := range req.Filters {
 		if table == "" || strings.TrimSpace(condition) == "" {
-			return fmt.Errorf("the filter for %q requires a table and a predicate", table)
+			return fmt.Errorf("invalid row filter for table %q: the table name and the predicate must not be empty", table)
 		}
 	}
 	return nil

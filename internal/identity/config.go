@@ -92,7 +92,7 @@ func (c *Config) open(log *slog.Logger) (p auth.Providers, err error) {
 
 func (m *Mapping) check() error {
 	if len(m.Roles) == 0 {
-		return errors.New("roles is required: without it no user can log in")
+		return errors.New("the roles setting is required: without it no user can log in")
 	}
 	return nil
 }
@@ -124,7 +124,7 @@ func (m *Mapping) principal(prefix, name string, member func(group string) bool,
 	for attribute, claim := range m.Attributes {
 		list := values(claim)
 		if len(list) > 1 && slices.ContainsFunc(list, func(v string) bool { return strings.Contains(v, ",") }) {
-			return nil, auth.Refusal("a value of %s contains a comma, which is reserved as a separator", claim)
+			return nil, auth.Refusal("the identity provider returned a value for %s that contains a comma, which is reserved as a separator", claim)
 		}
 		if len(list) > 0 {
 			if p.Attributes == nil {

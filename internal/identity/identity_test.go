@@ -269,7 +269,7 @@ func TestLoad(t *testing.T) {
 	f("saml: {}", "field saml not found")
 	f("oidc: {issuer: 'http://id.example', clientId: a, roles: {g: [r]}}", "https://")
 	f("oidc: {issuer: 'https://id.example', roles: {g: [r]}}", "clientId is missing")
-	f("oidc: {issuer: 'https://id.example', clientId: a}", "roles is required")
+	f("oidc: {issuer: 'https://id.example', clientId: a}", "roles setting is required")
 	f("oidc: {issuer: 'https://id.example', clientId: a, redirectUrl: 'https://c.example'}", "must end in")
 	f("ldap: {url: 'ldap://d.example', userBase: dc=x, roles: {'cn=g,dc=x': [r]}}", "<nil>")
 	f("ldap: {url: d.example}", "neither ldaps")

@@ -9,7 +9,7 @@ import (
 
 // ErrTooManyForms is returned when the flattened forms of a document differ in
 // more ways than can be told apart in reasonable memory.
-var ErrTooManyForms = errors.New("the document has too many combinations of array elements for the condition")
+var ErrTooManyForms = errors.New("cannot evaluate the condition: the document has too many combinations of array elements")
 
 // maxForms bounds the distinct answers of a document's flattened forms.
 const maxForms = 1 << 14

@@ -73,7 +73,7 @@ func (f folder) unwrap(_ context.Context, id string, wrapped []byte) ([]byte, er
 	}
 	secret, err := aead.Open(nil, nil, wrapped, []byte(purpose))
 	if err != nil {
-		return nil, &Error{State: Replaced, Err: fmt.Errorf("%s contains a different key", filepath.Join(string(f), id))}
+		return nil, &Error{State: Replaced, Err: fmt.Errorf("%s contains a different key from the one used for encryption", filepath.Join(string(f), id))}
 	}
 	return secret, nil
 }

@@ -116,7 +116,7 @@ func markFolder(dir string, keys *keyring.Ring) error {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("--data-dir: %w", err)
 	case keys == nil && err == nil:
-		return fmt.Errorf("--cluster-key is required: %s was last encrypted with %s", dir, bytes.TrimSpace(marked))
+		return fmt.Errorf("--cluster-key is required: directory %s is encrypted (last used key: %s)", dir, bytes.TrimSpace(marked))
 	case keys == nil || string(marked) == want:
 		return nil
 	default:

@@ -137,7 +137,7 @@ func parsePeers(list []string) (peers map[string]string, grpc []string, err erro
 	for _, p := range list {
 		parts := strings.Split(p, "=")
 		if len(parts) < 2 || parts[0] == "" || parts[1] == "" {
-			return nil, nil, fmt.Errorf("--peers: %q is not id=raft-address=grpc-address", p)
+			return nil, nil, fmt.Errorf("--peers: %q is not of the form id=raft-address=grpc-address", p)
 		}
 		peers[parts[0]] = parts[1]
 		if len(parts) > 2 {
@@ -241,7 +241,7 @@ func (n *Node) tlsConfig(l net.Listener) (*tls.Config, error) {
 		}
 		return n.tls.ForClients(c.get), nil
 	case n.cfg.RequireTLS:
-		return nil, errors.New("--require-tls needs --cluster-certs, --tls-cert and --tls-key, or --tls-dir")
+		return nil, errors.New("--require-tls needs a certificate: set --cluster-certs, --tls-dir, or both --tls-cert and --tls-key")
 	}
 	return nil, nil
 }

@@ -41,7 +41,7 @@ type Encrypter interface {
 func (s Storage) Validate() error {
 	switch {
 	case s.EncryptedBy != "":
-		return fmt.Errorf("key %s was requested, but encryption is not enabled in this process (--cluster-key)", s.EncryptedBy)
+		return fmt.Errorf("cannot encrypt with key %s: encryption is not enabled in this process (--cluster-key)", s.EncryptedBy)
 	case s.Class != "" && !slices.Contains(classes, s.Class):
 		return fmt.Errorf("storage class %q is not supported (supported classes with immediate access: %s)", s.Class, strings.Join(classes, ", "))
 	case s.SSE != "" && s.SSE != SSES3 && s.SSE != SSEKMS:

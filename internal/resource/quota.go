@@ -76,9 +76,9 @@ func ParseQuota(key, value string) (*Quota, error) {
 	}
 	switch {
 	case q.Name == "":
-		return nil, fmt.Errorf("the quota has no name: use %s", key+"NAME")
+		return nil, fmt.Errorf("the quota has no name: use a setting name of the form %s", key+"NAME")
 	case q.user+q.role+q.table+q.tenant+q.each == "":
-		return nil, fmt.Errorf("must name a user, a role, a table or a tenant, such as user=bob; cpu=10s/1m, not %q", value)
+		return nil, fmt.Errorf("must name a user, a role, a table or a tenant (for example, 'user=bob; cpu=10s/1m'); got %q", value)
 	case q.Allowances == [measures]Allowance{} && q.Memory == 0 && q.Storage == 0:
 		return nil, fmt.Errorf("must set at least one limit: queries, cpu, values, bytes, memory or storage")
 	}

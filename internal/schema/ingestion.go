@@ -126,7 +126,7 @@ func (v *validator) ingestion(cfg *TableConfig) {
 	const path = "ingestionConfig.aggregationConfigs"
 	n := &cfg.Ingestion
 	if n.RollsUp() && (cfg.Replaces() || cfg.Temporal != nil) {
-		v.fail("%s: upsert and dedup tables cannot be aggregated", path)
+		v.fail("%s: ingestion-time aggregation is not supported for upsert, dedup or temporal tables", path)
 	}
 	if n.RollsUp() && !cfg.Consumes() {
 		v.fail("%s: ingestion-time aggregation requires a stream; use MergeRollupTask for other tables", path)

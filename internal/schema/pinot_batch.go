@@ -42,7 +42,7 @@ func (r *tableReader) readBatchIngestion(o *object) {
 	for _, m := range o.children("batchConfigMaps") {
 		s := readBatchSource(m)
 		if b.Sources = append(b.Sources, s); s.Delimiter != b.Sources[0].Delimiter || s.Header != b.Sources[0].Header || s.Null != b.Sources[0].Null {
-			m.doc.fail(m.path, "recordReader.prop.* must be the same as in the first entry")
+			m.doc.fail(m.path, "recordReader.prop.* must be the same in every entry of batchConfigMaps")
 		}
 	}
 	if len(b.Sources) > 0 {

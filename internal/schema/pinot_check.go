@@ -94,7 +94,7 @@ func (v *validator) primaryKey(path string) {
 func (v *validator) records(cfg *TableConfig) {
 	for i := range v.schema.Fields {
 		if f := &v.schema.Fields[i]; cfg.Stream != nil && f.Type.OnlySQL() && !decodesType(cfg.Stream.Decoder, f.Type) {
-			v.fail("streamConfigs: column %q of type %s is supported only in tables written with SQL", f.Name, dataTypeName(f.Type))
+			v.fail("streamConfigs: column %q of type %s cannot be ingested from this stream; the type is supported only in tables written with SQL", f.Name, dataTypeName(f.Type))
 		}
 	}
 }
@@ -143,11 +143,11 @@ func (v *validator) indexes(ix *IndexingConfig) {
 	}
 	for _, n := range ix.NoDictionary {
 		if i := v.schema.Index(n); i >= 0 && needsDictionary(v.schema.Fields[i].Type) {
-			v.fail("tableIndexConfig.noDictionaryColumns: %q of type %s always has a dictionary", n, dataTypeName(v.schema.Fields[i].Type))
+			v.fail("tableIndexConfig.noDictionaryColumns: cannot include %q, because type %s always has a dictionary", n, dataTypeName(v.schema.Fields[i].Type))
 		}
 	}
 	if i := v.schema.Index(ix.SortedColumn); i >= 0 && v.schema.Fields[i].Type.List {
-		v.fail("tableIndexConfig.sortedColumn: %q is a multi-value column", ix.SortedColumn)
+		v.fail("tableIndexConfig.sortedColumn: %q is a multi-value column, which cannot be used for sorting", ix.SortedColumn)
 	}
 }
 
@@ -204,7 +204,7 @@ func (v *validator) arrivals(names []string) {
 		f := &v.schema.Fields[i]
 		fits := f.Type.IsTime() || f.Type.IsInteger() && f.Type.ID != TypeInt16 && f.Format.Kind != FormatSimpleDate
 		if !fits || f.Type.List {
-			v.fail("%s: %q of type %s cannot hold the record timestamp", path, n, dataTypeName(f.Type))
+			v.fail("%s: column %q of type %s cannot store the timestamp of a stream record", path, n, dataTypeName(f.Type))
 		}
 	}
 }

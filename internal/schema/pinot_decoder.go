@@ -61,7 +61,7 @@ func (r *tableReader) readDecoder(o *object) {
 	s.Decoder, s.Format.Registry = format, url != "" && format != "csv"
 	switch {
 	case s.Kind == "s3" && (registered || url != "" || format != "json" && format != "debezium"):
-		o.fail(key, "the format is detected from each file")
+		o.fail(key, "this decoder configuration does not apply to an S3 stream, because the format is detected from each file")
 	case registered && url == "":
 		o.fail(prefix+RegistryURL, "is missing")
 	case format == "csv":

@@ -168,7 +168,7 @@ func (r *tableReader) addIndex(o *object, key, kind, column string) {
 		addOnce(&r.cfg.Indexing.Inverted, column)
 	case "SORTED":
 		if s := r.cfg.Indexing.SortedColumn; s != "" && s != column {
-			o.fail(key, "the table is already sorted by %q", s)
+			o.fail(key, "only one sorted column is allowed, and the table is already sorted by %q", s)
 		}
 		r.cfg.Indexing.SortedColumn = column
 	case "JSON":

@@ -110,7 +110,7 @@ func (r *tableReader) readTenants(o *object) {
 		r.cfg.Placement.CompletedTag, _ = t.str("realtimeCompleted")
 		for _, key := range []string{"realtimeConsuming", "realtimeCompleted"} {
 			if r.typ == Offline && t.keys[key] != nil {
-				t.fail(key, "an OFFLINE table has no consuming segments")
+				t.fail(key, "is not allowed, because an OFFLINE table has no consuming segments")
 			}
 		}
 		t.done()
@@ -188,7 +188,7 @@ func (o *object) readBackend(t *TierConfig) {
 		p.fail("storageClass", "%q is not a storage class with immediate access; valid classes: %s", class, strings.Join(storageClasses, ", "))
 	}
 	for _, key := range p.untaken() {
-		p.fail(key, "is not supported: all tiers use the deep store and the data directory, and a tier can set only storageClass")
+		p.fail(key, "is not supported: only storageClass can be set here, because all tiers share the same deep store and data directory")
 	}
 }
 

@@ -238,7 +238,7 @@ func (r *tableReader) readRetention(o *object) {
 
 func (r *tableReader) setStream(o *object) {
 	if r.stream != nil && len(r.stream.keys) > 0 && len(o.keys) > 0 {
-		o.doc.fail(o.path, "the stream is also configured at %s", r.stream.path)
+		o.doc.fail(o.path, "the stream is also configured at %s; remove one of the two configurations", r.stream.path)
 		return
 	}
 	if len(o.keys) > 0 {

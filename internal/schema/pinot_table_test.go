@@ -205,8 +205,8 @@ func TestValidate(t *testing.T) {
 	f(`always has a dictionary`, TableConfig{Indexing: IndexingConfig{NoDictionary: []string{"sym"}}})
 	f(`"mv" is a multi-value column`, TableConfig{Indexing: IndexingConfig{SortedColumn: "mv"}})
 	f(`fieldConfigList: column "q" does not exist`, TableConfig{Indexing: IndexingConfig{Compression: map[string]string{"q": "LZ4"}}})
-	f(`"a" of type STRING cannot hold the record timestamp`, TableConfig{ArrivalColumns: []string{"a"}})
-	f(`"txt" of type STRING cannot hold`, TableConfig{ArrivalColumns: []string{"txt"}})
+	f(`"a" of type STRING cannot store the timestamp of a stream record`, TableConfig{ArrivalColumns: []string{"a"}})
+	f(`"txt" of type STRING cannot store`, TableConfig{ArrivalColumns: []string{"txt"}})
 }
 
 func FuzzParsePinotTable(f *testing.F) {

@@ -247,7 +247,7 @@ func (r *renamer) expression(text string, kind ExpressionKind) string {
 		return text
 	}
 	if r.rename == nil {
-		r.err = errors.New("renaming a column in an expression requires a SQL parser")
+		r.err = errors.New("cannot rename a column in an expression: no SQL parser is available")
 		return text
 	}
 	out, err := r.rename(text, kind, map[string]string{r.old: r.now})

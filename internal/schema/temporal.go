@@ -109,7 +109,7 @@ func (v *validator) temporal(cfg *TableConfig) {
 		switch s := cfg.Stream; {
 		case s == nil:
 		case s.Writable && cfg.Upsert == nil:
-			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig: other stream tables cannot be written with SQL", keyWritable)
+			v.fail("tableIndexConfig.streamConfigs: %s requires an upsertConfig, because a stream table without one cannot be written with SQL", keyWritable)
 		case s.Commits != (StreamCommits{}) && (!s.Writable || s.Commits.Op != ""):
 			v.fail("tableIndexConfig.streamConfigs: alluvium.commit.* and alluvium.op apply only to temporal tables (temporalConfig)")
 		}

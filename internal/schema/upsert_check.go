@@ -69,7 +69,7 @@ func (v *validator) deleted(column string) {
 	const path = "upsertConfig.deleteRecordColumn"
 	v.columns(path, []string{column})
 	if i := v.schema.Index(column); i >= 0 && (v.schema.Fields[i].Type.Kind() != KindBool || v.schema.Fields[i].Type.List) {
-		v.fail("%s: %q of type %s is not BOOLEAN", path, column, dataTypeName(v.schema.Fields[i].Type))
+		v.fail("%s: column %q must have type BOOLEAN, not %s", path, column, dataTypeName(v.schema.Fields[i].Type))
 	}
 }
 

@@ -111,7 +111,7 @@ func readEntries(b []byte, width int) (theta uint64, entries []byte, err error) 
 		theta = binary.LittleEndian.Uint64(b[16:])
 	}
 	if head < 8 || head > 24 || len(b) < head+width*n || theta == 0 || theta > noThreshold || binary.LittleEndian.Uint16(b[6:]) != thetaSeedHash {
-		return 0, nil, fmt.Errorf("%w: the sketch is truncated or has a different seed", ErrMalformed)
+		return 0, nil, fmt.Errorf("%w: the sketch is truncated or was built with an unsupported hash seed", ErrMalformed)
 	}
 	return theta, b[head : head+width*n], nil
 }

@@ -179,7 +179,7 @@ func (p *Pattern) contradiction() error {
 	case (seen['w'] || seen['x'] || seen['e']) && (byMonth || seen['D']):
 		return fmt.Errorf("week-based and month-based pattern letters cannot be combined")
 	case seen['D'] && byMonth:
-		return fmt.Errorf("letter 'D' is the day of the year; the day of the month is 'd'")
+		return fmt.Errorf("letter 'D' (day of the year) cannot be combined with month-based letters; use 'd' for the day of the month")
 	}
 	return nil
 }

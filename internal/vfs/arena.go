@@ -39,7 +39,7 @@ func (a *Arena) Allocate(size int) (Block, error) {
 	a.held.Add(-int64(size))
 	b, err := allocateInFile(a.Dir, size)
 	if err != nil {
-		return Block{}, fmt.Errorf("memory limit of %d bytes exceeded, and could not use a file in %s: %w", a.Limit, a.Dir, err)
+		return Block{}, fmt.Errorf("memory limit of %d bytes exceeded, and spilling to a file in %s failed: %w", a.Limit, a.Dir, err)
 	}
 	a.filed.Add(int64(size))
 	return Block{Bytes: b, arena: a, filed: true}, nil

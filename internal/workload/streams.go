@@ -69,7 +69,7 @@ func (t *topic) checkPositions(c *client, started time.Time, positions map[int]i
 		case position < c.positions[partition]:
 			return violationf("partition %d went back from record %d to %d", partition, c.positions[partition], position)
 		case c.final && position < produced:
-			return fmt.Errorf("partition %d is at record %d of %d", partition, position, produced)
+			return fmt.Errorf("partition %d has ingested only %d of %d records", partition, position, produced)
 		}
 		c.positions[partition] = position
 		if c.runner.phase.Load().promisesReads(c.broker) {

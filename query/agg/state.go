@@ -21,7 +21,7 @@ const stateVersion = 1
 func (s *Spec) checkStates(groups []uint32, n int, states []*column.Vector) error {
 	types := s.StateTypes()
 	if len(states) != len(types) {
-		return fmt.Errorf("%w: %s has %d state columns, not %d", ErrCorruptState, s.Name, len(types), len(states))
+		return fmt.Errorf("%w: %s expects %d state columns, but got %d", ErrCorruptState, s.Name, len(types), len(states))
 	}
 	for i, v := range states {
 		if v.Kind() != types[i].Kind() || v.N < n {

@@ -124,7 +124,7 @@ func decodeRecord(rec arrow.Record, size int) (*column.Batch, error) {
 			return nil, err
 		}
 		if v.N != b.N {
-			return nil, fmt.Errorf("%w: column %d has %d of %d rows", ErrMalformed, i, v.N, b.N)
+			return nil, fmt.Errorf("%w: column %d has %d rows, expected %d", ErrMalformed, i, v.N, b.N)
 		}
 		b.Cols = append(b.Cols, v)
 	}

@@ -37,7 +37,7 @@ func compileVariable(e *plan.Variable, h scope) (node, error) {
 			return v, nil
 		}
 	}
-	return nil, errors.New("eval: variable outside of its definition")
+	return nil, errors.New("eval: a variable is referenced outside its scope")
 }
 
 func (x *let) eval(fr *frame) (*column.Vector, error) {

@@ -75,7 +75,7 @@ type funnel struct {
 func newFunnel(c *call, i int) (*funnel, error) {
 	f := &funnel{ctx: c.ctx, length: c.i64(1, i), steps: c.i32(2, i)}
 	if c.isNull(1, i) || f.length <= 0 || c.isNull(2, i) || f.steps < 1 || f.steps > MaxFunnelSteps {
-		return nil, sqlerr.New(sqlerr.InvalidParameter, "a funnel requires a window greater than 0 and between 1 and %d steps", MaxFunnelSteps)
+		return nil, sqlerr.New(sqlerr.InvalidParameter, "the funnel window must be greater than 0, and the number of steps must be between 1 and %d", MaxFunnelSteps)
 	}
 	for k := 3; k < len(c.args); k++ {
 		if err := f.set(c.str(k, i)); err != nil {

@@ -19,7 +19,7 @@ import (
 
 var (
 	errNotCondition = errors.New("expected a single predicate on the rows of the table")
-	errAllRows      = errors.New("the condition is true for every row")
+	errAllRows      = errors.New("the condition must not be true for every row")
 )
 
 // Condition is a condition about the rows of a table, bound to its schema and a time.

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/query/sql"
 )
 
-var errOldHorizon = sqlerr.New(sqlerr.FeatureNotSupported, "this query on a temporal table with expired history is not supported until all servers have been upgraded")
+var errOldHorizon = sqlerr.New(sqlerr.FeatureNotSupported, "all servers must be upgraded before this query can read a temporal table whose history has partly expired")
 
 var errOldPerCommit = sqlerr.New(sqlerr.FeatureNotSupported, "a column reference in FOR SYSTEM_TIME AS OF is not supported until all servers have been upgraded")
 

@@ -117,7 +117,7 @@ func (w *encoder) expr(e Expr) {
 		w.typ(e.Typ)
 		w.exprs(e.Elems)
 	default:
-		w.err = fmt.Errorf("plan: expression %T in a fragment", e)
+		w.err = fmt.Errorf("plan: cannot encode expression %T in a query fragment", e)
 	}
 }
 
@@ -187,7 +187,7 @@ func (d *decoder) fail(format string, args ...any) {
 
 func (d *decoder) byte() byte {
 	if len(d.src) == 0 {
-		d.fail("truncated")
+		d.fail("unexpected end of data")
 		return 0
 	}
 	b := d.src[0]
@@ -206,7 +206,7 @@ func (d *decoder) bool() bool {
 func (d *decoder) uvarint() uint64 {
 	v, n := binary.Uvarint(d.src)
 	if n <= 0 || n != len(binary.AppendUvarint(nil, v)) {
-		d.fail("number")
+		d.fail("invalid varint")
 		return 0
 	}
 	d.src = d.src[n:]
@@ -216,7 +216,7 @@ func (d *decoder) uvarint() uint64 {
 func (d *decoder) varint() int64 {
 	v, n := binary.Varint(d.src)
 	if n <= 0 || n != len(binary.AppendVarint(nil, v)) {
-		d.fail("number")
+		d.fail("invalid varint")
 		return 0
 	}
 	d.src = d.src[n:]
@@ -243,7 +243,7 @@ func (d *decoder) length(size int) int {
 
 func (d *decoder) take(n int) []byte {
 	if n > len(d.src) {
-		d.fail("truncated")
+		d.fail("unexpected end of data")
 		return nil
 	}
 	b := d.src[:n:n]
@@ -309,7 +309,7 @@ var nullExpr = &Const{Value: column.NullValue(schema.Bool)}
 
 func (d *decoder) expr() Expr {
 	if d.depth++; d.depth > maxExprDepth {
-		d.fail("nesting")
+		d.fail("expressions are nested too deeply")
 	}
 	defer func() { d.depth-- }()
 	if d.err != nil {

@@ -241,7 +241,7 @@ func (x *exprBinder) userRelation(list []*Function, call *pg.FuncCall) (*relatio
 		}
 	}
 	if len(types) != len(q.visibleCols()) {
-		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "function %s returns %d columns, not %d", f.Name, len(q.visibleCols()), len(types))
+		return nil, sqlerr.New(sqlerr.DatatypeMismatch, "the body of function %s returns %d columns, but its return type declares %d", f.Name, len(q.visibleCols()), len(types))
 	}
 	if err := x.castColumns(q, types, -1); err != nil {
 		return nil, err

@@ -67,7 +67,7 @@ func (w *encoder) node(n Node) {
 	case *Join:
 		w.join(n)
 	default:
-		w.err = fmt.Errorf("plan: operator %T in a stage", n)
+		w.err = fmt.Errorf("plan: cannot encode operator %T in a stage", n)
 	}
 }
 
@@ -102,7 +102,7 @@ var nothing = &Values{}
 
 func (d *decoder) node() Node {
 	if d.depth++; d.depth > maxNodeDepth {
-		d.fail("nesting")
+		d.fail("expressions are nested too deeply")
 	}
 	defer func() { d.depth-- }()
 	if d.err != nil {

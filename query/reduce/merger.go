@@ -109,11 +109,11 @@ func (m *Merger) check(b *column.Batch) error {
 		want += len(s.StateTypes())
 	}
 	if len(b.Cols) != want {
-		return sqlerr.New(sqlerr.InternalError, "partial result has %d columns, not %d", len(b.Cols), want)
+		return sqlerr.New(sqlerr.InternalError, "partial result has %d columns, expected %d", len(b.Cols), want)
 	}
 	for i, t := range m.types {
 		if b.Cols[i].Kind() != t.Kind() {
-			return sqlerr.New(sqlerr.InternalError, "group column %d of a partial result is %s, not %s", i, b.Cols[i].Type, t)
+			return sqlerr.New(sqlerr.InternalError, "group column %d of a partial result has type %s, expected %s", i, b.Cols[i].Type, t)
 		}
 	}
 	return nil

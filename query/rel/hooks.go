@@ -22,7 +22,7 @@ var _ eval.Hooks = (*hooks)(nil)
 func (h *hooks) OuterRef(ref *plan.OuterRef) (column.Value, error) {
 	v, ok := h.sub.outerValue(ref.Depth, ref.Index)
 	if !ok {
-		return v, sqlerr.New(sqlerr.InternalError, "outer reference %d.%d without an enclosing row", ref.Depth, ref.Index)
+		return v, sqlerr.New(sqlerr.InternalError, "cannot evaluate outer reference %d.%d: no row of the outer query is available", ref.Depth, ref.Index)
 	}
 	return v, nil
 }

@@ -150,7 +150,7 @@ func (s *source) expandEvery(sel *pg.SelectStmt, e everyClause) error {
 		}
 	}
 	if len(starts) == 0 {
-		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a table with a finite FOR VALID_TIME FROM a TO b clause").At(e.at)
+		return sqlerr.New(invalidRange, "VALID_TIME EVERY requires a table that is read with FOR VALID_TIME FROM a TO b, where both bounds are finite").At(e.at)
 	}
 	// generate_series only numbers the samples. It adds the width repeatedly, so that a series from
 	// January 31 would stay on the 28th after February.

@@ -85,7 +85,7 @@ func compile(t *schema.Table, m *schema.StarTreeMetric) (*metric, error) {
 
 var (
 	errNotOne   = errors.New("it is not a single aggregate over the table's rows")
-	errNoStates = errors.New("its result depends on the order of the rows, so states cannot be merged")
+	errNoStates = errors.New("its result depends on the order of the rows, so partial results cannot be merged")
 	errNoKey    = errors.New("a star-tree supports only columns, constants, numeric casts and immutable functions")
 )
 

@@ -127,7 +127,7 @@ func (r *rollup) key(e plan.Expr) {
 		case isTime(f.Type):
 			r.fail("it uses time column %s without truncating it with date_trunc in UTC", f.Name)
 		case !schema.CanSplitStarTree(f.Type) || r.table.Config != nil && slices.Contains(r.table.Config.Indexing.NoDictionary, f.Name):
-			r.fail("%s has no dictionary", f.Name)
+			r.fail("it uses column %s, which has no dictionary", f.Name)
 		}
 		r.add(&r.tree.Dimensions, f.Name)
 	}

@@ -43,12 +43,12 @@ func Check(l *plan.Leaf) error {
 		case !sameKinds(j):
 			return sqlerr.New(sqlerr.InternalError, "leaf join %d has mismatched key types", i+1)
 		case j.NullAware && (j.Kind != plan.JoinAnti || len(j.Keys) != 1 || j.Residual != nil):
-			return sqlerr.New(sqlerr.InternalError, "leaf join %d cannot be null-aware", i+1)
+			return sqlerr.New(sqlerr.InternalError, "leaf join %d is marked null-aware, which requires an anti join with one key and no residual predicate", i+1)
 		}
 	}
 	for i := range l.Cols {
 		if c := &l.Cols[i]; c.Join > 0 && !hasColumn(l, c) {
-			return sqlerr.New(sqlerr.InternalError, "leaf column %s is not in any build side", c.Name)
+			return sqlerr.New(sqlerr.InternalError, "joined column %s does not match any column on the build side of its join", c.Name)
 		}
 	}
 	return nil

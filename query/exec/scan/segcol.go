@@ -134,7 +134,7 @@ func (c *Column) openDict(ctx *fn.Context) error {
 	}
 	out := &column.Vector{}
 	if err := fn.Cast(ctx, c.Values.Whole(), c.Type, nil, out); err != nil {
-		return fmt.Errorf("column stored as %s: %w", c.StoredType, err)
+		return fmt.Errorf("could not convert the column from its stored type %s: %w", c.StoredType, err)
 	}
 	c.Values, c.Dict = segment.ValuesOf(out.Flatten()), castDict{c.Dict}
 	c.Ordered = c.Ordered && c.StoredType.IsNumeric() && c.Type.IsNumeric()

@@ -59,7 +59,7 @@ func (t *tx) recordRemoval(l *pb.Load, made, replaced []*pb.Segment) error {
 	}
 	var told api.Removed
 	if err := json.Unmarshal([]byte(l.Result), &told); err != nil || told.Rows != gone || len(told.Digest) == 0 {
-		return invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a matching row count and checksum (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
+		return invalid("cannot commit load %d: it removes %d rows from table %q, but the task did not report a digest with a matching row count (it reported %d rows)", l.Id, gone, tab.Name, told.Rows)
 	}
 	_, erases := t.forgets(l)
 	job := t.JobNumbered(l.Job)

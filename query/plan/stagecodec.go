@@ -102,7 +102,7 @@ var nothing = &Values{}
 
 func (d *decoder) node() Node {
 	if d.depth++; d.depth > maxNodeDepth {
-		d.fail("expressions are nested too deeply")
+		d.fail("operators are nested too deeply")
 	}
 	defer func() { d.depth-- }()
 	if d.err != nil {

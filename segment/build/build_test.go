@@ -229,6 +229,43 @@ func TestWideningAndMissingColumns(t *testing.T) {
 	}
 }
 
+func TestEveryWideningIsConverted(t *testing.T) {
+	scaled := func(precision uint8) schema.Type {
+		return schema.Type{ID: schema.TypeNumeric, Precision: precision, Scale: 2}
+	}
+	// Each value is -7.
+	values := []column.Value{
+		column.IntValue(schema.Int16, -7), column.IntValue(schema.Int32, -7), column.IntValue(schema.Int64, -7),
+		column.FloatValue(schema.Float32, -7), column.FloatValue(schema.Float64, -7), column.IntValue(scaled(10), -700),
+		{Type: scaled(30), D: column.DecimalFromInt64(-700, 2)}, {Type: schema.Numeric, D: column.DecimalFromInt64(-7, 0)},
+	}
+	for _, from := range values {
+		old := column.New(from.Type, 0)
+		old.Append(from)
+		old.AppendNull()
+		for _, want := range values {
+			if !schema.Widens(from.Type, want.Type) {
+				continue
+			}
+			table := &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{ID: 1, Name: "a", Type: want.Type}}}}
+			for _, dictionary := range []bool{false, true} {
+				src := &arrival{meta: segment.Metadata{NumDocs: 2}, cols: map[uint32]*arrivalColumn{1: arrive(old, 1, dictionary)}}
+				res, err := Segment(ctx, vfs.NewMem(), "a", src, Config{Table: table})
+				if err != nil {
+					t.Fatalf("%v to %v: %v", from.Type, want.Type, err)
+				}
+				if c := res.Metadata.Column(1); c.Type != want.Type || c.Nulls != 1 || segment.Compare(c.Max, want) != 0 {
+					t.Errorf("%v to %v: got the column %+v", from.Type, want.Type, c)
+				}
+			}
+			list, err := convert(&column.Vector{Type: from.Type.AsList(), N: 1, Offsets: []uint32{0, 2}, Elems: old}, want.Type.AsList())
+			if err != nil || segment.Compare(want, list.Elems.Value(0)) != 0 || !list.Elems.IsNull(1) {
+				t.Errorf("%v[] to %v[]: got %+v, %v", from.Type, want.Type, list, err)
+			}
+		}
+	}
+}
+
 func TestSourceErrorsAreReturned(t *testing.T) {
 	c := arrive(testRows(10)[2], 3, false)
 	c.err = segment.Corruptf("block")

@@ -133,29 +133,39 @@ func appendListRows(dst, src *column.Vector) error {
 	return nil
 }
 
-// convert returns v as type t, widening int32 to int64 and float32 to float64;
-// types that share a kind are relabelled.
+// convert returns v as type t. It supports every change that schema.Widens allows, because ALTER TABLE
+// leaves the old type in existing segments. Types with the same representation are only relabeled.
 func convert(v *column.Vector, t schema.Type) (*column.Vector, error) {
-	from, to := v.Kind(), t.Kind()
+	out := *v
+	out.Type = t
 	switch {
-	case from == to && (from != schema.KindList || v.Type.Elem().Kind() == t.Elem().Kind()) && sameScale(v.Type, t):
-		out := *v
-		out.Type = t
+	case v.Kind() == t.Kind() && v.Type.Elem().Kind() == t.Elem().Kind() && sameScale(v.Type, t):
 		return &out, nil
-	case from == schema.KindInt32 && to == schema.KindInt64 && t.ID == schema.TypeInt64:
-		out := &column.Vector{Type: t, N: v.N, Nulls: v.Nulls, Int64s: make([]int64, v.N)}
-		for i, x := range v.Int32s[:v.N] {
-			out.Int64s[i] = int64(x)
-		}
-		return out, nil
-	case from == schema.KindFloat32 && to == schema.KindFloat64:
-		out := &column.Vector{Type: t, N: v.N, Nulls: v.Nulls, Float64s: make([]float64, v.N)}
-		for i, x := range v.Float32s[:v.N] {
-			out.Float64s[i] = float64(x)
-		}
-		return out, nil
+	case !schema.Widens(v.Type, t):
+		return nil, segment.Unsupportedf("converting a column from type %v to type %v", v.Type, t)
+	case t.List:
+		var err error
+		out.Elems, err = convert(v.Elems, t.Elem())
+		return &out, err
 	}
-	return nil, segment.Unsupportedf("converting a column from type %v to type %v", v.Type, t)
+	return widenNumbers(v, t), nil
+}
+
+// widenNumbers converts integers, floats or scaled numerics to a type that holds them exactly.
+func widenNumbers(v *column.Vector, t schema.Type) *column.Vector {
+	out := column.New(t, v.N)
+	for i := range v.N {
+		x := v.Value(i)
+		switch {
+		case t.Kind() == schema.KindDecimal:
+			x.D = column.DecimalFromInt64(x.I, v.Type.Scale)
+		case v.Type.IsInteger() && !t.IsInteger():
+			x.F = float64(x.I)
+		}
+		x.Type = t
+		out.Append(x)
+	}
+	return out
 }
 
 // sameScale reports whether numbers of both types have the same unit.

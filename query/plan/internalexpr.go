@@ -30,7 +30,9 @@ type aggExpr struct {
 // subExpr is a subquery that is bound but not planned: its plan depends on the
 // columns of the operator that evaluates it.
 type subExpr struct {
-	kind  SubqueryKind
+	kind SubqueryKind
+	// query is shared by all copies of the expression, such as a group key and the output that repeats
+	// it. A rule must overwrite *query and keep the pointer, so that the copies remain equal.
 	query *query
 	arg   Expr
 	op    *opInfo

@@ -291,8 +291,12 @@ func (j *Join) keysToResidual() {
 
 // join makes a join of two inputs under conditions.
 func (p *planner) join(kind JoinKind, ln Node, ll *layout, lrels relSet, rn Node, rl *layout, rrels relSet, conds []Expr) (*Join, *layout, error) {
-	both := &layout{exprs: append(slices.Clone(ll.exprs), rl.exprs...), outer: ll.outer}
-	both = newLayout(both.exprs, ll.outer)
+	both := newLayout(slices.Concat(ll.exprs, rl.exprs), ll.outer)
+	// The right input of a lateral join is one level deeper, but its keys belong to the join. Like all
+	// expressions of an operator, they count outer references from the operator's own level.
+	if rl.outer != ll.outer {
+		rl = newLayout(rl.exprs, ll.outer)
+	}
 	out := &Join{Kind: kind, Left: ln, Right: rn, Out: append(slices.Clone(ln.Columns()), rn.Columns()...)}
 	var residual []Expr
 	for _, c := range conds {

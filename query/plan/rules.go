@@ -25,7 +25,8 @@ const (
 	// predicate is not volatile, has no subquery, and reads only outputs that are constant within
 	// each group and window partition. The subquery has no LIMIT, OFFSET, DISTINCT ON, grouping sets
 	// or gap filling. Only leakproof predicates pass a security barrier. The predicate grows by at
-	// most maxCopiedNodes.
+	// most maxCopiedNodes. If the subquery matches rows by equality, the predicate treats equal
+	// values, such as 1 and 1.0, alike.
 	rulePushPredicate
 	// rulePruneColumns replaces unused outputs of a subquery by NULL. The output is not volatile or
 	// set-returning, is no sort key of a set operation, and no duplicates are removed by it.

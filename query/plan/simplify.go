@@ -6,6 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/query/fn"
+	"github.com/alluviumdb/alluvium/query/kernel"
 )
 
 // simplify rewrites a bound query before it is planned: subqueries in FROM that
@@ -270,6 +271,9 @@ func canPush(q *query, rel *relation, cond Expr) bool {
 	if !q.only(pushClauses) || q.barrier && !q.lets(rel, cond) {
 		return false
 	}
+	if q.matchesRows() && distinguishesEqualValues(cond) {
+		return false
+	}
 	switch b := q.body.(type) {
 	case *setBody:
 		return canPush(b.left, rel, cond) && canPush(b.right, rel, cond)
@@ -282,6 +286,39 @@ func canPush(q *query, rel *relation, cond Expr) bool {
 		return pushable && substitutedSize(cond, outputSize)-nodeCount(cond) <= maxCopiedNodes
 	}
 	return false
+}
+
+// matchesRows reports whether the query may group, partition or deduplicate rows by equality.
+func (q *query) matchesRows() bool {
+	if b, ok := q.body.(*setBody); ok {
+		return b.kind != SetUnion || !b.all
+	}
+	return !q.only(clauseWith | clauseOrderBy | clauseBarrier | clauseSetFunction)
+}
+
+// distinguishesEqualValues reports whether a predicate may have different results for equal column
+// values, as n::text = '1.0' has for the numerics 1 and 1.0. Pushing such a predicate below a GROUP BY
+// would remove only some rows of a group.
+func distinguishesEqualValues(e Expr) bool {
+	var byValue bool // e depends only on the values of its operands, not on their representations
+	switch e := e.(type) {
+	case *colVar:
+		return !kernel.EqualImpliesIdentical(e.typ)
+	case *IsNull, *In:
+		byValue = true
+	case *Call:
+		byValue = negated[e.Fn.Name] != "" || e.Fn.Name == "jsonb_order_key"
+	}
+	found := false
+	eachChild(e, func(operand Expr) {
+		if c, ok := operand.(*Cast); ok && c.Typ.IsNumeric() {
+			operand = c.Arg
+		}
+		if _, isColumn := operand.(*colVar); !isColumn || !byValue {
+			found = found || distinguishesEqualValues(operand)
+		}
+	})
+	return found
 }
 
 // pushableTarget reports whether an output is a function of each input row, or

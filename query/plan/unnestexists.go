@@ -36,7 +36,8 @@ func (j *subJoins) simplify(s *subExpr) {
 	}
 	if definedIn(s.query).holdsQuery(s.query) {
 		if s.kind != SubqueryExists {
-			s.query = filterOf(newQueryRelation("", s.query), nil)
+			inner := *s.query
+			*s.query = *filterOf(newQueryRelation("", &inner), nil)
 			j.changed = true
 		}
 		return
@@ -70,8 +71,7 @@ func (j *subJoins) simplify(s *subExpr) {
 	for i, k := range c.keys {
 		where = append(where, k.with(rel.ref(first+i, -1)))
 	}
-	s.query = filterOf(rel, where)
-	s.syntax = nil
+	*s.query = *filterOf(rel, where)
 	j.changed = true
 }
 
@@ -101,8 +101,7 @@ func (j *subJoins) groupExists(s *subExpr) {
 		return
 	}
 	rel, on, first := c.grouped(e.aggs)
-	s.query = filterOf(rel, append(on, e.condition(rel, first)))
-	s.syntax = nil
+	*s.query = *filterOf(rel, append(on, e.condition(rel, first)))
 	j.changed = true
 }
 

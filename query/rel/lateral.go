@@ -44,7 +44,7 @@ func (b *builder) lateral(n *plan.Join) (operator, error) {
 	if l.leftKeys, err = b.compileAll(n.LeftKeys); err != nil {
 		return nil, err
 	}
-	if l.rightKeys, err = l.right.builder().compileAll(n.RightKeys); err != nil {
+	if l.rightKeys, err = b.compileAll(n.RightKeys); err != nil {
 		return nil, err
 	}
 	l.residual, err = b.compile(n.Residual)

@@ -291,7 +291,11 @@ func (g *grammar) groupBy(in scope) (*Syntax, []groupKey, scope) {
 			// A subquery with QUALIFY is not recognized when the select list repeats it.
 			restore := g.standard
 			g.standard = true
-			key.expr = seq("coalesce(", c.name, ", ", g.expr(in, c.kind, 1), ")")
+			if g.spend(featureSubquery) {
+				key = groupKey{seq("(", c.name, " IS NULL OR ", g.subquery(in, kBool), ")"), kBool}
+			} else {
+				key.expr = seq("coalesce(", c.name, ", ", g.expr(in, c.kind, 1), ")")
+			}
 			g.standard = restore
 		default:
 			visible = append(visible, c)

@@ -69,6 +69,15 @@ func TestRewrites(t *testing.T) {
 	f("SELECT c.id, count(coalesce(s.id, 0))"+joined+" GROUP BY 1", "1,2 2,2 3,1")
 	f("SELECT c.id, count(s.id) FROM shoppers c ASOF LEFT JOIN sales s ON s.shopper = c.id AND c.id + 9 >= s.id GROUP BY 1", "1,1 2,1 3,0")
 
+	// The key of a lateral join reads a column of an enclosing query.
+	f(`SELECT (SELECT count(x.id) FROM shoppers a LEFT JOIN LATERAL (SELECT id FROM sales WHERE shopper <= a.id GROUP BY id) x
+		ON x.id + c.id = a.id) FROM shoppers c`, "0 1 2")
+
+	// A predicate that tells 2 from 2.0 must not filter the input of a window or a set operation.
+	const twos = "(SELECT round(2, id % 2) AS n FROM sales)"
+	f("SELECT c FROM (SELECT n, count(*) OVER (PARTITION BY n) c FROM "+twos+" t) w WHERE n::text = '2.0'", "4 4")
+	f("SELECT n FROM ("+twos+" EXCEPT SELECT 2.00) e WHERE scale(n) < 2", "")
+
 	// Set operations.
 	f("SELECT name FROM (SELECT 'none' AS name, 9 AS id UNION ALL SELECT name, id FROM shoppers ORDER BY id LIMIT 1) x", "a")
 	f("(SELECT 16777216 EXCEPT SELECT 16777217) UNION ALL SELECT 1::real", "1 1.6777216e+07")

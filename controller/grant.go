@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/base64"
@@ -46,7 +47,8 @@ func (g *grants) prove(account auth.Account, claim string) []byte {
 		h.Write([]byte(text)) // never fails
 		return h.Sum(nil)
 	}
-	return sum(sum([]byte(g.secret), "grant key of "+account.Verifier), claim)
+	// Without a password, only the ID distinguishes the account from a later one of the same name.
+	return sum(sum([]byte(g.secret), "grant key of "+cmp.Or(account.Verifier, account.ID)), claim)
 }
 
 // read returns what a token grants. One of somebody without an account is good for as long as

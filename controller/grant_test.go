@@ -42,6 +42,11 @@ func TestGrants(t *testing.T) {
 	}
 	accounts["ann"] = auth.Account{Verifier: "new"}
 	f("another password", token, "", "")
+	accounts["bot"] = auth.Account{ID: "first"}
+	token = g.token(grant{user: "bot", what: "x", until: soon})
+	f("no password", token, "bot", "x")
+	accounts["bot"] = auth.Account{ID: "second"}
+	f("the name was reused", token, "", "")
 	f("no account", g.token(grant{user: "bob", what: "x", until: soon}), "", "")
 	open = true
 	f("nobody needs an account", g.token(grant{user: "bob", what: "x", until: soon}), "bob", "x")

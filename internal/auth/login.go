@@ -43,6 +43,10 @@ type Login struct {
 	passed bool
 }
 
+// owner returns the principal whose account the login depends on: the creator of its token, or
+// else its user.
+func (l *Login) owner() *Principal { return cmp.Or(l.maker, l.Principal) }
+
 // Client is the other end of a connection.
 type Client struct {
 	// Protocol is "http" or "postgres".

@@ -184,6 +184,24 @@ func TestTokensGiveNoMoreThanTheirMaker(t *testing.T) {
 	b.expect(ofRoot, "no longer an administrator")
 }
 
+func TestTokenEndsWhenItsUserNameIsReused(t *testing.T) {
+	b := newBench(t)
+	b.accounts["bot"] = Account{ID: "first", Admin: true}
+	l, err := b.gate.conclude(Attempt{}, &Login{Principal: &Principal{User: "bot"}, Method: ByCertificate}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := b.mint(l, TokenRequest{})
+	tokens := []string{own, b.mint(l, TokenRequest{Subject: "bot", Roles: []string{"sales"}}), b.gate.Vouch(l), b.gate.Vouch(b.expect(own, "bot"))}
+	for _, token := range tokens {
+		b.expect(token, "bot")
+	}
+	b.accounts["bot"] = Account{ID: "second", Admin: true}
+	for _, token := range tokens {
+		b.expect(token, ErrExpired.Error())
+	}
+}
+
 func FuzzTicket(f *testing.F) {
 	f.Add(`{"use":"login","principal":{"user":"x","trusted":true}}`, "AAAA")
 	f.Add(`{"use":"login","method":"emergency","principal":{},"maker":{"external":true},"chosen":true}`, "")

@@ -17,6 +17,9 @@ type ticket struct {
 	Principal *Principal `json:"principal"`
 	Maker     *Principal `json:"maker,omitempty"`
 	Chosen    bool       `json:"chosen,omitempty"`
+	// AccountID binds the ticket to the account of its owner, so that a later account of the same
+	// name does not inherit it. The signature cannot ensure that for an account without a password.
+	AccountID string `json:"account,omitempty"`
 	// Until is when the login ends, Before until when the ticket is taken, in seconds since
 	// 1970; zero is no bound.
 	Until  int64 `json:"until,omitempty"`
@@ -42,7 +45,7 @@ var b64 = base64.RawURLEncoding
 
 // issue returns the ticket of a login.
 func (g *Gate) issue(l *Login, use string) (string, error) {
-	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Maker: l.maker, Chosen: l.chosen}
+	t := ticket{Use: use, Method: l.Method, Principal: l.Principal, Maker: l.maker, Chosen: l.chosen, AccountID: l.owner().AccountID}
 	if !l.Until.IsZero() {
 		t.Until = l.Until.Unix()
 	}
@@ -84,6 +87,7 @@ func (g *Gate) redeem(token string) (l *Login, use string, err error) {
 		return nil, "", ErrBadLogin
 	}
 	l = t.login()
+	l.owner().AccountID = t.AccountID
 	// One error for both: a forged ticket must not tell which users there are.
 	if l.verifier, err = g.basis(l); err != nil || !hmac.Equal(proof, g.seal(l.verifier, ticketPrefix+body)) {
 		return nil, "", ErrExpired

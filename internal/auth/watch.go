@@ -41,10 +41,7 @@ func (g *Gate) basis(l *Login) (verifier string, err error) {
 		}
 		return e.Verifier, nil
 	}
-	p := l.Principal
-	if l.maker != nil {
-		p = l.maker
-	}
+	p := l.owner()
 	if l.maker != nil && p.Trusted && p.User == LoopbackUser && !g.open() {
 		return "", errBarred // the demo has users now
 	}

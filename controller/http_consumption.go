@@ -110,10 +110,17 @@ func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseSta
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
 	observed := c.observed(ctx)
 	resting := map[string]bool{} // by segment and server
+	feeding := false             // whether a server commits stream records to the write partition
 	for _, con := range consumersOf(observed, tableID) {
-		resting[con.report.Segment+" "+con.server] = con.report.State == "PAUSED"
+		r := con.report
+		stopped := r.State == "PAUSED" || r.State == "STOPPED_GAP"
+		resting[r.Segment+" "+con.server] = stopped
+		feeding = feeding || r.Segment == "" && !stopped && r.State != "ENDED"
 	}
 	reads := func(seg *pb.Segment) bool { // any replica may still bring rows
+		if seg.Partition == api.WritePartition && out.PauseFlag && tab.Disabled == nil {
+			return feeding // A pause of the stream does not stop SQL writes.
+		}
 		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !resting[seg.Name+" "+id] && observed[id].alive })
 	}
 	for seg := range st.TableSegments(tableID) {

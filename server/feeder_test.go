@@ -281,6 +281,11 @@ func testOffsetsOfFedTable(t *testing.T) {
 		reports := c.srv.tables.runtimes()[0].describeFed()
 		return len(reports) == 1 && reports[0].State == consumerPaused
 	})
+	eventually(t, "the pause status omits the segment of SQL writes", func() bool {
+		var p pauseAnswer
+		c.ask("GET", "/tables/fed/pauseStatus", "", &p)
+		return len(p.ConsumingSegments) == 0
+	})
 	add(3)
 	add(5)
 	add(2)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 )
@@ -15,11 +16,35 @@ func tablePause(c *client) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "pause TABLE", Short: "Pause ingestion and seal the consuming segments", Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return consumption(cmd, c, args[0], "pauseConsumption", url.Values{"comment": {comment}})
+			if err := consumption(cmd, c, args[0], "pauseConsumption", url.Values{"comment": {comment}}); err != nil {
+				return err
+			}
+			return waitUntilPaused(cmd, c, args[0])
 		},
 	}
 	cmd.Flags().StringVar(&comment, "comment", "", "reason for pausing, shown in the table's status")
 	return cmd
+}
+
+// pauseTimeout bounds waitUntilPaused, because a partition whose stream is unavailable may be unable
+// to end its segment.
+const pauseTimeout = 30 * time.Second
+
+// waitUntilPaused waits until no live server reads the stream of a paused table.
+func waitUntilPaused(cmd *cobra.Command, c *client, table string) error {
+	for deadline := time.Now().Add(pauseTimeout); ; {
+		var status struct{ ConsumingSegments []string }
+		err := patiently(cmd, c, "GET", "/tables/"+url.PathEscape(table)+"/pauseStatus", &status)
+		if err != nil || len(status.ConsumingSegments) == 0 {
+			return err
+		}
+		if time.Now().After(deadline) {
+			return fmt.Errorf("the pause was recorded, but these segments are still consuming after %v: %s", pauseTimeout, strings.Join(status.ConsumingSegments, ", "))
+		}
+		if err := pause(cmd.Context(), 100*time.Millisecond); err != nil {
+			return err
+		}
+	}
 }
 
 func tableResume(c *client) *cobra.Command {

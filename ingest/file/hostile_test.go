@@ -150,3 +150,44 @@ func TestReadersWaitForTheDecodePool(t *testing.T) {
 		}
 	}
 }
+
+func TestLaterZstdFramesAreCharged(t *testing.T) {
+	const (
+		skippable   = "\x50\x2a\x4d\x18\x02\x00\x00\x00ab"
+		rleAndRaw   = "\x28\xb5\x2f\xfd\x00\x00" + "\x2a\x00\x00x" + "\x11\x00\x00yz"
+		largeWindow = "\x28\xb5\x2f\xfd\x00\x70" + "\x01\x00\x00" // 16 MiB
+	)
+	csv := writeCSV(testRows(100))
+	data := append(zstdBytes(csv), skippable+rleAndRaw+largeWindow...)
+	opt := Options{pool: resource.NewDecodePool(1)}
+	s, err := openPacked(t.Context(), Input{Path: writeTemp(t, "a.csv.zst", data), Bytes: int64(len(data))}, opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.close()
+	if got, err := io.ReadAll(s.text); err != nil || string(got) != string(csv)+"xxxxxyz" {
+		t.Fatalf("got %v, %v", hostile.Bytes(got), err)
+	}
+	if poolIsFree(opt.pool) {
+		t.Error("the window of the last frame is not charged to the pool")
+	}
+}
+
+func TestPinotChunksAreCharged(t *testing.T) {
+	in, opt := Input{Path: pinotSamples + "every.tar.gz", Format: Pinot}, Options{pool: resource.NewDecodePool(1)}
+	inferred, err := Infer(t.Context(), []Input{in}, InferOptions{Table: "t"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := openPinot(t.Context(), in, inferred.Schema, opt)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.memory.peaks[inputMemory] = unleasedBytes // The sample is too small to need a lease otherwise.
+	if _, err := r.Next(t.Context()); err != nil || poolIsFree(opt.pool) {
+		t.Errorf("the chunks are not charged to the pool; error: %v", err)
+	}
+	if err := r.Close(); err != nil || !poolIsFree(opt.pool) {
+		t.Errorf("the reader did not release its memory; error: %v", err)
+	}
+}

@@ -66,7 +66,7 @@ type memoryUse int
 
 const (
 	inputMemory memoryUse = iota // column chunks, or the window of a decompressor
-	pageMemory                   // Parquet pages, or an Avro block
+	pageMemory                   // Parquet pages, an Avro block, or Pinot dictionaries and chunks
 	rowMemory                    // the row that is being parsed or assembled, and its copy
 	batchMemory                  // decoded rows
 	memoryUses

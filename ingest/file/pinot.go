@@ -138,6 +138,7 @@ type pinotReader struct {
 	rows    *rowFiller
 	columns []pinotColumn
 	text    []byte
+	memory  *reservation
 }
 
 // pinotColumn is a column that a field takes.
@@ -152,10 +153,11 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 	if err != nil {
 		return nil, err
 	}
-	r := &pinotReader{rows: rows}
+	r := &pinotReader{rows: rows, memory: opt.newReservation(ctx)}
 	if r.seg, err = OpenSegment(ctx, in, opt); err != nil {
 		return nil, err
 	}
+	r.seg.Reserve = r.reserve
 	if err := r.resolve(&opt); err != nil {
 		return nil, errors.Join(err, r.Close())
 	}
@@ -166,6 +168,22 @@ func openPinot(ctx context.Context, in Input, s *schema.Schema, opt Options) (*p
 const maxHeldBytes = 4 << 30
 
 var errHeld = fmt.Errorf("%w: columns that need more than %d GiB of memory in total", pinotseg.ErrUnsupported, maxHeldBytes>>30)
+
+// reserve charges the memory of the open cursors and n more bytes.
+func (r *pinotReader) reserve(n int) error {
+	for i := range r.columns {
+		n += r.columns[i].cursor.Bytes()
+	}
+	return r.charge(n)
+}
+
+// charge waits until the cursors may hold total bytes.
+func (r *pinotReader) charge(total int) error {
+	if int64(total) > maxHeldBytes {
+		return errHeld
+	}
+	return r.memory.reserve(pageMemory, total)
+}
 
 // resolve finds the column of each field. A segment holds a table's columns, not its records, so the name of a
 // field comes before its path.
@@ -192,8 +210,9 @@ func (r *pinotReader) resolve(opt *Options) error {
 		if err != nil {
 			return segmentError(r.rows.in, c.Name, 0, err)
 		}
-		if held += cursor.Bytes(); int64(held) > maxHeldBytes {
-			return segmentError(r.rows.in, c.Name, 0, errHeld)
+		held += cursor.Bytes()
+		if err := r.charge(held); err != nil {
+			return segmentError(r.rows.in, c.Name, 0, err)
 		}
 		r.columns, r.rows.found[i], used[c.Name] = append(r.columns, pinotColumn{c, cursor, i}), true, true
 	}
@@ -220,8 +239,9 @@ func (r *pinotReader) Next(ctx context.Context) (*column.Batch, error) {
 			if err != nil {
 				return nil, err
 			}
-			if held += c.cursor.Bytes(); int64(held) > maxHeldBytes {
-				return nil, segmentError(r.rows.in, c.Name, r.rows.row, errHeld)
+			held += c.cursor.Bytes()
+			if err := r.charge(held); err != nil {
+				return nil, segmentError(r.rows.in, c.Name, r.rows.row, err)
 			}
 			size += n
 		}
@@ -328,4 +348,7 @@ func (r *pinotReader) BytesRead() int64 {
 }
 
 // Close implements Reader.
-func (r *pinotReader) Close() error { return r.seg.Close() }
+func (r *pinotReader) Close() error {
+	r.memory.release()
+	return r.seg.Close()
+}

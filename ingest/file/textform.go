@@ -49,10 +49,8 @@ func (s *stream) decompress() error {
 		return err
 	case bytes.HasPrefix(head, magicZstd):
 		limit := s.in.decodedLimit()
-		if err := s.memory.reserve(inputMemory, zstdWindow(head, limit)); err != nil {
-			return err
-		}
-		z, err := zstd.NewReader(raw, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)))
+		frames := &zstdFrameReader{r: raw, memory: s.memory, maxWindow: limit}
+		z, err := zstd.NewReader(frames, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxMemory(uint64(limit)))
 		if err == nil {
 			s.text, s.closer = z, z.Close
 		}
@@ -74,19 +72,6 @@ func (s *stream) decompress() error {
 	}
 	s.packed = false
 	return nil
-}
-
-// zstdWindow returns the size of the window that the first frame declares, up to limit. Later
-// frames may declare a larger window, which only limit bounds.
-func zstdWindow(head []byte, limit int) int {
-	var h zstd.Header
-	if h.Decode(head) != nil {
-		return 0 // The decoder reports the error.
-	}
-	if h.SingleSegment {
-		h.WindowSize = h.FrameContentSize
-	}
-	return int(min(h.WindowSize, uint64(limit)))
 }
 
 func looksLikeText(head []byte) bool {

@@ -45,12 +45,12 @@ const newestChunks = 5
 // maxChunks bounds the chunks of a column, whose places are in memory.
 const maxChunks = 1 << 24
 
-func openChunks(r *io.SectionReader, col Column, rows int) (*chunks, error) {
+func openChunks(r *io.SectionReader, col Column, rows int, reserve func(int) error) (*chunks, error) {
 	head, err := read(r, 0, 16)
 	if err != nil {
 		return nil, err
 	}
-	c := &chunks{r: r, col: col, version: word(head, 0), left: rows}
+	c := &chunks{r: r, col: col, version: word(head, 0), left: rows, codec: codec{reserve: reserve}}
 	if !col.List {
 		c.step = widths[col.Type]
 	}
@@ -141,7 +141,7 @@ func (c *chunks) load() error {
 	}
 	p := c.places[0]
 	c.places = c.places[1:]
-	stored, err := read(c.r, p.start, p.end-p.start)
+	stored, err := readReserved(c.r, p.start, p.end-p.start, c.codec.reserve)
 	if err != nil {
 		return err
 	}

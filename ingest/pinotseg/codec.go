@@ -2,6 +2,7 @@ package pinotseg
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -36,8 +37,20 @@ var errSize = errors.New("invalid length")
 
 // codec decompresses the chunks of a column into memory that it uses again.
 type codec struct {
-	id  int64
-	buf []byte
+	id         int64
+	buf        []byte
+	reserve    func(n int) error // see Segment.Reserve
+	reserveErr error             // kept apart from other errors, because it does not mean corruption
+}
+
+// grow is slices.Grow with a reservation.
+func (c *codec) grow(dst []byte, n int) ([]byte, error) {
+	if len(dst)+n > cap(dst) {
+		if c.reserveErr = c.reserve(len(dst) + n); c.reserveErr != nil {
+			return nil, c.reserveErr
+		}
+	}
+	return slices.Grow(dst, n), nil
 }
 
 func (c *codec) check() error {
@@ -48,7 +61,7 @@ func (c *codec) check() error {
 }
 
 var zstdDecoder = sync.OnceValue(func() *zstd.Decoder {
-	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxChunkBytes)) // only options can be wrong
+	d, _ := zstd.NewReader(nil, zstd.WithDecoderMaxMemory(maxChunkBytes), zstd.WithDecodeAllCapLimit(true)) // only options can be wrong
 	return d
 })
 
@@ -60,33 +73,36 @@ func (c *codec) decompress(src []byte, bound int64) (out []byte, err error) {
 	case snappyCodec:
 		if n, _ := snappy.DecodedLen(src); n > min(maxChunkBytes, maxRatio*len(src)) {
 			err = errSize
-		} else {
-			out, err = snappy.Decode(c.buf[:cap(c.buf)], src)
+		} else if out, err = c.grow(c.buf[:0], n); err == nil {
+			out, err = snappy.Decode(out[:n], src)
 		}
 	case zstdCodec:
-		out, err = zstdDecoder().DecodeAll(src, c.buf[:0])
+		out, err = c.decodeZstd(src, bound)
 	case lz4Codec:
-		out, err = appendLZ4(c.buf[:0], src, bound)
+		out, err = c.appendLZ4(c.buf[:0], src, bound)
 	case lz4WithLength:
 		if err = errSize; len(src) >= 4 {
-			out, err = appendLZ4(c.buf[:0], src[4:], int64(binary.LittleEndian.Uint32(src)))
+			out, err = c.appendLZ4(c.buf[:0], src[4:], int64(binary.LittleEndian.Uint32(src)))
 		}
 	case gzipCodec:
-		out, err = inflate(c.buf[:0], src)
+		out, err = c.inflate(src)
 	default:
 		out, err = c.sums(src)
 	}
 	if err != nil {
-		return nil, corrupt("could not decompress chunk: %v", err)
+		return nil, cmp.Or(c.reserveErr, corrupt("could not decompress chunk: %v", err))
 	}
 	c.buf = out
 	return out, nil
 }
 
 // appendLZ4 appends the content of a block, which has at most bound bytes.
-func appendLZ4(dst, src []byte, bound int64) ([]byte, error) {
+func (c *codec) appendLZ4(dst, src []byte, bound int64) ([]byte, error) {
 	room := int(min(bound, maxRatio*int64(len(src)), maxChunkBytes))
-	dst = slices.Grow(dst, room)
+	dst, err := c.grow(dst, room)
+	if err != nil {
+		return nil, err
+	}
 	n, err := lz4.UncompressBlock(src, dst[len(dst):][:room])
 	if err != nil {
 		return nil, err
@@ -94,19 +110,43 @@ func appendLZ4(dst, src []byte, bound int64) ([]byte, error) {
 	return dst[:len(dst)+n], nil
 }
 
-func inflate(dst, src []byte) ([]byte, error) {
+// decodeZstd decodes a chunk into a buffer of the size that its frame declares, or else of bound.
+func (c *codec) decodeZstd(src []byte, bound int64) ([]byte, error) {
+	size := uint64(min(bound, maxChunkBytes))
+	if h := new(zstd.Header); h.Decode(src) == nil && h.HasFCS {
+		size = h.FrameContentSize
+	}
+	if size > maxChunkBytes {
+		return nil, errSize
+	}
+	dst, err := c.grow(c.buf[:0], int(size))
+	if err != nil {
+		return nil, err
+	}
+	return zstdDecoder().DecodeAll(src, dst)
+}
+
+func (c *codec) inflate(src []byte) ([]byte, error) {
 	r, err := zlib.NewReader(bytes.NewReader(src))
 	if err != nil {
 		return nil, err
 	}
-	out := bytes.NewBuffer(dst)
-	if _, err := out.ReadFrom(io.LimitReader(r, maxChunkBytes+1)); err != nil {
-		return nil, err
+	for out := c.buf[:0]; ; {
+		if len(out) == cap(out) {
+			if out, err = c.grow(out, min(len(out)+len(src), maxChunkBytes+1-len(out))); err != nil {
+				return nil, err
+			}
+		}
+		n, err := r.Read(out[len(out):cap(out)])
+		switch out = out[:len(out)+n]; {
+		case len(out) > maxChunkBytes:
+			return nil, errSize
+		case errors.Is(err, io.EOF):
+			return out, nil
+		case err != nil:
+			return nil, err
+		}
 	}
-	if out.Len() > maxChunkBytes {
-		return nil, errSize
-	}
-	return out.Bytes(), nil
 }
 
 // sums reads a chunk of differences: 1 for words of 8 bytes and else 0, their number, the first word, and then the
@@ -123,7 +163,7 @@ func (c *codec) sums(src []byte) (out []byte, err error) {
 	size := word(src, 1) * int64(width)
 	out, src = append(c.buf[:0], src[5:5+width]...), src[5+width:]
 	if len(src) >= 4 && word(src, 0) <= int64(len(src)-4) && size > int64(width) {
-		if out, err = appendLZ4(out, src[4:4+word(src, 0)], size-int64(width)); err != nil {
+		if out, err = c.appendLZ4(out, src[4:4+word(src, 0)], size-int64(width)); err != nil {
 			return nil, err
 		}
 	}

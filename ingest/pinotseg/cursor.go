@@ -47,7 +47,7 @@ func (s *Segment) Cursor(col Column) (*Cursor, error) {
 	case raw && forward == nil:
 		err = unsupported("a column that has neither a forward index nor a dictionary")
 	case raw:
-		c.chunks, err = openChunks(forward, col, s.Rows)
+		c.chunks, err = openChunks(forward, col, s.Rows, s.Reserve)
 	default:
 		if c.dict, err = s.dictionary(col); err == nil {
 			c.ids, err = s.idReader(col, forward, c.dict.n)
@@ -145,7 +145,7 @@ func (s *Segment) dictionary(col Column) (d dictionary, err error) {
 	if r == nil {
 		return d, corrupt("its dictionary is missing")
 	}
-	if d.data, err = read(r, 0, r.Size()); err != nil {
+	if d.data, err = readReserved(r, 0, r.Size(), s.Reserve); err != nil {
 		return d, err
 	}
 	d.width = widths[col.Type]

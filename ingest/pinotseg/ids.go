@@ -34,7 +34,7 @@ func (s *Segment) idReader(col Column, forward *io.SectionReader, n int) (idRead
 		return &packed{ids: newBitReader(forward, width)}, nil
 	}
 	if head, err := read(forward, 0, entriesHeader); err == nil && word(head, 0) == entriesMagic {
-		return openEntries(forward, head, width)
+		return s.openEntries(forward, head, width)
 	}
 	total, err := s.count(col, "totalNumberOfEntries")
 	if err != nil {
@@ -156,7 +156,7 @@ const (
 	entriesHeader = 24
 )
 
-func openEntries(r *io.SectionReader, head []byte, width int) (*entries, error) {
+func (s *Segment) openEntries(r *io.SectionReader, head []byte, width int) (*entries, error) {
 	if version := word(head, 4) >> 16; version != 1 {
 		return nil, unsupported("MV_ENTRY_DICT version %d", version)
 	}
@@ -166,20 +166,23 @@ func openEntries(r *io.SectionReader, head []byte, width int) (*entries, error) 
 		return nil, cmp.Or(err, corrupt("invalid bit width %d", rowWidth))
 	}
 	e := &entries{rows: newBitReader(rows, rowWidth)}
-	if e.offsets, err = unpackAll(r, offsetsAt, n+1, max(bits.Len64(uint64(total)), 1)); err != nil {
+	if e.offsets, err = s.unpackAll(r, offsetsAt, n+1, max(bits.Len64(uint64(total)), 1)); err != nil {
 		return nil, err
 	}
-	e.ids, err = unpackAll(r, idsAt, total, width)
+	e.ids, err = s.unpackAll(r, idsAt, total, width)
 	return e, err
 }
 
 // maxHeldIDs bounds the ids that are in memory at once.
 const maxHeldIDs = 1 << 28
 
-func unpackAll(r *io.SectionReader, start, n int64, width int) ([]uint32, error) {
+func (s *Segment) unpackAll(r *io.SectionReader, start, n int64, width int) ([]uint32, error) {
 	part, err := section(r, start, packedBytes(n, width))
 	if err != nil || n > maxHeldIDs {
 		return nil, cmp.Or(err, unsupported("%d ids in one block", n))
+	}
+	if err := s.Reserve(4 * int(n)); err != nil {
+		return nil, err
 	}
 	b, out := newBitReader(part, width), make([]uint32, n)
 	for i := range out {
@@ -220,6 +223,9 @@ func (s *Segment) invert(col Column, n int) (*inverted, error) {
 	}
 	if total != uint64(s.Rows) || total > maxHeldIDs {
 		return nil, corrupt("the inverted index covers %d of %d rows", total, s.Rows)
+	}
+	if err := s.Reserve(4 * s.Rows); err != nil {
+		return nil, err
 	}
 	ids := slices.Repeat([]uint32{math.MaxUint32}, s.Rows) // a row that none has is found when it is looked up
 	for id, rows := range postings {

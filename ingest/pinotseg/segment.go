@@ -60,6 +60,10 @@ type Segment struct {
 	Name, Table string
 	Rows        int
 	Columns     []Column
+	// Reserve is called before a cursor allocates n bytes for a dictionary, ids or a chunk, which
+	// Cursor.Bytes does not include yet. It may block, and its error is returned unchanged. The
+	// default does nothing; replace it before opening a cursor.
+	Reserve func(n int) error
 
 	meta    properties
 	files   files
@@ -86,7 +90,7 @@ const (
 
 // open reads the metadata. The segment, or its failure, closes the files.
 func open(f files, closeFiles func() error) (*Segment, error) {
-	s := &Segment{files: f, close: closeFiles}
+	s := &Segment{files: f, close: closeFiles, Reserve: func(int) error { return nil }}
 	if err := s.readMetadata(); err != nil {
 		_ = closeFiles() // they were only read
 		return nil, err
@@ -211,6 +215,16 @@ func read(r *io.SectionReader, start, size int64) ([]byte, error) {
 	b := make([]byte, size)
 	_, err = io.ReadFull(part, b)
 	return b, early(err)
+}
+
+// readReserved is read for blocks that can be large.
+func readReserved(r *io.SectionReader, start, size int64, reserve func(int) error) ([]byte, error) {
+	if size > 0 && size <= min(r.Size(), maxBufferBytes) { // read rejects other sizes
+		if err := reserve(int(size)); err != nil {
+			return nil, err
+		}
+	}
+	return read(r, start, size)
 }
 
 // early words the end of bytes that should go on.

@@ -190,3 +190,32 @@ func TestEmptyRuns(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// Every codec reserves its output, and a failed reservation is not reported as corruption.
+func TestChunksAreReserved(t *testing.T) {
+	s, denied := sample(t, "every"), errors.New("denied")
+	codecs := map[int64]bool{}
+	for _, col := range s.Columns {
+		c, err := s.Cursor(col)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if c.chunks == nil || c.chunks.codec.id == passThrough {
+			continue
+		}
+		codecs[c.chunks.codec.id] = true
+		calls := 0
+		c.chunks.codec.reserve = func(int) error {
+			if calls++; calls == 1 { // the compressed chunk
+				return nil
+			}
+			return denied
+		}
+		if _, _, err := c.Next(); !errors.Is(err, denied) || errors.Is(err, ErrCorrupt) {
+			t.Errorf("%s: got %v, want the error of the reservation", col.Name, err)
+		}
+	}
+	if len(codecs) != deltaDeltaCodec {
+		t.Errorf("the sample has only the codecs %v", codecs)
+	}
+}

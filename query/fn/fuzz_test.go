@@ -165,7 +165,7 @@ func FuzzRegexp(f *testing.F) {
 	f.Add(`[]a-]\m\M(?:x)`, "")
 	f.Fuzz(func(t *testing.T, pattern, flags string) {
 		if re, err := CompileRegexp(pattern, flags); err == nil {
-			re.Match([]byte("abc"))
+			re.MatchUntil([]byte("abc"), nil)
 		}
 	})
 }

@@ -2,7 +2,8 @@ package fn
 
 import (
 	"bytes"
-	"regexp"
+
+	"github.com/alluviumdb/alluvium/query/regex"
 )
 
 func registerPinotRegexp(r *registry) {
@@ -14,28 +15,24 @@ func registerPinotRegexp(r *registry) {
 	}
 }
 
-// goRegexp compiles the pattern of argument 1: Java prefers the same matches as Go.
-func (c *call) goRegexp(i int) (*regexp.Regexp, error) {
-	return memoize(c, func() (*regexp.Regexp, error) {
+// pinotRegexp compiles the pattern of argument 1.
+func (c *call) pinotRegexp(i int) (*regex.Regexp, error) {
+	return memoize(c, func() (*regex.Regexp, error) {
 		flags := ""
 		if len(c.args) > 5 && c.str(5, i) == "i" {
 			flags = "i"
 		}
-		re, err := compileRegexp(c.str(1, i), flags)
-		if err != nil {
-			return nil, err
-		}
-		return re.Go(), nil
+		return compileRegexp(c.str(1, i), flags)
 	}, 1, 5)
 }
 
 // regexpExtract is REGEXPEXTRACT(text, pattern, group, default).
 func regexpExtract(c *call, i int) error {
-	re, err := c.goRegexp(i)
+	re, err := c.pinotRegexp(i)
 	if err != nil {
 		return err
 	}
-	m, err := c.find(re, c.bytes(0, i))
+	m, err := re.FindLeftmostFirst(c.bytes(0, i), c.canceled())
 	if err != nil {
 		return err
 	}
@@ -55,7 +52,7 @@ func regexpExtract(c *call, i int) error {
 // pinotRegexpReplace is REGEXPREPLACE(text, pattern, replacement, from where, which match, flag). Without
 // the number of a match all are replaced, and only then does the replacement refer to groups.
 func pinotRegexpReplace(c *call, i int) error {
-	re, err := c.goRegexp(i)
+	re, err := c.pinotRegexp(i)
 	if err != nil {
 		return err
 	}
@@ -68,7 +65,7 @@ func pinotRegexpReplace(c *call, i int) error {
 		only = int(c.i32(4, i))
 	}
 	n, groups := -1, bytes.Count(template, []byte("$"))
-	return c.substitute(re, src, true, func(m []int) error {
+	return c.substitute(re, src, func(m []int) error {
 		if err := c.room(len(template) + times(groups+1, m[1]-m[0])); err != nil {
 			return err
 		}
@@ -84,9 +81,30 @@ func pinotRegexpReplace(c *call, i int) error {
 	})
 }
 
+// substitute appends src with each match replaced by what put appends.
+func (c *call) substitute(re *regex.Regexp, src []byte, put func(m []int) error) error {
+	last := 0
+	err := re.AllLeftmostFirst(src, c.canceled(), func(m []int) error {
+		if err := c.room(m[0] - last); err != nil {
+			return err
+		}
+		c.out.Data = append(c.out.Data, src[last:m[0]]...)
+		last = m[1]
+		return put(m)
+	})
+	if err == nil {
+		err = c.room(len(src) - last)
+	}
+	if err != nil {
+		return err
+	}
+	c.out.Data = append(c.out.Data, src[last:]...)
+	return c.endRow()
+}
+
 // expandJava appends a replacement in which $1 is a group, whatever follows the number of one
 // that exists, and a backslash takes the meaning from what follows it.
-func expandJava(dst []byte, re *regexp.Regexp, template, src []byte, m []int) []byte {
+func expandJava(dst []byte, re *regex.Regexp, template, src []byte, m []int) []byte {
 	digit := func(at int) bool { return at < len(template) && template[at] >= '0' && template[at] <= '9' }
 	for at := 0; at < len(template); at++ {
 		switch c := template[at]; {
@@ -96,7 +114,7 @@ func expandJava(dst []byte, re *regexp.Regexp, template, src []byte, m []int) []
 		case c == '$' && digit(at+1):
 			at++
 			group := int(template[at] - '0')
-			for ; digit(at+1) && group*10+int(template[at+1]-'0') <= re.NumSubexp(); at++ {
+			for ; digit(at+1) && group*10+int(template[at+1]-'0') <= re.Groups(); at++ {
 				group = group*10 + int(template[at+1]-'0')
 			}
 			if 2*group < len(m) && m[2*group] >= 0 {

@@ -33,7 +33,13 @@ type states struct {
 	in   []uint32 // per instruction: its place in list
 }
 
-func newStates(n int) *states { return &states{in: make([]uint32, n)} }
+// reset empties the set and sizes it for n instructions. Stale entries of in are harmless.
+func (s *states) reset(n int) *states {
+	if s.list = s.list[:0]; len(s.in) < n {
+		s.in = make([]uint32, n)
+	}
+	return s
+}
 
 func (s *states) add(pc uint32) bool {
 	if at := s.in[pc]; int(at) < len(s.list) && s.list[at] == pc {
@@ -48,7 +54,10 @@ func (s *states) add(pc uint32) bool {
 // the part can end, until visit returns false.
 func (a *automaton) reach(in *run, from, to int, visit func(at int) bool) {
 	src := in.src
-	now, next := newStates(len(a.prog.Inst)), newStates(len(a.prog.Inst))
+	if in.sets == nil {
+		in.sets = new([2]states)
+	}
+	now, next := in.sets[0].reset(len(a.prog.Inst)), in.sets[1].reset(len(a.prog.Inst))
 	matched := a.follow(now, uint32(a.prog.Start), around(src, from))
 	for at := from; ; {
 		if matched && !visit(at) || at == to || len(now.list) == 0 || !in.goOn(1+len(now.list)) {

@@ -11,6 +11,7 @@ package regex
 import (
 	"regexp"
 	"regexp/syntax"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
@@ -20,9 +21,11 @@ import (
 type Regexp struct {
 	test    *regexp.Regexp // whether it matches
 	longest *regexp.Regexp // where, for expressions that prefer the longest match
+	// resumed matches any character and then, as group 1, the expression. See run.firstFrom.
+	resumed func() (*regexp.Regexp, error)
 	root    *node
 	groups  int
-	size    int    // the approximate number of instructions
+	cost    int    // the approximate number of steps for each character, at worst
 	flags   string // Go's, as a prefix of the text of each part
 	linear  *linear
 	// lazy tells that the shortest match counts, anchored that the text around a
@@ -63,7 +66,7 @@ func treeSize(x *syntax.Regexp) int {
 }
 
 // slow reports whether the search of n bytes can take so long that it must be stoppable.
-func (re *Regexp) slow(n int) bool { return n >= largeText || n*re.size >= 256*largeText }
+func (re *Regexp) slow(n int) bool { return n >= largeText || n*re.cost >= maxUncheckedSteps }
 
 // Compile reads an advanced regular expression (ARE); flags are those of the regexp
 // functions: i, c, n, m, s, p, w, x, q. Back references, lookaround and collating
@@ -78,7 +81,9 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	}
 	text := re.flags + re.root.text(true)
 	// Go's automaton has up to one thread per instruction, and each thread records every group.
-	if re.size = programSize(text); re.size*(re.groups+1) > maxThreadSlots {
+	size := programSize(text)
+	re.cost = size * (1 + re.groups/16)
+	if size*(re.groups+1) > maxThreadSlots {
 		return nil, sqlerr.New(sqlerr.InvalidRegexp, "invalid regular expression: regular expression is too complex")
 	}
 	if re.test, err = regexp.Compile(text); err != nil {
@@ -87,6 +92,7 @@ func Compile(pattern, flags string) (*Regexp, error) {
 	longest := *re.test
 	re.longest = &longest
 	re.longest.Longest()
+	re.resumed = sync.OnceValues(func() (*regexp.Regexp, error) { return regexp.Compile("(?s:.)(" + text + ")") })
 	re.lazy = re.root.preference() == lazy
 	re.anchored = re.root.looksAround()
 	re.words = re.root.looksForWords()
@@ -100,14 +106,8 @@ func (re *Regexp) Go() *regexp.Regexp { return re.test }
 // Groups is the number of groups in parentheses.
 func (re *Regexp) Groups() int { return re.groups }
 
-// Match reports whether a part of src matches.
-func (re *Regexp) Match(src []byte) bool {
-	ok, _ := re.MatchUntil(src, nil)
-	return ok
-}
-
-// MatchUntil is Match that ends with the error of stop, which long searches ask now
-// and then.
+// MatchUntil reports whether a part of src matches. A long search calls stop, which may be nil,
+// periodically and ends with its error.
 func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 	r := run{re: re, src: src, stop: stop}
 	switch {
@@ -118,7 +118,8 @@ func (re *Regexp) MatchUntil(src []byte, stop func() error) (bool, error) {
 		start, _ := r.span(0)
 		return start >= 0, r.err
 	}
-	return re.test.Match(src), nil
+	ok := r.goOn(len(src)*re.cost) && re.test.Match(src)
+	return ok, r.err
 }
 
 // Find looks for the first match at or after position from. It fills m, which has two

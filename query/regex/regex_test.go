@@ -84,7 +84,7 @@ func FuzzFind(f *testing.F) {
 			}
 			return true, nil
 		})
-		if re.Match([]byte(src)) != (matches > 0) {
+		if ok, _ := re.MatchUntil([]byte(src), nil); ok != (matches > 0) {
 			t.Fatalf("%q in %q: %d matches", pattern, src, matches)
 		}
 	})
@@ -120,5 +120,16 @@ func TestLargeExpressions(t *testing.T) {
 	stopped := errors.New("stopped")
 	if _, err := re.MatchUntil([]byte(strings.Repeat("x", largeText/2)), func() error { return stopped }); !errors.Is(err, stopped) {
 		t.Errorf("a large expression on a short text: got %v, want it to be stopped", err)
+	}
+}
+
+func TestSearchDoesNotAllocatePerPosition(t *testing.T) {
+	re, err := Compile("$a", "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	src, m := []byte(strings.Repeat("x", 1000)), make([]int, 2)
+	if n := testing.AllocsPerRun(1, func() { re.Find(src, 1, m, nil) }); n > 20 {
+		t.Errorf("got %v allocations, want at most 20", n)
 	}
 }

@@ -9,6 +9,9 @@ import (
 // stopped.
 const largeText = 256 << 10
 
+// maxUncheckedSteps bounds the work of a search that cannot be stopped.
+const maxUncheckedSteps = 1 << 24
+
 // stepsPerLook is the number of steps between two questions whether to stop.
 const stepsPerLook = 1 << 16
 
@@ -20,6 +23,7 @@ type run struct {
 	stop  func() error
 	steps int
 	err   error
+	sets  *[2]states // reused by reach, which can run once for each position of src
 }
 
 // goOn counts steps and reports whether the search may go on.
@@ -56,6 +60,9 @@ func (r *run) span(from int) (start, end int) {
 func (r *run) longest(from int) []int {
 	src := r.src[from:]
 	if r.stop == nil || !r.re.slow(len(src)) {
+		if !r.goOn(len(src) * r.re.cost) {
+			return nil
+		}
 		return r.re.longest.FindIndex(src)
 	}
 	return r.re.longest.FindReaderIndex(&reader{run: r, pos: from})
@@ -68,7 +75,7 @@ type reader struct {
 }
 
 func (r *reader) ReadRune() (rune, int, error) {
-	if r.pos >= len(r.run.src) || !r.run.goOn(1+r.run.re.size/64) {
+	if r.pos >= len(r.run.src) || !r.run.goOn(1+r.run.re.cost/64) {
 		return 0, 0, io.EOF
 	}
 	c, n := utf8.DecodeRune(r.run.src[r.pos:])

@@ -18,7 +18,7 @@ type textTest struct {
 	prefix     []byte // how every match begins
 	prefixOnly bool   // and nothing else is asked
 	needle     []byte // not empty: the matches are the texts that contain it
-	match      func(text []byte) bool
+	match      func(text []byte, stop func() error) (bool, error)
 	neg        bool
 }
 
@@ -55,7 +55,7 @@ func likeTest(pattern string) (t textTest, err error) {
 	t.prefix, _ = p.Prefix()
 	t.prefixOnly = p.PrefixOnly()
 	t.needle, _ = p.Needle()
-	t.match = p.Match
+	t.match = func(text []byte, _ func() error) (bool, error) { return p.Match(text), nil }
 	return t, nil
 }
 
@@ -65,7 +65,7 @@ func regexpTest(pattern string) (t textTest, err error) {
 		return t, err
 	}
 	l := fn.RegexpLiterals(re)
-	return textTest{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.Match}, nil
+	return textTest{prefix: l.Prefix, prefixOnly: l.PrefixOnly, needle: l.Needle, match: re.MatchUntil}, nil
 }
 
 // testTexts finds the values, from the one at position from on, that a test on
@@ -110,29 +110,42 @@ const scanStep = 1 << 14
 // scan sets the bits of the values lo..hi-1 that match; false when the query
 // was cancelled.
 func (t *textTest) scan(ctx *fn.Context, vals *segment.Values, lo, hi int, b column.Bitmap) bool {
+	stop := func() error { return pool.Canceled(ctx) }
 	for ; lo < hi; lo += scanStep {
-		if pool.Canceled(ctx) != nil {
+		if stop() != nil {
 			return false
 		}
-		_ = vals.Each(lo, min(lo+scanStep, hi), func(first int, v *column.Vector) error { // t.test never fails
-			t.test(v, first, b)
-			return nil
-		})
+		err := vals.Each(lo, min(lo+scanStep, hi), func(first int, v *column.Vector) error { return t.test(v, first, b, stop) })
+		if err != nil {
+			return false
+		}
 	}
 	return true
 }
 
-// test sets the bits of the values of v that match; first is the id of its first one.
-func (t *textTest) test(v *column.Vector, first int, b column.Bitmap) {
+// matchStep is the number of values that are matched one by one between checks for cancellation.
+const matchStep = 256
+
+// test sets the bits of the values of v that match; first is the id of its first one. It ends with
+// the error of stop.
+func (t *textTest) test(v *column.Vector, first int, b column.Bitmap, stop func() error) error {
 	if len(t.needle) > 0 {
 		scanNeedle(v, first, t.needle, b)
-		return
+		return nil
 	}
 	for i := range v.N {
-		if t.match(v.Bytes(i)) {
+		ok, err := t.match(v.Bytes(i), stop)
+		if err == nil && (first+i+1)%matchStep == 0 {
+			err = stop()
+		}
+		if err != nil {
+			return err
+		}
+		if ok {
 			b.Set(first + i)
 		}
 	}
+	return nil
 }
 
 // scanNeedle sets the bits of the values that contain needle. It looks through

@@ -88,6 +88,9 @@ func (s *Session) noteContext(e *audit.Entry, p *Prepared, params []column.Value
 	for _, v := range params {
 		x := audit.Parameter{Type: v.Type.String()}
 		if !v.Null {
+			if fn.TextBytes(column.NewConst(v, 1), 0, 1) > outputBatchBytes {
+				return // far above audit.MaxText, and too large to format without a reservation
+			}
 			text := fn.FormatValue(nil, v)
 			if size += len(text); size > audit.MaxText || audit.IsSecret("", text) {
 				return

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/snapshot"
 	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/resource"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 	"github.com/alluviumdb/alluvium/query/plan"
@@ -137,10 +138,14 @@ func (s *Session) runQuery(ctx context.Context, r *Result, p *Prepared, params [
 		return err
 	}
 	r.tag = "SELECT"
-	if r.rows, err = s.start(ctx, r, p, root, params); err == nil && p.holding != nil {
+	if r.rows, err = s.start(ctx, r, p, root, params); err != nil {
+		return err
+	}
+	if p.holding != nil {
 		r.rows = &heldRows{r.rows, r, p.holding}
 	}
-	return err
+	r.rows = &outputRows{Rows: r.rows, ctx: r.fnCtx, memory: resource.Share{Account: r.memory}}
+	return nil
 }
 
 // replan plans a stored statement again when names may resolve differently

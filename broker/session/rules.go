@@ -326,7 +326,12 @@ func (r *rules) check(ctx *fn.Context, t *schema.Table, rows *column.Batch) erro
 func rowText(ctx *fn.Context, rows *column.Batch, row int) string {
 	parts := make([]string, len(rows.Cols))
 	for i, c := range rows.Cols {
-		if parts[i] = "null"; !c.IsNull(row) {
+		switch {
+		case c.IsNull(row):
+			parts[i] = "null"
+		case c.Elems != nil && fn.TextBytes(c, row, row+1) > outputBatchBytes:
+			parts[i] = "{...}" // too large to format without a reservation
+		default:
 			parts[i] = clip(fn.FormatValue(ctx, c.Value(row)))
 		}
 	}

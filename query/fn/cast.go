@@ -379,7 +379,7 @@ func castLists(c *castArgs) error {
 	if v.Type.More != c.to.More && from < to {
 		return ErrMixedDimensions()
 	}
-	if v.Elems.Wide() {
+	if v.Elems.Wide() || v.Type.ID == schema.TypeRecord {
 		// Each element alone can be too small to be charged.
 		if err := c.ctx.Room(int64(listBytes(v, from, to))); err != nil {
 			return err

@@ -70,6 +70,8 @@ func textSize(v column.Value) (size, quotes int) {
 		for _, f := range fields {
 			parts = append(parts, f.Value)
 		}
+	case v.Type.Kind() == schema.KindDecimal && len(v.B) > 0:
+		return column.NewConst(v, 1).WideDigits(0), 0
 	default:
 		return len(v.B), bytes.Count(v.B, []byte(`"`)) + bytes.Count(v.B, []byte(`\`))
 	}

@@ -127,7 +127,7 @@ func heavy(args []*column.Vector) int {
 	every := 0
 	for _, a := range args {
 		switch {
-		case a.Elems != nil && (8*a.Elems.N > smallBytes || a.Elems.Wide()):
+		case a.Type.ID == schema.TypeRecord, heavyElements(a):
 			return 1
 		case len(a.Data) <= smallBytes:
 		case a.Kind() != schema.KindBytes || widest(a)*workFactor*len(args) > smallBytes:
@@ -137,6 +137,12 @@ func heavy(args []*column.Vector) int {
 		}
 	}
 	return every
+}
+
+// heavyElements reports whether any dimension of an array has many elements or wide numerics.
+func heavyElements(v *column.Vector) bool {
+	e := v.Elems
+	return e != nil && (8*e.N > smallBytes || e.Wide() || heavyElements(e))
 }
 
 // widest returns the length of the longest value.
@@ -176,6 +182,9 @@ func (c *call) size(k, i int) int {
 	v := c.args[k]
 	switch v.Kind() {
 	case schema.KindBytes:
+		if v.Type.ID == schema.TypeRecord {
+			return TextBytes(v, i, i+1)
+		}
 		return len(v.Bytes(i))
 	case schema.KindDecimal:
 		return v.WideDigits(i)
@@ -187,16 +196,36 @@ func (c *call) size(k, i int) int {
 }
 
 // listBytes is the size of elements from..to of a list.
-func listBytes(v *column.Vector, from, to int) int {
-	n := 8 * (to - from)
-	if e := v.Elems; e.Kind() == schema.KindBytes && to > from && len(e.Offsets) > to {
-		n += int(e.Offsets[to] - e.Offsets[from])
-	} else if e.Wide() {
-		for k := from; k < to; k++ {
-			n += e.WideDigits(k)
-		}
+func listBytes(v *column.Vector, from, to int) int { return TextBytes(v.Elems, from, to) }
+
+// TextBytes estimates the length of the text of rows from..to-1, within a small factor. The text can
+// be thousands of times larger than the vector: a constant is stored once, 1e-16000 takes four
+// bytes, and each level of nested records doubles the quotes. TextBytes takes constant time unless
+// the vector contains records or wide numerics.
+func TextBytes(v *column.Vector, from, to int) int {
+	repeat := 1
+	if v.Const {
+		repeat, from, to = to-from, 0, 1
 	}
-	return n
+	n := 8 * (to - from)
+	switch {
+	case v.Wide():
+		for i := from; i < to; i++ {
+			n += v.WideDigits(i)
+		}
+	case from == to || len(v.Offsets) <= to:
+	case v.Kind() == schema.KindList:
+		n += listBytes(v, int(v.Offsets[from]), int(v.Offsets[to]))
+	case v.Type.ID == schema.TypeRecord:
+		for i := from; i < to; i++ {
+			record := v.Value(i)
+			size, _ := textSize(record)
+			n += max(size, len(record.B))
+		}
+	case v.Kind() == schema.KindBytes:
+		n += int(v.Offsets[to] - v.Offsets[from])
+	}
+	return times(n, repeat)
 }
 
 // treeBytes is what the parts of a JSON text or an array take once they are

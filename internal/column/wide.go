@@ -1,8 +1,12 @@
 package column
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
+	"math"
 	"math/big"
+	"math/bits"
 
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -78,10 +82,43 @@ func (x Value) Numeric() Numeric {
 
 // CompareNumerics orders two values of KindDecimal that are not NULL.
 func CompareNumerics(a, b Value) int {
-	if a.D.IsWide() || b.D.IsWide() {
-		return a.Numeric().Cmp(b.Numeric())
+	switch {
+	case !a.D.IsWide() && !b.D.IsWide():
+		return a.D.Cmp(b.D)
+	case a.D.IsSpecial():
+		return a.D.Cmp(Decimal{})
+	case b.D.IsSpecial():
+		return Decimal{}.Cmp(b.D)
 	}
-	return a.D.Cmp(b.D)
+	// Decoding and rescaling allocate tens of kilobytes, so signs and magnitudes decide if they can.
+	signA, logA := a.magnitude()
+	signB, logB := b.magnitude()
+	switch {
+	case signA != signB || signA == 0:
+		return cmp.Compare(signA, signB)
+	case math.Abs(logA-logB) > 2:
+		return signA * cmp.Compare(logA, logB)
+	case a.D.IsWide() && b.D.IsWide() && len(a.B) == len(b.B) && bytes.HasPrefix(a.B, b.B[:wideHeader]):
+		return signA * bytes.Compare(a.B, b.B)
+	}
+	return a.Numeric().Cmp(b.Numeric())
+}
+
+// magnitude returns the sign of a finite numeric and, with an error of at most 1, the binary
+// logarithm of its absolute value.
+func (x Value) magnitude() (sign int, log2 float64) {
+	const bitsPerDigit = math.Ln10 / math.Ln2
+	if !x.D.IsWide() {
+		return x.D.Coef.Cmp(Int128{}), math.Log2(math.Abs(x.D.Coef.Float64())) - bitsPerDigit*float64(x.D.Scale)
+	}
+	if len(x.B) <= wideHeader {
+		return 0, 0
+	}
+	if sign = 1; x.B[2] != 0 {
+		sign = -1
+	}
+	coef, scale := x.B[wideHeader:], binary.LittleEndian.Uint16(x.B)
+	return sign, float64(8*len(coef)-bits.LeadingZeros8(coef[0])) - bitsPerDigit*float64(scale)
 }
 
 // Numeric returns row i of a vector of numbers that are no floats.

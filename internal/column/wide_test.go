@@ -111,3 +111,24 @@ func TestWideValueCodec(t *testing.T) {
 		t.Error("a short number was read as a wide one")
 	}
 }
+
+func TestCompareWideNumerics(t *testing.T) {
+	value := func(s string) Value { return NumericValue(schema.Numeric, numeric(t, s)) }
+	values := []Value{DecimalValue(NaN), NumericValue(schema.Numeric, Numeric{Infinity: 1}), NumericValue(schema.Numeric, Numeric{Infinity: -1})}
+	zeros := strings.Repeat("0", 300)
+	for _, s := range []string{"0", "0." + zeros, "1", "1." + zeros, "1." + zeros + "1", "3", "4." + zeros, "9e37", "1e38", "2e38", "9e38",
+		"1e-253", "10e-254", "1e-254", "255e-300", "256e-300", "257e-300", "1e1000"} {
+		values = append(values, value(s), value("-"+s))
+	}
+	for _, a := range values {
+		for _, b := range values {
+			if got, want := CompareNumerics(a, b), a.Numeric().Cmp(b.Numeric()); got != want {
+				t.Errorf("%v and %v: got %d, want %d", a.Numeric(), b.Numeric(), got, want)
+			}
+		}
+	}
+	one, huge, tiny := value("1"), value("9e131000"), value("1e-16000")
+	if n := testing.AllocsPerRun(1, func() { CompareNumerics(one, huge); CompareNumerics(tiny, one); CompareNumerics(huge, huge) }); n > 0 {
+		t.Errorf("got %v allocations, want none", n)
+	}
+}

@@ -153,12 +153,6 @@ func registerArrayShape(r *registry) {
 
 // sameElement compares elements with NULL equal to NULL.
 func sameElement(a *column.Vector, i int, b *column.Vector, j int) bool {
-	if len(b.Data) > maxScaleBytes && b.Kind() == schema.KindDecimal {
-		// Comparing decodes both numbers, which is too slow to repeat for each element if one is huge.
-		if len(b.Value(j).B)-len(a.Value(i).B) > maxScaleBytes {
-			return false
-		}
-	}
 	return kernel.CompareRows(a, i, b, j) == 0
 }
 
@@ -348,7 +342,3 @@ func parseIdent(c *call, i int) error {
 	}
 	return c.putTexts(parts)
 }
-
-// maxScaleBytes bounds by how much the encodings of two equal numerics can differ in size. Only
-// trailing zeros of the fraction make a difference, and a digit takes less than half a byte.
-const maxScaleBytes = column.MaxNumericScale/2 + 64

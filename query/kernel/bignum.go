@@ -98,6 +98,22 @@ func SqrtRatio(num column.Numeric, den *big.Int) column.Numeric {
 // SqrtNumeric is the root of a number that is not negative, rounded at a scale.
 func SqrtNumeric(n column.Numeric, scale int) column.Numeric {
 	// One digit more than asked, then rounded: the root of n × 10^(2(scale+1)).
-	root := new(big.Int).Sqrt(n.Scaled(2 * (scale + 1)))
+	root := sqrtInt(n.Scaled(2 * (scale + 1)))
 	return column.Numeric{Coef: root, Scale: scale + 1}.Rescale(scale)
+}
+
+// sqrtInt returns the floor of the square root of n. big.Int.Sqrt runs every Newton step at full
+// precision, but a single step suffices when it starts from the root of the upper half of n.
+func sqrtInt(n *big.Int) *big.Int {
+	if n.BitLen() < 1024 {
+		return new(big.Int).Sqrt(n)
+	}
+	shift, t := uint(n.BitLen()/4-1), new(big.Int)
+	root := sqrtInt(t.Rsh(n, 2*shift))
+	root.Lsh(root, shift)
+	root.Add(root, t.Quo(n, root)).Rsh(root, 1)
+	for t.Mul(root, root).Cmp(n) > 0 { // A Newton step never ends below the floor.
+		root.Sub(root, big.NewInt(1))
+	}
+	return root
 }

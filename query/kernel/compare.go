@@ -34,7 +34,7 @@ func CompareRows(a *column.Vector, i int, b *column.Vector, j int) int {
 		return CompareFloats(a.Float64s[i], b.Float64s[j])
 	case schema.KindDecimal:
 		if a.Decimals[i].IsWide() || b.Decimals[j].IsWide() {
-			return a.Numeric(i).Cmp(b.Numeric(j))
+			return column.CompareNumerics(a.Value(i), b.Value(j))
 		}
 		return a.Decimals[i].Cmp(b.Decimals[j])
 	case schema.KindInterval:

@@ -34,12 +34,20 @@ func explodeACL(ctx *Context, args []column.Value) (*column.Batch, error) {
 		}
 		to, rest, _ := strings.Cut(string(items.Bytes(i)), "=")
 		letters, by, _ := strings.Cut(rest, "/")
+		const rowBytes = 40
+		if err := ctx.Room(int64(name.N+len(letters)) * rowBytes); err != nil {
+			return nil, err
+		}
+		grantorID, granteeID := role(by), role(to)
 		for at, letter := range letters {
 			if letter == '*' {
 				continue
 			}
-			grantor.Append(role(by))
-			grantee.Append(role(to))
+			if privilegeNames[letter] == "" {
+				return nil, sqlerr.New(sqlerr.InvalidText, "invalid mode character %q in an ACL item", letter)
+			}
+			grantor.Append(grantorID)
+			grantee.Append(granteeID)
 			name.AppendString(privilegeNames[letter])
 			grantable.Append(column.BoolValue(strings.HasPrefix(letters[at+1:], "*")))
 		}

@@ -196,3 +196,12 @@ func TestArraysOfWideNumericsAreCharged(t *testing.T) {
 		}
 	}
 }
+
+func TestExplodeACLLimits(t *testing.T) {
+	ctx := &Context{Context: t.Context(), Memory: resource.NewAccount(1 << 20)}
+	for item, code := range map[string]string{"a=?/b": sqlerr.InvalidText, "a=" + strings.Repeat("r", 100_000): sqlerr.OutOfMemory} {
+		if _, err := explodeACL(ctx, []column.Value{hostile.List(schema.Text.AsList(), column.TextValue(item))}); err == nil || sqlerr.Code(err) != code {
+			t.Errorf("%.10s: got %v, want SQLSTATE %s", item, err, code)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package exec
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -18,17 +19,37 @@ func TestGroupsBeyondTheLimit(t *testing.T) {
 	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
 	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyA}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
 	for divideAt, limit := range map[int]int64{0: 7 << 19, 1000: 6 << 20} {
-		// One worker, because with two the outcome depends on scheduling: a worker can only flush its
-		// own groups, and fails if the other holds nearly all of the limit (docs/known-limitations.md).
-		e := New(Config{Workers: -1})
+		e := New(Config{Workers: 1})
 		e.divideAt = divideAt
 		want := merged(t, e, leaf, segs)
 		if got := mergedWith(t, e, leaf, segs, Options{MemoryLimit: limit}); !slices.Equal(got, want) {
 			t.Errorf("divided from %d groups on: %d groups, want %d, or others", divideAt, len(got), len(want))
 		}
+		// A worker that runs ahead leaves half of the limit to the other.
+		alone := New(Config{Workers: 1})
+		alone.divideAt, alone.helpers.Inline = divideAt, math.MaxFloat64
+		if _, stats, err := runLeaf(t, alone, leaf, segs, Options{MemoryLimit: limit}); err != nil || stats.PeakBytes > limit/2 {
+			t.Errorf("one of two workers took %d of %d bytes; error: %v", stats.PeakBytes, limit, err)
+		}
 		_, stats, err := runLeaf(t, e, leaf, segs, Options{MemoryLimit: limit, Wanted: &plan.Wanted{Limit: -1}})
 		if sqlerr.Code(err) != sqlerr.OutOfMemory {
 			t.Errorf("finished groups within %d bytes: %v (peak %d)", limit, err, stats.PeakBytes)
 		}
+	}
+}
+
+// Folding the buffered rows of partitioned groups also leaves half of the limit to the other worker.
+func TestPartitionedGroupsStayWithinTheQuota(t *testing.T) {
+	testutil.Slow(t)
+	const rows, limit = 100_000, 17 << 20
+	segs := []segment.Segment{manySegment("s1", 0, rows, false), manySegment("s2", rows/2, rows, false)}
+	leaf := &plan.Leaf{Cols: manyCols, Aggregate: true, Limit: -1, GroupBy: []plan.Expr{manyB}, Aggs: []plan.AggCall{aggOf(t, "count"), aggOf(t, "sum", manyA)}}
+	e := New(Config{Workers: 1, CacheBytes: -1})
+	e.divideAt, e.helpers.Inline = 1000, math.MaxFloat64
+	if _, stats, err := runLeaf(t, e, leaf, segs, Options{MemoryLimit: limit}); err != nil || stats.PeakBytes > limit/2 {
+		t.Errorf("one of two workers took %d of %d bytes; error: %v", stats.PeakBytes, limit, err)
+	}
+	if got, want := mergedWith(t, e, leaf, segs, Options{MemoryLimit: limit}), merged(t, e, leaf, segs); !slices.Equal(got, want) {
+		t.Errorf("the %d groups differ from the %d groups without a limit", len(got), len(want))
 	}
 }

@@ -42,6 +42,7 @@ type Operator struct {
 	// emit takes groups while rows are read, one goroutine at a time.
 	emit   func(*column.Batch) error
 	giving sync.Mutex
+	sinks  atomic.Int64 // the number of workers that have started
 	// front knows the first groups of the parts that are finished, nil for none.
 	front *frontier
 	// counts is the aggregation of which the result is the number of groups, nil for
@@ -190,6 +191,7 @@ func (op *Operator) NewSink(r *scan.Reader) (scan.Sink, error) {
 	if err := r.Mem.Set(op.planBytes()); err != nil {
 		return nil, err
 	}
+	op.sinks.Add(1)
 	s := &Sink{op: op, r: r, mem: r.Mem, table: newGroupTable(op.plan, r)}
 	for i := range op.Calls {
 		s.aggs = append(s.aggs, s.newState(&op.Calls[i]))
@@ -321,7 +323,7 @@ func (s *Sink) leave() error {
 
 // Consume implements scan.Sink.
 func (s *Sink) Consume(c *scan.Chunk) error {
-	if err := s.relieve(); err != nil {
+	if err := s.relieve(c.N); err != nil {
 		return err
 	}
 	if s.division != nil && s.sp.Stored == nil {

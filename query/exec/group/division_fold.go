@@ -17,8 +17,14 @@ func (d *division) open() *Sink {
 	return s
 }
 
+// foldAll folds the buffered rows of all parts. Groups can take several times the memory of their
+// rows, so a worker that nears its quota flushes instead, which frees each part after folding it.
 func (d *division) foldAll() error {
+	quota := d.s.op.workerQuota()
 	for i := range d.parts {
+		if quota > 0 && d.s.op.flushes() && d.s.Bytes() > quota-quota/4 {
+			return d.s.flush()
+		}
 		if err := d.fold(&d.parts[i]); err != nil {
 			return err
 		}

@@ -19,8 +19,9 @@ func (op *Operator) flushes() bool {
 // Lend tells the sink who works with it while rows are read.
 func (s *Sink) Lend(helper bool, turn *resource.Worker) { s.helper, s.turn = helper, turn }
 
-// relieve hands out the groups if the leaf holds much and this worker a good part of it.
-func (s *Sink) relieve() error {
+// relieve flushes the groups before a chunk of rows is added if the worker would outgrow its quota,
+// or if the leaf is short of memory and the worker holds a large part of it.
+func (s *Sink) relieve(rows int) error {
 	if !s.op.flushes() {
 		return nil
 	}
@@ -28,10 +29,34 @@ func (s *Sink) relieve() error {
 	if err := s.settle(); err != nil {
 		return s.makeRoom(err)
 	}
-	if !m.Pressed() || s.mem.Held()*int64(4*s.op.q.maxWorkers()) < m.Used() {
-		return nil
+	if s.outgrowsQuota(rows) || m.Pressed() && s.mem.Held()*int64(4*s.op.q.maxWorkers()) >= m.Used() {
+		return s.flush()
 	}
-	return s.flush()
+	return nil
+}
+
+// workerQuota returns each worker's part of the memory limit, or 0 if there is no limit. A worker
+// cannot flush the groups of another, so it would fail if the others took the whole limit. One part
+// stays free for a worker that has not started yet.
+func (op *Operator) workerQuota() int64 {
+	return op.q.Mem.Limit / min(op.sinks.Load()+1, int64(op.q.maxWorkers()))
+}
+
+// outgrowsQuota reports whether the worker could be unable to flush within its quota after it has
+// added rows new groups.
+func (s *Sink) outgrowsQuota(rows int) bool {
+	quota, held := s.op.workerQuota(), s.mem.Held()
+	switch {
+	case quota == 0 || held < quota/16:
+		return false
+	case s.division != nil: // Its parts grow in small steps, but a flush first folds the buffered rows.
+		return held > quota/2 && held-s.division.waitingBytes() > quota/8
+	}
+	need := held + s.table.growth(rows) + s.growth(rows)
+	if groups := s.table.n + rows; groups > s.grown {
+		need += s.groupGrowth(2 * groups)
+	}
+	return s.table.n > 0 && need > quota-quota/8
 }
 
 // makeRoom hands out the groups where memory for more was refused.

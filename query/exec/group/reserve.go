@@ -241,8 +241,8 @@ func (s *Sink) statesPerBatch() (groups int, size int64) {
 	}
 	groups = emitGroups
 	most := int64(stateBytes)
-	if limit := s.op.q.Mem.Limit; limit > 0 {
-		most = min(most, limit/16)
+	if quota := s.op.workerQuota(); quota > 0 {
+		most = min(most, quota/16)
 	}
 	if size > most && s.table.n > 0 {
 		groups = max(1, min(groups, int(int64(s.table.n)*most/size)))

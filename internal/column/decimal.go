@@ -162,11 +162,15 @@ func (d Decimal) Cmp(o Decimal) int {
 	case d.Scale > o.Scale:
 		return -o.Cmp(d)
 	}
-	if up, ok := d.Coef.scaledUp(int(o.Scale - d.Scale)); ok {
-		return up.Cmp(o.Coef)
+	const step = len(PowersOfTen) - 1
+	up, ok := d.Coef, true
+	for n := int(o.Scale - d.Scale); n > 0 && ok; n -= step {
+		up, ok = up.scaledUp(min(n, step))
 	}
-	a, b := d.Coef.Big(), o.Coef.Big()
-	return a.Mul(a, Pow10(int(o.Scale-d.Scale))).Cmp(b)
+	if !ok { // d has the larger absolute value, so its sign decides.
+		return d.Coef.Cmp(Int128{})
+	}
+	return up.Cmp(o.Coef)
 }
 
 // String prints the value with exactly Scale fraction digits.

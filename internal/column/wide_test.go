@@ -117,7 +117,7 @@ func TestCompareWideNumerics(t *testing.T) {
 	values := []Value{DecimalValue(NaN), NumericValue(schema.Numeric, Numeric{Infinity: 1}), NumericValue(schema.Numeric, Numeric{Infinity: -1})}
 	zeros := strings.Repeat("0", 300)
 	for _, s := range []string{"0", "0." + zeros, "1", "1." + zeros, "1." + zeros + "1", "3", "4." + zeros, "9e37", "1e38", "2e38", "9e38",
-		"1e-253", "10e-254", "1e-254", "255e-300", "256e-300", "257e-300", "1e1000"} {
+		"1." + zeros[:37], "1e-38", "1e-253", "10e-254", "1e-254", "255e-300", "256e-300", "257e-300", "1e1000"} {
 		values = append(values, value(s), value("-"+s))
 	}
 	for _, a := range values {
@@ -127,8 +127,13 @@ func TestCompareWideNumerics(t *testing.T) {
 			}
 		}
 	}
-	one, huge, tiny := value("1"), value("9e131000"), value("1e-16000")
-	if n := testing.AllocsPerRun(1, func() { CompareNumerics(one, huge); CompareNumerics(tiny, one); CompareNumerics(huge, huge) }); n > 0 {
+	small, one, huge, tiny := value("1e-38"), value("1"), value("9e131000"), value("1e-16000")
+	if n := testing.AllocsPerRun(1, func() {
+		CompareNumerics(one, huge)
+		CompareNumerics(tiny, one)
+		CompareNumerics(huge, huge)
+		CompareNumerics(one, small)
+	}); n > 0 {
 		t.Errorf("got %v allocations, want none", n)
 	}
 }

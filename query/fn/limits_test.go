@@ -205,3 +205,22 @@ func TestExplodeACLLimits(t *testing.T) {
 		}
 	}
 }
+
+func TestWideNumericSeries(t *testing.T) {
+	for arguments, want := range map[string]int{
+		"1e40 3e40 1e40": 3, "1e40 3.5e40 1e40": 3, "3e40 1e40 -1e40": 3, "1e40 1e40 -1": 1, "1e40 0.5e40 1e40": 0, "1 1e40 -1": 0,
+		"-2 1e-16000 1": 3, "-2 -1e-16000 1": 2, "5e37 9e37 2e37": 3,
+	} {
+		var args []column.Value
+		for text := range strings.FieldsSeq(arguments) {
+			v, err := ParseText(nil, []byte(text), schema.Numeric)
+			if err != nil {
+				t.Fatal(err)
+			}
+			args = append(args, v)
+		}
+		if b, err := seriesNumeric(&Context{Context: t.Context()}, args); err != nil || b.N != want {
+			t.Errorf("%s: got %v, %v, want %d rows", arguments, b, err, want)
+		}
+	}
+}

@@ -107,11 +107,12 @@ func seriesNumeric(ctx *Context, args []column.Value) (*column.Batch, error) {
 		if err := seriesEnd(ctx, out); err != nil {
 			return nil, err
 		}
-		var err error
-		if x, err = kernel.AddDecimal(x, by); err != nil {
+		next, err := kernel.AddDecimal(x, by)
+		if err != nil {
 			rest := []column.Value{column.NumericValue(schema.Numeric, kernel.AddNumeric(column.NumericOf(x), column.NumericOf(by)))}
 			return seriesWide(ctx, out, append(rest, column.DecimalValue(to), column.DecimalValue(by)))
 		}
+		x = next
 	}
 	return oneColumn(out), nil
 }
@@ -126,7 +127,14 @@ func seriesWide(ctx *Context, out *column.Vector, args []column.Value) (*column.
 		return nil, errStepZero
 	}
 	next := smallBytes
-	for x.Cmp(to)*by.Coef.Sign() <= 0 {
+	// Count the steps first, because a comparison for each row would rescale a huge bound each time.
+	scale := max(x.Scale, to.Scale, by.Scale)
+	steps := new(big.Int).Sub(to.Scaled(scale), x.Scaled(scale))
+	if steps.Sign() == -by.Coef.Sign() {
+		return oneColumn(out), nil
+	}
+	steps.Quo(steps, by.Scaled(scale))
+	for i := int64(0); !steps.IsInt64() || i <= steps.Int64(); i++ {
 		out.AppendNumeric(x)
 		if err := seriesEnd(ctx, out); err != nil {
 			return nil, err

@@ -117,6 +117,9 @@ func (l *liveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 		if err := schema.CheckField(f, &next.Fields[at]); err != nil {
 			return conflict("schema %q: %v", next.Name, err)
 		}
+		if err := cfg.CheckComparisonType(name, f.Type, next.Fields[at].Type); err != nil {
+			return conflict("schema %q: %v", next.Name, err)
+		}
 	}
 	if len(dropped) > 0 && !l.drop {
 		return conflict("schema %q: dropping column %s of table %q requires force=true; the data stays in the segments, and a rollback restores it",

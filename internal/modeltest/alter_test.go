@@ -76,7 +76,7 @@ func (r *runner) retypeColumn(st step) error {
 			c.typ = typeNamed(pick(st.seed, "wider", from.widensTo...))
 		case c.hasDefault: // The default would have to be converted too.
 			return "", nil
-		case !from.castDiffers && st.seed.chance("text", 50):
+		case from != textType && !from.castDiffers && st.seed.chance("text", 50):
 			c.typ, using = textType, fmt.Sprintf(" USING %s::text", c.name)
 			a.rewrite = func(old row) row { return old }
 		default:

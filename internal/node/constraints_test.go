@@ -300,3 +300,13 @@ func TestDependentViewBlocksColumnRename(t *testing.T) {
 	}
 	scripted(t, conn, "DROP VIEW rename_base CASCADE")
 }
+
+func TestComparisonColumnStaysAnInteger(t *testing.T) {
+	conn := connect(t, sharedNode(t))
+	scripted(t, conn, "CREATE TABLE compared (id int PRIMARY KEY, n int) WITH (mode = upsert, compare_by = n)")
+	_, err := conn.Exec(t.Context(), "ALTER TABLE compared ALTER COLUMN n TYPE float8")
+	if err == nil || sqlState(err) == "40001" || !strings.Contains(err.Error(), "determines the order of rows") {
+		t.Errorf("got %v, want a permanent error about the comparison", err)
+	}
+	scripted(t, conn, "ALTER TABLE compared ALTER COLUMN n TYPE bigint\nDROP TABLE compared")
+}

@@ -2,6 +2,7 @@ package schema
 
 import (
 	"errors"
+	"fmt"
 	"strings"
 )
 
@@ -121,6 +122,17 @@ func CheckKey(old, next *Schema, renamed map[string]string) error {
 	}
 	if changed {
 		return errors.New("the primary key and its types cannot change, because existing rows were deduplicated by it; create a new table")
+	}
+	return nil
+}
+
+// CheckComparisonType rejects a widening of an upsert comparison column or a dedup time column after
+// which the primary-key index could not compare old rows with new ones. The index encodes integers
+// and floats differently.
+func (c *TableConfig) CheckComparisonType(column string, from, to Type) error {
+	compared := c.Upsert != nil && c.Upsert.ComparedBy(column) || c.Dedup != nil && c.Dedup.Time == column
+	if compared && from.IsInteger() && !to.IsInteger() {
+		return fmt.Errorf("cannot change column %q from %s to %s because it determines the order of rows with the same key", column, from, to)
 	}
 	return nil
 }

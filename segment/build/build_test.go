@@ -258,7 +258,7 @@ func TestEveryWideningIsConverted(t *testing.T) {
 					t.Errorf("%v to %v: got the column %+v", from.Type, want.Type, c)
 				}
 			}
-			list, err := convert(&column.Vector{Type: from.Type.AsList(), N: 1, Offsets: []uint32{0, 2}, Elems: old}, want.Type.AsList())
+			list, err := segment.Widen(&column.Vector{Type: from.Type.AsList(), N: 1, Offsets: []uint32{0, 2}, Elems: old}, want.Type.AsList())
 			if err != nil || segment.Compare(want, list.Elems.Value(0)) != 0 || !list.Elems.IsNull(1) {
 				t.Errorf("%v[] to %v[]: got %+v, %v", from.Type, want.Type, list, err)
 			}

@@ -37,9 +37,9 @@ func (s segmentSource) load(f *schema.Field) (*data, error) {
 func (d *data) retype(t schema.Type) (err error) {
 	d.typ = t
 	if d.dict != nil {
-		d.dict, err = convert(d.dict, t)
+		d.dict, err = segment.Widen(d.dict, t)
 	} else if d.values != nil {
-		d.values, err = convert(d.values, t)
+		d.values, err = segment.Widen(d.values, t)
 	}
 	return err
 }

@@ -346,5 +346,13 @@ func gather(seg segment.Segment, rows []uint64, f schema.Field, dst *column.Vect
 		}
 		return n, nil
 	}
-	return n, c.Gather(docs, dst)
+	if err := c.Gather(docs, dst); err != nil || dst.Type == f.Type {
+		return n, err
+	}
+	wider, err := segment.Widen(dst, f.Type) // the segment predates an ALTER COLUMN TYPE
+	if err != nil {
+		return 0, err
+	}
+	*dst = *wider
+	return n, nil
 }

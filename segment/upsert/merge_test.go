@@ -1,6 +1,7 @@
 package upsert
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -136,6 +137,24 @@ func merging(t *testing.T, def *schema.Table, prepare ...func(*Merger)) (add, sh
 		}
 	}
 	return add, shows
+}
+
+func TestGatherWidensOlderRows(t *testing.T) {
+	field := schema.Field{ID: 1, Name: "n", Type: schema.Int32}
+	live, err := mutable.New(mutable.Config{Name: "s", Table: &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{field}}, Config: &schema.TableConfig{}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	v := column.New(field.Type, 1)
+	v.Append(column.IntValue(field.Type, 7))
+	if err := errors.Join(live.Append(&column.Batch{N: 1, Cols: []*column.Vector{v}}), live.Commit(mutable.Commit{})); err != nil {
+		t.Fatal(err)
+	}
+	var got column.Vector
+	field.Type = schema.Float64
+	if n, err := gather(live.Snapshot(), []uint64{0}, field, &got); err != nil || n != 1 || got.Value(0).F != 7 {
+		t.Errorf("got %d rows %+v, %v; want the float 7", n, got, err)
+	}
 }
 
 func cellOf(t *testing.T, typ schema.Type, text string) column.Value {

@@ -1,0 +1,48 @@
+package segment
+
+import (
+	"github.com/alluviumdb/alluvium/internal/column"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Widen returns v as type t. It supports every change that schema.Widens allows, because ALTER TABLE
+// leaves the old type in existing segments. Types with the same representation are only relabeled, so the
+// result may share memory with v. Any other change returns ErrUnsupported.
+func Widen(v *column.Vector, t schema.Type) (*column.Vector, error) {
+	out := *v
+	out.Type = t
+	switch {
+	case v.Kind() == t.Kind() && v.Type.Elem().Kind() == t.Elem().Kind() && sameScale(v.Type, t):
+		return &out, nil
+	case !schema.Widens(v.Type, t):
+		return nil, Unsupportedf("converting a column from type %v to type %v", v.Type, t)
+	case t.List:
+		var err error
+		out.Elems, err = Widen(v.Elems, t.Elem())
+		return &out, err
+	}
+	return widenNumbers(v, t), nil
+}
+
+// widenNumbers converts integers, floats or scaled numerics to a type that holds them exactly.
+func widenNumbers(v *column.Vector, t schema.Type) *column.Vector {
+	out := column.New(t, v.N)
+	for i := range v.N {
+		x := v.Value(i)
+		switch {
+		case t.Kind() == schema.KindDecimal:
+			x.D = column.DecimalFromInt64(x.I, v.Type.Scale)
+		case v.Type.IsInteger() && !t.IsInteger():
+			x.F = float64(x.I)
+		}
+		x.Type = t
+		out.Append(x)
+	}
+	return out
+}
+
+// sameScale reports whether numbers of both types have the same unit.
+func sameScale(a, b schema.Type) bool {
+	scaled := func(t schema.Type) bool { return t.ID == schema.TypeNumeric && t.Elem().Kind() == schema.KindInt64 }
+	return !scaled(a) && !scaled(b) || a.Scale == b.Scale && scaled(a) == scaled(b)
+}

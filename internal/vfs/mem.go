@@ -3,6 +3,7 @@ package vfs
 import (
 	"io"
 	"io/fs"
+	"maps"
 	"path"
 	"sort"
 	"strings"
@@ -105,6 +106,9 @@ func (m *MemFS) Rename(oldName, newName string) error {
 	oldName, newName = path.Clean(oldName), path.Clean(newName)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if m.dirs[oldName] && m.dirs[path.Dir(newName)] {
+		return m.renameDir(oldName, newName)
+	}
 	n := m.names[oldName]
 	if n == nil || !m.dirs[path.Dir(newName)] {
 		return notExist("rename", oldName)
@@ -112,6 +116,29 @@ func (m *MemFS) Rename(oldName, newName string) error {
 	delete(m.names, oldName)
 	m.names[newName] = n
 	return nil
+}
+
+// renameDir moves a directory with its contents. Like the creation of a directory, the move is
+// durable immediately. The caller holds mu.
+func (m *MemFS) renameDir(oldName, newName string) error {
+	if m.dirs[newName] || m.names[newName] != nil {
+		return &fs.PathError{Op: "rename", Path: newName, Err: fs.ErrExist}
+	}
+	moveTree(m.dirs, oldName, newName)
+	moveTree(m.names, oldName, newName)
+	moveTree(m.durable, oldName, newName)
+	return nil
+}
+
+// moveTree replaces the entries at and below newDir with the entries at and below oldDir.
+func moveTree[V any](entries map[string]V, oldDir, newDir string) {
+	maps.DeleteFunc(entries, func(name string, _ V) bool { return strings.HasPrefix(name, newDir+"/") })
+	for name, entry := range maps.Clone(entries) {
+		if name == oldDir || strings.HasPrefix(name, oldDir+"/") {
+			delete(entries, name)
+			entries[newDir+name[len(oldDir):]] = entry
+		}
+	}
 }
 
 // Remove implements FS.

@@ -24,8 +24,8 @@ type FS interface {
 	OpenReadWrite(name string) (File, error)
 	// Map maps a whole file into memory, read-only.
 	Map(name string) (*Mapping, error)
-	// Rename moves a file, replacing what had the new name. The change
-	// survives a crash only after SyncDir of the folder.
+	// Rename moves a file, replacing what had the new name. It also moves a directory to an
+	// unused name. The change survives a crash only after SyncDir of the parent directory.
 	Rename(oldName, newName string) error
 	// Remove deletes a file or an empty folder.
 	Remove(name string) error

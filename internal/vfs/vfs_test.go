@@ -114,6 +114,25 @@ func checkContent(t *testing.T, fsys FS, name, want string) {
 	}
 }
 
+func TestRenameDirectory(t *testing.T) {
+	for name, im := range implementations(t) {
+		t.Run(name, func(t *testing.T) {
+			from, to := filepath.Join(im.dir, "a.tmp"), filepath.Join(im.dir, "a")
+			err := errors.Join(im.fs.MkdirAll(from), WriteFile(im.fs, filepath.Join(from, "f"), []byte("rows")), im.fs.Rename(from, to))
+			if err != nil {
+				t.Fatal(err)
+			}
+			checkContent(t, im.fs, filepath.Join(to, "f"), "rows")
+			if _, err := im.fs.Stat(from); !errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("old name: %v", err)
+			}
+			if mem, ok := im.fs.(*MemFS); ok {
+				checkContent(t, mem.CrashClone(), filepath.Join(to, "f"), "rows")
+			}
+		})
+	}
+}
+
 func TestCrashCloneLosesUnsynced(t *testing.T) {
 	m := NewMem()
 	write := func(name, data string, sync bool) {

@@ -115,6 +115,8 @@ type link struct {
 	down atomic.Bool // every completion call fails
 	// rejectServing makes ServeSegments fail, so that the server is never listed in Serving.
 	rejectServing atomic.Bool
+	// rejectRegistration makes Register fail.
+	rejectRegistration atomic.Bool
 	// lose makes the next n answers to EndSegment get lost: the call is
 	// applied, the caller sees an error.
 	lose atomic.Int32
@@ -137,6 +139,13 @@ func (l *link) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse,
 		return nil, errLink
 	}
 	return res, err
+}
+
+func (l *link) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.RegisterResponse, error) {
+	if l.rejectRegistration.Load() {
+		return nil, errLink
+	}
+	return l.Controller.Register(ctx, r)
 }
 
 func (l *link) ServeSegments(ctx context.Context, r *pb.ServeSegmentsRequest) (*pb.ApplyResponse, error) {

@@ -1,9 +1,13 @@
 package server
 
 import (
+	"context"
+	"errors"
+	"fmt"
 	"math"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/clusterview"
 	"github.com/alluviumdb/alluvium/segment/journal"
 )
@@ -43,6 +47,31 @@ func (c *consumer) releaseUnknownFloor() {
 	if c.floor != nil && c.floor.seq == unknownFloor {
 		c.release()
 	}
+}
+
+// confirmGap returns an error if this replica is new or has lost its disk, and a serving replica may
+// have rows that have expired from the stream. The consumer must then retry the copy. If it stopped
+// at the gap, it would count as a replica without those rows. If it skipped the gap, it would make
+// the other replica discard them.
+func (c *consumer) confirmGap(ctx context.Context) error {
+	s, st := c.srv, c.srv.view.State()
+	seg := st.Segment(c.table.ID, c.name())
+	lostDisk := c.floor != nil && c.floor.seq == unknownFloor
+	if seg == nil || s.serves(seg) && !lostDisk {
+		return nil
+	}
+	probe := &pb.CopySegmentRequest{ProtocolVersion: api.ProtocolVersion, TableId: seg.TableId, Segment: seg.Name, Probe: true}
+	for _, id := range seg.Serving {
+		peer := st.Instances[id]
+		if id == s.cfg.Instance.Id || peer.GetGrpcAddr() == "" {
+			continue
+		}
+		err := s.fromPeer(ctx, peer, probe, func(r *copyReader) error { return r.reaches(c.live.Rows() + 1) })
+		if !errors.Is(err, errFewerRows) && !errors.Is(api.FromStatus(err), api.ErrNotFound) {
+			return fmt.Errorf("records have expired from the stream; waiting to copy their rows from server %s", id)
+		}
+	}
+	return nil
 }
 
 func (c *consumer) refilled() bool { return c.seg.FirstSeq+uint64(c.live.Rows()) >= c.refillTo }

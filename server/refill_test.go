@@ -97,6 +97,21 @@ func (c *cluster) isReady() bool {
 	return ready
 }
 
+// Controllers cannot place replicas on a server that has not registered.
+func TestReadyOnlyAfterRegistration(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newController(t, 1)
+		c.link.rejectRegistration.Store(true)
+		c.start()
+		eventually(t, "the server has the cluster state", func() bool { return c.srv.View().State().Synced })
+		if c.isReady() {
+			t.Error("the server is ready before it has registered")
+		}
+		c.link.rejectRegistration.Store(false)
+		eventually(t, "the server is ready", c.isReady)
+	})
+}
+
 // A rolling update that gives each server an empty disk loses no rows if it waits for readiness.
 func TestReadyOnlyAfterRefill(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
@@ -191,6 +206,58 @@ func TestNoCountGoesBackAfterALostDisk(t *testing.T) {
 		c.stream.Fail(nil)
 		c.holds(150)
 	})
+}
+
+// A replica without rows does not accept a gap while the replica that has them is unreachable.
+func TestExpiredRowsAreRefilledFromAPeer(t *testing.T) {
+	for _, policy := range []string{"stop", "resume"} {
+		t.Run(policy, func(t *testing.T) {
+			testutil.VirtualTime(t, func(t *testing.T) {
+				r := newReplicas(t, 2, 1, 1000, `,"alluvium.on.gap":"`+policy+`"`)
+				intact, wiped := r[0], r[1]
+				loseDiskAndRecords(t, intact, wiped)
+				intact.disconnect()
+				wiped.start()
+				for range 200 {
+					time.Sleep(100 * time.Millisecond)
+					if count, _, err := wiped.total(); err == nil || wiped.isReady() {
+						t.Fatalf("before the rows were copied: count %d, error %v, ready %t", count, err, wiped.isReady())
+					}
+				}
+				intact.srv.Close()
+				intact.start()
+				time.Sleep(copyAgain)
+				intact.holds(50)
+				wiped.holds(50)
+			})
+		})
+	}
+}
+
+// Replicas that have both lost their rows report the gap instead of waiting for each other.
+func TestGapIsReportedIfNoPeerHasTheRows(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		r := newReplicas(t, 2, 1, 1000, "")
+		loseDiskAndRecords(t, r[0], r[1])
+		r[0].srv.Close()
+		mustRemove(t, r[0].data)
+		r[0].start()
+		r[1].start()
+		for _, c := range r {
+			c.stopped()
+			eventually(t, "the server is ready", c.isReady)
+		}
+	})
+}
+
+// loseDiskAndRecords ingests 50 records, stops and wipes one replica, and trims the stream.
+func loseDiskAndRecords(t *testing.T, intact, wiped *cluster) {
+	intact.add(0, 0, 50)
+	intact.holds(50)
+	eventually(t, "both replicas serve", func() bool { return len(intact.segments(pb.SegmentStatus_SEGMENT_CONSUMING)[0].Serving) == 2 })
+	wiped.srv.Close()
+	mustRemove(t, wiped.data)
+	intact.stream.Trim(0, 50)
 }
 
 func TestLostDiskDoesNotOverrideAPause(t *testing.T) {

@@ -431,12 +431,13 @@ func (h *healthBoard) copy() map[string]string {
 }
 
 // Health returns the state of the server's components. It is ready when it has
-// seen the cluster's state and every sealed segment that it should serve is
+// registered, has seen the cluster state, and every sealed segment that it should serve is
 // there; a stream or deep store that is away does not take it out of service.
 func (s *Server) Health() (components map[string]string, ready bool) {
 	st := s.view.State()
 	missing := s.missingSegments(st)
-	return s.components(st, missing), st.Synced && missing == 0
+	registered := st.Instances[s.cfg.Instance.Id] != nil
+	return s.components(st, missing), st.Synced && registered && missing == 0
 }
 
 // diskError returns why the data directory cannot be written, or nil if it can.

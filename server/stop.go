@@ -38,8 +38,13 @@ func (c *consumer) fellBehind(ctx context.Context, out *ingest.OutOfRangeError) 
 		}
 		return c.goOn(ctx, l)
 	}
-	if out.Earliest > out.Wanted && c.rowsFromPeers(ctx) {
-		return true, nil
+	if out.Earliest > out.Wanted {
+		if c.rowsFromPeers(ctx) {
+			return true, nil
+		}
+		if err := c.confirmGap(ctx); err != nil {
+			return false, err
+		}
 	}
 	if out.Earliest <= out.Wanted || def.Config.OnGap != schema.GapResume {
 		c.stop(ctx, def, c.loss(out))
@@ -123,6 +128,9 @@ func (c *consumer) obey(ctx context.Context, order *pb.PartitionResume, out *ing
 // after a while, when the table's definition is no longer def, or when somebody
 // says how to go on.
 func (c *consumer) stop(ctx context.Context, def *schema.Table, why error) {
+	if ctx.Err() != nil { // the cancellation interrupted the search for the rows, so they may not be lost
+		return
+	}
 	if !c.stopped {
 		c.srv.log.Error("partition stopped", "table", c.table.Name, "partition", c.seg.Partition, "err", why)
 	}

@@ -1,12 +1,31 @@
 package server
 
 import (
+	"context"
+	"errors"
 	"strings"
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
+
+// A consumer whose segment moves away while it fetches rows from a peer raises no alarm.
+func TestCanceledConsumerReportsNoGap(t *testing.T) {
+	testutil.VirtualTime(t, func(t *testing.T) {
+		c := newCluster(t, 1, 1000, "")
+		c.add(0, 0, 10)
+		c.holds(10)
+		consumer := c.srv.tables.allConsumers()[0]
+		c.srv.Close()
+		ctx, cancel := context.WithCancel(t.Context())
+		cancel()
+		consumer.stop(ctx, consumer.table, errors.New("rows are missing"))
+		if status, ok := c.srv.health.copy()[consumer.gapKey()]; ok {
+			t.Errorf("health reports %q", status)
+		}
+	})
+}
 
 // stopped waits until the whole cluster knows that partition 0 stands still, and
 // returns why.

@@ -191,7 +191,9 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 		}
 		consumed := slices.Contains(lost.Consuming, name)
 		if consumed && seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING && !goesOnAt(st.Tables[tableID], seg, inst) {
-			return nil, nil, true
+			if inst = pickWithSuccessors(st, st.Tables[tableID], seg, h, avoid); inst == "" {
+				return nil, nil, true
+			}
 		}
 		i, ok := slices.BinarySearchFunc(parts, inst, func(a Assignment, inst string) int { return strings.Compare(a.Instance, inst) })
 		if !ok {
@@ -206,6 +208,21 @@ func (r *Router) Place(st *clusterview.State, tableID uint32, lost Assignment, a
 		}
 	}
 	return parts, unserved, false
+}
+
+// pickWithSuccessors returns a responsive replica that serves seg and all later segments of its
+// partition, or "". A new replica may serve only some of them, and a leaf that has already returned
+// rows cannot be routed again.
+func pickWithSuccessors(st *clusterview.State, t *clusterview.Table, seg *pb.Segment, h *Health, avoid []string) string {
+	if together(t) { // one server must read the whole partition
+		return ""
+	}
+	for _, inst := range api.Serving(seg) {
+		if h.Of(st.Instances[inst]) > Silent && !slices.Contains(avoid, inst) && goesOnAt(t, seg, inst) {
+			return inst
+		}
+	}
+	return ""
 }
 
 // goesOnAt tells whether an instance has all that followed a segment in its partition.

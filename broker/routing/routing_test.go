@@ -245,6 +245,20 @@ func TestPlaceRemembersConsuming(t *testing.T) {
 	}
 }
 
+// During re-replication, only one of the replicas of an ended segment may serve its successor.
+func TestPlacePrefersReplicaWithSuccessors(t *testing.T) {
+	replicas := []string{"b", "c"}
+	for _, complete := range replicas {
+		ended := &pb.Segment{Name: "ended", Replicas: replicas, Status: pb.SegmentStatus_SEGMENT_DURABLE}
+		next := &pb.Segment{Name: "next", Sequence: 1, Replicas: replicas, Serving: []string{complete}, Status: pb.SegmentStatus_SEGMENT_CONSUMING}
+		failed := Assignment{Instance: "a", Segments: []string{"ended"}, Consuming: []string{"ended"}}
+		parts, _, gone := (&Router{}).Place(stateOf(replicas, ended, next), 1, failed, []string{"a"})
+		if gone || len(parts) != 1 || parts[0].Instance != complete {
+			t.Errorf("got %+v, gone %t; want a part on %s", parts, gone, complete)
+		}
+	}
+}
+
 func TestPlaceAvoids(t *testing.T) {
 	two, one := ranged("two", 1, 2), ranged("one", 1, 2)
 	two.Replicas, one.Replicas = []string{"a", "b"}, []string{"a"}

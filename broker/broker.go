@@ -55,6 +55,8 @@ type Config struct {
 	Controller api.Controller
 	// Servers finds servers to send fragments to.
 	Servers scatter.Servers
+	// DisableHedging turns off hedged requests to slow servers. It is for tests.
+	DisableHedging bool
 	// TLS is offered on the PostgreSQL wire; nil means none. RequireTLS and OnlyTLS are those
 	// of pgwire.Config.
 	TLS                 *tls.Config
@@ -130,6 +132,9 @@ func New(cfg Config) *Broker {
 		contact: errors.New("not yet connected"), latest: newLatest()}
 	b.view.WantAnswered(cfg.Instance)
 	b.scatter = scatter.New(b.view, cfg.Servers, cfg.Registerer)
+	if cfg.DisableHedging {
+		b.scatter.DisableHedging()
+	}
 	b.scatter.ShareQuotas(func() int { return int(b.brokers.Load()) })
 	b.scatter.CountBy(cfg.Meter)
 	b.scatter.CloseTimeWith(b.closeTime)

@@ -56,6 +56,8 @@ type Fleet struct {
 	mu     sync.Mutex
 	grades map[string]routing.Grade
 	closed bool
+
+	hedgingDisabled bool // constant after the first query
 }
 
 // New returns a Fleet that pings servers by a function. reg may be nil.

@@ -75,7 +75,11 @@ const (
 func (r Reason) String() string { return [...]string{"failed", "silent", "slow"}[r] }
 
 // Hedge tells whether one more slow part may be asked of a second server.
-func (f *Fleet) Hedge() bool { return f.hedges.spend() }
+func (f *Fleet) Hedge() bool { return !f.hedgingDisabled && f.hedges.spend() }
+
+// DisableHedging makes the Fleet behave as if its budget for hedged requests were always exhausted.
+// It must be called before the first query.
+func (f *Fleet) DisableHedging() { f.hedgingDisabled = true }
 
 // Again counts a part that is asked of another server.
 func (f *Fleet) Again(why Reason) { f.metrics.again[why].Inc() }

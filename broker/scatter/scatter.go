@@ -78,6 +78,9 @@ func New(view *clusterview.View, servers Servers, reg prometheus.Registerer) *Sc
 	return s
 }
 
+// DisableHedging calls peers.Fleet.DisableHedging.
+func (s *Scatter) DisableHedging() { s.fleet.DisableHedging() }
+
 // ShareQuotas has quotas of tables shared by all brokers, of which the function returns
 // the number. It must be called before the first query.
 func (s *Scatter) ShareQuotas(brokers func() int) { s.quotas.brokers = brokers }

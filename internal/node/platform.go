@@ -22,6 +22,8 @@ type Platform struct {
 	OpenSource server.OpenSource
 	// DeepStoreHooks are called around every operation on the deep store.
 	DeepStoreHooks *objstore.Hooks
+	// DisableHedging simulates a broker that has exhausted its budget for hedged requests.
+	DisableHedging bool
 }
 
 func (p Platform) listen(addr string) (net.Listener, error) {

@@ -207,7 +207,7 @@ func (n *Node) startBroker(ctl api.Controller, servers scatter.Servers) (*broker
 	n.report(meter, ctl.Propose)
 	b := broker.New(broker.Config{
 		Instance: inst, Controller: ctl, Servers: servers, TLS: conf, RequireTLS: n.cfg.RequireTLS, Demo: n.cfg.Demo, Secret: n.cfg.Secret,
-		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.ToRoles(),
+		OnlyTLS: n.tls.Required(), Dial: n.dialer(), PeerTLS: n.tls.ToRoles(), DisableHedging: n.cfg.Platform.DisableHedging,
 		Files: copyFiles{n.s3Options(), n.cfg.CopyDir}, KnowsStreamProperty: stream.KnowsProperty, LogConstants: n.cfg.LogConstants,
 		SlowQueryThreshold: n.cfg.SlowQueryThreshold,
 		Memory:             n.memory, Spill: spill, Meter: meter, Logger: n.log.With("role", "broker"), Registerer: n.ofBroker,

@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"net/netip"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -155,7 +156,7 @@ func (c *cluster) config(m *machine) node.Config {
 func (c *cluster) start(m *machine) {
 	p, cfg := c.net.newProcess(m.name, m.ip), c.config(m)
 	cfg.Platform = node.Platform{
-		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir),
+		Listen: p.listen, Dial: p.dial, ServerFS: m.disk.mount(p, cfg.DataDir), DisableHedging: !*hedging,
 		OpenSource: func(_ context.Context, cfg *schema.StreamConfig, _ ingest.Events) (ingest.Source, []string, error) {
 			return remoteSource{c.stream(cfg.Topic), p}, nil, nil
 		},
@@ -230,8 +231,15 @@ func (c *cluster) restore(ctx context.Context) error {
 		c.wipe(m)
 	}
 	controllers := c.role("controller")
-	if _, err := node.Restore(ctx, c.config(controllers[0]), "", false); err != nil {
+	restored, err := node.Restore(ctx, c.config(controllers[0]), "", false)
+	if err != nil {
 		return err
+	}
+	for _, table := range restored.Tables {
+		// DROP TABLE deletes files immediately (docs/known-limitations.md), and migrations drop tables.
+		if missing := table.MissingSegmentRows + table.MissingUnsealedRows; missing > 0 && !strings.HasPrefix(table.Name, "migration_") {
+			return fmt.Errorf("the deep store lacks %d rows of %s that were committed before the recovery point", missing, table.Name)
+		}
 	}
 	for _, m := range c.machines {
 		m.join = m.role == "controller" && m != controllers[0]

@@ -200,6 +200,11 @@ func (c *cluster) replaceServers(ctx context.Context) {
 	for _, m := range c.role("server") {
 		c.stop(m)
 		c.wipe(m)
+		// Without a delay, the few rows of the simulation arrive before the first readiness probe.
+		endDelay := c.net.inject(&linkFault{delay: 500 * time.Millisecond, matches: func(from, to string) bool {
+			return to == m.name && strings.HasPrefix(from, "server")
+		}})
+		time.AfterFunc(2*time.Second, endDelay)
 		c.start(m)
 		c.eventually(func() error { return c.ready(ctx, m) })
 	}

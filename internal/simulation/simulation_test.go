@@ -29,6 +29,7 @@ var (
 	duration    = flag.Duration("sim-time", 0, "start new random seeds for this long; 0 runs one fixed seed")
 	firstSeed   = flag.Uint64("sim-seed", 0, "run this seed, or with -sim-time start at this seed")
 	rounds      = flag.Int("sim-rounds", 4, "rounds of overlapping faults for each seed")
+	hedging     = flag.Bool("sim-hedging", true, "let brokers hedge slow requests, which can hide a replica that hangs")
 	faultFilter = flag.String("sim-faults", "", "inject only the faults whose \"victim: name\" matches this regular expression")
 )
 
@@ -90,7 +91,7 @@ func runSeed(t *testing.T, seed uint64) error {
 	}
 	defer os.RemoveAll(scratch)
 	logPath := filepath.Join(os.TempDir(), fmt.Sprintf("%s-seed-%d.log", filepath.Base(scratch), seed))
-	args := []string{fmt.Sprint("-sim-rounds=", *rounds), "-sim-faults=" + *faultFilter}
+	args := []string{fmt.Sprint("-sim-rounds=", *rounds), fmt.Sprint("-sim-hedging=", *hedging), "-sim-faults=" + *faultFilter}
 	cmd := exec.CommandContext(t.Context(), os.Args[0],
 		slices.Concat(args, []string{"-test.run=^TestSimulation$", "-test.v"})...)
 	// Virtual time leaves little to run in parallel, so seeds use one core each.

@@ -2,6 +2,8 @@ package simulation
 
 import (
 	"context"
+	"errors"
+	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/ingest"
@@ -58,28 +60,60 @@ func (s remoteSource) Open(ctx context.Context, partition uint32, at ingest.Posi
 	return &remoteReader{Reader: r, client: s.client}, nil
 }
 
+// fetchMaxWait is how long the stream waits for records before it sends an empty response.
+const fetchMaxWait = 500 * time.Millisecond
+
+// remoteReader long-polls a partition. Like the readers of real streams, it implements
+// ingest.Listener. Otherwise a server would mistake a cut link for the end of the stream.
 type remoteReader struct {
 	ingest.Reader
 	client *process
 	// inFlight has left the stream but has not arrived. It survives a canceled Fetch.
-	inFlight *ingest.RawBatch
+	inFlight *fetchResponse
+	latest   atomic.Pointer[fetchResponse] // that has arrived
 }
 
-func (r *remoteReader) Fetch(ctx context.Context) (*ingest.RawBatch, error) {
-	if r.inFlight == nil {
-		if err := r.client.net.transmit(ctx, r.client.host, streamHost); err != nil {
-			return nil, err
-		}
-		batch, err := r.Reader.Fetch(ctx)
-		if err != nil {
-			return nil, err
-		}
-		r.inFlight = batch
+type fetchResponse struct {
+	batch *ingest.RawBatch // nil if there were no new records
+	sent  time.Time
+}
+
+func (r *remoteReader) Heard() time.Time {
+	if res := r.latest.Load(); res != nil {
+		return res.sent
 	}
-	if err := r.client.net.transmit(ctx, streamHost, r.client.host); err != nil {
+	return time.Time{}
+}
+
+func (r *remoteReader) Fetch(ctx context.Context) (_ *ingest.RawBatch, err error) {
+	for {
+		if r.inFlight == nil {
+			if r.inFlight, err = r.poll(ctx); err != nil {
+				return nil, err
+			}
+		}
+		if err := r.client.net.transmit(ctx, streamHost, r.client.host); err != nil {
+			return nil, err
+		}
+		res := r.inFlight
+		r.inFlight = nil
+		r.latest.Store(res)
+		if res.batch != nil {
+			return res.batch, nil
+		}
+	}
+}
+
+// poll sends a fetch request and returns the response at the time it leaves the stream.
+func (r *remoteReader) poll(ctx context.Context) (*fetchResponse, error) {
+	if err := r.client.net.transmit(ctx, r.client.host, streamHost); err != nil {
 		return nil, err
 	}
-	batch := r.inFlight
-	r.inFlight = nil
-	return batch, nil
+	waitCtx, cancel := context.WithTimeout(ctx, fetchMaxWait)
+	defer cancel()
+	batch, err := r.Reader.Fetch(waitCtx)
+	if err != nil && (ctx.Err() != nil || !errors.Is(err, context.DeadlineExceeded)) {
+		return nil, err
+	}
+	return &fetchResponse{batch: batch, sent: time.Now()}, nil
 }

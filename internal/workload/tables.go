@@ -71,11 +71,25 @@ func (l *ledger) check(ctx context.Context, c *client) error {
 		}
 		first = end - ledgerWindow
 	}
-	horizon := c.horizon()
-	rows, err := c.readLinearizable(ctx, "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch", first, end)
+	const query = "SELECT batch, count(*), sum(line)::bigint FROM ledger WHERE batch >= %d AND batch < %d GROUP BY batch"
+	// A read with the default consistency may be stale, but must survive the fault of one node.
+	rows, err := c.read(ctx, query, first, end)
 	if err != nil {
 		return err
 	}
+	if err := l.checkBatches(rows, first, end, time.Time{}); err != nil {
+		return err
+	}
+	horizon := c.horizon()
+	if rows, err = c.readLinearizable(ctx, query, first, end); err != nil {
+		return err
+	}
+	return l.checkBatches(rows, first, end, horizon)
+}
+
+// checkBatches checks the result for the batches in [first, end). Batches that were confirmed before
+// horizon must be present.
+func (l *ledger) checkBatches(rows [][]int64, first, end int, horizon time.Time) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	present := map[int]bool{}

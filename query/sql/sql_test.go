@@ -177,8 +177,8 @@ func TestParseErrors(t *testing.T) {
 	f("select * from diff(t, version 1, version 2, keys where , 1)", "42601", "DIFF requires a table and two points in time", "The arguments can be followed by VALID_TIME FROM a TO b, and by KEYS WHERE with a condition on the key.", 45)
 	f("select * from t with shadowed", "42601", "WITH SHADOWED is only allowed after HISTORY(table)", "", 17)
 	f("put into t values (1); select 1 skip unchanged", "42601", "SKIP UNCHANGED is only allowed after the VALUES list or query of PUT INTO", "", 33)
-	f("select a from t where a within period (b)", "42601", "WITHIN requires a period as its right operand", "Use PERIOD (a, b), or the VALID_TIME of another table.", 25)
-	f("select a from t where period (a) contains b", "42601", "CONTAINS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
+	f("select valid_time from t where a within period (b)", "42601", "WITHIN requires a period as its right operand", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
+	f("select valid_time from t where period (a) contains b", "42601", "CONTAINS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 43)
 	f("select a from t where valid_time overlaps b", "42601", "OVERLAPS requires VALID_TIME", "Use PERIOD (a, b), or the VALID_TIME of another table.", 34)
 }
 

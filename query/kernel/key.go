@@ -61,7 +61,8 @@ func AppendKey(dst []byte, v *column.Vector, i int) []byte {
 	case schema.KindBytes:
 		b := v.Bytes(i)
 		if IsStructured(v.Type) {
-			return appendStructuredKey(dst, v.Type, b)
+			// Passing dst would move the stack buffers of all callers to the heap.
+			return append(dst, appendStructuredKey(make([]byte, 0, len(b)+16), v.Type, b)...)
 		}
 		dst = binary.AppendUvarint(dst, uint64(len(b)))
 		return append(dst, b...)

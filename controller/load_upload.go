@@ -312,7 +312,7 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 	switch {
 	case m.Name != name:
-		return invalid("segment %s: the file contains a different segment, %q", name, m.Name)
+		return invalid("segment %s: the file contains segment %q instead", name, m.Name)
 	case m.Table != tab.Name || m.TableID != tab.Id:
 		return invalid("segment %s: the file belongs to table %q with id %d, not to %q with id %d", name, m.Table, m.TableID, tab.Name, tab.Id)
 	case m.Streamed || m.Consuming:

@@ -203,7 +203,7 @@ func (t *importedTable) resumeHalf(ctx context.Context, typ string, streams []ma
 	if len(streams) > 0 {
 		start := fmt.Sprint(streams[0][startKey(streams[0])])
 		if begun = parseOffsets(start); begun == nil {
-			return fmt.Errorf("the table ingests from %s, so copying Pinot's segments would duplicate rows; drop it in Alluvium and import it with --segments", start)
+			return fmt.Errorf("the table already exists with the stream start position %q, so copying Pinot's segments would duplicate rows; drop it in Alluvium and run this command again", start)
 		}
 	}
 	_, err := t.planCopy(ctx, typ, begun)

@@ -255,7 +255,7 @@ func TestMSKWithMutualTLS(t *testing.T) {
 	m.reads("password incorrect", "Mutual TLS", "ssl.keystore.password", "wrong")
 	m.reads("password is wrong", "Mutual TLS", "ssl.keystore.location", "DIR/client.jks", "ssl.keystore.password", "wrong-one")
 	m.reads("could not decrypt the key", "Mutual TLS", "ssl.keystore.location", "DIR/client.jks", "ssl.key.password", "wrong-one")
-	m.reads("found 0 keys", "Mutual TLS", "ssl.keystore.location", "DIR/ca.jks", "ssl.keystore.password", "changeit")
+	m.reads("found 0 private keys", "Mutual TLS", "ssl.keystore.location", "DIR/ca.jks", "ssl.keystore.password", "changeit")
 }
 
 // A reader tells what it lacks, and goes on by itself when that is mended.

@@ -100,7 +100,7 @@ func PutEncrypted(ctx context.Context, s Store, key string, r io.ReadSeeker, siz
 	}
 	info, err := s.Head(ctx, key)
 	if err == nil && info.SSE != sse {
-		err = fmt.Errorf("%w: %s was not encrypted with %s", ErrRefused, s.URI(key), sse)
+		err = fmt.Errorf("%w: %s was stored, but was not encrypted with %s as requested", ErrRefused, s.URI(key), sse)
 	}
 	return info.Storage, err
 }

@@ -135,7 +135,7 @@ func (r *reader) values(t schema.Type, n int) *column.Vector {
 		})
 		for i := range v.Decimals {
 			if v.Decimals[i].IsWide() {
-				r.fail("numeric value has no digits")
+				r.fail("a numeric value has more than 38 digits")
 			}
 		}
 	case schema.KindInterval:

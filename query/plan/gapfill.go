@@ -82,7 +82,8 @@ func (sb *selectBinder) noGapBucket() error {
 	found := false
 	sb.body.eachOutput(func(e Expr) { found = found || contains(e, isGapBucket) })
 	if found {
-		return sqlerr.New(sqlerr.FeatureNotSupported, "no top level %s in GROUP BY clause", fn.GapBucket)
+		return sqlerr.New(sqlerr.FeatureNotSupported, "no top level %s in GROUP BY clause", fn.GapBucket).
+			WithHint("Add the call itself to GROUP BY, not an expression that contains it.")
 	}
 	return nil
 }

@@ -109,7 +109,7 @@ func (o *opener) clear(names []string, rows string) {
 
 var (
 	errNothing   = errors.New("the journal has no usable rows")
-	errBehindEnd = errors.New("all journal entries are past the end of the segment")
+	errBehindEnd = errors.New("all journal entries are past the segment's end offset")
 )
 
 // restore gives a segment the rows of a file and of the blocks before it.

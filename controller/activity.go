@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// How often the leader looks how busy the cluster is, and how much of that it keeps.
+// The sampling interval and the number of samples that the leader retains.
 const (
 	activityPeriod  = 5 * time.Second
 	activitySamples = 720 // an hour
@@ -26,8 +26,8 @@ func (c *Controller) activityRoutes() []route {
 	return []route{{method: "GET", path: "/v1/activity", summary: "Get cluster activity for the last hour, or since the current leader was elected", out: activityList{}, handle: c.getActivity}}
 }
 
-// activitySample is how busy the cluster was at a time. Rates are those since the sample
-// before; -1 is unknown.
+// activitySample is the cluster's load at one time. Rates cover the interval since the previous
+// sample; -1 means unknown.
 type activitySample struct {
 	Time          int64   `json:"timeMillis"`
 	RowsPerSecond float64 `json:"rowsPerSecond"`
@@ -37,7 +37,7 @@ type activitySample struct {
 	Failed        float64 `json:"failedPerSecond"`
 	P50           float64 `json:"p50Millis"`
 	P99           float64 `json:"p99Millis"`
-	ServerCPU     float64 `json:"serverCpu"` // mean busy share of their cores
+	ServerCPU     float64 `json:"serverCpu"` // mean CPU utilization, 0 to 1
 	BrokerCPU     float64 `json:"brokerCpu"`
 	DiskUsed      uint64  `json:"diskUsedBytes"`
 }
@@ -50,9 +50,9 @@ type activityList struct {
 type activityHistory struct {
 	mu      sync.Mutex // guards samples
 	samples []activitySample
-	// Only the goroutine that looks uses the fields below.
+	// Only the sampling goroutine uses the fields below.
 	brokers map[string]queryTotals
-	read    map[partitionID]uint64 // rows that each partition ever had
+	read    map[partitionID]uint64 // cumulative row count by partition
 	at      time.Time
 }
 
@@ -82,7 +82,7 @@ func (c *Controller) getActivity(r *http.Request) (any, error) {
 	return activityList{append([]activitySample{}, c.activity.samples...)}, nil
 }
 
-// keepActivity looks how busy the cluster is until ctx ends.
+// keepActivity samples the cluster's load until ctx is done. It runs on the leader.
 func (c *Controller) keepActivity(ctx context.Context) {
 	c.activity.brokers, c.activity.read = nil, nil
 	for wait := time.Second; sleep(ctx, c.ctx, wait); wait = activityPeriod {
@@ -128,7 +128,7 @@ func (c *Controller) sampleActivity(ctx context.Context) activitySample {
 	return s
 }
 
-// mean is -1 of nothing.
+// mean returns -1 for an empty slice.
 func mean(values []float64) float64 {
 	if len(values) == 0 {
 		return -1
@@ -140,16 +140,16 @@ func mean(values []float64) float64 {
 	return sum / float64(len(values))
 }
 
-// queryTotals are a broker's counters since it began.
+// queryTotals holds a broker's cumulative query counters.
 type queryTotals struct {
 	failed float64
-	// Statements that took no longer than le seconds, rising.
+	// buckets is a cumulative latency histogram, ordered by upper bound in seconds.
 	buckets []timeBucket
 }
 
 type timeBucket struct{ le, count float64 }
 
-// askTotals reads the metrics that a broker shows to everybody who monitors it.
+// askTotals scrapes a broker's metrics endpoint.
 func (c *Controller) askTotals(ctx context.Context, addr string) (queryTotals, error) {
 	ctx, cancel := context.WithTimeout(ctx, activityPeriod/2)
 	defer cancel()
@@ -190,7 +190,7 @@ func readTotals(r io.Reader) (t queryTotals, err error) {
 	return t, lines.Err()
 }
 
-// since returns what was counted after old; a broker that began anew counts from there.
+// since returns the increase over old. After a counter reset it returns t unchanged.
 func (t queryTotals) since(old queryTotals) queryTotals {
 	n := len(t.buckets)
 	if n == 0 || n != len(old.buckets) || t.buckets[n-1].count < old.buckets[n-1].count {
@@ -203,8 +203,8 @@ func (t queryTotals) since(old queryTotals) queryTotals {
 	return out
 }
 
-// rates fills in what brokers did between two looks. Of a new one nothing is known: it
-// may have counted for days.
+// rates computes rates and latencies between two scrapes. It skips brokers without a previous
+// scrape, whose counters may cover days.
 func (s *activitySample) rates(before, now map[string]queryTotals, seconds float64) {
 	var sum queryTotals
 	for id, t := range now {
@@ -217,7 +217,7 @@ func (s *activitySample) rates(before, now map[string]queryTotals, seconds float
 		if sum.buckets == nil {
 			sum.buckets = make([]timeBucket, len(of.buckets))
 		}
-		for i := range min(len(sum.buckets), len(of.buckets)) { // all brokers have the same
+		for i := range min(len(sum.buckets), len(of.buckets)) { // all brokers use the same bounds
 			sum.buckets[i].le = of.buckets[i].le
 			sum.buckets[i].count += of.buckets[i].count
 		}
@@ -229,8 +229,8 @@ func (s *activitySample) rates(before, now map[string]queryTotals, seconds float
 	s.P50, s.P99 = quantile(sum.buckets, 0.5), quantile(sum.buckets, 0.99)
 }
 
-// quantile returns milliseconds, -1 when nothing was counted. Within a bucket times are
-// taken to be spread evenly.
+// quantile estimates a latency quantile in milliseconds by linear interpolation within a bucket. It
+// returns -1 for an empty histogram.
 func quantile(buckets []timeBucket, q float64) float64 {
 	all := buckets[len(buckets)-1].count
 	if all <= 0 {

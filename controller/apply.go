@@ -20,7 +20,7 @@ import (
 // applyDocument is one document of a set that describes the cluster: Pinot's schema,
 // table config or both together, tenant, role, or {"clusterConfigs": {…}}.
 type applyDocument struct {
-	// Source says where the document comes from, for messages.
+	// Source names the document's origin in messages.
 	Source   string          `json:"source"`
 	Document json.RawMessage `json:"document"`
 }
@@ -29,7 +29,7 @@ type applyRequest struct {
 	Documents []applyDocument `json:"documents"`
 }
 
-// What is done with a thing that documents describe.
+// The actions that apply can take on an object.
 const (
 	applyNone   = "none"
 	applyCreate = "create"
@@ -37,7 +37,7 @@ const (
 	applyDelete = "delete"
 )
 
-// appliedThing is a table, schema or setting with what is done about it.
+// appliedThing is the planned or executed action on one object.
 type appliedThing struct {
 	Kind        string       `json:"kind" enum:"table,schema,setting,tenant,role"`
 	Name        string       `json:"name"`
@@ -50,11 +50,11 @@ type appliedThing struct {
 
 type applyResult struct {
 	DryRun  bool           `json:"dryRun"`
-	Changed bool           `json:"changed"` // or would be
+	Changed bool           `json:"changed"` // in a dry run, whether anything would change
 	Things  []appliedThing `json:"things"`
 }
 
-// described is what a set of documents says, by name.
+// described indexes the submitted documents by kind and name.
 type described struct {
 	schemas, tables, settings, tenants, roles map[string]applyDocument
 
@@ -62,7 +62,7 @@ type described struct {
 	errs []error
 }
 
-// describe sorts documents by what they are about. Nothing may be said twice.
+// describe classifies documents. Defining an object twice is an error.
 func describe(docs []applyDocument) *described {
 	d := &described{schemas: map[string]applyDocument{}, tables: map[string]applyDocument{}, settings: map[string]applyDocument{},
 		tenants: map[string]applyDocument{}, roles: map[string]applyDocument{}}
@@ -146,14 +146,14 @@ func once(m map[string]applyDocument, name string, doc applyDocument) error {
 	return nil
 }
 
-// applyPlan is what has to be done, and the commands that do it.
+// applyPlan holds the commands that bring the cluster to the submitted state.
 type applyPlan struct {
 	c      *Controller
-	drop   bool // columns that schemas lack
+	drop   bool // allow dropping columns
 	things []appliedThing
 	cmds   []*pb.Command
 	errs   []error
-	// roleDocs are carried out behind cmds.
+	// roleDocs are applied after cmds.
 	roleDocs     []*roleDoc
 	changesRoles bool
 }
@@ -169,12 +169,12 @@ func (p *applyPlan) add(t appliedThing, cmd *pb.Command) {
 	}
 }
 
-// fail keeps the fault of a document. All are told at once.
+// fail records an error, so that all errors can be reported together.
 func (p *applyPlan) fail(doc applyDocument, err error) {
 	p.errs = append(p.errs, fmt.Errorf("%s: %w", doc.Source, err))
 }
 
-// plan compares what documents say with the state.
+// plan compares the documents with the cluster state.
 func (p *applyPlan) plan(r *http.Request, d *described) {
 	p.tenants(d)
 	tables := d.tableNames()
@@ -192,15 +192,15 @@ func (p *applyPlan) plan(r *http.Request, d *described) {
 	p.roles(d)
 }
 
-// describedTable is a table config that was read.
+// describedTable is a parsed table config.
 type describedTable struct {
 	*definition
 	doc applyDocument
-	tab *pb.Table // as it is, nil for a new one
+	tab *pb.Table // the existing table, or nil
 }
 
-// table plans the table configs of one name, with its schema where that is described as
-// well. What exists comes first: a new half takes its schema.
+// table plans the table configs of one name, and the schema if it was submitted. Existing tables
+// come first, because a table that completes a hybrid pair inherits the other's schema.
 func (p *applyPlan) table(r *http.Request, name string, docs *described) {
 	var there, fresh []describedTable
 	for _, typ := range []string{"REALTIME", "OFFLINE", ""} {
@@ -247,8 +247,8 @@ func (p *applyPlan) table(r *http.Request, name string, docs *described) {
 	}
 }
 
-// redefine plans the change of a table that exists. The other half of a hybrid one was
-// done with the first.
+// redefine plans a change to an existing table. done means that the command for the other table of
+// a hybrid pair already covers it.
 func (p *applyPlan) redefine(ctx context.Context, thing appliedThing, doc applyDocument, tab *pb.Table, d *definition, l liveChange, done bool) {
 	cmd, err := p.c.redefine(ctx, tab, d, l)
 	if err == nil {
@@ -276,7 +276,7 @@ func (p *applyPlan) schema(r *http.Request, name string, doc applyDocument) {
 	}
 	st := p.c.State()
 	thing := appliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.warnings}
-	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either half, if there are two
+	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either table of a hybrid pair
 		if d, err = p.c.readTable(tab.ConfigJson, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
@@ -301,8 +301,8 @@ func (p *applyPlan) schema(r *http.Request, name string, doc applyDocument) {
 		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: columnNames(d.schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tableKeys(d.schema, nil)}}})
 }
 
-// tenants plans the instances that tenants lack. Tenants that have more keep them,
-// and are never pruned: their tables may need them.
+// tenants plans tagging the instances that tenants lack. Tenants are never shrunk or pruned,
+// because their tables may need the instances.
 func (p *applyPlan) tenants(d *described) {
 	var taken []string
 	for _, name := range slices.Sorted(maps.Keys(d.tenants)) {
@@ -354,8 +354,8 @@ func (p *applyPlan) setting(name string, doc applyDocument) {
 	p.add(thing, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
 }
 
-// prune plans the deletion of what no document describes, among the kinds that some
-// document is about: a folder of settings says nothing of tables.
+// prune plans the deletion of objects that no document defines. Only the kinds that appear in the
+// documents are pruned, so a directory of settings deletes no tables.
 func (p *applyPlan) prune(d *described) {
 	st := p.c.State()
 	if d.any.tables {
@@ -393,7 +393,7 @@ func (p *applyPlan) prune(d *described) {
 	}
 }
 
-// commit makes all changes of the plan in one entry of the log, or none, and then those of roles.
+// commit applies the plan atomically, and then the role changes in a second log entry.
 func (p *applyPlan) commit(ctx context.Context) error {
 	if err := p.c.proposeTogether(ctx, p.cmds); err != nil {
 		return err
@@ -404,7 +404,7 @@ func (p *applyPlan) commit(ctx context.Context) error {
 	return p.commitRoles(ctx)
 }
 
-// postApply brings the cluster to what documents say. What is there already stays.
+// postApply reconciles the cluster with the submitted documents. It is idempotent.
 func (c *Controller) postApply(r *http.Request) (any, error) {
 	var flags [3]bool
 	for i, name := range []string{"dryRun", "prune", "force"} {

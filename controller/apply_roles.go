@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-// roles plans those that documents describe, against the state as the rest of the plan leaves it. No role is ever pruned:
-// who is not in a folder may have been made by SQL.
+// roles plans role changes against the state that the rest of the plan produces. Roles are never
+// pruned, because they may have been created with SQL.
 func (p *applyPlan) roles(d *described) {
 	if len(d.roles) == 0 || len(p.errs) > 0 {
 		return
@@ -59,7 +59,7 @@ func (p *applyPlan) roles(d *described) {
 	p.changesRoles = len(cmds) > 0
 }
 
-// supposing returns a state as commands would leave it.
+// supposing returns the roles as they would be after cmds, without proposing anything.
 func (c *Controller) supposing(st *state.State, cmds []*pb.Command) (roleState, error) {
 	d := &definer{c: c, st: st}
 	for _, cmd := range cmds {
@@ -70,7 +70,8 @@ func (c *Controller) supposing(st *state.State, cmds []*pb.Command) (roleState, 
 	return c.roleState(d.st), nil
 }
 
-// commitRoles is a second entry of the log: grants name tables by the ids that these have got in the first.
+// commitRoles needs its own log entry, because grants refer to table IDs that the first entry
+// assigns.
 func (p *applyPlan) commitRoles(ctx context.Context) error {
 	cmds, err := p.c.roleState(p.c.State()).commands(p.roleDocs...)
 	if err != nil {

@@ -33,7 +33,7 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	return out
 }
 
-// actions names what was done, in order.
+// actions lists the result's actions in order.
 func (r applyResult) actions() string {
 	var out []string
 	for _, t := range r.Things {
@@ -68,7 +68,7 @@ func testApply(t *testing.T) {
 		t.Error("applying the same again wrote to the log")
 	}
 
-	// One document that is wrong keeps all from being applied, and all faults are told.
+	// One invalid document fails the whole request, and all errors are reported.
 	res := n.apply(t, "", 400, strings.Replace(testTable, `"ts"`, `"tss"`, 1), strings.Replace(settings, "1m", "soon", 1), `{"x":1}`, other, other)
 	for _, want := range []string{"a.json: table config", "b.json: alluvium.reassign.grace", "c.json: is not a schema", "e.json: other is also defined in d.json"} {
 		if !strings.Contains(res.Things[0].Note, want) {
@@ -82,7 +82,7 @@ func testApply(t *testing.T) {
 		t.Errorf("differences %v", res.Things[0].Differences)
 	}
 
-	// Two tenants share the free servers out.
+	// Two tenants get different untagged servers.
 	const tenant = `{"tenantName":"NAME","tenantRole":"SERVER","numberOfInstances":1}`
 	for _, id := range []string{"Server_1", "Server_2"} {
 		register(t, n, serverInstance(id, 1))

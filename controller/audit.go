@@ -23,8 +23,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Blocks of the audit trail become an object of the deep store when their lines have auditRunBytes, or the
-// oldest is auditRunAge old. A page has about as many bytes, in at most auditPageBlocks.
+// Audit blocks move to the deep store once they hold auditRunBytes of text or the oldest reaches
+// auditRunAge. A page holds about half as many bytes, in at most auditPageBlocks blocks.
 const (
 	auditRunBytes   = 8 << 20
 	auditRunAge     = time.Hour
@@ -42,10 +42,11 @@ func checkReceiver(address string) error {
 	return err
 }
 
-// auditPolicy returns what is to be recorded, nil for nothing.
+// auditPolicy returns the audit policy, or nil if auditing is off.
 func (c *Controller) auditPolicy() *audit.Policy { return audit.PolicyOf(c.State().Setting) }
 
-// mayAudit refuses to turn the audit on where entries would have no place, or would not be made.
+// mayAudit rejects a command that enables auditing if there is no deep store or a live broker does
+// not support it.
 func (c *Controller) mayAudit(cmd *pb.Command) error {
 	for _, part := range cmd.GetBatch().GetCommands() {
 		if err := c.mayAudit(part); err != nil {
@@ -66,7 +67,7 @@ func (c *Controller) mayAudit(cmd *pb.Command) error {
 	return nil
 }
 
-// auditFaults say what does not work of the leader's work on the trail, by the name of a component of its health.
+// auditFaults maps a health component to its last error message.
 type auditFaults struct{ sync.Map }
 
 const auditStore = "audit trail"
@@ -81,15 +82,14 @@ func (c *Controller) noteAuditFault(component string, err error) {
 	}
 }
 
-// addTo adds the faults to the components of a health.
+// addTo adds the errors to a health report.
 func (f *auditFaults) addTo(health map[string]string) {
 	for component, why := range f.Range {
 		health[component.(string)] = why.(string)
 	}
 }
 
-// keepAudit moves the trail to the deep store, ends what retention does not keep and sends it on, as long as
-// this controller leads.
+// keepAudit archives, expires and forwards the audit log until ctx is done. It runs on the leader.
 func (c *Controller) keepAudit(ctx context.Context) {
 	defer c.auditFaults.Clear()
 	senders := auditSenders{}
@@ -113,8 +113,8 @@ func (c *Controller) tendAudit(ctx context.Context, t *pb.TendAudit) error {
 
 func auditPrefix(cluster string) string { return "audit/" + cluster + "/" }
 
-// archiveAudit puts objects in the place of the blocks that are due. An object is in the deep store before the
-// state names it.
+// archiveAudit moves the blocks that are due to the deep store. Each object is uploaded before the
+// state refers to it.
 func (c *Controller) archiveAudit(ctx context.Context, runBytes uint64) error {
 	for {
 		st := c.State()
@@ -141,7 +141,8 @@ func (c *Controller) archiveAudit(ctx context.Context, runBytes uint64) error {
 
 var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the audit log: this controller has no deep store (--deep-store)")
 
-// dueAudit returns the blocks of the next object, none while they are few and young.
+// dueAudit returns the blocks for the next object, or nil until the size or age threshold is
+// reached.
 func dueAudit(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
 	size := uint64(0)
 	for b := range st.AuditBlocks(st.AuditHead().GetArchived() + 1) {
@@ -156,7 +157,7 @@ func dueAudit(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.Aud
 	return nil
 }
 
-// joinAudit makes one block of several, and its data.
+// joinAudit merges consecutive blocks and returns the result with its compressed data.
 func joinAudit(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err error) {
 	run = &pb.AuditBlock{First: blocks[0].First, Prev: blocks[0].Prev, MinMicros: blocks[0].MinMicros}
 	var entries []byte
@@ -172,8 +173,8 @@ func joinAudit(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err er
 	return run, data, nil
 }
 
-// expireAudit deletes the oldest objects of the trail, as far as they are too old or too many, after an entry
-// has said so.
+// expireAudit deletes archived objects that exceed the age or size limit. It first records the
+// deletion in the audit log.
 func (c *Controller) expireAudit(ctx context.Context, now time.Time) error {
 	st := c.State()
 	p, stored := audit.Read(st.Setting), int64(st.AuditHead().GetStoredBytes())
@@ -206,8 +207,8 @@ func (c *Controller) expireAudit(ctx context.Context, now time.Time) error {
 	return c.sweepAudit(ctx, path.Dir(last.Object)+"/", last.Last)
 }
 
-// sweepAudit deletes the objects below a prefix that begin with entries up to one: also such that a leader who
-// was stopped has left.
+// sweepAudit deletes the objects under prefix whose first entry is at most upTo, including
+// leftovers of an interrupted leader.
 func (c *Controller) sweepAudit(ctx context.Context, prefix string, upTo uint64) error {
 	var keys []string
 	end := fmt.Sprintf("%s%020d", prefix, upTo+1)
@@ -223,7 +224,7 @@ func (c *Controller) sweepAudit(ctx context.Context, prefix string, upTo uint64)
 	return err
 }
 
-// ReadAudit implements api.Controller.
+// ReadAudit returns a page of audit blocks after catching up with the leader.
 func (c *Controller) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
@@ -251,7 +252,7 @@ func (g *grpcService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.Au
 	return res, api.ToStatus(err)
 }
 
-// auditWithin returns the blocks that may have entries within the bounds of a request, in its order.
+// auditWithin returns the blocks that overlap the requested range, in the requested order.
 func auditWithin(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
 	for b := range st.AuditBlocks(r.From) {
 		if b.First > r.To {
@@ -267,7 +268,7 @@ func auditWithin(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
 	return out
 }
 
-// auditData returns a block with its data.
+// auditData returns b with its data, which it reads from the deep store if necessary.
 func (c *Controller) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
 	if b.Object == "" {
 		return b, nil
@@ -290,8 +291,8 @@ func (c *Controller) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.Audit
 	return b, nil
 }
 
-// auditLines returns a page of the trail's lines from an entry on, or from the first that is kept, and the number
-// of the first. They are checked against the hashes of the state.
+// auditLines returns a page of entries, starting at from or at the oldest retained entry, and the
+// number of the first one. It verifies them against the hashes in the state.
 func (c *Controller) auditLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
 	size := uint64(0)
 	for b := range c.State().AuditBlocks(from) {

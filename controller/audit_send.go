@@ -12,18 +12,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit/sink"
 )
 
-// A receiver has sendTimeout to take a page, and is left alone for sendPause after it did not.
+// The timeout for sending one page, and the backoff after a failure.
 const (
 	sendTimeout = 30 * time.Second
 	sendPause   = 2 * time.Second
 )
 
-// auditSenders are the leader's goroutines that send the trail on, by the name of their receiver.
+// auditSenders holds the forwarding goroutines by receiver name.
 type auditSenders map[string]*auditSender
 
 type auditSender struct {
 	address string
-	stop    func() // and waits
+	stop    func() // cancels the goroutine and waits for it
 }
 
 func (all auditSenders) stop() {
@@ -32,7 +32,7 @@ func (all auditSenders) stop() {
 	}
 }
 
-// auditReceivers returns the addresses of receivers by their names.
+// auditReceivers returns the addresses of the configured receivers by name.
 func auditReceivers(st *state.State) map[string]string {
 	out := map[string]string{}
 	for key, address := range st.Settings() {
@@ -43,7 +43,7 @@ func auditReceivers(st *state.State) map[string]string {
 	return out
 }
 
-// matchSenders makes the senders those that the settings ask for.
+// matchSenders starts and stops senders to match the settings.
 func (c *Controller) matchSenders(ctx context.Context, senders auditSenders) {
 	st := c.State()
 	wanted := auditReceivers(st)
@@ -56,7 +56,7 @@ func (c *Controller) matchSenders(ctx context.Context, senders auditSenders) {
 	}
 	for name := range st.AuditHead().GetSent() {
 		if wanted[name] == "" {
-			_ = c.tendAudit(ctx, &pb.TendAudit{Receiver: name}) // or the next time
+			_ = c.tendAudit(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
 		}
 	}
 	for name, address := range wanted {
@@ -73,8 +73,8 @@ func (c *Controller) matchSenders(ctx context.Context, senders auditSenders) {
 	}
 }
 
-// keepSending sends the trail to a receiver until ctx ends. How far it is stands in the state, so that a new leader
-// goes on there: the receiver gets each entry at least once.
+// keepSending forwards the audit log to one receiver until ctx is done. Its position is stored in
+// the cluster state, so delivery is at least once across leader changes.
 func (c *Controller) keepSending(ctx context.Context, name, address string) {
 	for {
 		err := c.sendTo(ctx, name, address)

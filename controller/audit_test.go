@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// trail returns the entries that are kept, checked.
+// trail returns the retained audit entries after verifying their hash chain.
 func (n *testNode) trail(t *testing.T, change ...func(*http.Request)) (out []*audit.Line) {
 	t.Helper()
 	status, text := n.call(t, "GET", auditEntriesPath, "", change...)
@@ -58,7 +58,7 @@ func testAuditOfCalls(t *testing.T) {
 	root, ann := as("root", "hunter2 of root"), as("ann", "hunter2 of ann")
 	n.call(t, "POST", "/users", `{"username":"root","password":"hunter2 of root","role":"ADMIN"}`)
 	n.call(t, "POST", "/users", `{"username":"ann","password":"hunter2 of ann","role":"USER"}`, root)
-	n.call(t, "DELETE", "/tables/none", "", root) // of a kind that is not asked for
+	n.call(t, "DELETE", "/tables/none", "", root) // this kind is not audited
 	n.call(t, "DELETE", "/tables/none", "", ann)
 	n.call(t, "GET", auditEntriesPath, "", ann)
 	n.call(t, "GET", "/tables", "", as("ann", "hunter2"))

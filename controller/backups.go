@@ -25,10 +25,10 @@ import (
 )
 
 const (
-	// maxManifestBytes bounds a manifest, which is one message of Protobuf. A segment with twenty
-	// columns takes about a kilobyte.
+	// maxManifestBytes limits a manifest, which is a single protobuf message. A segment with twenty
+	// columns takes about 1 KB.
 	maxManifestBytes = 2000 << 20
-	// manifestPause is how often those look at the state who wait for segments.
+	// manifestPause is how often awaitState checks the state.
 	manifestPause = 50 * time.Millisecond
 	maxBackupName = 200
 )
@@ -38,7 +38,8 @@ var (
 	castagnoli      = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// manifest seals a table and describes it once all that it had is in the deep store.
+// manifest seals a table, waits up to limit for its segments to reach the deep store, and returns
+// their manifest.
 func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
 	if tab.Temporal || c.State().OtherHalf(tab) != nil {
 		if err := c.allKnow("backups, clones and branches of temporal and hybrid tables", knowsAncestors); err != nil {
@@ -69,7 +70,8 @@ func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly boo
 	return m, err
 }
 
-// awaitState returns the first state that is as wanted, or the last one that was looked at.
+// awaitState polls until wanted is true or limit has passed. It returns the last state and whether
+// wanted was true.
 func (c *Controller) awaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -82,7 +84,7 @@ func (c *Controller) awaitState(ctx context.Context, limit time.Duration, wanted
 	}
 }
 
-// filesOf returns the files of a manifest as commands name them, and what they amount to.
+// filesOf returns the files of a manifest, their live rows and their size in bytes.
 func filesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 	for _, seg := range slices.Concat(m.GetSegments(), m.GetOffline().GetSegments()) {
 		if seg.Uri == "" {
@@ -97,8 +99,8 @@ func filesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 	return files, rows, size
 }
 
-// backUp puts a manifest into the deep store, and has its files kept. The manifest tells the least
-// and greatest value of each column, so it is encrypted as the segments are.
+// backUp uploads a manifest and registers a backup that pins its files. The manifest contains
+// column minimums and maximums, so it is encrypted like the segments.
 func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
 	for _, half := range state.Halves(m) {
@@ -122,7 +124,7 @@ func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*
 	if m.Offline != nil {
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
-	// The manifest of a backup that is refused is an orphan, and found as such.
+	// If the command is rejected, orphan deletion removes the manifest.
 	if err := c.proposeLarge(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
 		return nil, err
 	}
@@ -130,7 +132,7 @@ func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*
 	return c.State().Backup(name), nil
 }
 
-// errManifestLost tells that no waiting brings the manifest of a backup back.
+// errManifestLost marks a permanent failure to read a manifest.
 var errManifestLost = errors.New("backup manifest is missing or corrupt")
 
 // readManifest reads the manifest of a backup.
@@ -157,8 +159,8 @@ func (c *Controller) readManifest(ctx context.Context, b *pb.Backup) (*pb.Manife
 	return m, proto.Unmarshal(raw, m)
 }
 
-// definitionsOf returns the definition of a table of a manifest under a new name, or those of its halves.
-// configs is nil, a config in the place of that of its type, or an object with configs by their types.
+// definitionsOf returns the definitions of a manifest's one or two tables under a new name. configs
+// is nil, one replacement config, or an object with configs by table type.
 func (c *Controller) definitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*definition, error) {
 	byType, err := configsByType(m, configs)
 	if err != nil {
@@ -194,8 +196,8 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 	return nil, invalid(`table config: for a hybrid table, specify a tableType or use {"REALTIME": …, "OFFLINE": …}`)
 }
 
-// definitionOf returns the definition of a table of a manifest under a new name, with another config
-// unless that is nil. The secrets of its stream are those of a table of the same lineage.
+// definitionOf returns the definition of a manifest's table under a new name. A non-nil config
+// replaces the original. Stream secrets come from a table of the same lineage.
 func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*definition, error) {
 	was, err := api.DecodeTable(m.Table)
 	if err != nil {
@@ -233,7 +235,8 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 	return d, errors.Join(c.checkConfig(ctx, was, d.config), c.checkPlacement(ctx, d.typ, d.config), c.checkAdded(ctx, &schema.TableConfig{}, d.config))
 }
 
-// adopt makes a table with the segments of a manifest, all of it or nothing.
+// adopt atomically creates the tables in list with the segments of a manifest. words describes the
+// change in the version history.
 func (c *Controller) adopt(ctx context.Context, list []*definition, m *pb.Manifest, words string, consume bool) error {
 	err := c.allKnow("tables that share files", knowsSharedFiles)
 	if err == nil && m.Table.Temporal {
@@ -257,7 +260,7 @@ func (c *Controller) adopt(ctx context.Context, list []*definition, m *pb.Manife
 	return nil
 }
 
-// served tells whether some server answers for each segment of a table.
+// served reports whether every visible segment of a table has a serving replica.
 func served(st *state.State, name string) bool {
 	for _, tab := range st.TablesNamed(name) {
 		for seg := range st.TableSegments(tab.Id) {
@@ -285,8 +288,8 @@ func relatives(st *state.State, tab *pb.Table) (out []string) {
 	return out
 }
 
-// ownerless returns a function that tells manifests of no backup, and ledgers of files that no table
-// or backup goes on with.
+// ownerless returns a predicate for deep store keys that matches manifests without a backup, and
+// file ledgers without a table or backup.
 func ownerless(st *state.State) func(key string) bool {
 	lineages, manifests := map[string]bool{}, []string{}
 	for tab := range st.Tables() {

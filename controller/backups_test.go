@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// withFiles returns a controller with a server of a release, and the table events without a stream.
+// withFiles returns a controller with one server of a given version and an OFFLINE table.
 func withFiles(t *testing.T, format, commands uint32) (*testNode, *pb.Table) {
 	deep, err := objstore.Open(t.Context(), "file://"+t.TempDir(), objstore.Options{})
 	if err != nil {
@@ -33,7 +33,7 @@ func withFiles(t *testing.T, format, commands uint32) (*testNode, *pb.Table) {
 	return n, n.State().TableByName("events")
 }
 
-// A manifest that is too large for a message between roles becomes a table, of which watchers hear.
+// A manifest that exceeds the gRPC message limit can be restored, and watchers receive the table.
 func TestLargeManifest(t *testing.T) {
 	testutil.Slow(t)
 	testutil.VirtualTime(t, testLargeManifest)
@@ -85,7 +85,7 @@ func testLargeManifest(t *testing.T) {
 	}
 }
 
-// What a server of an older release would get wrong is refused until it is upgraded.
+// Features that an older server would mishandle are rejected until it is upgraded.
 func TestSharingWaitsForUpgrades(t *testing.T) { testutil.VirtualTime(t, testSharingWaitsForUpgrades) }
 
 func testSharingWaitsForUpgrades(t *testing.T) {

@@ -16,10 +16,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// BatchFile is a file that a table's config names.
+// BatchFile is an input file of a table's batch ingestion config.
 type BatchFile struct {
 	Source schema.BatchSource
-	// Path, Format, Bytes and Version are what the reader of files found.
+	// Path, Format, Version and Bytes come from listing the source.
 	Path, Format, Version string
 	Bytes                 int64
 	// Marks are as in pb.Load.Files.
@@ -27,25 +27,26 @@ type BatchFile struct {
 }
 
 const (
-	// batchPeriod is how often the files of a table without a schedule are looked at.
+	// batchPeriod is the polling interval for tables without a schedule.
 	batchPeriod = time.Minute
-	// batchesAtOnce bounds the tables that are loaded side by side: one with large files must not hold up all others.
+	// batchesAtOnce is above one so that a table with large files does not block all others.
 	batchesAtOnce = 2
-	// maxBatchFiles bounds a load that adds rows. The other files come with the next ones.
+	// maxBatchFiles limits an appending load. Later loads pick up the remaining files.
 	maxBatchFiles = 1000
 )
 
-// batchTable is what the leader remembers of a table whose files it loads.
+// batchTable is the scheduler's state for one table.
 type batchTable struct {
 	msg     *pb.Table
 	def     *schema.Table // nil for a table that loads nothing
 	next    time.Time
 	running atomic.Bool
-	fault   string // of the last look; it belongs to who runs
+	fault   string // error of the last run; owned by the running goroutine
 }
 
-// keepBatches loads the files of tables with SegmentGenerationAndPushTask, and materialized views: at once, and then by their schedules.
-// Nothing of it has to outlast a leader, for the state knows which files a table has.
+// keepBatches loads tables that have a SegmentGenerationAndPushTask or are materialized views,
+// immediately and then on their schedules. It runs on the leader. The cluster state records the
+// loaded files, so a new leader needs no handoff.
 func (c *Controller) keepBatches(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -76,7 +77,7 @@ func (c *Controller) keepBatches(ctx context.Context) {
 	}
 }
 
-// due tells whether it is time to look at the files of a table, and if so notes the next time.
+// due reports whether the table should be loaded now, and if so schedules the next run.
 func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 	if b.msg.GetVersion() != tab.Version {
 		b.def, b.next = loadsFiles(tab), now
@@ -91,7 +92,7 @@ func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 	return true
 }
 
-// loadsFiles returns the definition of a table that names files to load or is a view, else nil.
+// loadsFiles returns the definition of a table that has a loadTask, or nil.
 func loadsFiles(tab *pb.Table) *schema.Table {
 	def, err := api.DecodeTable(tab)
 	if err != nil || loadTask(def) == "" {
@@ -100,7 +101,7 @@ func loadsFiles(tab *pb.Table) *schema.Table {
 	return def
 }
 
-// loadTask returns the type of task by which the leader fills a table, "" for none.
+// loadTask returns the type of the task with which the leader loads a table, or "".
 func loadTask(def *schema.Table) string {
 	switch {
 	case viewQuery(def.Config) != "":
@@ -111,8 +112,8 @@ func loadTask(def *schema.Table) string {
 	return ""
 }
 
-// lookAtBatch loads what is new. Files that cannot even be listed are told of as a load that failed, once for
-// each reason, so that it is seen where loads are.
+// lookAtBatch loads a table once. An error that occurs before a load begins is recorded as an
+// aborted load, so that users can see it, unless it repeats the previous error.
 func (c *Controller) lookAtBatch(ctx context.Context, b *batchTable) {
 	before := b.fault
 	b.fault = ""
@@ -126,13 +127,13 @@ func (c *Controller) lookAtBatch(ctx context.Context, b *batchTable) {
 	c.log.Warn("could not load table", "table", b.def.Name, "err", err)
 	if l == nil {
 		if l, err = c.beginLoad(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + newKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
-			c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // else it expires
+			c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // on failure, the load expires
 		}
 	}
 }
 
-// loadBatch adds the files that a table does not have, or puts all in the place of its rows if they are others than
-// those that it has. It returns the load, nil if none was begun.
+// loadBatch appends new files or, in refresh mode, replaces all rows if the set of files has
+// changed. It returns nil if it began no load.
 func (c *Controller) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	if loadTask(def) == schema.TaskMaterializedView {
 		return c.loadView(ctx, tab, def)
@@ -142,7 +143,7 @@ func (c *Controller) loadBatch(ctx context.Context, tab *pb.Table, def *schema.T
 	for _, s := range def.Config.Batch.Sources {
 		found, err := c.cfg.FindFiles(ctx, s)
 		if err == nil && len(found) == 0 && def.Config.Batch.Refresh {
-			err = errors.New("no files found; the table's rows are unchanged") // they may be on their way
+			err = errors.New("no files found; the table's rows are unchanged") // an upload may be in progress
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", s.URI, err)
@@ -187,13 +188,13 @@ func marksOf(files []BatchFile) (out []uint64) {
 	return out
 }
 
-// hasJust tells whether some files are those of one load whose rows the table has.
+// hasJust reports whether files are exactly the files of one load that has not been replaced.
 func hasJust(st *state.State, files []state.LoadedFile) bool {
 	l := st.Load(files[0].Load)
 	if len(l.GetFiles()) != 2*len(files) || slices.ContainsFunc(files, func(f state.LoadedFile) bool { return f.State != state.FileLoaded || f.Load != l.Id }) {
 		return false
 	}
-	for later := range st.TableLoads(l.TableId) { // files without rows count as loaded whatever took their place
+	for later := range st.TableLoads(l.TableId) { // empty files still count as loaded after a replacement
 		if later.Id > l.Id && later.Status == pb.LoadStatus_LOAD_COMMITTED && later.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
 			return false
 		}
@@ -201,7 +202,8 @@ func hasJust(st *state.State, files []state.LoadedFile) bool {
 	return true
 }
 
-// newFiles returns those that were never loaded. One that has changed since would double its rows.
+// newFiles returns the files that were never loaded. It skips modified files, which would duplicate
+// rows.
 func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
 	for i, f := range loaded {
 		if f.State == state.FileNew && len(out) < maxBatchFiles {
@@ -211,7 +213,8 @@ func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
 	return out
 }
 
-// loadBatchesNow runs a type of loadTask for a table, or for all for "", and returns when the rows are loaded.
+// loadBatchesNow synchronously runs a loadTask for one table, or for all if table is "". It returns
+// Pinot-style task names.
 func (c *Controller) loadBatchesNow(ctx context.Context, kind, table string) (names []string, err error) {
 	tables := slices.Collect(c.State().Tables())
 	if table != "" {

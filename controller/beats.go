@@ -8,9 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// completed returns a heartbeat with the reports of all segments, those that it leaves
-// out taken from the one that it continues; false when that is not known here. The
-// reports are by name then.
+// completed expands the delta heartbeat r in place with the segment reports of last, sorted by
+// name. It returns false if r does not directly follow last.
 func completed(last, r *pb.HeartbeatRequest) bool {
 	byName := func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) }
 	if !r.Continued {

@@ -6,7 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// TestContinuedHeartbeats puts heartbeats together that leave out what has not changed.
+// Delta heartbeats are merged with the previous report.
 func TestContinuedHeartbeats(t *testing.T) {
 	report := func(name, state string) *pb.SegmentReport { return &pb.SegmentReport{Name: name, State: state} }
 	first := &pb.HeartbeatRequest{Incarnation: "a", Number: 1, Segments: []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")}}

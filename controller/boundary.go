@@ -17,19 +17,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// boundaryPeriod is how often all time boundaries are looked at; those of tables that
-// files were loaded into are looked at once.
+// boundaryPeriod is the interval between passes over all hybrid tables. Tables whose segments
+// changed are checked on every pass.
 const boundaryPeriod = time.Minute
 
-// boundaryKeeper is what the leader remembers between two looks.
+// boundaryKeeper is retained between passes of keepBoundaries.
 type boundaryKeeper struct {
 	seen *state.State
 	all  time.Time
 }
 
-// keepBoundaries moves the time boundaries of hybrid tables, but for those that an
-// operator fixed. Files that a load brought are served before they are visible, so
-// that a boundary never gets ahead of what answers.
+// keepBoundaries updates the time boundaries that no operator has pinned. Loaded segments are
+// served before they become visible, so a boundary never passes the queryable data. Only the leader
+// loop may call it.
 func (c *Controller) keepBoundaries(ctx context.Context) error {
 	st, now := c.State(), c.cfg.Now()
 	var changed []uint32
@@ -68,7 +68,8 @@ func (c *Controller) keepBoundary(ctx context.Context, st *state.State, offline,
 	}
 	to, ok := boundaryOf(def, facts)
 	if offline.Boundary != nil && liesAhead(def, offline.Boundary.Time, c.cfg.Now()) {
-		// It began at a wrong time of the files, and hides all that the stream brings.
+		// A bad timestamp in a file put the boundary in the future, where it hides all streamed
+		// rows.
 		if !ok && facts.oldest.known && !facts.oldest.none {
 			to, ok = facts.oldest.at-1, true
 		}
@@ -83,14 +84,14 @@ func (c *Controller) keepBoundary(ctx context.Context, st *state.State, offline,
 	return c.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
 }
 
-// liesAhead tells whether a time of rows, in the numbers of segments, is yet to come.
+// liesAhead reports whether at, in the time column's unit, is more than a day after now.
 func liesAhead(def *schema.Table, at int64, now time.Time) bool {
 	_, micros, ok := api.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
 	return ok && micros > now.Add(24*time.Hour).UnixMicro()
 }
 
-// stillThere tells whether retention has left a REALTIME half whole from a time on: a
-// boundary may go back so far.
+// stillThere reports whether the REALTIME table's retention covers from, so that the boundary may
+// move back to it.
 func stillThere(def *schema.Table, realtime *pb.Table, from int64, now time.Time) bool {
 	cfg, _, _, _, err := schema.ParsePinotTable(realtime.ConfigJson)
 	if err != nil || cfg.Retention == 0 {
@@ -100,7 +101,7 @@ func stillThere(def *schema.Table, realtime *pb.Table, from int64, now time.Time
 	return known && at > now.Add(-cfg.Retention).UnixMicro()
 }
 
-// moveBoundary moves a boundary, unless it is another one by now.
+// moveBoundary sets a boundary by compare-and-swap against offline.Boundary.
 func (c *Controller) moveBoundary(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
 	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
 		TableId: offline.Id, Boundary: to, Expected: offline.Boundary}}})
@@ -110,26 +111,25 @@ func (c *Controller) moveBoundary(ctx context.Context, offline *pb.Table, to *pb
 	return err
 }
 
-// rowTime is the time of a row in the numbers of segments.
+// rowTime is a timestamp in the time column's unit.
 type rowTime struct {
 	at    int64
 	none  bool // there is no row
 	known bool
 }
 
-// boundaryFacts are what a boundary depends on.
+// boundaryFacts holds the inputs of boundaryOf.
 type boundaryFacts struct {
-	newest rowTime // of the OFFLINE half
-	oldest rowTime // of the REALTIME half
+	newest rowTime // in the OFFLINE table
+	oldest rowTime // in the REALTIME table
 	set    bool    // there is a boundary
-	exact  bool    // files end with whole buckets: a task made them of the stream
-	moved  int64   // up to when it did; files of later times, of somebody else, lack rows
+	exact  bool    // RealtimeToOfflineSegmentsTask wrote the files, so buckets are complete
+	moved  int64   // the task's watermark; later files may be incomplete
 }
 
-// boundaryOf is the rule by which a boundary is set; false leaves it as it is. It lies,
-// as in Pinot, a day before the newest row of the OFFLINE half, or an hour where files
-// come hourly, as they may be incomplete at their end. What the REALTIME half has no
-// longer, or never had, is left to the OFFLINE half all the same.
+// boundaryOf computes the boundary; ok is false to leave it unchanged. As in Pinot, it is one day
+// (one hour for hourly pushes) before the newest OFFLINE row, because the last period may be
+// incomplete. It moves further if the REALTIME table lacks that period.
 func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 	if f.newest.none || !f.newest.known {
 		return 0, false
@@ -150,7 +150,7 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 	return at, true
 }
 
-// boundaryStep is how far before its newest row the files of an OFFLINE table count as complete.
+// boundaryStep returns the period before the newest OFFLINE row that may be incomplete.
 func boundaryStep(def *schema.Table) time.Duration {
 	if def.Config.Hourly {
 		return time.Hour
@@ -158,8 +158,8 @@ func boundaryStep(def *schema.Table) time.Duration {
 	return 24 * time.Hour
 }
 
-// reachOfImport lets a segment that is copied from Pinot end where the rows end that it stands for, as the task's own
-// do: if their times were rounded, the REALTIME half would else answer for the last period once more.
+// reachOfImport extends the time range of a segment imported from Pinot to the end of its rounding
+// bucket. Otherwise the REALTIME table would return the rows of the last bucket again.
 func (c *Controller) reachOfImport(offline *pb.Table, seg *pb.Segment) error {
 	realtime := c.State().OtherHalf(offline)
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
@@ -177,8 +177,8 @@ func (c *Controller) reachOfImport(offline *pb.Table, seg *pb.Segment) error {
 	return nil
 }
 
-// newestRow returns the time of the newest visible row of a table. Segments with times
-// that cannot be right, or that lie ahead, say nothing about how far files have come.
+// newestRow returns the time of a table's newest visible row, ignoring segments with implausible or
+// future times.
 func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 	out := rowTime{none: true}
 	for seg := range st.TableSegments(def.ID) {
@@ -195,8 +195,8 @@ func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 	return out
 }
 
-// oldestRow returns the time of the oldest visible row of a table that consumes. It is
-// not known while a server does not tell that of a segment with rows.
+// oldestRow returns the time of a REALTIME table's oldest visible row. The result can be unknown
+// until servers report their consuming segments.
 func oldestRow(st *state.State, tab *pb.Table, observed map[string]observation) rowTime {
 	out := rowTime{none: true, known: true}
 	see := func(at int64) {
@@ -210,7 +210,7 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]observation) 
 		case !api.Visible(seg):
 		case seg.HasTime:
 			see(seg.MinTime)
-		case hasFile(seg): // without a row, or with none that has a time
+		case hasFile(seg): // empty, or no row has a time
 		case r.GetHasTime():
 			see(r.MinTime)
 		case r == nil || r.Rows > 0:
@@ -225,8 +225,7 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]observation) 
 	return out
 }
 
-// toldOf returns, of each segment that a table consumes, the report of the server that
-// has most of it.
+// toldOf returns the report of the most advanced replica of each consuming segment.
 func toldOf(tab *pb.Table, observed map[string]observation) map[string]*pb.ConsumerReport {
 	told := map[string]*pb.ConsumerReport{}
 	for _, con := range consumersOf(observed, tab.Id) {
@@ -237,17 +236,17 @@ func toldOf(tab *pb.Table, observed map[string]observation) map[string]*pb.Consu
 	return told
 }
 
-// sealedBefore tells whether all rows of a table from before a time are in sealed
-// segments: those that consume have read their streams to the end, and have none. Where a
-// partition had rows of the time late before, what is older has come too late to count:
-// a stream that has a few wrong times in each segment would never be ready.
+// sealedBefore reports whether all rows older than before are in sealed segments, and the consumers
+// have caught up. Once a partition has sealed a row at or after late, its older unsealed rows are
+// ignored; otherwise a few late rows in each segment would block it forever. Times are in
+// microseconds.
 func (c *Controller) sealedBefore(tab *pb.Table, before, late int64) bool {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return false
 	}
 	told := toldOf(tab, c.observed(c.ctx))
-	passed := map[uint32]bool{} // partitions, whose segments come in their order
+	passed := map[uint32]bool{} // by partition; segments are iterated in order
 	for seg := range c.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) {
 			continue
@@ -269,8 +268,8 @@ func (c *Controller) sealedBefore(tab *pb.Table, before, late int64) bool {
 	return true
 }
 
-// movesFirst returns those of the expired segments of a REALTIME table whose rows were
-// moved to the OFFLINE half, where a task does that. It does not wait for ever.
+// movesFirst drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
+// unless they are older than twice the retention period.
 func (c *Controller) movesFirst(tab *pb.Table, names []string) ([]string, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -292,9 +291,8 @@ func (c *Controller) movesFirst(tab *pb.Table, names []string) ([]string, error)
 	return names, nil
 }
 
-// coverExpired moves the boundary of a hybrid table ahead of what the REALTIME half
-// loses, as far as the OFFLINE half has it: no row is missing in between. It returns the
-// segments that may go.
+// coverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
+// reaches, so that queries see no gap. It returns the segments that may be deleted.
 func (c *Controller) coverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
 	st := c.State()
 	offline := st.OtherHalf(tab)
@@ -325,8 +323,8 @@ func (c *Controller) coverExpired(ctx context.Context, tab *pb.Table, names []st
 	return names, nil
 }
 
-// fixBoundary sets a boundary that the rule does not move: at the newest row of the
-// OFFLINE half, or before it. All of that half must be served.
+// fixBoundary fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
+// OFFLINE segments must be served.
 func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
 	st := c.State()
 	observed := c.observed(ctx)
@@ -357,7 +355,7 @@ func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int
 	return to, c.moveBoundary(ctx, offline, to)
 }
 
-// freeBoundary lets the rule move a boundary again, and does so at once.
+// freeBoundary makes a boundary automatic again and recomputes it.
 func (c *Controller) freeBoundary(ctx context.Context, offline *pb.Table) error {
 	if offline.Boundary.GetFixed() {
 		if err := c.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
@@ -367,7 +365,7 @@ func (c *Controller) freeBoundary(ctx context.Context, offline *pb.Table) error 
 	return c.keepBoundaryNow(ctx, offline.Id)
 }
 
-// keepBoundaryNow applies the rule to one table, by the id of its OFFLINE half.
+// keepBoundaryNow recomputes the boundary of the OFFLINE table with the given ID.
 func (c *Controller) keepBoundaryNow(ctx context.Context, id uint32) error {
 	st := c.State()
 	offline := st.Table(id)

@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// brokersFor tells a broker how many of its tenants are alive, since they share the
-// quotas of tables; 0 for an instance of another role.
+// brokersFor returns the number of live brokers that share a tenant, and thus table quotas, with
+// the broker id, including itself. It returns 0 for other roles.
 func (c *Controller) brokersFor(id string) (n uint32) {
 	st := c.State()
 	self := st.Instance(id)
@@ -28,7 +28,7 @@ func (c *Controller) brokersFor(id string) (n uint32) {
 	return n
 }
 
-// checkBrokers refuses a table that no broker would answer for.
+// checkBrokers rejects a table that no broker would serve.
 func (c *Controller) checkBrokers(cfg *schema.TableConfig) error {
 	tag := assign.BrokerTag(cfg.BrokerTenant)
 	if assign.TenantOf(tag) != schema.DefaultTenant && len(c.membersOf(pb.Role_ROLE_BROKER, tag)) == 0 {

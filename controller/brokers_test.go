@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// fakeBroker is a broker that answers as it is told, and counts.
+// fakeBroker counts requests and responds with a configurable handler.
 type fakeBroker struct {
 	*httptest.Server
 	asked atomic.Int32
@@ -43,11 +43,10 @@ func newFakeBroker(t *testing.T, n *testNode, id string, tags ...string) *fakeBr
 
 func (b *fakeBroker) does(f http.HandlerFunc) { b.act.Store(&f) }
 
-// hangUp ends the connection without an answer, as a process does that is killed.
+// hangUp closes the connection without a response, like a killed process.
 func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
-// TestQueriesAreRepeatedOnlyWhenNothingChanges loses the brokers that a statement was sent
-// to.
+// After a broker dies, only read-only statements are retried.
 func TestQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
 	testutil.VirtualTime(t, testQueriesAreRepeatedOnlyWhenNothingChanges)
 }
@@ -79,7 +78,7 @@ func testQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
 	if failed == 0 || lost.asked.Load() != failed || well.asked.Load() != 4-failed {
 		t.Errorf("%d of 4 inserts failed; the lost broker got %d, the other %d", failed, lost.asked.Load(), well.asked.Load())
 	}
-	lost.does(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }) // it starts, and has done nothing
+	lost.does(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(503) }) // still starting, so nothing was executed
 	for range 4 {
 		if status := ask("insert into t values (1)"); status != 200 {
 			t.Errorf("an insert that one broker was not ready for: %d", status)
@@ -101,10 +100,10 @@ func testQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
 	}
 }
 
-// watched is what a broker was told of tables.
+// watched records the tables that a broker's watch received.
 type watched struct {
 	mu     sync.Mutex
-	tables map[string]string // "own", or the tenant whose it is
+	tables map[string]string // "own", or the owning tenant
 }
 
 func (w *watched) take(ev *pb.WatchEvent) error {
@@ -175,7 +174,7 @@ func testBrokerTenants(t *testing.T) {
 	f("PUT", "/instances/Broker_a/updateTags?tags=a,b", "", 200, "")
 	eventually(t, "a broker with both tags has the table as well", func() bool { return told[0].of("events") == "own" })
 
-	// Quotas are shared with those who answer for the same tables.
+	// Brokers of the same tenant share quotas.
 	register(t, n, &pb.Instance{Id: "Broker_c", Role: pb.Role_ROLE_BROKER, Tags: []string{"c"}})
 	if a, c := n.brokersFor("Broker_a"), n.brokersFor("Broker_c"); a != 2 || c != 1 {
 		t.Errorf("%d and %d brokers share quotas", a, c)

@@ -20,7 +20,7 @@ func three(t *testing.T, change func(*Config)) []*testNode {
 	return several(t, 3, change)
 }
 
-// several starts a cluster of so many voters.
+// several starts a cluster with the given number of voters.
 func several(t *testing.T, n int, change func(*Config)) []*testNode {
 	t.Helper()
 	peers := map[string]string{}

@@ -34,9 +34,8 @@ const (
 
 // Config configures a Controller.
 type Config struct {
-	// ID is the instance id, in Pinot's form Controller_<host>_<port>. Empty
-	// means one made from the HTTP listener's address. A data folder keeps the
-	// id that it was made with.
+	// ID is the instance ID, in Pinot's form Controller_<host>_<port>. It defaults to one derived
+	// from the HTTP address. An existing data directory keeps its ID.
 	ID string
 	// DataDir holds the Raft log and snapshots. Empty keeps everything in
 	// memory, for tests.
@@ -51,56 +50,53 @@ type Config struct {
 	// AdvertiseHTTP, AdvertiseGRPC and AdvertiseRaft are what others dial;
 	// empty means the listener's own address.
 	AdvertiseHTTP, AdvertiseGRPC, AdvertiseRaft string
-	// Peers are the voters of a new cluster, id to Raft address, this one
-	// included. Empty means that this controller is the only voter. It counts
-	// only while DataDir is empty.
+	// Peers maps the IDs of a new cluster's voters, including this one, to Raft addresses. If it is
+	// empty, this controller is the only voter. It applies only while DataDir is empty.
 	Peers map[string]string
-	// Others are gRPC addresses of the other controllers. With them a controller
-	// whose DataDir is empty asks before it makes a cluster of its Peers: one that
-	// exists takes it in again. Without Peers it waits until it is added.
+	// Others lists the gRPC addresses of the other controllers. A controller with an empty DataDir
+	// contacts them before it bootstraps from Peers, and rejoins if a cluster exists. Without Peers
+	// it waits to be added.
 	Others []string
-	// Secret is the cluster secret, by which roles know each other.
+	// Secret authenticates the cluster's processes to each other.
 	Secret string
 	// Dial opens connections to other roles; nil means plain TCP.
 	Dial certs.Dialer
-	// AdminPassword is the password of the user admin, set when the cluster is
-	// made. It may be empty with Demo.
+	// AdminPassword is the initial password of the user admin. It may be empty with Demo.
 	AdminPassword string
 	// Demo lets loopback HTTP requests pass without password as long as the
 	// cluster has no user.
 	Demo bool
 	// Version is the version of the program, for /version.
 	Version string
-	// Lease is how long a heartbeat counts; zero means DefaultLease.
+	// Lease is how long an instance stays alive after a heartbeat; zero means DefaultLease.
 	Lease time.Duration
 	// ReassignGrace is how long after its lease ended a server's segments are
 	// given to others; zero means DefaultReassignGrace. The cluster setting
 	// of the same name overrides it.
 	ReassignGrace time.Duration
-	// ForgetAfter is after how long an instance that is silent and holds nothing is
-	// forgotten; zero means never.
+	// ForgetAfter is how long an instance without segments may be unresponsive before it is
+	// unregistered; zero means forever.
 	ForgetAfter time.Duration
-	// DeepStore is where staged segments of batch loads are put. Without one
-	// loads are refused. The caller closes it.
+	// DeepStore stores loaded segments, backups and archives. If it is nil, loads are rejected. The
+	// caller closes it.
 	DeepStore objstore.Store
 	// Keys, if not nil, encrypt the log and its snapshots, and let tables have keys.
 	Keys *keyring.Ring
-	// KeyCheck is how often the leader asks whether the keys of tables can be used; zero means keyring.DefaultCheckEvery.
+	// KeyCheck is the interval between checks of table keys; zero means keyring.DefaultCheckEvery.
 	KeyCheck time.Duration
-	// TempFS holds files on their way: uploads, samples, the state for the deep store. nil means the operating system's.
+	// TempFS holds temporary files; nil means the operating system's file system.
 	TempFS vfs.FS
-	// Meter counts what is put into the deep store for tables; nil counts nothing.
+	// Meter counts deep store uploads by table. It may be nil.
 	Meter *metering.Meter
-	// AuditSinks say how receivers of the audit trail are reached.
+	// AuditSinks configures connections to audit log receivers.
 	AuditSinks sink.Options
-	// LoadExpiry is how long an open load may rest before it is aborted; zero
-	// means DefaultLoadExpiry. RetiredKeep is how long replaced segments are
-	// kept for snapshots; zero means DefaultRetiredKeep. The
-	// cluster settings of the same names override both.
+	// LoadExpiry is how long an open load may be idle; zero means DefaultLoadExpiry. RetiredKeep is
+	// how long replaced segments are retained for snapshots; zero means DefaultRetiredKeep. Cluster
+	// settings override both.
 	LoadExpiry, RetiredKeep time.Duration
 	// TasksPeriod is how often the leader looks for background work; zero means 20 s.
 	TasksPeriod time.Duration
-	// WholeCommits is how many of the latest commits of temporal tables the state keeps whole at least; zero
+	// WholeCommits is the minimum number of recent temporal commits that stay unarchived; zero
 	// means DefaultWholeCommits.
 	WholeCommits int
 	// Now is the clock; nil means time.Now. It is used for decisions that are
@@ -111,16 +107,15 @@ type Config struct {
 	ElectionTimeout time.Duration
 	// dial is raft.Config.Dial, for tests. It takes precedence over Dial.
 	dial func(addr string, timeout time.Duration) (net.Conn, error)
-	// CheckTable refuses table configs for reasons that only the query engine
-	// knows, such as aggregations that do not exist; nil checks nothing more.
+	// CheckTable validates the parts of a table config that need the query engine, such as
+	// aggregate names. It may be nil.
 	CheckTable func(*schema.Table) error
 	// PreviewRecord returns the rows that a record yields, or why it is rejected. If it is nil,
 	// records cannot be previewed.
 	PreviewRecord func(t *schema.Table, record []byte) (rows []map[string]string, rejection string, err error)
-	// CheckCondition refuses what is no condition about the rows of a table; nil checks
-	// nothing before the rows are looked for.
+	// CheckCondition validates a predicate on a table's rows. It may be nil.
 	CheckCondition func(t *schema.Table, where string) error
-	// TableNames returns the names of the tables that SQL reads; nil knows none.
+	// TableNames returns the tables that a statement reads. It may be nil.
 	TableNames func(sql string) ([]string, error)
 	// RenameColumns renames columns in stored expressions. If it is nil, the columns of a table with
 	// expressions cannot be renamed through the HTTP API.
@@ -131,27 +126,26 @@ type Config struct {
 	// WithDefaultLimit adds a LIMIT to a query that has none. If it is nil, materialized views cannot
 	// be refreshed.
 	WithDefaultLimit func(sql string, limit int64) string
-	// ReadsOnly tells whether SQL changes nothing, so that another broker may run it
-	// again when one was lost that ran it; nil means that it may not.
+	// ReadsOnly reports whether a statement is read-only and can be retried on another broker. If
+	// it is nil, no statement is.
 	ReadsOnly func(sql string) bool
-	// BuildFile builds the segments of a file and returns their names, and the columns
-	// that the table lacks; nil refuses files.
+	// BuildFile builds segments from files. It returns their names and warnings about unused
+	// columns. If it is nil, file loads are rejected.
 	BuildFile func(ctx context.Context, l *FileLoad) (names, unused []string, err error)
-	// FindPartitions tells which partitions the values of a segment file lie in;
-	// nil means that brokers do not know those of loaded segments.
+	// FindPartitions returns the partitions of a segment's values by column ID. If it is nil,
+	// loaded segments get no partition pruning.
 	FindPartitions func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
-	// OpenFile reads the file at an address that a request names; nil refuses to.
+	// OpenFile opens a URI from a request. If it is nil, such requests are rejected.
 	OpenFile func(ctx context.Context, uri string) (io.ReadCloser, error)
 	// FindFiles lists the files that a table's config names; nil means that none are loaded.
 	FindFiles func(ctx context.Context, s schema.BatchSource) ([]BatchFile, error)
-	// Suggest proposes a table for a local file or an s3:// address; nil refuses to. With the
-	// settings of a stream it is a table that reads it, and the file holds some of its records.
+	// Suggest infers a table definition from a local file or an s3:// URI. If stream is set, the
+	// file holds sample records and the table consumes that stream. It may be nil.
 	Suggest    func(ctx context.Context, table, path string, stream map[string]string) (*Suggestion, error)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
 
-// setDefaults fills what is unset.
 func (c *Config) setDefaults() {
 	if c.KeyCheck == 0 {
 		c.KeyCheck = keyring.DefaultCheckEvery
@@ -200,7 +194,7 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// validate reports all faults at once.
+// validate reports all errors at once.
 func (c *Config) validate() error {
 	var errs []error
 	if c.Secret == "" {
@@ -224,12 +218,11 @@ func (c *Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// joins tells that this controller never makes a cluster.
+// joins reports whether this controller only joins a cluster and never bootstraps one.
 func (c *Config) joins() bool { return len(c.Others) > 0 && len(c.Peers) == 0 }
 
-// keepIdentity takes over the id of an existing data folder: a controller that
-// moves to other addresses stays the voter that it was. With peers the id is
-// part of the configuration and must be the same.
+// keepIdentity adopts the ID in an existing data directory, so that a controller stays the same
+// voter when its address changes. With Peers, the configured ID must match instead.
 func (c *Config) keepIdentity() error {
 	if c.DataDir == "" || len(c.Peers) > 0 {
 		return nil

@@ -1,7 +1,8 @@
-// Package controller is the role that decides: it holds the cluster's state in
-// a Raft log, tells brokers and servers what changed, completes segments, gives
-// partitions to servers, and serves the admin HTTP API. It knows segments only
-// by their metadata; it never reads one, and never talks to a stream.
+// Package controller runs the cluster's control plane. It replicates metadata with Raft, streams
+// changes to brokers and servers, places segments, and serves the admin API.
+//
+// This package wires the services in its subpackages, runs their loops on the leader, and
+// implements api.Controller and its gRPC server. See DESIGN.md for the package map and lock order.
 package controller
 
 import (
@@ -35,67 +36,44 @@ import (
 var ErrNoPassword = errors.New("a password for user admin is required to initialize the data directory: set ALLUVIUM_ADMIN_PASSWORD, or use --demo to allow loopback connections without a password")
 
 // Controller is one controller instance. It is safe for concurrent use.
-//
-// The state lives in node and changes only through propose. What instances
-// report by heartbeat (leases) is soft state of the leader: it is lost with
-// the leadership, and a new leader waits a lease before it calls anyone gone.
 type Controller struct {
-	models  models
-	cfg     Config
-	log     *slog.Logger
-	metrics *metrics
-	node    *raft.Node
-	leases  *leases
-	peers   *peerConns
-	gate    *auth.Gate
-	handler http.Handler
-	// brokers passes queries on; nextBroker takes them in turn.
-	brokers    *http.Client
-	nextBroker atomic.Uint32
-	jobs       jobSteps
-	keeper     *balance.Keeper // only the leader's loop uses it
-	units      tasks.Leases
-	planner    *tasks.Planner
-	// wake asks the leader's loop to look at once: an instance has come.
-	wake chan struct{}
-	// uploads holds a token for each segment that is being taken in.
-	uploads chan struct{}
-	// caughtUp tells that the state here was once the cluster's: before, after
-	// a start, it may lack what the log still holds.
-	caughtUp atomic.Bool
-	// closedTime is the latest system time that a broker has read while this controller led.
-	closedTime closedTime
-	// stuck remembers the partitions that were moved for their consumers' sake.
-	stuck stuckMoves
-	// bounds is what the leader knows of time boundaries.
-	bounds boundaryKeeper
-	// doubts are what retention kept at the leader's last look.
-	doubts atomic.Pointer[doubts]
-	// scaling is the leader's advice about the number of replicas.
-	scaling scaling
-	// activity is how busy the leader found the cluster.
-	activity activityHistory
-	// summaries keeps what is told of all tables for as long as it is nearly new.
-	summaries summaries
-	sums      tableSums
-	// linked has a place for each query that runs for the link of a dashboard.
-	linked chan struct{}
-	// folders are the data folders of servers, and who uses them.
-	folders folders
-	// guests are controllers that wait to be added, as the leader knows them.
-	guests guests
-	// removing has controllers removed one after the other.
-	removing sync.Mutex
-	// outside says why no leader talks to this controller, nil when one does.
-	outside atomic.Pointer[string]
-	// recovery is how far the leader has archived the cluster.
+	models       models
+	cfg          Config
+	log          *slog.Logger
+	metrics      *metrics
+	node         *raft.Node
+	leases       *leases
+	peers        *peerConns
+	gate         *auth.Gate
+	handler      http.Handler
+	brokers      *http.Client
+	nextBroker   atomic.Uint32
+	jobs         jobSteps
+	keeper       *balance.Keeper
+	units        tasks.Leases
+	planner      *tasks.Planner
+	wake         chan struct{}
+	uploads      chan struct{}
+	caughtUp     atomic.Bool
+	closedTime   closedTime
+	stuck        stuckMoves
+	bounds       boundaryKeeper
+	doubts       atomic.Pointer[doubts]
+	scaling      scaling
+	activity     activityHistory
+	summaries    summaries
+	sums         tableSums
+	linked       chan struct{}
+	folders      folders
+	guests       guests
+	removing     sync.Mutex
+	outside      atomic.Pointer[string]
 	recovery     recoveryPoint
 	finalArchive sync.Once
 	wiped        wipes
 	keys         keySurvey
-	// recorder makes the entries of the audit trail; auditFaults are those of the leader's work on it.
-	recorder    *audit.Recorder
-	auditFaults auditFaults
+	recorder     *audit.Recorder
+	auditFaults  auditFaults
 
 	begun time.Time
 
@@ -145,15 +123,13 @@ func New(cfg Config) (*Controller, error) {
 
 func raftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
 
-// Recover makes the damaged log of a lone controller usable again; see
-// raft.Recover.
+// Recover repairs the damaged log of a single-voter cluster. See raft.Recover.
 func Recover(dataDir string, box *crypt.Box, log *slog.Logger) (*raft.Recovery, error) {
 	return raft.Recover(raftDir(dataDir), box, log)
 }
 
-// Start opens the Raft log and begins to take part in the cluster. It returns
-// at once; Health tells when the controller is ready. Calls made before that
-// wait for a leader.
+// Start opens the Raft log and starts the background loops. It does not wait for readiness; see
+// Health and WaitReady.
 func (c *Controller) Start(ctx context.Context) error {
 	box, err := crypt.NewBox(ctx, c.cfg.Keys)
 	if err != nil {
@@ -192,9 +168,9 @@ func (c *Controller) Start(ctx context.Context) error {
 	return nil
 }
 
-// Close stops the controller. What it agreed to stays in the log.
+// Close stops the controller and waits for its goroutines.
 func (c *Controller) Close() error {
-	c.recorder.Close() // while its entries can get into the log
+	c.recorder.Close() // flush while proposals still work
 	c.cancel()
 	c.wg.Wait()
 	var err error
@@ -248,7 +224,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	}
 	c.keyHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
-	var observed map[string]observation // known to the leader; asking it would take time
+	var observed map[string]observation // leader only; a health check must not wait for an RPC
 	if c.leads() {
 		observed = c.observed(c.ctx)
 	}
@@ -279,17 +255,17 @@ func (c *Controller) diskError() error {
 	return c.node.DiskError()
 }
 
-// synced tells whether the state here can be answered from: since the start it
-// was once as new as what the cluster had committed.
+// synced reports whether the local state has caught up with the cluster at least once since
+// startup, and can therefore serve reads.
 func (c *Controller) synced() bool {
 	if c.node != nil && c.node.Halted() != nil && len(c.node.Voters()) > 1 {
-		return false // the others know more
+		return false // other controllers have a newer state
 	}
 	if c.caughtUp.Load() {
 		return true
 	}
 	if c.node == nil || c.node.IsLeader() || c.node.Leader() == "" || c.State().ClusterID == "" {
-		return false // a leader knows once it has taken over
+		return false // a leader sets caughtUp when it takes over
 	}
 	if s := c.node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
 		c.caughtUp.Store(true)
@@ -327,12 +303,12 @@ func (c *Controller) self() *pb.Instance {
 
 var _ auth.Accounts = (*Controller)(nil)
 
-// Account implements auth.Accounts over the users of the state.
+// Account implements auth.Accounts.
 func (c *Controller) Account(user string) (auth.Account, bool) {
 	return access.Account(c.State().User(user), time.Now())
 }
 
-// open tells whether loopback requests need no password.
+// open reports whether loopback requests need no password.
 func (c *Controller) open() bool { return c.cfg.Demo && c.synced() && !hasUsers(c.State()) }
 
 func hasUsers(st *state.State) bool {
@@ -344,5 +320,5 @@ func hasUsers(st *state.State) bool {
 	return false
 }
 
-// Gate tells who may come in over HTTP.
+// Gate returns the authenticator of the HTTP API.
 func (c *Controller) Gate() *auth.Gate { return c.gate }

@@ -95,7 +95,7 @@ func testCompletion(t *testing.T) {
 	}
 }
 
-// TestRestart opens the same folder again.
+// TestRestart reopens a data directory.
 func TestRestart(t *testing.T) { testutil.VirtualTime(t, testRestart) }
 
 func testRestart(t *testing.T) {
@@ -111,7 +111,7 @@ func testRestart(t *testing.T) {
 	}
 	propose(t, n, tab.Id, 1)
 	n.stop()
-	// The password is in the state; the folder is not empty.
+	// No password is needed, because the state already has one.
 	n = one(t, func(c *Config) { c.DataDir, c.Demo = dir, false })
 	eventually(t, "the log is replayed", func() bool { return consuming(n, tab.Id, 1) != nil })
 	if got := consuming(n, tab.Id, 0); got == nil || got.Name != seg.Name || n.State().ClusterID != id {

@@ -15,11 +15,9 @@ const (
 	currentPause  = 10 * time.Millisecond
 )
 
-// current waits until the state here is the cluster's. After a start the log is
-// applied again from the last snapshot on, and a state on the way there is one of
-// the past: a server would consume segments that ended long ago, and a broker
-// take their rows for all that there are. Later this controller may lag behind
-// the leader; where there is none, what it has is the best there is.
+// current waits until the local state has caught up with the leader, if there is one. Log replay at
+// startup passes through old states; a server that saw one would consume segments that ended long
+// ago, and a broker would miss rows.
 func (c *Controller) current(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, currentWithin)
 	defer cancel()

@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// A controller that starts again tells watchers nothing of the past that it goes
-// through on the way.
+// A restarted controller does not expose intermediate states during log replay.
 func TestWatchBeginsWithThePresent(t *testing.T) {
 	testutil.VirtualTime(t, testWatchBeginsWithThePresent)
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// definer checks commands about definitions one after the other, each against the state
-// that those before it make. Nobody else sees that state.
+// definer validates DDL commands in sequence, applying each to a private copy of the state.
 type definer struct {
 	c       *Controller
 	st      *state.State
@@ -23,8 +22,8 @@ type definer struct {
 	out     *pb.DefineResponse
 }
 
-// Define implements api.Controller: it changes tables, and what else SQL knows, by
-// commands that a broker made. All of them take effect, or none.
+// Define implements api.Controller. It validates a broker's DDL commands and applies them
+// atomically.
 func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
@@ -115,12 +114,12 @@ func (c *Controller) createdTables(cmds []*pb.Command) []*pb.Change {
 	return out
 }
 
-// batchOf makes one command of several.
+// batchOf combines commands into one atomic command. An empty key is generated.
 func batchOf(cmds []*pb.Command, user, key string) *pb.Command {
 	return &pb.Command{Key: cmp.Or(key, newKey()), User: user, Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 }
 
-// apply brings a command into the state that is only thought of.
+// apply applies a command to the private state.
 func (d *definer) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
 	cmd.User, cmd.TimeMicros = user, d.c.cfg.Now().UnixMicro()
@@ -130,8 +129,7 @@ func (d *definer) apply(cmd *pb.Command, user string) error {
 	return res.Err()
 }
 
-// check returns a command as it is to be brought into the log, nil when it would change
-// nothing.
+// check validates a command and returns the form to propose, or nil for a no-op.
 func (d *definer) check(ctx context.Context, cmd *pb.Command) (*pb.Command, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_CreateTable:
@@ -164,8 +162,7 @@ func (d *definer) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, e
 	return cmd, nil
 }
 
-// change checks a change of a table whose documents come as they are to be, or not at all
-// where they stay.
+// change validates a ChangeTable. An omitted schema or config stays unchanged.
 func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, error) {
 	tab := d.st.Table(c.TableId)
 	switch {
@@ -211,7 +208,7 @@ func (d *definer) redefine(ctx context.Context, tab *pb.Table, def *definition, 
 	return cmd, err
 }
 
-// rename gives a table another name in both of its documents. All else stays.
+// rename changes the table name in the schema and the config.
 func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
 	schemaJSON, err := schema.RenameSchema(tab.SchemaJson, c.Name)
 	if err != nil {
@@ -228,11 +225,12 @@ func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) 
 	return d.redefine(ctx, tab, def, liveChange{name: c.Name, words: "renamed from " + tab.Name})
 }
 
-// pendingGrace is how long the tables of transactions outlive the broker that knows of them.
+// pendingGrace is the minimum age of an uncommitted table, and of the leader's term, before
+// dropPending drops the table.
 const pendingGrace = time.Minute
 
-// dropPending drops the tables of transactions that nobody can end any more, since their
-// broker is gone. A broker that starts anew drops its own.
+// dropPending drops the tables created by open transactions whose broker has died. A broker that
+// restarts drops its own.
 func (c *Controller) dropPending(ctx context.Context) error {
 	if c.leases.leading() < pendingGrace {
 		return nil

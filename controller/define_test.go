@@ -32,9 +32,7 @@ func takesName(tab *pb.Table, name string) *pb.Command {
 		TableId: tab.Id, ExpectedVersion: tab.Version, Name: name, SchemaJson: next.SchemaJson, ConfigJson: next.ConfigJson}}}
 }
 
-// A transaction checks each change after those before it, and nobody sees any of them
-// until all are made in one step.
-// A broker sends a request again if the response was lost.
+// Each DDL command of a transaction sees the earlier ones, and all become visible atomically.
 func TestDefineIsIdempotent(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := one(t, nil)

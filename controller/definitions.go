@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/sqlerr"
 )
 
-// definition is a schema or a table config that was read and found right.
+// definition is a validated schema, with or without a table config.
 type definition struct {
 	schema     *schema.Schema
 	schemaJSON []byte
@@ -43,16 +43,16 @@ func readSchema(b []byte) (*definition, error) {
 	return &definition{schema: s, schemaJSON: b, name: s.Name, warnings: warnings}, nil
 }
 
-// oneLine joins the faults of a document into one sentence.
+// oneLine joins the lines of an error with semicolons.
 func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
-// readTable parses a table config and checks it, also by what only the query
-// engine knows. Secrets are taken out of it and of all that is said about it.
+// readTable parses and validates a table config against schemaJSON, or against the stored schema if
+// that is nil. It removes secrets from the config, errors and warnings.
 func (c *Controller) readTable(configJSON, schemaJSON []byte) (*definition, error) {
 	return c.readTableWith(c.keptSecrets(configJSON), configJSON, schemaJSON)
 }
 
-// readTableWith is readTable with the secrets that the config may leave out.
+// readTableWith is like readTable, but fills masked secrets from kept.
 func (c *Controller) readTableWith(kept schema.Secrets, configJSON, schemaJSON []byte) (*definition, error) {
 	full, err := schema.RestoreSecrets(configJSON, kept)
 	if err != nil {
@@ -76,7 +76,8 @@ func (c *Controller) readTableWith(kept schema.Secrets, configJSON, schemaJSON [
 	return d, nil
 }
 
-// checkExpressions refuses a table for what only the query engine knows, or an older release does not.
+// checkExpressions validates a table's SQL expressions and checks that all instances support its
+// privacy rules.
 func (c *Controller) checkExpressions(t *schema.Table) error {
 	if len(t.Config.Ingestion.Privacy) > 0 {
 		if err := c.allKnow("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
@@ -89,13 +90,13 @@ func (c *Controller) checkExpressions(t *schema.Table) error {
 	return errors.Join(c.cfg.CheckTable(t), c.checkViewQuery(t))
 }
 
-// keptSecrets returns the secrets of the table that a config is for.
+// keptSecrets returns the secrets of the existing table that a config names.
 func (c *Controller) keptSecrets(configJSON []byte) schema.Secrets {
 	var doc struct {
 		TableName string `json:"tableName"`
 		TableType string `json:"tableType"`
 	}
-	if json.Unmarshal(configJSON, &doc) != nil { // is told when the config is read
+	if json.Unmarshal(configJSON, &doc) != nil { // reported when the config is parsed
 		return nil
 	}
 	name, typ := schema.SplitTableName(doc.TableName)
@@ -110,8 +111,8 @@ func redacted(err error, secrets schema.Secrets) error {
 	return errors.New(secrets.Redact(err.Error()))
 }
 
-// readWhole parses a table config and checks it against its schema: the given one, or that of the state when
-// nil. Each check also runs on what an earlier one found faulty, so that all reasons are named at once.
+// readWhole parses and validates a config that includes its secrets. It continues after errors, so
+// that all are reported together.
 func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, error) {
 	cfg, name, typ, warnings, faults := schema.ParseFaultyPinotTable(configJSON)
 	d, err := schemaFor(c.State(), name, schemaJSON)
@@ -135,7 +136,7 @@ func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, erro
 	return d, nil
 }
 
-// placementFault tells of a new table that is refused anyway what checkPlacement would say next.
+// placementFault returns the placement error of a new table, to be reported with its other errors.
 func (c *Controller) placementFault(name string, typ schema.TableType, cfg *schema.TableConfig) error {
 	st := c.State()
 	if st.TableOfType(name, string(typ)) != nil {
@@ -199,7 +200,7 @@ func tableKeys(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 	return out
 }
 
-// createCommand makes a table; withSchema also stores its schema.
+// createCommand returns the command that creates a table and, if withSchema is set, its schema.
 func createCommand(d *definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
 		Lenient: lenient(d.config),
@@ -213,7 +214,8 @@ func createCommand(d *definition, withSchema bool) *pb.Command {
 	return &pb.Command{Key: newKey(), Body: &pb.Command_CreateTable{CreateTable: cmd}}
 }
 
-// checkNew refuses a new table for what depends on the cluster: its key, servers to hold it, their releases.
+// checkNew checks a new table against the cluster: its encryption key, the available servers and
+// their versions.
 func (c *Controller) checkNew(ctx context.Context, d *definition) error {
 	if err := c.checkKeyChange(ctx, schema.Encryption{}, d.config.Encryption); err != nil {
 		return err
@@ -221,7 +223,7 @@ func (c *Controller) checkNew(ctx context.Context, d *definition) error {
 	return cmp.Or(c.checkPlacement(ctx, d.typ, d.config), c.checkAdded(ctx, &schema.TableConfig{}, d.config))
 }
 
-// createTable brings a table into the state.
+// createTable validates and creates a table.
 func (c *Controller) createTable(ctx context.Context, d *definition, withSchema bool) (*pb.Table, error) {
 	if err := c.checkTogether([]*definition{d}); err != nil {
 		return nil, err
@@ -241,7 +243,7 @@ func (c *Controller) createTable(ctx context.Context, d *definition, withSchema 
 	return tab, nil
 }
 
-// createTables brings a table, or both halves of a hybrid one, into the state together.
+// createTables atomically creates one table or a hybrid pair, with the schema.
 func (c *Controller) createTables(ctx context.Context, list []*definition) error {
 	if len(list) == 1 {
 		_, err := c.createTable(ctx, list[0], true)
@@ -264,8 +266,8 @@ func (c *Controller) createTables(ctx context.Context, list []*definition) error
 	return err
 }
 
-// EnsureTable creates a table with its schema from Pinot's documents unless
-// one of its name and type exists. It tells whether it did.
+// EnsureTable creates a table and its schema from Pinot JSON documents, unless a table of that name
+// and type exists.
 func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []byte) (created bool, err error) {
 	if err := c.WaitReady(ctx); err != nil {
 		return false, err
@@ -284,14 +286,13 @@ func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []by
 	return err == nil, err
 }
 
-// deleteTable drops a table with everything in it; of a hybrid one only the half of a
-// type, unless that is "".
+// deleteTable drops a table and its data. A non-empty typ selects one table of a hybrid pair.
 func (c *Controller) deleteTable(ctx context.Context, name, typ string) error {
 	if err := inLogicalTable(c.State(), name, typ); err != nil {
 		return err
 	}
 	if typ != "" && len(c.State().TablesNamed(name)) == 1 {
-		typ = "" // older controllers know no types here
+		typ = "" // older controllers do not support the field
 	}
 	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Type: typ}}})
 	if err == nil {

@@ -9,15 +9,15 @@ import (
 	"slices"
 )
 
-// difference is one place where two documents differ. From or To is missing where
-// the place is in one of them only.
+// difference is one difference between two documents. From is nil for an addition, and To for a
+// removal.
 type difference struct {
 	Path string          `json:"path"`
 	From json.RawMessage `json:"from,omitempty"`
 	To   json.RawMessage `json:"to,omitempty"`
 }
 
-// String prints a difference as a line for people.
+// String formats the difference as one line.
 func (d difference) String() string {
 	switch {
 	case d.From == nil:
@@ -28,9 +28,8 @@ func (d difference) String() string {
 	return fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
 }
 
-// diffJSON lists the differences between two JSON documents. Blanks, the order of
-// keys and keys that are null make none. Lists of objects with names are compared
-// by name, so that an added column is one difference.
+// diffJSON compares two JSON documents, ignoring whitespace, key order and null members. Arrays of
+// named objects are matched by name, so an added column is one difference.
 func diffJSON(path string, from, to []byte) ([]difference, error) {
 	a, err := decodeJSON(from)
 	if err != nil {
@@ -43,7 +42,7 @@ func diffJSON(path string, from, to []byte) ([]difference, error) {
 	return diffValues(nil, path, a, b), nil
 }
 
-// decodeJSON reads a document with its numbers as they are written; none is null.
+// decodeJSON preserves the text of numbers. An empty document decodes as null.
 func decodeJSON(doc []byte) (v any, err error) {
 	if len(bytes.TrimSpace(doc)) == 0 {
 		return nil, nil
@@ -74,8 +73,7 @@ func diffValues(out []difference, path string, a, b any) []difference {
 	return out
 }
 
-// keyed returns the parts of an object, or of a list of named objects, by the text
-// that leads to them.
+// keyed returns the members of an object, or of an array of named objects, by path suffix.
 func keyed(v any) (map[string]any, bool) {
 	out := map[string]any{}
 	switch v := v.(type) {
@@ -110,8 +108,7 @@ func names(v any) []string {
 	return out
 }
 
-// sameOrder tells whether the objects that two lists have in common come in the same
-// order in both.
+// sameOrder reports whether the elements common to two arrays are in the same order.
 func sameOrder(a, b any) bool {
 	left, right := names(a), names(b)
 	common := func(list, other []string) []string {
@@ -126,7 +123,7 @@ func encodeJSON(v any) json.RawMessage {
 	}
 	raw, err := json.Marshal(v)
 	if err != nil {
-		return nil // the value was read from JSON
+		return nil // callers pass only encodable values
 	}
 	return raw
 }

@@ -24,36 +24,37 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The leader asks for each key that tables depend on whether it can be used. While its keeper says no the tables are locked: disabled,
-// as by an operator, so that nobody answers from what he still has in memory and nothing is taken in that could not be written.
-// A keeper that is silent changes nothing.
+// The leader polls every key that a table depends on. While the key provider denies a key, its
+// tables are locked (disabled), so that no query reads cached plaintext and no rows are ingested
+// that could not be written. An unreachable provider changes nothing.
 
 const (
-	// keysAtOnce bounds the keys that are asked for together, keyProbeTime how long the deep store may take for one of S3.
+	// keysAtOnce limits concurrent key checks. keyProbeTime is the timeout for probing an
+	// S3-managed key.
 	keysAtOnce   = 8
 	keyProbeTime = 10 * time.Second
 )
 
-// keySurvey is what a controller knows of the keys of tables. Who holds mu may ask their keepers.
+// keySurvey caches the keys of tables and their status. mu is held during calls to key providers.
 type keySurvey struct {
 	mu     sync.Mutex
-	of     *state.State // that tables follow
+	of     *state.State // the state that tables reflects
 	tables map[uint32]*keysOfTable
 
 	heard sync.Map // keyring.Status by key
 }
 
-// keysOfTable are the keys of one table.
+// keysOfTable lists the keys that one table uses.
 type keysOfTable struct {
 	uses []api.KeyUse
-	// changed is when it got its key, as of a version of its definition.
+	// changed is when the table's key last changed, as computed for the definition version below.
 	changed int64
 	version uint32
 }
 
-// needs returns the keys without which the table cannot answer or take rows.
+// needs returns the keys that the table requires for queries and ingestion.
 func (t *keysOfTable) needs(clusterKey string) (keys []string) {
-	if clusterKey != "" { // rows of SQL wait under it
+	if clusterKey != "" { // it encrypts unsealed SQL writes
 		keys = append(keys, clusterKey)
 	}
 	for _, u := range t.uses {
@@ -64,7 +65,7 @@ func (t *keysOfTable) needs(clusterKey string) (keys []string) {
 	return keys
 }
 
-// follow brings the tables up to a state. Only the segments of those that have changed and are encrypted are looked at.
+// follow brings the cache up to st. It scans only the segments of changed, encrypted tables.
 func (s *keySurvey) follow(st *state.State, clusterKey string) {
 	before, filled := s.of, map[uint32]bool{} // tables whose segments have changed
 	if before == nil {
@@ -100,14 +101,14 @@ func (s *keySurvey) status(key string) keyring.Status {
 	return status
 }
 
-// surveyKeys returns the keys of all tables that have some, after asking for those that were last heard of more than
-// a while ago.
+// surveyKeys rechecks the keys whose status is older than fresh. It returns the keys by table ID,
+// and the state that they reflect.
 func (c *Controller) surveyKeys(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*keysOfTable) {
 	s := &c.keys
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.follow(c.State(), c.cfg.Keys.ClusterKey())
-	wanted := map[string]*pb.Segment{} // each with a segment that has it, if there is one
+	wanted := map[string]*pb.Segment{} // by key, a segment that uses it, or nil
 	if key := c.cfg.Keys.ClusterKey(); key != "" {
 		wanted[key] = nil
 	}
@@ -135,11 +136,11 @@ func (c *Controller) surveyKeys(ctx context.Context, fresh time.Duration) (*stat
 			})
 		}
 	}
-	g.Wait() // none fails
+	g.Wait() // the goroutines return no errors
 	return s.of, maps.Clone(s.tables)
 }
 
-// askKey finds out what state a key is in; there is none if nobody can tell.
+// askKey returns the status of a key, or the zero value if it cannot be checked.
 func (c *Controller) askKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
 	switch ofS3 := strings.HasPrefix(key, api.S3Key); {
 	case !ofS3 && c.cfg.Keys != nil:
@@ -147,7 +148,7 @@ func (c *Controller) askKey(ctx context.Context, key string, seg *pb.Segment) ke
 	case !ofS3 || seg == nil || c.cfg.DeepStore == nil:
 		return keyring.Status{}
 	}
-	// Such a key may be usable through S3 alone, so S3 is asked for a byte.
+	// Only S3 may have access to the key, so read one byte of a segment.
 	ctx, cancel := context.WithTimeout(ctx, keyProbeTime)
 	defer cancel()
 	object, err := c.cfg.DeepStore.Key(seg.Uri)
@@ -169,14 +170,14 @@ func (c *Controller) askKey(ctx context.Context, key string, seg *pb.Segment) ke
 	return status
 }
 
-// lacksKey tells a controller without a key among those that have one: they get it one after the other. It cannot
-// ask for the keys of tables, and must not put the state into the deep store.
+// lacksKey reports whether the cluster is encrypted but this controller has no cluster key, as
+// happens during a rollout. It then cannot check keys and must not archive the state.
 func (c *Controller) lacksKey() bool {
 	encrypts, _ := api.Encrypts(c.State().Instances())
 	return encrypts && c.cfg.Keys == nil
 }
 
-// keepKeys has tables follow the states of their keys, as long as this controller leads.
+// keepKeys calls followKeys periodically until ctx is done. It runs on the leader.
 func (c *Controller) keepKeys(ctx context.Context) {
 	for pause := min(c.cfg.KeyCheck, jobPeriod); sleep(ctx, ctx, pause); pause = c.cfg.KeyCheck {
 		if err := c.followKeys(ctx); err != nil && ctx.Err() == nil {
@@ -185,7 +186,8 @@ func (c *Controller) keepKeys(ctx context.Context) {
 	}
 }
 
-// followKeys asks for all keys, and locks tables or brings them back.
+// followKeys checks all keys, locks or unlocks tables accordingly, and propagates keys to
+// materialized views.
 func (c *Controller) followKeys(ctx context.Context) (err error) {
 	if c.lacksKey() {
 		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", c.cfg.ID)
@@ -217,7 +219,7 @@ func (c *Controller) followKeys(ctx context.Context) (err error) {
 	return errors.Join(err, c.followSources(ctx, views))
 }
 
-// lockOf returns the command that locks a table or brings it back, nil where it is as the keys say that it needs.
+// lockOf returns the command that locks or unlocks a table, or nil if no change is needed.
 func (c *Controller) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
 	was := tab.Disabled
 	if was != nil && was.Code != api.TableLocked {
@@ -237,8 +239,8 @@ func (c *Controller) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
 	return &pb.DisableTable{TableId: tab.Id, Key: was.Key}
 }
 
-// endsForKey returns the command that ends the segments which have consumed since before their table got its key, nil for
-// none: their files on the disks of servers would need the old one.
+// endsForKey returns the command that seals consuming segments older than the table's key, whose
+// local files still need the old key. It returns nil if there are none.
 func endsForKey(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegments {
 	if changed == 0 || tab.Disabled != nil {
 		return nil
@@ -255,7 +257,7 @@ func endsForKey(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegment
 	return end
 }
 
-// keyHealth adds what is wrong with keys to the components of the health.
+// keyHealth adds key errors to a health report.
 func (c *Controller) keyHealth(h map[string]string) {
 	c.cfg.Keys.Health(h)
 	for key, heard := range c.keys.heard.Range {
@@ -268,8 +270,8 @@ func (c *Controller) keyHealth(h map[string]string) {
 	}
 }
 
-// checkEncrypts refuses an instance that would keep in clear what the others encrypt, or the other way round. Controllers
-// are let in: they get a key one after the other.
+// checkEncrypts rejects an instance whose encryption setting differs from the cluster's.
+// Controllers are exempt, so that a key can be rolled out one controller at a time.
 func (c *Controller) checkEncrypts(in *pb.Instance) error {
 	if in.GetRole() == pb.Role_ROLE_CONTROLLER {
 		return nil
@@ -281,7 +283,7 @@ func (c *Controller) checkEncrypts(in *pb.Instance) error {
 	return nil
 }
 
-// checkKeyName refuses a key that no table of this cluster can have; "" is none.
+// checkKeyName rejects a key name that this cluster cannot use. An empty name is valid.
 func (c *Controller) checkKeyName(key string) error {
 	switch {
 	case key == "":
@@ -295,8 +297,8 @@ func (c *Controller) checkKeyName(key string) error {
 	return nil
 }
 
-// checkKeyChange refuses that a table gets a key which cannot be used, or from somebody who does not keep the keys: whole
-// configs are the business of operators. For SQL the broker has seen to the latter. was is the zero value for a new table.
+// checkKeyChange rejects a new key that is unusable, or a change by a caller without access.Keys.
+// For SQL, the broker has checked the privilege. was is the zero value for a new table.
 func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryption) error {
 	if was == next {
 		return nil

@@ -17,7 +17,7 @@ func (c *Controller) eventRoutes() []route {
 		params: [][2]string{{"table", "filter by table"}, {"limit", "maximum number of results; default 100"}}}}
 }
 
-// eventInfo is something that happened. It is told from what the state keeps anyway.
+// eventInfo is a cluster event. Events are derived from the state and not stored.
 type eventInfo struct {
 	Time    int64  `json:"timeMillis"`
 	Kind    string `json:"kind" enum:"table,job,load,loss,instance"`

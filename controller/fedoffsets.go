@@ -11,14 +11,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// The stream of a table that SQL writes to as well has no segments of its own: how far it was read stands in
-// the write partition. So to move an offset is a commit without rows, which goes on elsewhere. What lies behind
-// is not replaced but committed again.
+// With transactional stream ingestion, the stream has no segments of its own, and its offsets are
+// stored in the write partition. Moving an offset is then a commit without rows. Rewinding commits
+// the records again instead of replacing them.
 
-// moveTries is how often a move is planned anew because the stream went on meanwhile.
+// moveTries limits the retries of a move that races with ingestion.
 const moveTries = 10
 
-// fedPartitions returns the partitions of a stream that is fed to a table, by number; none for other tables.
+// fedPartitions returns the stream partitions of a table with transactional ingestion, by number.
+// It is empty for other tables.
 func (c *Controller) fedPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
 	out := map[uint32]*pb.FedPartition{}
 	for _, p := range c.State().Partition(tab.Id, api.WritePartition).GetFed() {
@@ -27,7 +28,7 @@ func (c *Controller) fedPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
 	return out
 }
 
-// moveFed is moveOffsets for tables that are fed.
+// moveFed is moveOffsets for tables with transactional ingestion.
 func (c *Controller) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*movePlan, error) {
 	for try := 1; ; try++ {
 		plan, ranges, err := c.planFed(ctx, tab, wanted)
@@ -52,7 +53,7 @@ func (c *Controller) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint
 	}
 }
 
-// planFed says what it means that partitions go on at the wanted positions.
+// planFed plans moving partitions to the wanted positions.
 func (c *Controller) planFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*movePlan, []*pb.FedRange, error) {
 	fed := c.fedPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}

@@ -9,10 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// folders are the data folders that heartbeats name. Of two processes that use copies
-// of one folder the first goes on, and the other is refused. A process that was
-// restarted looks like a second one as well, until the first has been silent for
-// folderSilence.
+// folders detects two processes that run on copies of one data directory. The second is rejected
+// once the first sends another heartbeat, which distinguishes a copy from a restart.
 type folders struct {
 	mu sync.Mutex
 	m  map[string]*folderUse
@@ -23,12 +21,12 @@ const folderSilence = 3 * time.Second
 type folderUse struct {
 	process, instance string
 	heard             time.Time
-	// rival is another process, seen first at since.
+	// rival is a second process, first seen at since.
 	rival string
 	since time.Time
 }
 
-// forget drops folders that nobody has used for so long that anybody may; mu is held.
+// forget drops expired claims. The caller holds mu.
 func (f *folders) forget(now time.Time) {
 	for name, u := range f.m {
 		if now.Sub(u.heard) > folderSilence {
@@ -37,7 +35,7 @@ func (f *folders) forget(now time.Time) {
 	}
 }
 
-// claim notes who uses a folder, and refuses a second process.
+// claim records the sender as the user of its directory, or rejects it as a copy.
 func (f *folders) claim(r *pb.HeartbeatRequest, now time.Time) error {
 	if r.Folder == "" {
 		return nil

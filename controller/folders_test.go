@@ -7,8 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// TestFolders has a server restarted at once, and a copy of its folder started beside
-// it: the one goes on, the other is refused.
+// A quick restart is accepted, but a second process on a copied data directory is rejected.
 func TestFolders(t *testing.T) {
 	var f folders
 	now := time.Unix(1000, 0)
@@ -24,7 +23,7 @@ func TestFolders(t *testing.T) {
 	for range 6 { // killed and started again
 		beat("again", false)
 	}
-	beat("copy", false) // not known yet which of them is the copy
+	beat("copy", false) // indistinguishable from a restart so far
 	for range 3 {
 		beat("again", false)
 		beat("copy", true)

@@ -9,10 +9,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// forgetSilent forgets instances that have been silent for Config.ForgetAfter and hold
-// nothing. Where machines come and go, each under a name of its own, the dead would
-// otherwise pile up and keep alerts ringing. One that operators gave tags or a pool stays,
-// since it would come back without them.
+// forgetSilent unregisters instances that hold no segments and have sent no heartbeat for
+// ForgetAfter. Ephemeral hosts would otherwise accumulate and keep alerts firing. Instances with
+// operator-assigned tags or pools stay, because they would come back without them.
 func (c *Controller) forgetSilent(ctx context.Context) error {
 	if c.cfg.ForgetAfter <= 0 {
 		return nil
@@ -32,9 +31,8 @@ func (c *Controller) forgetSilent(ctx context.Context) error {
 	return nil
 }
 
-// forgetDropped forgets an instance that was dropped while it ran, when another process
-// reports under its id before the leader has noticed its end. The new one would be taken
-// for the old one and never get work; now it is told to register anew.
+// forgetDropped unregisters an instance that was dropped while running, once a new process reports
+// under its ID. The new process then registers again, instead of inheriting the dropped status.
 func (c *Controller) forgetDropped(ctx context.Context, r *pb.HeartbeatRequest) error {
 	if !c.State().Instance(r.InstanceId).GetRemoved() {
 		return nil
@@ -45,7 +43,7 @@ func (c *Controller) forgetDropped(ctx context.Context, r *pb.HeartbeatRequest) 
 	return c.forgetInstance(ctx, r.InstanceId)
 }
 
-// forgetInstance removes an instance, unless it is gone already or has got segments.
+// forgetInstance unregisters an instance, unless it no longer exists or has received segments.
 func (c *Controller) forgetInstance(ctx context.Context, id string) error {
 	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
 	if errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrConflict) {

@@ -17,24 +17,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Founding describes a new cluster that begins with the state of another one.
+// Founding describes a new cluster that starts from another cluster's state.
 type Founding struct {
-	// Cluster is the new one's id, From that of the one whose state it has, as of
-	// Index.
+	// Cluster is the new ID. From and Index identify the source cluster and its log position.
 	Cluster, From string
 	Index         uint64
 	// Time is the recovery point: the state includes every commit that was acknowledged before it. It
 	// is zero if the deep store does not record it.
 	Time   time.Time
 	Tables []FoundedTable
-	// Users cannot log in before they get a new password. When no administrator can,
-	// the first controller makes the user admin with the password that it is given.
+	// Users lists the users who need a new password. If no administrator can log in, the first
+	// controller creates admin with its configured password.
 	Users []string
 }
 
-// Found puts the state of another cluster into an empty data folder, as that of a new
-// one: its segments are those of the deep store, and servers read from the streams
-// what is behind them. dataDir "" only looks.
+// Found initializes an empty data directory as a new cluster with the state st. The cluster has the
+// segments in the deep store and re-ingests later records from the streams. An empty dataDir means
+// a dry run.
 func Found(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, box *crypt.Box) (*Founding, error) {
 	id := make([]byte, 12)
 	rand.Read(id) // crypto/rand.Read never fails
@@ -75,7 +74,7 @@ func Found(ctx context.Context, dataDir string, st *state.State, deep objstore.S
 	return f, raft.Found(raftDir(dataDir), st.Founded(f.Cluster), box)
 }
 
-// keys returns what a deep store has.
+// keys returns all keys in a deep store.
 func keys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
 	there := map[string]bool{}
 	return there, deep.List(ctx, "", func(info objstore.Info) error {
@@ -84,9 +83,9 @@ func keys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
 	})
 }
 
-// amended returns a state after one more command.
+// amended applies a command without a Raft log.
 func amended(st *state.State, cmd *pb.Command) (*state.State, error) {
-	state.SetVersion(cmd, state.WithPrivileges) // later ones let no last administrator lose its password, which the first controller gives here
+	state.SetVersion(cmd, state.WithPrivileges) // later versions reject removing the last administrator's password
 	next, res := st.Apply(st.Index+1, cmd)
 	return next, res.Err()
 }

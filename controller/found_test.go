@@ -11,9 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestFoundedWithoutPasswords makes clusters of states whose users have lost their
-// passwords: exported without them, or sealed by a secret that nobody has. The new
-// password of admin lets its owner in.
+// The configured admin password works after restoring a state whose passwords were omitted or
+// cannot be decrypted.
 func TestFoundedWithoutPasswords(t *testing.T) { testutil.VirtualTime(t, testFoundedWithoutPasswords) }
 
 func testFoundedWithoutPasswords(t *testing.T) {

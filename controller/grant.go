@@ -14,20 +14,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// grant lets whoever has its token do one thing until a time, on behalf of a user.
+// grant is the capability that a link carries: one action on behalf of a user, until it expires.
 type grant struct {
 	user, what string
 	until      time.Time
-	// login is that of a token of the gate; nil means the user with all its rights.
+	// login is set for an API token; nil means the user's full privileges.
 	login *auth.Login
 }
 
-// grants makes and reads the tokens of grants. Nothing is stored: a token is a claim with a
-// proof by the cluster secret, and ends early with the password or account of its user.
+// grants signs and verifies stateless link tokens with the cluster secret. Changing the user's
+// password or dropping the user revokes them.
 type grants struct {
 	accounts auth.Accounts
 	secret   string
-	// open tells that nobody needs an account.
+	// open reports whether authentication is off.
 	open func() bool
 }
 
@@ -40,7 +40,7 @@ func (g *grants) token(x grant) string {
 	return claim + "." + b64(g.prove(account, claim))
 }
 
-// prove has a key of its own: the token of a session is no grant, and the other way round.
+// prove derives a separate key, so that session tokens and link tokens are not interchangeable.
 func (g *grants) prove(account auth.Account, claim string) []byte {
 	sum := func(key []byte, text string) []byte {
 		h := hmac.New(sha256.New, key)
@@ -51,8 +51,8 @@ func (g *grants) prove(account auth.Account, claim string) []byte {
 	return sum(sum([]byte(g.secret), "grant key of "+cmp.Or(account.Verifier, account.ID)), claim)
 }
 
-// read returns what a token grants. One of somebody without an account is good for as long as
-// nobody needs one.
+// read checks a token and returns its grant. The token of an unknown user is valid only while
+// authentication is off.
 func (g *grants) read(token string) (x grant, err error) {
 	bad := api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
 	parts := strings.Split(token, ".")

@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// forwardedKey marks calls that one controller passes to another, so that they
-// are not passed on in circles.
+// forwardedKey is the gRPC metadata key that prevents forwarding loops between controllers.
 const forwardedKey = "alluvium-forwarded"
 
 func forwarded(ctx context.Context) context.Context {
@@ -149,7 +148,7 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err != nil && tryAgain(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
-	g.c.node.Spread(res.GetIndex()) // the controller that has sent it waits for it
+	g.c.node.Spread(res.GetIndex()) // the forwarding controller waits for this index
 	return res, api.ToStatus(err)
 }
 
@@ -202,7 +201,7 @@ func errNotLeader() error {
 
 func (c *Controller) leads() bool { return c.node != nil && c.node.IsLeader() }
 
-// Status returns the leader and the latest heartbeats, asked of the leader.
+// Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
 func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	if !c.leads() {
 		leader, err := c.leaderClient()
@@ -225,7 +224,8 @@ func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
 	return res, nil
 }
 
-// observed returns what the leader knows of every instance.
+// observed returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
+// that fails, no instance is alive.
 func (c *Controller) observed(ctx context.Context) map[string]observation {
 	var out map[string]observation
 	var leading time.Duration

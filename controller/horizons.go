@@ -16,10 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// horizonStep is how often the horizon of a table moves at most by itself: each time is a commit.
+// horizonStep rate-limits automatic horizon moves, because each one is a commit. Tables with a
+// short retention move more often.
 const horizonStep = 24 * time.Hour
 
-// keepHorizons moves the horizons of temporal tables as RETAIN asks for.
+// keepHorizons moves the history horizons of temporal tables according to RETAIN.
 func (c *Controller) keepHorizons(ctx context.Context) error {
 	st := c.State()
 	if tasks.Stopped(st, schema.TaskForget) {
@@ -40,7 +41,7 @@ func (c *Controller) keepHorizons(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// dueHorizon returns the horizon that a table is to get now, nil while it may rest.
+// dueHorizon returns a table's next horizon, or nil if no move is due.
 func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -56,13 +57,13 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 		return nil, nil
 	case old != nil && now.Sub(time.UnixMicro(st.PastCommit(old.Number).Micros)) < min(horizonStep, retainedLeast(def.Temporal())/20):
 		return nil, nil
-	case !to.HasValid && keepsPins(old, next) && !st.Changed(tab.Id, old.GetCommit(), to.Commit): // there is nothing to forget
+	case !to.HasValid && keepsPins(old, next) && !st.Changed(tab.Id, old.GetCommit(), to.Commit): // nothing would expire
 		return nil, nil
 	}
 	return to, nil
 }
 
-// keepsPins tells whether all that a horizon has kept for tags and holds is kept by the next one.
+// keepsPins reports whether next retains all pins (tags and holds) of old.
 func keepsPins(old, next *pb.Horizon) bool {
 	for _, p := range old.GetPins() {
 		if !slices.ContainsFunc(next.Pins, func(n *pb.Pin) bool { return proto.Equal(n, p) }) {
@@ -72,7 +73,7 @@ func keepsPins(old, next *pb.Horizon) bool {
 	return true
 }
 
-// retainedLeast returns the shorter one of the periods for which a table keeps its past.
+// retainedLeast returns the shorter of the system-time and valid-time retention periods.
 func retainedLeast(t *schema.Temporal) time.Duration {
 	least, now := time.Duration(1<<62), time.Unix(0, 0)
 	for _, p := range []schema.Period{t.RetainSystem, t.RetainValid} {
@@ -83,7 +84,8 @@ func retainedLeast(t *schema.Temporal) time.Duration {
 	return least
 }
 
-// endForgotten has consuming segments end that have rows which their table is to forget: tasks read sealed ones.
+// endForgotten seals consuming segments that contain expired history, because tasks read only
+// sealed segments.
 func (c *Controller) endForgotten(ctx context.Context, st *state.State) error {
 	var errs []error
 	for tab := range st.Tables() {

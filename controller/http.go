@@ -20,57 +20,52 @@ import (
 	"github.com/alluviumdb/alluvium/internal/invariants"
 )
 
-// maxBodyBytes bounds the body of a request, maxSegmentBytes an uploaded
-// segment: the deep store takes that much in one request.
+// Size limits of a request body and of an uploaded segment. The latter is the deep store's limit
+// for one request.
 const (
 	maxBodyBytes    = 8 << 20
 	maxSegmentBytes = 5 << 30
 )
 
-// route is one operation of the HTTP API. The OpenAPI document is made from
-// the same list, so that no operation is missing there.
+// route describes one operation. Routing, authorization and the OpenAPI document all derive from
+// it.
 type route struct {
 	method, path string
-	// word tells that the path has a word where others have a parameter, which
-	// ServeMux would refuse beside them: see find.
+	// word marks a path with a literal where another route has a wildcard, which ServeMux rejects
+	// as a conflict.
 	word    bool
 	summary string
-	// lacks says in a sentence why one of Pinot's operations is answered with 501, and
-	// what to do instead. It is not in the OpenAPI document.
+	// lacks is the message of a Pinot operation that returns 501. Such routes are omitted from
+	// OpenAPI.
 	lacks string
 	// params are query parameters, name and description.
 	params [][2]string
-	// in and out are zero values of the documents that the operation takes and
-	// answers: the OpenAPI document describes their types.
+	// In and Out are zero values of the request and response types.
 	in, out any
-	// body tells that the operation takes a JSON body of no type of ours, file that
-	// it takes the bytes of a segment file.
+	// Body marks an untyped JSON request body, and File an uploaded file.
 	body, file bool
-	// download tells that the answer is a file, redirects that it sends a browser elsewhere.
+	// Download marks a file response, and Redirects a 302 response.
 	download, redirects bool
-	// public operations need no credentials; those that are own look themselves
-	// whether a user who is no administrator may change what is its own; those that
-	// ask change nothing whatever their method, and make no other process do a thing.
+	// Public routes need no credentials. SelfService routes check ownership in the handler.
+	// ReadOnly routes have no side effects, whatever their method.
 	public, own, asks bool
-	// needs is what the caller must be allowed to do, where that is not what http_access.go says.
+	// needs overrides the default privilege; see access.go.
 	needs access.Action
-	// text tells that the answer is a line for people or load balancers, records that
-	// it is a JSON document on each line.
+	// Text marks a plain text response, and Records a JSON Lines response.
 	text, records bool
-	// raw operations write their answer themselves; the others return a value
-	// that becomes JSON.
+	// Raw writes the response itself. Otherwise the result of Handle is encoded as JSON.
 	raw    http.HandlerFunc
 	handle func(r *http.Request) (any, error)
 }
 
-// changes tells whether an operation changes something, or makes a server talk
-// to addresses and use secrets that the request names.
+// changes reports whether an operation changes state, or makes a server use addresses and secrets
+// from the request.
 func (rt *route) changes() bool { return rt.method != http.MethodGet && !rt.own && !rt.asks }
 
-// httpAPI serves the routes.
+// httpAPI dispatches requests to routes.
 type httpAPI struct {
 	c          *Controller
-	mux, words *http.ServeMux // words has the routes of that kind
+	mux, words *http.ServeMux // the second mux has the Literal routes
 }
 
 func (c *Controller) newHandler() http.Handler {
@@ -103,8 +98,8 @@ func (a *httpAPI) add(rt *route) {
 	mux.Handle(rt.method+" "+rt.path, a.measured(rt.method+" "+rt.path, a.c.audited(rt, h)))
 }
 
-// find returns the mux that has the route for a request, nil if none has. A path that
-// ends in a word which a route has there is no id of a job: tables may have any name.
+// find returns the mux that matches a request, or nil. A pattern that ends in a literal wins over
+// one that ends in a job ID, because a table may have any name.
 func (a *httpAPI) find(r *http.Request) *http.ServeMux {
 	_, pattern := a.mux.Handler(r)
 	if pattern != "" && !strings.HasSuffix(pattern, "}") {
@@ -151,8 +146,8 @@ func (rt *route) handler(log *slog.Logger) http.HandlerFunc {
 	}
 }
 
-// syncedOnly puts requests off while this controller starts: what it does not
-// know yet, users among it, is not known to be missing.
+// syncedOnly returns 503 until the controller has caught up, because an incomplete state would
+// report existing users and tables as missing.
 func (a *httpAPI) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !a.c.synced() {
@@ -178,7 +173,7 @@ func (a *httpAPI) measured(name string, next http.Handler) http.Handler {
 	})
 }
 
-// statusRecorder remembers the status of an answer.
+// statusRecorder captures the response status.
 type statusRecorder struct {
 	http.ResponseWriter
 	status int
@@ -195,13 +190,13 @@ func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter 
 
 var methods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodPatch}
 
-// ServeHTTP implements http.Handler. What no route matches is answered in JSON.
+// ServeHTTP implements http.Handler. Unmatched requests get a JSON error.
 func (a *httpAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if mux := a.find(r); mux != nil {
 		mux.ServeHTTP(w, r)
 		return
 	}
-	if path, slash := strings.CutSuffix(r.URL.Path, "/"); slash && path != "" { // as some of Pinot's clients write it
+	if path, slash := strings.CutSuffix(r.URL.Path, "/"); slash && path != "" { // some Pinot clients append a slash
 		r = r.Clone(r.Context())
 		r.URL.Path, r.URL.RawPath = path, ""
 		a.ServeHTTP(w, r)
@@ -223,13 +218,12 @@ func (a *httpAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	writeError(w, api.Errorf(http.StatusMethodNotAllowed, "method %s is not allowed for %s; allowed methods: %s", r.Method, r.URL.Path, strings.Join(allowed, ", ")))
 }
 
-// secureHeaders sets what keeps a browser from running or embedding anything
-// that is not ours.
+// secureHeaders sets the content security policy and related headers.
 func secureHeaders(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h, frames := w.Header(), "'none'"
 		if strings.HasPrefix(r.URL.Path, sharedPages) {
-			frames = "*" // a browser sends no session from there
+			frames = "*" // browsers send no session cookie from a cross-site frame
 		}
 		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; "+
 			"img-src 'self' data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors "+frames)
@@ -307,8 +301,7 @@ func conflict(format string, args ...any) error {
 	return api.Errorf(http.StatusConflict, format, args...)
 }
 
-// change is the answer to an operation that changed something, in Pinot's
-// shape plus warnings.
+// change is Pinot's response to a successful change, plus warnings.
 type change struct {
 	Status       string         `json:"status"`
 	Warnings     []string       `json:"warnings"`

@@ -16,10 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Who may call what. A route that says nothing takes OPERATE if it changes something, and else MONITOR, on the cluster or
-// on the table in its path. So a new route shows nothing to who was only granted rows.
+// By default, a mutating route requires OPERATE and any other route requires MONITOR, on the
+// cluster or on the table in its path. A new route is therefore closed to ordinary users.
 
-// forEverybody are the paths that all users may read: names, columns, where the brokers are, and what is their own.
+// forEverybody lists the paths that any user may read: names, columns, broker addresses and the
+// user's own objects.
 var forEverybody = setOf(
 	"/sql", "/version", "/openapi.json", "/cluster/info", "/databases", "/v1/session", "/auth/verify", "/auth/verify/v2", "/queries",
 	"/tables", "/tables/{table}/schema", "/tables/livebrokers", "/tables/{table}/livebrokers", "/tables/{table}/instances", "/tableConfigs",
@@ -28,11 +29,10 @@ var forEverybody = setOf(
 	"/v1/dashboards", "/v1/dashboards/{dashboard}", "/v1/savedQueries", "/v2/brokers/tenants/{tenant}", "/logicalTables",
 )
 
-// withValues are the paths that give values of a table's rows: they are for who may read all of them.
+// withValues lists the paths that return row values and so require unrestricted SELECT.
 var withValues = setOf("/segments/{table}/{segment}")
 
-// actions are what some changes take in the place of OPERATE: those that copy rows past their policies or show
-// them, and those that change who may do what.
+// actions overrides OPERATE for routes that can bypass row-level security or change privileges.
 var actions = map[string]access.Action{
 	"POST /cluster/configs": access.Administer, "DELETE /cluster/configs/{name}": access.Administer, "POST /v1/apply": access.Administer,
 	"POST /v1/state/export": access.Administer, "POST /v1/controllers/{id}": access.Administer, "POST /v1/suggest/stream": access.Administer,
@@ -42,7 +42,7 @@ var actions = map[string]access.Action{
 	"POST /users": access.Administer, "DELETE /users/{user}": access.Roles,
 }
 
-// ofOneTable are the changes for which OPERATE on their table is enough: they reach nothing outside of it.
+// ofOneTable lists the operations for which OPERATE on the table is enough.
 var ofOneTable = setOf(
 	"pauseConsumption", "resumeConsumption", "pauseTopicConsumption", "resumeTopicConsumption", "forceCommit", "offsets", "rebalance",
 	"reload", "reset", "state", "timeBoundary", "backup",
@@ -56,7 +56,7 @@ func setOf(items ...string) map[string]bool {
 	return set
 }
 
-// permitted refuses the callers of a route who lack what it needs.
+// permitted rejects callers who lack a route's privilege.
 func (a *httpAPI) permitted(rt *route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.needs, actions[rt.method+" "+rt.path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -70,7 +70,8 @@ func (a *httpAPI) permitted(rt *route, next http.Handler) http.Handler {
 	})
 }
 
-// refusal returns why a caller who is no administrator may not call a route.
+// refusal returns an error if a non-administrator may not call a route. A nonzero need overrides
+// the default privilege.
 func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) error {
 	rights := c.rights(r)
 	table, ofTable := c.protected(r.PathValue("table"))
@@ -101,7 +102,7 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 	return c.require(r, need)
 }
 
-// require refuses a caller who may not do something to the cluster.
+// require returns a 403 error unless the caller has a cluster privilege.
 func (c *Controller) require(r *http.Request, a access.Action) error {
 	switch {
 	case auth.IsAdmin(r.Context()) || c.rights(r).Can(a):
@@ -116,7 +117,8 @@ func forbidden(r *http.Request, format string, args ...any) error {
 	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(r.Context()))...)
 }
 
-// mayChangeRole refuses a caller who must not replace a role by another; old is nil for a new one, next for one that goes.
+// mayChangeRole returns an error unless the caller may replace old with next. old is nil to create
+// a role, and next is nil to drop one.
 func (c *Controller) mayChangeRole(r *http.Request, old, next *pb.User) error {
 	if err := c.rights(r).MayChangeRole(old, next); err != nil && !auth.IsAdmin(r.Context()) {
 		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(r.Context()), err)
@@ -124,12 +126,12 @@ func (c *Controller) mayChangeRole(r *http.Request, old, next *pb.User) error {
 	return nil
 }
 
-// rights returns what the caller may do.
+// rights returns the caller's privileges.
 func (c *Controller) rights(r *http.Request) *access.Rights {
 	return c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(r.Context()), &auth.Principal{}))
 }
 
-// models keeps the model of the latest state that was asked about.
+// models caches the access model of the most recently used state.
 type models struct {
 	mu    sync.Mutex
 	state *state.State
@@ -145,13 +147,14 @@ func (m *models) of(st *state.State) *access.Model {
 	return m.model
 }
 
-// protected returns a table, by its name with or without a type, as what privileges are granted on.
+// protected returns the object on which a table's privileges are granted. name may have a type
+// suffix.
 func (c *Controller) protected(name string) (access.Object, bool) {
 	raw, _ := schema.SplitTableName(name)
 	return protectedTable(c.State().TablesNamed(raw))
 }
 
-// protectedTable is protected for the halves of a table, the REALTIME one first.
+// protectedTable returns the privilege object of a table or hybrid pair, REALTIME first.
 func protectedTable(halves []*pb.Table) (o access.Object, ok bool) {
 	if len(halves) == 0 {
 		return o, false
@@ -164,7 +167,8 @@ func protectedTable(halves []*pb.Table) (o access.Object, ok bool) {
 	return o, true
 }
 
-// madeOf returns the tables that the rows of a table come from, if it has those of a materialized view. Their policies count.
+// madeOf returns the transitive source tables of the materialized view in table store. Their
+// policies also apply to it.
 func (c *Controller) madeOf(store uint32) (from []access.Object) {
 	st, ids := c.State(), []uint32{store}
 	for o := range st.Objects() {

@@ -19,7 +19,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 )
 
-// adminRoutes are about the controller itself.
 func (c *Controller) adminRoutes() []route {
 	access := [][2]string{{"tableName", "table name; does not affect the result"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
 		{"endpointUrl", "accepted for Pinot compatibility; does not affect the result"}}
@@ -46,7 +45,7 @@ func (c *Controller) adminRoutes() []route {
 	}
 }
 
-// plainText answers a line of text.
+// plainText returns a handler that responds with the result of f.
 func plainText(f func() string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
@@ -79,7 +78,7 @@ func (c *Controller) appConfigs(*http.Request) (any, error) {
 	return out, nil
 }
 
-// queryTables names the tables of a statement as they are spelled, where they exist.
+// queryTables lists the tables of a statement, using the stored spelling of those that exist.
 func (c *Controller) queryTables(r *http.Request) (any, error) {
 	var req sqlRequest
 	if err := readJSON(r, &req); err != nil {
@@ -113,7 +112,7 @@ func (c *Controller) authInfo(*http.Request) (any, error) {
 	return authInfo{"BASIC"}, nil
 }
 
-// verifyAccess tells whether the caller may read a table, or change tables.
+// verifyAccess reports whether the caller may read a table or change tables.
 func (c *Controller) verifyAccess(r *http.Request) (any, error) {
 	switch kind := strings.ToUpper(r.URL.Query().Get("accessType")); kind {
 	case "", "READ":
@@ -152,18 +151,17 @@ func (c *Controller) putLogger(r *http.Request) (any, error) {
 	return c.getLogger(r)
 }
 
-// periodicTasks are the leader's recurring tasks under Pinot's names, where it has
-// one. Most propose what the state asks for and can run anywhere.
+// periodicTasks returns the leader's recurring tasks by Pinot name. Most can run on any controller.
 func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
 		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.expire(ctx), c.keepHorizons(ctx)) },
 		"SegmentReplacementManager": c.keepLoads,
 		"StorageQuotaChecker":       c.keepQuotas,
 		"RealtimeSegmentValidationManager": func(context.Context) error {
-			if !c.leads() { // only the leader hears who is alive
+			if !c.leads() { // only the leader receives heartbeats
 				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.node.Leader()).GetHttpAddr())
 			}
-			select { // the leader's loop looks at once
+			select {
 			case c.wake <- struct{}{}:
 			default:
 			}
@@ -172,7 +170,7 @@ func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 	}
 }
 
-// taskRun is Pinot's answer.
+// taskRun is Pinot's response to running a periodic task.
 type taskRun struct {
 	ID       string `json:"Log Request Id"`
 	Notified bool   `json:"Controllers notified"`

@@ -16,14 +16,14 @@ func (c *Controller) announceRoutes() []route {
 		in: announced{}, out: change{}, handle: c.announceInstance}}
 }
 
-// announced is Pinot's document of an instance.
+// announced is Pinot's request to register an instance before it starts.
 type announced struct {
 	Host  string                     `json:"host"`
 	Port  uint32                     `json:"port"`
 	Type  string                     `json:"type" enum:"SERVER,BROKER,MINION"`
 	Tags  []string                   `json:"tags,omitempty"`
 	Pools map[string]json.RawMessage `json:"pools,omitempty"` // by tag
-	// The instance itself tells its other ports when it starts.
+	// The other ports are ignored; the instance reports them at startup.
 	GRPCPort         int  `json:"grpcPort,omitempty"`
 	AdminPort        int  `json:"adminPort,omitempty"`
 	QueryServicePort int  `json:"queryServicePort,omitempty"`
@@ -31,7 +31,7 @@ type announced struct {
 	QueriesDisabled  bool `json:"queriesDisabled,omitempty"`
 }
 
-// instance returns the entity of a document, as operators have it.
+// instance validates and converts the request.
 func (a *announced) instance() (*pb.Instance, error) {
 	kinds := map[string]pb.Role{"SERVER": pb.Role_ROLE_SERVER, "BROKER": pb.Role_ROLE_BROKER, "MINION": pb.Role_ROLE_MINION}
 	kind := strings.ToUpper(a.Type)
@@ -64,7 +64,8 @@ func (a *announced) instance() (*pb.Instance, error) {
 	return in, nil
 }
 
-// neverStarted tells an instance that was only announced: it has no disk yet, and no release.
+// neverStarted reports whether an instance was registered by an operator but has never run, and so
+// has no data or version.
 func neverStarted(in *pb.Instance) bool {
 	return in.Build == "" && in.CommandVersion == 0 && in.SegmentFormat == 0
 }

@@ -33,9 +33,8 @@ func (c *Controller) auditRoutes() []route {
 	}
 }
 
-// auditStatus is where the audit trail stands.
 type auditStatus struct {
-	Events []string `json:"events"` // none: the audit is off
+	Events []string `json:"events"` // empty if auditing is off
 	Mode   string   `json:"mode"`
 	// First and Last are 0 without entries; Hash is that of the last.
 	First uint64 `json:"first"`
@@ -50,11 +49,10 @@ type auditStatus struct {
 	Receivers     []auditReceiver `json:"receivers"`
 }
 
-// auditReceiver is a system that the trail is sent to.
 type auditReceiver struct {
 	Name    string `json:"name"`
 	Address string `json:"address"`
-	Sent    uint64 `json:"sent"` // the last entry that it has
+	Sent    uint64 `json:"sent"` // last delivered entry
 	Fault   string `json:"fault,omitempty"`
 }
 
@@ -83,7 +81,7 @@ func (c *Controller) getAudit(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// leaderHealth returns the components of the leader as it last told them, none where it cannot be asked.
+// leaderHealth returns the leader's last health report, or nil if the leader is unreachable.
 func (c *Controller) leaderHealth(ctx context.Context) map[string]string {
 	return c.observed(ctx)[c.node.Leader()].beat.GetHealth()
 }
@@ -109,7 +107,7 @@ func (c *Controller) getAuditEntries(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// kind returns what the audit calls an operation, and whether it is recorded when it is not refused.
+// kind returns a route's audit category and whether permitted calls are recorded.
 func (rt *route) kind() (kind audit.Kind, recorded bool) {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(strings.Split(rt.path, "/"), func(part string) bool { return slices.Contains(words, part) })
@@ -128,34 +126,34 @@ func (rt *route) kind() (kind audit.Kind, recorded bool) {
 	return audit.Admin, changes
 }
 
-// steers tells that an operation may change the settings of the audit: it is recorded whatever these leave out, also
-// when it turns the audit on or off.
+// steers reports whether a route can change the audit settings. Such calls are recorded whatever
+// the policy selects.
 func (rt *route) steers() bool {
 	return rt.method != http.MethodGet && (strings.HasPrefix(rt.path, "/cluster/configs") || rt.path == "/v1/apply")
 }
 
-// definitionPaths are those of operations that do what CREATE, ALTER and DROP TABLE do.
+// definitionPaths lists the HTTP equivalents of CREATE, ALTER and DROP TABLE.
 var definitionPaths = map[string]bool{
 	"/tables": true, "/tables/{table}": true, "/schemas": true, "/schemas/{schema}": true, "/tableConfigs": true, "/tableConfigs/{table}": true,
 }
 
-// call is a request as the audit sees it, from before the gate on.
+// call is the audit state of a request.
 type call struct {
 	entry audit.Entry
-	begun bool // it has passed the gate, and its entry is whole but for the outcome
+	begun bool // authorized; entry lacks only the outcome
 }
 
 type callKey struct{}
 
-// witness is told by the gate of all who come. Without a leader nothing can be changed, and people must see why: the
-// entry of their login waits then, not they.
+// witness audits an authentication attempt. Without a leader it queues the entry instead of
+// blocking, so that operators can log in to diagnose the outage.
 func (c *Controller) witness(a auth.Attempt) error {
 	_ = c.recorder.Attempt(a, c.node != nil && c.node.Leader() != "")
 	return nil
 }
 
-// audited records how calls of an operation end, before their callers hear of it. It stands outside of the
-// gate, so that it sees refusals; announced stands inside.
+// audited records the outcome of a call before the response is sent. It wraps authentication, so
+// that it sees rejections.
 func (c *Controller) audited(rt *route, next http.Handler) http.Handler {
 	kind, _ := rt.kind()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -185,7 +183,7 @@ func (c *Controller) conclude(at *call, r *http.Request, status int) {
 	}
 	switch {
 	case at.begun && (e.ID != "" || c.auditPolicy() != nil): // the call may have turned the audit on, or off
-		_ = c.recorder.Keep(e) // it is done; the entry stays queued
+		_ = c.recorder.Keep(e) // the call has already run; the entry stays queued
 	case !at.begun && status == http.StatusForbidden && e.User != "":
 		e.Statement = audit.Clip(shownAddress(r.URL), maxRefusedAddress)
 		c.recorder.Turned(e)
@@ -194,7 +192,8 @@ func (c *Controller) conclude(at *call, r *http.Request, status int) {
 
 const maxRefusedAddress = 512
 
-// announced has an entry safe before an operation is carried out: nothing is changed without one.
+// announced makes an audit entry durable before the handler runs, so that no change goes
+// unrecorded.
 func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
 	if _, recorded := rt.kind(); !recorded {
 		return next
@@ -207,7 +206,7 @@ func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
 			return
 		}
 		at.entry.Statement = shownAddress(r.URL)
-		if !rt.file && at.entry.Kind != audit.Erasure { // whose condition names the person who is to be forgotten
+		if !rt.file && at.entry.Kind != audit.Erasure { // an erasure's predicate identifies the data subject
 			at.entry.Statement += shownBody(r)
 		}
 		if p != nil && at.entry.Kind != audit.Trail {
@@ -222,7 +221,7 @@ func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
 	})
 }
 
-// shownAddress is the path and parameters of a request without secrets.
+// shownAddress returns the path and query without secrets.
 func shownAddress(u *url.URL) string {
 	query := u.Query()
 	for name, values := range query {
@@ -233,11 +232,11 @@ func shownAddress(u *url.URL) string {
 	return (&url.URL{Path: u.Path, RawQuery: query.Encode()}).String()
 }
 
-// maxShownBody bounds the body in which secrets are looked for.
+// maxShownBody limits the body that is scanned for secrets.
 const maxShownBody = 256 << 10
 
-// shownBody returns the body of a request without its secrets, and leaves it to be read. One that is no JSON is left
-// out: nobody knows where its secrets are.
+// shownBody returns the request body without secrets, and leaves r.Body readable. A non-JSON body
+// cannot be redacted and is omitted.
 func shownBody(r *http.Request) string {
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxShownBody))
 	r.Body = struct {
@@ -255,7 +254,7 @@ func shownBody(r *http.Request) string {
 	return " " + short.String()
 }
 
-// answerHook calls a function before the first byte of an answer.
+// answerHook calls a function before the first byte of the response.
 type answerHook struct {
 	http.ResponseWriter
 	before func(status int)

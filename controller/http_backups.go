@@ -19,7 +19,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// backupRoutes keep tables as they are now, and make other tables of them. None copies a segment.
 func (c *Controller) backupRoutes() []route {
 	const one = "/v1/backups/{backup}"
 	return []route{
@@ -35,24 +34,24 @@ func (c *Controller) backupRoutes() []route {
 }
 
 type backupRequest struct {
-	Name string `json:"name,omitempty"` // default: that of the table, and the time
-	// SealedOnly leaves the rows out that segments of a stream are consuming.
+	Name string `json:"name,omitempty"` // default: table name and timestamp
+	// SealedOnly excludes consuming stream segments.
 	SealedOnly bool `json:"sealedOnly,omitempty"`
-	// WaitSeconds bounds the wait for the deep store, and that for servers.
+	// WaitSeconds limits the wait for segment uploads.
 	WaitSeconds uint32 `json:"waitSeconds,omitempty"`
 }
 
 type cloneRequest struct {
 	Name        string          `json:"name"`
-	TableConfig json.RawMessage `json:"tableConfig,omitempty"` // in the place of the table's
+	TableConfig json.RawMessage `json:"tableConfig,omitempty"` // replaces the source's config
 	SealedOnly  bool            `json:"sealedOnly,omitempty"`
 	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
 }
 
 type restoreRequest struct {
-	Name        string          `json:"name,omitempty"` // default: that of the table then
+	Name        string          `json:"name,omitempty"` // default: the original table name
 	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
-	Paused      bool            `json:"paused,omitempty"` // it does not read its stream
+	Paused      bool            `json:"paused,omitempty"` // do not consume the stream
 	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
 }
 
@@ -71,14 +70,14 @@ type backupList struct {
 	Backups []backupInfo `json:"backups"`
 }
 
-// copyInfo describes a table that was made of a manifest.
+// copyInfo describes a restored, cloned or branched table.
 type copyInfo struct {
 	Table    string   `json:"table"`
 	Segments int      `json:"segments"`
 	Rows     uint64   `json:"rows"`
 	Bytes    uint64   `json:"bytes"`
 	Paused   bool     `json:"paused"`
-	Served   bool     `json:"served"` // false: servers were still loading it when the wait was over
+	Served   bool     `json:"served"` // false if servers were still loading at the timeout
 	Warnings []string `json:"warnings"`
 }
 
@@ -155,7 +154,7 @@ func (c *Controller) deleteBackup(r *http.Request) (any, error) {
 	}
 	var warnings []string
 	m, err := c.readManifest(r.Context(), b)
-	if errors.Is(err, errManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be gone for good
+	if errors.Is(err, errManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be permanently lost
 		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
 	} else if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
@@ -208,7 +207,7 @@ func (c *Controller) cloning(kind string, consume bool) func(*http.Request, *pb.
 	}
 }
 
-// checkFreeName refuses a name before a table is sealed for nothing.
+// checkFreeName validates the target name before the source is sealed.
 func (c *Controller) checkFreeName(name string) error {
 	if err := schema.CheckTableName(name); err != nil {
 		return invalid("invalid name for the new table: %v", err)
@@ -219,7 +218,7 @@ func (c *Controller) checkFreeName(name string) error {
 	return nil
 }
 
-// copyTable makes a table of a manifest, and waits until it answers.
+// copyTable creates a table from a manifest and waits until it is served.
 func (c *Controller) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
 	list, err := c.definitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {

@@ -24,12 +24,12 @@ func (c *Controller) boundaryRoutes() []route {
 
 type boundaryInfo struct {
 	Column string `json:"timeColumn"`
-	Value  string `json:"timeValue"` // rows up to it, inclusive, are those of the OFFLINE half; "" where nothing is divided
-	Fixed  bool   `json:"fixed"`     // by an operator
+	Value  string `json:"timeValue"` // inclusive end of the OFFLINE range; "" if unset
+	Fixed  bool   `json:"fixed"`     // pinned by an operator
 	Moved  int64  `json:"movedMillis"`
 }
 
-// hybrid returns the OFFLINE half of the hybrid table that a request names.
+// hybrid returns the OFFLINE table of the hybrid table in the request path.
 func (c *Controller) hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
 	if _, err := c.tables(r); err != nil {
 		return nil, nil, err
@@ -82,8 +82,8 @@ func (c *Controller) postBoundary(r *http.Request) (any, error) {
 	return changed(fmt.Sprintf("Time boundary successfully updated to: %s", api.BoundaryText(def, b)), nil), nil
 }
 
-// boundaryTime reads a time for a time column. Columns of digits, such as 20260131, take
-// only those.
+// boundaryTime parses a boundary. Columns with a date format such as 20260131 accept only that
+// format.
 func boundaryTime(f *schema.Field, text string) (int64, error) {
 	if !f.Type.IsTime() && f.Format.Kind == schema.FormatSimpleDate {
 		return strconv.ParseInt(text, 10, 64)
@@ -102,7 +102,8 @@ func (c *Controller) deleteBoundary(r *http.Request) (any, error) {
 	return changed("Time boundary successfully deleted: it now advances with loaded files", nil), nil
 }
 
-// putMoveMark lets the task that moves rows to the OFFLINE half go on where that of another cluster stood.
+// putMoveMark sets the RealtimeToOfflineSegmentsTask watermark after a migration from another
+// cluster.
 func (c *Controller) putMoveMark(r *http.Request) (any, error) {
 	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
 		return nil, invalid("a watermark can be set only for %s, not for %s", schema.TaskRealtimeToOffline, kind)

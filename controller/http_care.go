@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// careRoutes look after the copies of segments.
+// careRoutes returns the routes that inspect and repair replicas.
 func (c *Controller) careRoutes() []route {
 	const segments = "/segments/{table}"
 	target := [2]string{"targetInstance", "server to target; default: all"}
@@ -34,7 +34,7 @@ func (c *Controller) careRoutes() []route {
 	}
 }
 
-// staleSegments is what a server has that was built by another layout.
+// staleSegments lists a server's segments with an outdated index layout.
 type staleSegments struct {
 	Segments []staleSegment `json:"staleSegmentList"`
 	Valid    bool           `json:"validResponse"`
@@ -116,8 +116,8 @@ func (c *Controller) uploadMissing(r *http.Request, tab *pb.Table) (any, error) 
 	return changed(fmt.Sprintf("Uploading %d segments of table: %s", len(list), typedName(tab)), nil), nil
 }
 
-// reset tells the servers of segments to look at their copies anew. All of them are
-// told, and the first that did not answer is the error.
+// reset asks the servers of segments to verify their replicas. It calls all servers even if one
+// fails.
 func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) error {
 	target := r.URL.Query().Get("targetInstance")
 	byServer := map[string][]string{}
@@ -143,8 +143,8 @@ func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) e
 	return silent
 }
 
-// askServer makes a call to a server as a role of the cluster. Any answer but 200 is an
-// error.
+// askServer sends a request with the cluster secret. Any status but 200 is an error. The caller
+// closes the body.
 func (c *Controller) askServer(ctx context.Context, method, id, path string, body []byte) (*http.Response, error) {
 	addr := c.State().Instance(id).GetHttpAddr()
 	if addr == "" {
@@ -172,8 +172,8 @@ func timesAreRight(_ *http.Request, tab *pb.Table) (any, error) {
 	return changed("Segment time ranges of table: "+typedName(tab)+" already match their rows; nothing to update", nil), nil
 }
 
-// mixedPartitions names segments that queries cannot be kept away from by the
-// partition of a column, with Pinot's document of what is known of them.
+// mixedPartitions lists the segments that partition pruning cannot skip, with their metadata in
+// Pinot's format.
 func (c *Controller) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -215,7 +215,7 @@ func (c *Controller) mixedPartitions(r *http.Request, tab *pb.Table) (any, error
 	return out, nil
 }
 
-// rewound is Pinot's answer to a deletion of the end of partitions.
+// rewound is Pinot's response to deleteSegmentsFromSequenceNum.
 type rewound struct {
 	Table      string                      `json:"tableName"`
 	DryRun     bool                        `json:"dryRun"`
@@ -230,8 +230,8 @@ type rewoundPartition struct {
 	Count    int      `json:"segmentCount"`
 }
 
-// rewindTo does what Pinot's operators delete the end of a partition for: it is
-// consumed again. Here the old segments answer until the new ones can.
+// rewindTo re-ingests partitions from the given segments. Unlike in Pinot, the old segments serve
+// queries until their replacements are ready.
 func (c *Controller) rewindTo(r *http.Request) (any, error) {
 	tab, err := c.streamed(r)
 	if err != nil {

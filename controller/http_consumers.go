@@ -9,7 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// consumerRoutes tell where a table's partitions stand, in Pinot's words.
 func (c *Controller) consumerRoutes() []route {
 	const one = "/tables/{table}"
 	return []route{
@@ -30,7 +29,7 @@ type watermarks struct {
 type watermark struct {
 	Partition uint32 `json:"partitionGroupId"`
 	Sequence  uint64 `json:"sequenceNumber"`
-	Offset    any    `json:"offset"` // a number, as Pinot has it, or the text of streams whose offsets are none
+	Offset    any    `json:"offset"` // a number, or a string for non-numeric offsets
 }
 
 func (c *Controller) consumerWatermarks(r *http.Request) (any, error) {

@@ -33,8 +33,7 @@ type consumerInfoV1 struct {
 	Error         string  `json:"error,omitempty"`
 }
 
-// v1Consuming lists every partition of a table: with its consumers where live
-// servers report some, else with what is known of it.
+// v1Consuming lists every partition of a table, with its live consumers if it has any.
 func (c *Controller) v1Consuming(r *http.Request) (any, error) {
 	tab, err := c.table(r)
 	if err != nil {
@@ -66,8 +65,8 @@ func consumerInfoOf(p *pb.Partition, con consumerOf) consumerInfoV1 {
 	}
 }
 
-// idlePartition describes a partition that no live server reports. Where it had
-// come to is not known; what its segments before say is.
+// idlePartition describes a partition without a live consumer. The offset is the start of its
+// consuming segment.
 func idlePartition(st *state.State, p *pb.Partition, observed map[string]observation) consumerInfoV1 {
 	info := consumerInfoV1{Partition: p.Id, Name: p.Name, State: "UNASSIGNED", Offset: p.StartOffsetText,
 		LagRecords: -1, LagMillis: -1, Freshness: -1, LossHorizon: -1}

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// consumptionRoutes say what a table's consumers are to do. Each leaves a wish in
-// the state, where the consumers of all replicas find it.
+// consumptionRoutes returns the routes that control ingestion. They store the desired state, which
+// the consumers of all replicas watch.
 func (c *Controller) consumptionRoutes() []route {
 	const one = "/tables/{table}"
 	comment := [2]string{"comment", "reason, shown by pauseStatus"}
@@ -45,10 +45,10 @@ func (c *Controller) consumptionRoutes() []route {
 	}
 }
 
-// pauseStatus is Pinot's PauseStatusDetails, and a sentence.
+// pauseStatus is Pinot's PauseStatusDetails plus a description.
 type pauseStatus struct {
 	PauseFlag         bool     `json:"pauseFlag"`
-	ConsumingSegments []string `json:"consumingSegments"` // that still hold unsealed rows, or consume
+	ConsumingSegments []string `json:"consumingSegments"` // still consuming, or holding unsealed rows
 	ReasonCode        string   `json:"reasonCode,omitempty"`
 	Comment           string   `json:"comment,omitempty"`
 	Timestamp         string   `json:"timestamp,omitempty"`
@@ -56,8 +56,8 @@ type pauseStatus struct {
 	Description       string   `json:"description"`
 }
 
-// streamed returns the table that a request names, if it consumes a stream. What one
-// does that is disabled can be asked, not changed.
+// streamed returns the REALTIME table in the request path. For a disabled table, only GET is
+// allowed.
 func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
 	tab, err := c.table(r)
 	switch {
@@ -70,7 +70,7 @@ func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
 	return tab, err
 }
 
-// ofTopic makes an operation on one topic of those on a table.
+// ofTopic adapts a table handler to Pinot's per-topic endpoint.
 func (c *Controller) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if v := r.URL.Query().Get("topicIndices"); strings.Trim(v, " 0,") != "" {
@@ -101,8 +101,8 @@ func (c *Controller) getPauseStatus(r *http.Request) (any, error) {
 	return c.pauseStatusOf(r.Context(), tab.Id), nil
 }
 
-// pauseStatusOf tells how a table is. Segments whose consumers report that they
-// pause are not among those that consume.
+// pauseStatusOf returns a table's pause status. A segment stops counting as consuming once all its
+// live replicas have paused.
 func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
 	st := c.State()
 	tab := st.Table(tableID)
@@ -117,7 +117,7 @@ func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseSta
 		resting[r.Segment+" "+con.server] = stopped
 		feeding = feeding || r.Segment == "" && !stopped && r.State != "ENDED"
 	}
-	reads := func(seg *pb.Segment) bool { // any replica may still bring rows
+	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
 		if seg.Partition == api.WritePartition && out.PauseFlag && tab.Disabled == nil {
 			return feeding // A pause of the stream does not stop SQL writes.
 		}
@@ -136,8 +136,8 @@ func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseSta
 	return out
 }
 
-// resumeConsumption ends a pause, and lets stopped partitions go on. With another
-// position than the last one the offsets of a paused table are moved first.
+// resumeConsumption resumes a paused table or stopped partitions. With consumeFrom, a paused
+// table's offsets are moved first.
 func (c *Controller) resumeConsumption(r *http.Request) (any, error) {
 	tab, err := c.streamed(r)
 	if err != nil {
@@ -166,12 +166,11 @@ func (c *Controller) resumeConsumption(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// resumeStopped leaves the wish to go on at stopped partitions and returns their
-// names.
+// resumeStopped requests that stopped partitions resume, and returns their names.
 func (c *Controller) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
 	for p := range c.State().TablePartitions(tab.Id) {
-		// Rows that SQL wrote are given up by a call of their own: see giveUpWrites.
+		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
 		if p.Stop != nil && p.Id != api.WritePartition && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
 			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
 		}
@@ -208,7 +207,7 @@ func (c *Controller) endPause(ctx context.Context, tab *pb.Table, from string, w
 	return out, nil
 }
 
-// running returns the partitions that are not stopped, each with a position.
+// running maps each active partition to the position at.
 func (c *Controller) running(tab *pb.Table, at string) map[uint32]string {
 	out := map[uint32]string{}
 	if fed := c.fedPartitions(tab); len(fed) > 0 {
@@ -239,17 +238,17 @@ func partitionNumbers(list string) ([]uint32, error) {
 	return out, nil
 }
 
-// splitList reads words between commas or blanks.
+// splitList splits a list at commas and spaces.
 func splitList(list string) []string {
 	return strings.FieldsFunc(list, func(r rune) bool { return r == ',' || r == ' ' })
 }
 
 // moveRequest is the body of a request to move offsets.
 type moveRequest struct {
-	// To is where partitions go on: smallest, largest, a time, offset:<position>.
+	// To is smallest, largest, a timestamp or offset:<position>.
 	To         string   `json:"to,omitempty"`
-	Partitions []uint32 `json:"partitions,omitempty"` // none: all
-	// Offsets names positions by partition, beside To or in its place.
+	Partitions []uint32 `json:"partitions,omitempty"` // default: all
+	// Offsets overrides To by partition.
 	Offsets map[string]string `json:"offsets,omitempty"`
 }
 
@@ -277,7 +276,7 @@ func (c *Controller) postOffsets(r *http.Request) (any, error) {
 	return *plan, nil
 }
 
-// positions returns where a request wants each partition to go on.
+// positions returns the requested position of each partition.
 func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
 	out := map[uint32]string{}
 	put := func(id uint32, at string) error {
@@ -320,7 +319,7 @@ func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]stri
 	return out, nil
 }
 
-// readJSON reads the body of a request into a document whose keys are known.
+// readJSON decodes the request body into doc, rejecting unknown fields.
 func readJSON(r *http.Request, doc any) error {
 	b, err := readBody(r)
 	if err != nil {
@@ -334,7 +333,6 @@ func readJSON(r *http.Request, doc any) error {
 	return nil
 }
 
-// forceCommit is Pinot's answer to a forceCommit.
 type forceCommit struct {
 	Status   string   `json:"forceCommitStatus"`
 	Job      string   `json:"forceCommitJobId"`
@@ -376,7 +374,6 @@ func (c *Controller) forceCommit(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// commitStatus is Pinot's answer about a forceCommit.
 type commitStatus struct {
 	Job       string   `json:"jobId"`
 	Type      string   `json:"jobType"`
@@ -388,8 +385,8 @@ type commitStatus struct {
 	Waiting   []string `json:"segmentsYetToBeCommitted"`
 }
 
-// forceCommitStatus answers from the segments, which remember the log entry that
-// asked for their end: a job is its id.
+// forceCommitStatus needs no stored job: the job ID contains the log index, which the affected
+// segments record.
 func (c *Controller) forceCommitStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	var table uint32

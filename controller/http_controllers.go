@@ -6,7 +6,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// controllerRoutes are about the controllers themselves.
 func (c *Controller) controllerRoutes() []route {
 	return []route{
 		{method: "GET", path: "/v1/controllers", out: controllerList{}, summary: "List controllers and their status: leader, voter, catching up or waiting to be added", handle: c.getControllers},
@@ -32,11 +31,10 @@ func (c *Controller) exportState(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	if err := c.State().Export(w, secrets); err != nil {
 		c.log.Warn("state export was incomplete", "err", err)
-		panic(http.ErrAbortHandler) // the client must not take a part for all
+		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 }
 
-// controllerList is the answer of all of these operations.
 type controllerList struct {
 	Status      string           `json:"status,omitempty"`
 	Controllers []controllerInfo `json:"controllers"`

@@ -17,17 +17,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// The kinds of the cluster's objects that are documents of people. Every user may add some;
-// only who made one, and administrators, may change it.
+// The object kinds of user documents. Any user may create one; only its owner and administrators
+// may change it.
 const (
 	kindDashboard = "dashboard"
 	kindQuery     = "saved query"
 )
 
-// maxKept bounds how many documents of a kind there are: all are in memory.
+// maxKept limits the documents of one kind, which are all held in memory.
 const maxKept = 1000
 
-// dashboardRoutes keep queries, and pages of them, for all who use the cluster.
 func (c *Controller) dashboardRoutes() []route {
 	const (
 		one     = "/v1/dashboards/{dashboard}"
@@ -53,12 +52,12 @@ func (c *Controller) dashboardRoutes() []route {
 	}
 }
 
-// keptInfo is what is known of every document.
+// keptInfo is the metadata common to all documents.
 type keptInfo struct {
 	Name    string `json:"name"`
 	Owner   string `json:"owner"`
 	Version uint32 `json:"version"`
-	// Mine tells that the caller may change it.
+	// Mine is true if the caller may change the document.
 	Mine bool `json:"mine"`
 }
 
@@ -115,10 +114,10 @@ func (c *Controller) doc(kind, name string) *pb.SQLObject {
 	return nil
 }
 
-// docName has no dot: names of objects with one lie in a schema of SQL.
+// docName excludes dots, which would place the object in a SQL schema.
 var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 
-// putDoc brings a document into the log.
+// putDoc creates or replaces a document.
 func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
 		return nil, invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)
@@ -152,7 +151,7 @@ func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuth
 	return out, proto.Unmarshal(res.Result, out)
 }
 
-// deleteDoc deletes the document that a part of the path names.
+// deleteDoc returns a handler that deletes the document named by the path parameter part.
 func (c *Controller) deleteDoc(kind, part string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		o := c.doc(kind, r.PathValue(part))
@@ -222,7 +221,7 @@ func (c *Controller) putDashboard(r *http.Request) (any, error) {
 	return keptDashboard{c.infoOfDoc(r, o), *d}, nil
 }
 
-// readsOnly tells whether the query of a panel changes nothing. What cannot be told may.
+// readsOnly reports whether a panel's query is known to be read-only.
 func (c *Controller) readsOnly(sql string) bool {
 	text, _, err := dashboard.Bind(sql)
 	return err == nil && c.cfg.ReadsOnly != nil && c.cfg.ReadsOnly(text)

@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// TestDashboards goes the way of a dashboard: kept, changed by its owner alone, shown by a link
-// that allows its queries and nothing else.
+// Only the owner can change a dashboard, and a link allows only its queries.
 func TestDashboards(t *testing.T) { testutil.VirtualTime(t, testDashboards) }
 
 func testDashboards(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// disableRoutes take tables out of service and bring them back.
 func (c *Controller) disableRoutes() []route {
 	const table, tenant = "/tables/{table}/state", "/tenants/{tenant}"
 	state := [2]string{"state", "enable or disable"}
@@ -34,8 +33,7 @@ func (c *Controller) tableState(_ *http.Request, tab *pb.Table) (any, error) {
 	return tableState{"enabled"}, nil
 }
 
-// disabling makes the commands for a request to disable or enable tables, and
-// returns the verb.
+// disabling returns the requested verb (enable or disable) and its commands.
 func disabling(r *http.Request, tables ...*pb.Table) (verb string, cmds []*pb.Command, err error) {
 	q := r.URL.Query()
 	verb = strings.ToLower(q.Get("state"))
@@ -61,8 +59,8 @@ func (c *Controller) putTableState(r *http.Request, tab *pb.Table) (any, error) 
 	return changed("Request to "+verb+" table '"+typedName(tab)+"' is successful", nil), nil
 }
 
-// putTenantState disables what a tenant's instances are there for. The instances
-// themselves go on: other tables may have segments on them.
+// putTenantState enables or disables a tenant's tables. Its instances keep running, because they
+// may host other tables.
 func (c *Controller) putTenantState(r *http.Request) (any, error) {
 	name, err := c.knownTenant(r)
 	if err != nil {

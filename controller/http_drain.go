@@ -11,16 +11,17 @@ import (
 // drainPreview is what a server holds, and what depends on it.
 type drainPreview struct {
 	Segments int    `json:"segments"`
-	Bytes    uint64 `json:"bytes"` // of those that are sealed
-	// Alone are the segments that no other live server has: were this one gone, queries of AloneIn would
-	// fail until others have them.
+	Bytes    uint64 `json:"bytes"` // sealed segments only
+	// Alone counts the segments without another live replica. Losing the server would make queries
+	// on the tables in AloneIn fail.
 	Alone   int      `json:"alone"`
 	AloneIn []string `json:"aloneIn"`
-	// Of those, the deep store has not FromStream, which are read again as long as their stream keeps
-	// the records, and not Written, whose rows SQL wrote: these may be lost with the server's disk.
+	// FromStream and Written count the Alone segments that are not in the deep store. The former
+	// can be re-ingested while the stream retains them. The latter hold SQL writes, which can be
+	// lost with the disk.
 	FromStream int `json:"fromStream"`
 	Written    int `json:"written"`
-	// Obstacles say why a drain is refused.
+	// Obstacles lists the reasons why a drain would be rejected.
 	Obstacles []string `json:"obstacles"`
 }
 

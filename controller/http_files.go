@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// fileRoutes take segment files in and give them out.
 func (c *Controller) fileRoutes() []route {
 	where := [][2]string{{"tableName", "table name; default: the table named in the file"}, {"tableType", "must be OFFLINE"},
 		{"allowRefresh", "if false, reject a segment that already exists; default true"}, {"enableParallelPushProtection", "accepted for Pinot compatibility; always enabled"}}
@@ -49,7 +48,7 @@ func (c *Controller) getSegmentFile(w http.ResponseWriter, r *http.Request) {
 	h.Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": seg.Name + ".seg"}))
 	h.Set("Content-Length", strconv.FormatUint(seg.Bytes, 10))
 	h.Set("Cache-Control", "no-store")
-	io.Copy(w, file) // a client that gets less than was announced knows that it failed
+	io.Copy(w, file) // the client detects a failure from Content-Length
 }
 
 // openSegment reads the file of a sealed segment from the deep store, else from a server
@@ -76,7 +75,7 @@ func (c *Controller) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadC
 	return nil, api.Errorf(http.StatusBadGateway, "could not read segment %s from any location: %s", seg.Name, oneLine(errors.Join(errs...)))
 }
 
-// fileOf returns the bytes of a file that is sent: the body, or the only part of a form.
+// fileOf returns the request body, or the first part of a multipart form.
 func fileOf(r *http.Request) (io.Reader, error) {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); !strings.HasPrefix(kind, "multipart/") {
 		return r.Body, nil
@@ -92,7 +91,7 @@ func fileOf(r *http.Request) (io.Reader, error) {
 	return part, nil
 }
 
-// offlineTable returns the OFFLINE table of a name that stands in no path.
+// offlineTable returns the OFFLINE table with a name, or a 404 error.
 func (c *Controller) offlineTable(name string) (*pb.Table, error) {
 	raw, typ := schema.SplitTableName(name)
 	tab := c.State().TableOfType(raw, string(schema.Offline))
@@ -102,8 +101,8 @@ func (c *Controller) offlineTable(name string) (*pb.Table, error) {
 	return tab, nil
 }
 
-// takeSegment makes a load of one segment of this cluster, whose key is what the file holds: the same
-// upload again is the same load.
+// takeSegment loads one Alluvium segment. The load key derives from the content, so a retry is
+// idempotent.
 func (c *Controller) takeSegment(ctx context.Context, p *push, f *upload) (tab *pb.Table, name string, err error) {
 	footer, err := readFooter(f.file, f.size)
 	if err != nil {
@@ -115,7 +114,7 @@ func (c *Controller) takeSegment(ctx context.Context, p *push, f *upload) (tab *
 	}
 	old := c.State().Segment(name)
 	there := old != nil && old.TableId == tab.Id && api.Visible(old)
-	if err := p.allows(name, there); err != nil || there && old.Crc == f.crc { // it is there, whatever brought it
+	if err := p.allows(name, there); err != nil || there && old.Crc == f.crc { // the same file is already loaded
 		return tab, name, err
 	}
 	if err := c.clearName(ctx, tab, name); err != nil {
@@ -130,7 +129,7 @@ func (c *Controller) takeSegment(ctx context.Context, p *push, f *upload) (tab *
 		return tab, name, err
 	}
 	if _, err := c.stageFile(ctx, tab, l, name, f); err != nil {
-		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // else it expires
+		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
 		return nil, "", err
 	}
 	if l, err = c.staged(l); err == nil {
@@ -139,8 +138,7 @@ func (c *Controller) takeSegment(ctx context.Context, p *push, f *upload) (tab *
 	return tab, name, err
 }
 
-// clearName lets a segment go for good that is only kept for snapshots, so that another one may
-// have its name.
+// clearName deletes a retired segment so that its name can be reused.
 func (c *Controller) clearName(ctx context.Context, tab *pb.Table, name string) error {
 	old := c.State().Segment(name)
 	if old == nil || old.TableId != tab.Id || old.RetiredMicros == 0 {
@@ -152,7 +150,7 @@ func (c *Controller) clearName(ctx context.Context, tab *pb.Table, name string) 
 	return err
 }
 
-// staged returns a load as it is by now.
+// staged returns the current version of a load.
 func (c *Controller) staged(l *pb.Load) (*pb.Load, error) {
 	if now := c.State().Load(l.Id); now != nil {
 		return now, nil

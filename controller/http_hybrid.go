@@ -10,17 +10,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// halfRule says what a request means that names a hybrid table without a type.
+// halfRule defines how a route treats a hybrid table that is named without a type.
 type halfRule uint8
 
 const (
-	realtimeHalf halfRule = iota // it is about streams, or about what both have alike
-	offlineHalf                  // it is about files
-	bothHalves                   // the answers about both are put together
-	sayWhich                     // it is refused: a guess could destroy something
+	realtimeHalf halfRule = iota // use the REALTIME table
+	offlineHalf                  // use the OFFLINE table
+	bothHalves                   // call the handler for both and merge the responses
+	sayWhich                     // reject the request, because a wrong guess could destroy data
 )
 
-// halfRules are those of the operations that are not about the REALTIME half.
+// halfRules lists the routes that do not default to the REALTIME table.
 var halfRules = map[string]halfRule{
 	"GET /tables/{table}":                                bothHalves,
 	"GET /tableConfigs/{table}":                          bothHalves,
@@ -66,8 +66,7 @@ var halfRules = map[string]halfRule{
 	"GET /segments/{table}/invalidPartitionMetadata":     bothHalves,
 }
 
-// tables returns the tables that a request names, raw or with a type: one, or both
-// halves of a hybrid one, the REALTIME half first.
+// tables returns the table in the request path, or both tables of a hybrid pair, REALTIME first.
 func (c *Controller) tables(r *http.Request) ([]*pb.Table, error) {
 	name := r.PathValue("table")
 	raw, typ := schema.SplitTableName(name)
@@ -95,8 +94,8 @@ func ofType(list []*pb.Table, typ string) (out []*pb.Table) {
 	return out
 }
 
-// table returns the table that a request names; of a hybrid one the REALTIME half,
-// unless halfRules say something else.
+// table returns the table in the request path. For a hybrid pair it is the REALTIME table, unless
+// halfRules selects the other.
 func (c *Controller) table(r *http.Request) (*pb.Table, error) {
 	list, err := c.tables(r)
 	if err != nil {
@@ -105,7 +104,7 @@ func (c *Controller) table(r *http.Request) (*pb.Table, error) {
 	return list[0], nil
 }
 
-// onHalves lets an operation follow its halfRule.
+// onHalves wraps a route's handler according to halfRules.
 func (c *Controller) onHalves(rt *route) {
 	rule := halfRules[rt.method+" "+rt.path]
 	if rule == realtimeHalf {
@@ -150,7 +149,7 @@ func (c *Controller) onHalves(rt *route) {
 	}
 }
 
-// aboutHalf returns the request with the type of a half.
+// aboutHalf returns a copy of r with the type parameter set.
 func aboutHalf(r *http.Request, half *pb.Table) *http.Request {
 	out, at := *r, *r.URL
 	q := at.Query()
@@ -160,8 +159,8 @@ func aboutHalf(r *http.Request, half *pb.Table) *http.Request {
 	return &out
 }
 
-// together puts the answers about two halves together: numbers are added, lists and
-// objects joined, what only one has is taken over.
+// together merges the responses for a hybrid pair: it adds numbers, concatenates slices and merges
+// maps.
 func together(a, b reflect.Value) reflect.Value {
 	out := reflect.New(a.Type()).Elem()
 	out.Set(a)
@@ -173,7 +172,7 @@ func together(a, b reflect.Value) reflect.Value {
 	case reflect.Map:
 		return joinedMaps(a, b)
 	case reflect.Slice:
-		if a.Type().Elem().Kind() != reflect.Uint8 { // else it is a document
+		if a.Type().Elem().Kind() != reflect.Uint8 { // a byte slice is raw JSON
 			return reflect.AppendSlice(a.Slice3(0, a.Len(), a.Len()), b)
 		}
 		if a.Len() == 0 {
@@ -213,7 +212,8 @@ func joinedMaps(a, b reflect.Value) reflect.Value {
 	return out
 }
 
-// joinedTexts makes the raw name of two names with types, and one document of two.
+// joinedTexts reduces two typed table names to the raw name, merges JSON objects, and joins other
+// strings.
 func joinedTexts(a, b string) string {
 	nameA, _ := schema.SplitTableName(a)
 	nameB, _ := schema.SplitTableName(b)

@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// indexRoutes tell what tables and types are made of.
 func (c *Controller) indexRoutes() []route {
 	columns := [][2]string{{"type", "realtime or offline"}, {"columns", "comma-separated columns for which to return the cardinality; * for all"}}
 	return []route{
@@ -45,8 +44,7 @@ func (c *Controller) tableMetadata(r *http.Request, tab *pb.Table) (any, error) 
 	return out, err
 }
 
-// cardinalities sums up what segments know of some columns. Those that do not know it
-// are not counted.
+// cardinalities returns the mean cardinality of each column over the segments that record it.
 func (c *Controller) cardinalities(tab *pb.Table, wanted []string) (map[string]float64, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -85,17 +83,16 @@ func (c *Controller) cardinalities(tab *pb.Table, wanted []string) (map[string]f
 	return sum, nil
 }
 
-// indexCounts is Pinot's answer about the indexes of a table.
 type indexCounts struct {
 	Segments int                       `json:"totalOnlineSegments"`
 	Columns  map[string]map[string]int `json:"columnToIndexesCount"`
 }
 
-// indexCounts counts the segments whose files servers report to have today's layout:
-// what else is in a file that is still to be built anew is not known.
+// indexCounts counts indexes only in segments with the current layout, because the contents of the
+// others are unknown.
 func (c *Controller) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
 	reported, layouts := reportsOf(c.observed(r.Context())), layoutsOf(tab)
-	byVersion := map[uint32]int{} // of the schema
+	byVersion := map[uint32]int{} // by schema version
 	out := indexCounts{Columns: map[string]map[string]int{}}
 	for seg := range c.State().TableSegments(tab.Id) {
 		online, current := false, false
@@ -128,8 +125,7 @@ func (c *Controller) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
 	return out, nil
 }
 
-// indexesOf lists what a table's config asks for beside the values of each column, by
-// Pinot's names.
+// indexesOf returns the configured indexes by column, using Pinot's names.
 func indexesOf(def *schema.Table) map[string][]string {
 	out := map[string][]string{}
 	for i := range def.Schema.Fields {
@@ -181,7 +177,7 @@ type typeProperties struct {
 	Numeric bool   `json:"numeric"`
 }
 
-// knownFieldSpecs asks the reader of schemas, so that it says what is accepted.
+// knownFieldSpecs probes the schema parser, so that the list matches what it accepts.
 var knownFieldSpecs = sync.OnceValue(func() fieldSpecs {
 	out := fieldSpecs{map[string]allowedTypes{}, map[string]typeProperties{}}
 	specs := map[string]string{

@@ -21,30 +21,30 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// FileLoad asks for segments that are built from a file.
+// FileLoad is a request to build segments from files.
 type FileLoad struct {
 	Table *schema.Table
-	Load  string // part of the names of segments
-	Dir   string // for the segments on their way
-	// SegmentFormat is the form of segments that the cluster reads.
+	Load  string // included in segment names
+	Dir   string // temporary directory for the output
+	// SegmentFormat is the format version that all instances can read.
 	SegmentFormat uint32
 	Path          string // a local path or an s3:// address
-	// Format is that of the file, "" to tell it by the name. The rest is about CSV:
-	// zero values mean that the file tells.
+	// Format is the input format; "" infers it from the file name. The CSV options below are
+	// detected if unset.
 	Format    string
 	Delimiter string
 	Header    []string
 	Null      string
-	// Files, if not nil, are loaded in the place of Path.
+	// Files,, if not nil, is used instead of Path.
 	Files []BatchFile
-	// Name, if not "", says that all rows go into one segment, of that name.
+	// Name,, if set, puts all rows into one segment with this name.
 	Name string
-	// Emit takes a segment file, which is its to remove.
+	// Emit receives each segment file and removes it.
 	Emit func(ctx context.Context, name, path string, crc uint32) error
 }
 
-// ingestRoutes load a file by way of the controller, which builds its segments. alluvium
-// ingest does the same where there are more cores, and for many files together.
+// ingestRoutes returns the routes that build segments on the controller. Large loads should use
+// alluvium ingest.
 func (c *Controller) ingestRoutes() []route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
@@ -77,15 +77,15 @@ func (c *Controller) fileLoadOf(r *http.Request) (*pb.Table, *FileLoad, error) {
 	return tab, load, load.options(options)
 }
 
-// options takes Pinot's batch config over.
+// options applies Pinot's batch config map.
 func (l *FileLoad) options(values map[string]string) error {
 	known := map[string]func(string){
 		"inputFormat":                       func(v string) { l.Format = strings.ToLower(v) },
 		"recordReader.prop.delimiter":       func(v string) { l.Delimiter = v },
 		"recordReader.prop.nullStringValue": func(v string) { l.Null = v },
 		"recordReader.prop.header":          func(v string) { l.Header = []string{v} },
-		"recordReader.prop.fileFormat":      func(string) {}, // quotes and escapes are told by the file
-		"input.fs.className":                func(string) {}, // the address tells it
+		"recordReader.prop.fileFormat":      func(string) {}, // quoting is detected
+		"input.fs.className":                func(string) {}, // implied by the URI
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		take, ok := known[key]
@@ -95,7 +95,7 @@ func (l *FileLoad) options(values map[string]string) error {
 		}
 		take(values[key])
 	}
-	if len(l.Header) == 1 { // its columns stand between delimiters, as in the file
+	if len(l.Header) == 1 { // the header uses the file's delimiter
 		delimiter := l.Delimiter
 		if delimiter == "" {
 			delimiter = ","
@@ -106,7 +106,7 @@ func (l *FileLoad) options(values map[string]string) error {
 }
 
 func (c *Controller) ingestFromFile(r *http.Request) (any, error) {
-	defer io.Copy(io.Discard, r.Body) // so that the answer reaches a sender who is still sending
+	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	tab, load, err := c.fileLoadOf(r)
 	if err != nil {
 		return nil, err
@@ -128,7 +128,7 @@ func (c *Controller) ingestFromFile(r *http.Request) (any, error) {
 	}
 	defer done()
 	load.Path = f.path
-	if load.Format == "" { // the name that it had tells
+	if load.Format == "" { // infer it from the original file name
 		load.Path += "-" + filepath.Base(part.FileName())
 		if err := os.Link(f.path, load.Path); err != nil {
 			return nil, err
@@ -149,8 +149,7 @@ func (c *Controller) ingestFromURI(r *http.Request) (any, error) {
 	return c.ingest(r, tab, load, "uri-"+newKey())
 }
 
-// ingest builds the segments of a file and makes them visible together. The same key is
-// the same load, so that a request may be repeated.
+// ingest builds a file's segments and commits them atomically. key makes retries idempotent.
 func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key string) (any, error) {
 	ctx := r.Context()
 	l, err := c.beginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
@@ -162,14 +161,14 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 	}
 	if l.TableVersion > tab.Version { // The segments would lack a column that ALTER TABLE has just filled.
 		const reason = "the table was changed while the file was being received"
-		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // else it expires
+		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
 		return nil, conflict("%s: send the file again", reason)
 	}
 	l, names, unused, err := c.buildLoad(ctx, tab, l, load)
 	if err != nil {
 		return nil, err
 	}
-	for i, text := range unused { // who sent the file does not know where it lay here
+	for i, text := range unused { // hide the temporary path
 		if !strings.HasPrefix(load.Path, "s3://") {
 			unused[i] = strings.ReplaceAll(text, load.Path, "the file")
 		}
@@ -180,7 +179,7 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 // buildLoad builds the segments of an open load and commits it.
 func (c *Controller) buildLoad(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
 	if names, unused, err = c.stageBuilt(ctx, tab, l, load); err != nil {
-		c.abortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // else it expires
+		c.abortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
 		return nil, nil, nil, err
 	}
 	if l, err = c.staged(l); err != nil {
@@ -190,7 +189,7 @@ func (c *Controller) buildLoad(ctx context.Context, tab *pb.Table, l *pb.Load, l
 	return l, names, unused, err
 }
 
-// stageBuilt builds segments and brings them into an open load.
+// stageBuilt builds segments and stages them in an open load.
 func (c *Controller) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
 	if load.Dir, err = os.MkdirTemp(c.uploadDir(), "build-*"); err != nil {
 		return nil, nil, err
@@ -214,7 +213,7 @@ func (c *Controller) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, 
 	names, unused, err = c.cfg.BuildFile(ctx, load)
 	var ours *api.Error
 	switch {
-	case errors.As(err, &ours): // no fault of the file: it may help to send it again
+	case errors.As(err, &ours): // not caused by the file, so keep the status code
 		return nil, nil, api.Errorf(ours.Code, "%v", err)
 	case err != nil:
 		return nil, nil, invalid("%v", err)

@@ -52,7 +52,7 @@ func (c *Controller) instance(r *http.Request) (*pb.Instance, error) {
 	return in, nil
 }
 
-// instanceDoc is Pinot's document of an instance, and what is heard of it.
+// instanceDoc is Pinot's instance document plus liveness.
 type instanceDoc struct {
 	ID               string             `json:"instanceName"`
 	Host             string             `json:"hostName"`
@@ -69,7 +69,7 @@ type instanceDoc struct {
 	State            string             `json:"state"`
 	Build            string             `json:"build"`
 	Joined           int64              `json:"joinedMillis"`
-	Draining         bool               `json:"draining"` // its segments go elsewhere
+	Draining         bool               `json:"draining"` // its segments are being moved away
 }
 
 func (c *Controller) getInstance(r *http.Request) (any, error) {
@@ -87,7 +87,7 @@ func (c *Controller) getInstance(r *http.Request) (any, error) {
 	}, nil
 }
 
-// poolsOf is the pool of an instance by tag, as Pinot tells it.
+// poolsOf returns an instance's pool by tag, as Pinot reports it.
 func poolsOf(in *pb.Instance) *map[string]string {
 	if in.Pool == "" {
 		return nil
@@ -120,7 +120,7 @@ func (c *Controller) listTenants(*http.Request) (any, error) {
 	return tenantNames{c.tenants(pb.Role_ROLE_SERVER), c.tenants(pb.Role_ROLE_BROKER)}, nil
 }
 
-// broker is a broker in the answers of /v2/brokers.
+// broker is a broker's address in Pinot's format.
 type broker struct {
 	Instance string `json:"instanceName"`
 	Host     string `json:"host"`

@@ -25,7 +25,7 @@ func (c *Controller) jobRoutes() []route {
 	}
 }
 
-// jobInfo is a job in answers.
+// jobInfo is the API representation of a job.
 type jobInfo struct {
 	ID         string          `json:"id"`
 	Kind       string          `json:"kind"`
@@ -105,7 +105,7 @@ func (c *Controller) getJob(r *http.Request) (any, error) {
 	return c.shownJob(r, j), nil
 }
 
-// steering returns the handler that brings a job into a status.
+// steering returns a handler that pauses, resumes or cancels a job.
 func (c *Controller) steering(to pb.JobStatus) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		j, err := c.steerJob(r.Context(), r.PathValue("job"), to, r.URL.Query().Get("reason"))

@@ -30,15 +30,15 @@ func (c *Controller) keyRoutes() []route {
 }
 
 type keyList struct {
-	// ClusterKey is "" where the cluster does not encrypt by itself.
+	// ClusterKey is "" if cluster encryption is off.
 	ClusterKey string    `json:"clusterKey"`
 	Keys       []keyInfo `json:"keys"`
 }
 
 type keyInfo struct {
-	// Key is "" for what is still in clear.
+	// Key is "" for unencrypted data.
 	Key string `json:"key"`
-	// State is UNKNOWN for keys that nothing depends on any more, and for those of S3 that no segment has yet.
+	// State is UNKNOWN for unused keys, including S3 keys that no segment uses yet.
 	State   string         `json:"state" enum:"USABLE,DISABLED,DELETED,DENIED,REPLACED,UNREACHABLE,UNKNOWN"`
 	Error   string         `json:"error,omitempty"`
 	Since   int64          `json:"sinceMillis,omitempty"`
@@ -54,11 +54,11 @@ type keyTableInfo struct {
 	Segments uint64 `json:"segments"`
 	Bytes    uint64 `json:"bytes"`
 	Retired  uint64 `json:"retiredSegments"`
-	// Task is the open one that encrypts the table's segments anew.
+	// Task is the ID of the open re-encryption task.
 	Task string `json:"task,omitempty"`
 }
 
-// keyChange has parts of a table's encryptionConfig. Those that are left out stay, and "" takes one away.
+// keyChange is a patch for encryptionConfig. A nil field is unchanged, and "" removes the setting.
 type keyChange struct {
 	Key      *string `json:"key,omitempty"`
 	Mode     *string `json:"mode,omitempty"`
@@ -110,7 +110,8 @@ func (c *Controller) postKeyCheck(r *http.Request) (any, error) {
 	return c.getKeys(r)
 }
 
-// putTableKey changes nothing of a table but its encryption, so that who keeps the keys needs no other right to it.
+// putTableKey changes only the encryption config, so that key administrators need no other
+// privilege on the table.
 func (c *Controller) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
@@ -126,7 +127,7 @@ func (c *Controller) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	return changed("New segments of table "+typedName(tab)+" use the new key; "+c.beginReencrypt(r, tab.Id), nil), nil
 }
 
-// changeKey changes the encryptionConfig of a table, unless it is so already.
+// changeKey patches a table's encryptionConfig. by names the requester in the log.
 func (c *Controller) changeKey(ctx context.Context, tab *pb.Table, e keyChange, by string) error {
 	config, err := withEncryption(tab.ConfigJson, e)
 	if err != nil {
@@ -169,7 +170,7 @@ func withEncryption(config []byte, e keyChange) ([]byte, error) {
 	return json.Marshal(doc)
 }
 
-// beginReencrypt begins the task for a table if there is work for it, and says in words what came of that.
+// beginReencrypt starts re-encryption if it is needed, and describes the outcome.
 func (c *Controller) beginReencrypt(r *http.Request, id uint32) string {
 	st := c.State()
 	def, err := api.DecodeTable(st.Table(id))

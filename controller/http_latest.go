@@ -6,15 +6,14 @@ import (
 	"time"
 )
 
-// latestHeader asks a read for what is true now. Without it any controller answers
-// from what it has, also when it reaches no other.
+// LatestHeader with LatestValue requests a linearizable read. Without it, a controller responds
+// from its local state, even when partitioned.
 const (
 	latestHeader = "Alluvium-Read"
 	latestValue  = "latest"
 )
 
-// latest brings this controller up to date before a read that asks for that: the
-// answer has every change that was confirmed to anybody before.
+// latest catches up with the leader if the request asks for a linearizable read.
 func (a *httpAPI) latest(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(latestHeader) == latestValue {
@@ -27,18 +26,17 @@ func (a *httpAPI) latest(next http.Handler) http.Handler {
 	})
 }
 
-// informedTime bounds what a change waits for news that it can do without.
+// informedTime limits the best-effort catch-up before a change.
 const informedTime = time.Second
 
-// informed brings this controller up to date before a change, so that the request is not refused for
-// what a follower has not heard yet. Without a leader it goes on: the change itself then says what is wrong,
-// or is one that mends the cluster.
+// informed keeps a stale follower from rejecting a valid change. Without a leader the request
+// proceeds: it either fails by itself or repairs the cluster.
 func (a *httpAPI) informed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c := a.c; c.node != nil && !c.leads() {
 			ctx, cancel := context.WithTimeout(r.Context(), informedTime)
 			if index, err := c.LatestIndex(ctx); err == nil {
-				c.node.WaitIndex(ctx, index) // see above
+				c.node.WaitIndex(ctx, index) // best effort
 			}
 			cancel()
 		}

@@ -51,14 +51,14 @@ type loadInfo struct {
 	Bytes      uint64          `json:"bytes"`
 	Replaced   uint64          `json:"replaced"`
 	Version    uint32          `json:"tableVersion"`            // when the load began
-	Format     uint32          `json:"segmentFormat,omitempty"` // of segments that are built for it now
+	Format     uint32          `json:"segmentFormat,omitempty"` // format version to build
 	Superseded bool            `json:"superseded,omitempty"`
 	Reason     string          `json:"reason,omitempty"`
 	Created    int64           `json:"createdMillis"`
 	Touched    int64           `json:"touchedMillis"`
 	Finished   int64           `json:"finishedMillis,omitempty"`
 	Staged     []stagedSegment `json:"stagedSegments,omitempty"`
-	// Waiting says what keeps an open load from being committed.
+	// Waiting lists what blocks the commit of an open load.
 	Waiting []string `json:"waiting,omitempty"`
 }
 
@@ -70,7 +70,6 @@ type stagedSegment struct {
 	Replicas []string `json:"replicas"`
 }
 
-// loadModes are the names of the modes.
 var loadModes = map[pb.LoadMode]string{
 	pb.LoadMode_LOAD_APPEND: "append", pb.LoadMode_LOAD_REPLACE_ALL: "replace", pb.LoadMode_LOAD_REPLACE_RANGE: "replace-range",
 	pb.LoadMode_LOAD_REREAD: "reread",
@@ -93,10 +92,9 @@ func stagedOf(s *pb.Segment) stagedSegment {
 	return stagedSegment{Name: s.Name, CRC: s.Crc, Rows: s.Rows, Bytes: s.Bytes, Replicas: append([]string{}, s.Replicas...)}
 }
 
-// tableDefinition answers the table's message: what is needed to build
-// segments for it elsewhere.
+// tableDefinition returns the pb.Table that a client needs to build segments.
 func (c *Controller) tableDefinition(r *http.Request) (any, error) {
-	if err := c.catchUp(r.Context()); err != nil { // of an old definition nothing should be built
+	if err := c.catchUp(r.Context()); err != nil { // clients must not build from a stale definition
 		return nil, err
 	}
 	tab, err := c.table(r)
@@ -131,11 +129,11 @@ type beginRequest struct {
 	From  string   `json:"from,omitempty"`
 	To    string   `json:"to,omitempty"`
 	Files []string `json:"files,omitempty"` // see fileHashes
-	Again bool     `json:"again,omitempty"` // files that were loaded before may come once more
+	Again bool     `json:"again,omitempty"` // allow files that were already loaded
 }
 
-// fileHashes reads the names of files: 32 hexadecimal digits, of which the first
-// half stands for the file's place and the second for place and content.
+// fileHashes parses file IDs of 32 hex digits: a hash of the location, then a hash of location and
+// content.
 func fileHashes(names []string) ([]uint64, error) {
 	out := make([]uint64, 0, 2*len(names))
 	for _, n := range names {
@@ -152,13 +150,12 @@ type fileList struct {
 	Files []string `json:"files"` // see fileHashes
 }
 
-// knownFiles says of each file whether its rows are in the table, and by which loads.
+// knownFiles has the load status of each file, and the loads involved.
 type knownFiles struct {
 	Files []string   `json:"files"`
 	Loads []loadInfo `json:"loads"`
 }
 
-// loadedFiles answers, for each file, whether its rows are in the table.
 func (c *Controller) loadedFiles(r *http.Request) (any, error) {
 	if err := c.catchUp(r.Context()); err != nil {
 		return nil, err
@@ -219,7 +216,7 @@ func (c *Controller) postLoad(r *http.Request) (any, error) {
 func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
 	b := &pb.BeginLoad{TableId: tab.Id, Key: q.Key}
 	for mode, name := range loadModes {
-		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD { // that one begins with a move of offsets
+		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD { // only an offset move starts a reread
 			b.Mode = mode
 		}
 	}
@@ -253,7 +250,7 @@ func (c *Controller) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 		return nil, nil, invalid("load id must be a number, not %q", r.PathValue("load"))
 	}
 	l := c.State().Load(id)
-	if l == nil { // it may have begun at another controller a moment ago
+	if l == nil { // this follower may be stale
 		if err := c.catchUp(r.Context()); err != nil {
 			return nil, nil, err
 		}
@@ -290,8 +287,7 @@ func (c *Controller) getLoad(r *http.Request) (any, error) {
 }
 
 func (c *Controller) putStaged(r *http.Request) (any, error) {
-	// A file that is refused before it was read is taken in all the same, so
-	// that the answer reaches a sender who is still sending.
+	// Drain the body on errors, so that a client that is still sending receives the response.
 	defer io.Copy(io.Discard, r.Body)
 	tab, l, err := c.load(r)
 	if err != nil {

@@ -59,7 +59,7 @@ func (c *Controller) putLogical(r *http.Request) (any, error) {
 	return c.writeLogical(r, old, "updated")
 }
 
-// writeLogical makes the logical table of a request, in the place of an old one unless that is nil.
+// writeLogical creates a logical table, or replaces old if it is not nil.
 func (c *Controller) writeLogical(r *http.Request, old *logicalTable, done string) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
@@ -105,7 +105,8 @@ func (c *Controller) deleteLogical(r *http.Request) (any, error) {
 	return changed(t.config.Name+" logical table successfully deleted.", nil), nil
 }
 
-// logicalTenants returns whose brokers answer for each logical table: clients ask for them by the names in a query.
+// logicalTenants returns the broker tenant of each logical table. Clients look up brokers by the
+// table names in a query.
 func (c *Controller) logicalTenants() map[string]string {
 	out, st := map[string]string{}, c.State()
 	for _, t := range logicalTables(st) {

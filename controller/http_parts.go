@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-// partsRoutes tell and change which instances are there for a table.
 func (c *Controller) partsRoutes() []route {
 	const one = "/tables/{table}"
 	class := [][2]string{{"type", "CONSUMING, COMPLETED, OFFLINE or the name of a tier"}}
@@ -55,11 +54,11 @@ func (c *Controller) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.Inst
 	return out
 }
 
-// classes returns the classes of a table that a request names, all without a name.
+// classes returns the segment classes that the type parameter selects; by default all.
 func (c *Controller) classes(r *http.Request) (*pb.Table, []assign.Class, error) {
 	want := r.URL.Query().Get("type")
 	q := r.URL.Query()
-	q.Del("type") // it is the class here, not the type of the table
+	q.Del("type") // here it names a class, not a table type
 	r.URL.RawQuery = q.Encode()
 	tab, err := c.table(r)
 	if err != nil {
@@ -97,7 +96,6 @@ func divideCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
 }
 
-// putPartitions brings instance partitions of a table into the state.
 func (c *Controller) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
 	_, err := c.propose(r.Context(), divideCommand(tab, parts...))
 	return err
@@ -249,7 +247,7 @@ type segmentTiers struct {
 }
 
 type segmentTier struct {
-	Tier string `json:"targetTier"` // CONSUMING, COMPLETED, OFFLINE or the name of one
+	Tier string `json:"targetTier"` // CONSUMING, COMPLETED, OFFLINE or a tier name
 	Tag  string `json:"serverTag"`
 }
 

@@ -29,7 +29,7 @@ func (c *Controller) pinotRoutes() []route {
 	)
 }
 
-// forTable makes an operation on the table that a request names.
+// forTable adapts a handler that needs the table in the request path.
 func (c *Controller) forTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		tab, err := c.table(r)
@@ -40,8 +40,7 @@ func (c *Controller) forTable(f func(*http.Request, *pb.Table) (any, error)) fun
 	}
 }
 
-// lacking are Pinot's operations about what does not exist here, with what there is
-// in its place.
+// lacking lists the Pinot operations that return 501, with their alternatives.
 var lacking = []struct {
 	why string
 	ops []string // method and path

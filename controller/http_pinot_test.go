@@ -22,7 +22,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "regenerate docs/reference/pinot-controller-api.md")
 
-// pinotOp is one of Pinot's: a method and a path whose parameters are {}.
+// pinotOp is a Pinot operation, with {} for path parameters.
 type pinotOp struct{ method, path string }
 
 func pinotOperations(t *testing.T) (out []pinotOp) {
@@ -38,8 +38,8 @@ func pinotOperations(t *testing.T) (out []pinotOp) {
 	return out
 }
 
-// TestPinotOperations asks for each operation of Pinot's controller: it is there, or
-// says what to use in its place. docs/reference/pinot-controller-api.md tells the same.
+// Every Pinot controller operation is implemented or names an alternative, and
+// docs/reference/pinot-controller-api.md matches the routes.
 func TestPinotOperations(t *testing.T) {
 	c := &Controller{}
 	routes := map[pinotOp]*route{}
@@ -95,7 +95,7 @@ These differences apply to all operations:
 |---|---|
 `
 
-// asked is a request and what its answer must contain.
+// asked is a request and its expected response.
 type asked struct {
 	method, path, body string
 	status             int
@@ -264,7 +264,7 @@ func testZooKeeperView(t *testing.T) {
 	})
 }
 
-// TestNodesThatGo lists a node that is gone when it is opened, as a segment may be.
+// A znode can disappear between listing and opening.
 func TestNodesThatGo(t *testing.T) {
 	n := &zkNode{list: func() []string { return []string{"a", "gone"} }, open: func(name string) *zkNode {
 		return map[string]*zkNode{"a": {}}[name]
@@ -278,7 +278,7 @@ func TestNodesThatGo(t *testing.T) {
 	}
 }
 
-// TestSegmentFiles adds a segment by itself, and loads it down again.
+// TestSegmentFiles uploads a single segment and downloads it.
 func TestSegmentFiles(t *testing.T) { testutil.VirtualTime(t, testSegmentFiles) }
 
 func testSegmentFiles(t *testing.T) {
@@ -296,7 +296,7 @@ func testSegmentFiles(t *testing.T) {
 	f(nil, 400, "empty")
 	f([]byte("\x28\xb5\x2f\xfd a segment of Pinot"), 415, "tar.gz")
 	f([]byte("neither"), 400, "neither an Alluvium segment")
-	l.serve("ONLINE", "a") // before it is asked for: the commit need not wait
+	l.serve("ONLINE", "a") // in advance, so that the commit does not wait
 	form := slices.Concat([]byte("--x\r\nContent-Disposition: form-data; name=\"a\"; filename=\"a\"\r\n\r\n"), file, []byte("\r\n--x--\r\n"))
 	if status, text := upload(form, "multipart/form-data; boundary=x"); status != 200 || !strings.Contains(text, "events_OFFLINE") {
 		t.Fatalf("%d %s", status, text)
@@ -316,7 +316,7 @@ func testSegmentFiles(t *testing.T) {
 	}
 }
 
-// TestReplaceSegments goes through Pinot's three steps, and back.
+// TestReplaceSegments starts, completes and reverts a replacement.
 func TestReplaceSegments(t *testing.T) { testutil.VirtualTime(t, testReplaceSegments) }
 
 func testReplaceSegments(t *testing.T) {
@@ -356,8 +356,7 @@ func testReplaceSegments(t *testing.T) {
 	visible("a")
 }
 
-// TestIngestFile has a build function in the place of the one that reads files, and sees
-// what the controller makes of requests.
+// TestIngestFile checks how requests are translated, using a fake BuildFile.
 func TestIngestFile(t *testing.T) { testutil.VirtualTime(t, testIngestFile) }
 
 func testIngestFile(t *testing.T) {

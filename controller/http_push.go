@@ -24,15 +24,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Pinot's tools push a segment as an archive, or name its address. Its rows are built into one segment of ours
-// that has its name. A push under a name that the table has takes the place of that segment; as the old one
-// stays for snapshots, the new one is called name~2, and so on. Each push is a load that knows the name as the place
-// of its file, by which the next one finds what it replaces.
+// Pinot's tools push a segment as an archive or a URI. Its rows are rebuilt into one segment with
+// the same name. Pushing an existing name replaces that segment; because the old one is retained
+// for snapshots, the new one is called name~2, and so on. Each push records the name as its file
+// location, which lets the next push find the segment to replace.
 
-// push is what a request says about the segments that it brings.
+// push holds the options and warnings of a segment upload.
 type push struct {
-	table string // "" for the one that each segment names
-	// allowRefresh and refreshOnly tell whether a segment may and must take the place of one with its name.
+	table string // "" uses the table in the segment's metadata
+	// AllowRefresh permits replacing a segment with the same name, and RefreshOnly requires it.
 	allowRefresh, refreshOnly bool
 	warnings                  []string
 }
@@ -63,7 +63,7 @@ func pushOf(r *http.Request) (p *push, err error) {
 	return p, err
 }
 
-// allows refuses a segment because the table has one of its name, or has not.
+// allows enforces the refresh options, given whether the segment exists.
 func (p *push) allows(name string, there bool) error {
 	switch {
 	case there && !p.allowRefresh:
@@ -75,7 +75,7 @@ func (p *push) allows(name string, there bool) error {
 }
 
 func (c *Controller) postSegmentFile(r *http.Request) (any, error) {
-	defer io.Copy(io.Discard, r.Body) // so that the answer reaches a sender who is still sending
+	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	p, err := pushOf(r)
 	if err != nil {
 		return nil, err
@@ -99,9 +99,9 @@ func (c *Controller) postSegmentFile(r *http.Request) (any, error) {
 	return changed("Successfully uploaded segment: "+name+" of table: "+typedName(tab), p.warnings), nil
 }
 
-// postSegmentList takes an archive with a list in which a line with the address of a segment follows one with its name.
+// postSegmentList accepts an archive that lists segments as alternating name and URI lines.
 func (c *Controller) postSegmentList(r *http.Request) (any, error) {
-	defer io.Copy(io.Discard, r.Body) // so that the answer reaches a sender who is still sending
+	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	p, err := pushOf(r)
 	if err != nil {
 		return nil, err
@@ -130,14 +130,15 @@ func (c *Controller) postSegmentList(r *http.Request) (any, error) {
 	return changed("Successfully uploaded segments: ["+strings.Join(names, ", ")+"] of table: "+typedName(tab), p.warnings), nil
 }
 
-// withContext puts words before an error, which keeps its status.
+// withContext prefixes an error's message and preserves its status code.
 func withContext(err error, format string, args ...any) error {
 	e := &api.Error{Code: http.StatusInternalServerError, Message: err.Error()}
 	errors.As(err, &e)
 	return api.Errorf(e.Code, "%s: %s", fmt.Sprintf(format, args...), e.Message)
 }
 
-// fetchPushed adds the segment at an address. That is for administrators: the controller reads it with its own credentials.
+// fetchPushed loads a segment from a URI. It requires an administrator, because the controller uses
+// its own credentials.
 func (c *Controller) fetchPushed(r *http.Request, p *push, uri string) (*pb.Table, string, error) {
 	if err := c.require(r, access.Administer); err != nil {
 		return nil, "", err
@@ -157,7 +158,7 @@ func (c *Controller) fetchPushed(r *http.Request, p *push, uri string) (*pb.Tabl
 	return c.takePushed(ctx, p, http.MaxBytesReader(nil, file, maxSegmentBytes))
 }
 
-// takePushed adds a segment of Pinot or of this cluster, and returns its table and the name that it came with.
+// takePushed loads a Pinot or Alluvium segment, and returns its table and original name.
 func (c *Controller) takePushed(ctx context.Context, p *push, body io.Reader) (*pb.Table, string, error) {
 	f, done, err := c.takeIn(ctx, body)
 	if err != nil {
@@ -165,7 +166,7 @@ func (c *Controller) takePushed(ctx context.Context, p *push, body io.Reader) (*
 	}
 	defer done()
 	var begin [4]byte
-	n, _ := f.file.ReadAt(begin[:], 0) // a shorter file is told of as no segment
+	n, _ := f.file.ReadAt(begin[:], 0) // a short file is rejected later
 	switch magic := string(begin[:n]); {
 	case n == 0:
 		return nil, "", invalid("the segment is empty")
@@ -177,8 +178,8 @@ func (c *Controller) takePushed(ctx context.Context, p *push, body io.Reader) (*
 	return c.takeSegment(ctx, p, f)
 }
 
-// pushedTo returns the table of a pushed segment, as it is by now: another controller may have taken the announcement
-// of the segment, or the push before.
+// pushedTo returns the target table. It catches up first, because another controller may have
+// handled startReplaceSegments or the previous push.
 func (c *Controller) pushedTo(ctx context.Context, p *push, table, name string) (*pb.Table, error) {
 	if err := checkSegmentName(name); err != nil {
 		return nil, err
@@ -189,7 +190,7 @@ func (c *Controller) pushedTo(ctx context.Context, p *push, table, name string) 
 	return c.offlineTable(cmp.Or(p.table, table))
 }
 
-// takeArchive builds a segment of the rows of one of Pinot.
+// takeArchive converts and loads a Pinot segment.
 func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *pb.Table, name string, err error) {
 	if c.cfg.BuildFile == nil {
 		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
@@ -202,11 +203,11 @@ func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *
 	if strings.Contains(name, "~") {
 		return nil, "", invalid(`segment name %q contains "~", which is reserved for refreshed segments`, name)
 	}
-	table, _ := schema.SplitTableName(property(meta, "segment.table.name")) // what a stream made may go into an OFFLINE table
+	table, _ := schema.SplitTableName(property(meta, "segment.table.name")) // a REALTIME segment may be loaded into an OFFLINE table
 	if tab, err = c.pushedTo(ctx, p, table, name); err != nil {
 		return nil, "", err
 	}
-	// The file has no time, so that the same archive gives the same bytes.
+	// Omit the modification time so that the output is deterministic.
 	load := &FileLoad{Name: name, Files: []BatchFile{{Path: f.path, Format: "pinot", Bytes: f.size}}}
 	if load.Table, err = api.DecodeTable(tab); err != nil {
 		return nil, "", err
@@ -221,7 +222,8 @@ func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *
 	return tab, name, err
 }
 
-// loadPushed puts a segment in the place of what was pushed under its name before, unless that has the same content.
+// loadPushed replaces the segment previously pushed under the same name, unless the content is
+// identical.
 func (c *Controller) loadPushed(ctx context.Context, p *push, tab *pb.Table, load *FileLoad, content uint64) (unused []string, err error) {
 	name, place := load.Name, placeOfPush(load.Name)
 	if err := c.endPushes(ctx, tab, place); err != nil {
@@ -242,7 +244,7 @@ func (c *Controller) loadPushed(ctx context.Context, p *push, tab *pb.Table, loa
 	for _, seg := range old {
 		begin.Replaces = append(begin.Replaces, seg.Name)
 	}
-	// Of two pushes that begin together the second is refused, as both announce the same name.
+	// Concurrent pushes announce the same name, so the second is rejected.
 	load.Name = freeName(st, name)
 	begin.Announced = []string{load.Name}
 	l, err := c.beginLoad(ctx, begin)
@@ -255,7 +257,8 @@ func (c *Controller) loadPushed(ctx context.Context, p *push, tab *pb.Table, loa
 	return unused, err
 }
 
-// endPushes aborts open pushes of a name, such as that of a controller that died: the latest one counts.
+// endPushes aborts open pushes of a name, for example from a crashed controller. The latest push
+// wins.
 func (c *Controller) endPushes(ctx context.Context, tab *pb.Table, place uint64) error {
 	for l := range c.State().TableLoads(tab.Id) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || !isPush(l) || l.Files[0] != place {
@@ -268,15 +271,15 @@ func (c *Controller) endPushes(ctx context.Context, tab *pb.Table, place uint64)
 	return nil
 }
 
-// isPush tells the load of one pushed segment from a replacement that somebody has announced.
+// isPush distinguishes a single-segment push from a startReplaceSegments load.
 func isPush(l *pb.Load) bool {
 	return l.Mode == pb.LoadMode_LOAD_REPLACE_SEGMENTS && len(l.Files) == 2
 }
 
 func placeOfPush(name string) uint64 { return xxhash.Sum64String("pinot:" + name) }
 
-// pushedAs returns the visible segments with the rows of the one that Pinot's tools know by a name. mixed tells that
-// they have other rows too.
+// pushedAs returns the visible segments that hold the rows pushed under name. mixed is true if they
+// also hold other rows.
 func pushedAs(st *state.State, tab *pb.Table, name string) (list []*pb.Segment, mixed bool) {
 	if seg := st.Segment(name); seg != nil && seg.TableId == tab.Id && api.Visible(seg) {
 		return []*pb.Segment{seg}, false
@@ -284,7 +287,7 @@ func pushedAs(st *state.State, tab *pb.Table, name string) (list []*pb.Segment, 
 	return st.SegmentsOfFile(tab.Id, placeOfPush(name))
 }
 
-// segmentCalled returns the segment of a table that a request means by a name, nil for none.
+// segmentCalled returns a segment by its pushed or actual name, or nil.
 func segmentCalled(st *state.State, tab *pb.Table, name string) *pb.Segment {
 	if list, mixed := pushedAs(st, tab, name); len(list) == 1 && !mixed {
 		return list[0]
@@ -295,7 +298,8 @@ func segmentCalled(st *state.State, tab *pb.Table, name string) *pb.Segment {
 	return nil
 }
 
-// freeName returns the first of name, name~2, name~3, … that no segment has, nor one whose copies are still being deleted.
+// freeName returns the first of name, name~2, name~3, … that is neither in use nor pending
+// deletion.
 func freeName(st *state.State, name string) string {
 	deleted := map[string]bool{}
 	for seg := range st.Deleted() {
@@ -308,7 +312,7 @@ func freeName(st *state.State, name string) string {
 	return free
 }
 
-// archived returns the first file of a name in any folder of a tar.gz.
+// archived returns the first file with a base name in a tar.gz archive.
 func archived(r io.Reader, name string) ([]byte, error) {
 	const maxUnpackedBytes, maxFileBytes = 64 << 30, 64 << 20
 	z, err := gzip.NewReader(r)

@@ -27,7 +27,7 @@ func formOf(file string) string {
 
 func asForm(r *http.Request) { r.Header.Set("Content-Type", "multipart/form-data; boundary=x") }
 
-// tarGz packs files, of which the name stands before the content.
+// tarGz packs alternating names and contents.
 func tarGz(files ...string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -41,12 +41,12 @@ func tarGz(files ...string) string {
 	return b.String()
 }
 
-// pinotSegment is an archive with as much of a segment as a pusher reads.
+// pinotSegment returns a minimal Pinot segment archive.
 func pinotSegment(name, rows string) string {
 	return tarGz(name+"/v3/rows", rows, name+"/v3/metadata.properties", "segment.name = "+name+"\nsegment.table.name = events_REALTIME\n")
 }
 
-// pusher is a loader that builds segments of what pinotSegment makes, and has some at addresses.
+// pusher is a loader that converts pinotSegment archives and serves some by URI.
 type pusher struct {
 	*loader
 	at map[string]string
@@ -77,7 +77,7 @@ func newPusher(t *testing.T) *pusher {
 	return p
 }
 
-// push sends a form with headers, of which the name stands before the value.
+// push sends a form with alternating header names and values.
 func (p *pusher) push(path, file string, status int, want string, headers ...string) {
 	p.t.Helper()
 	got, text := p.call(p.t, "POST", path, formOf(file), asForm, func(r *http.Request) {
@@ -104,7 +104,7 @@ func (p *pusher) has(want string) {
 	}
 }
 
-// TestPushAgain pushes segments of one name: the latest takes the place of the one before, and is known by that name.
+// Pushing a name again replaces the segment, which stays addressable by that name.
 func TestPushAgain(t *testing.T) { testutil.VirtualTime(t, testPushAgain) }
 
 func testPushAgain(t *testing.T) {
@@ -133,7 +133,7 @@ func testPushAgain(t *testing.T) {
 	p.has("")
 }
 
-// TestPushAfterDeath finds the open load of a controller that died while it built.
+// A push supersedes the open load of a crashed controller.
 func TestPushAfterDeath(t *testing.T) { testutil.VirtualTime(t, testPushAfterDeath) }
 
 func testPushAfterDeath(t *testing.T) {
@@ -150,7 +150,7 @@ func testPushAfterDeath(t *testing.T) {
 	}
 }
 
-// TestPushByAddress goes through the ways in which a segment is named and not sent, within a replacement.
+// TestPushByAddress pushes segments by URI during a replacement.
 func TestPushByAddress(t *testing.T) { testutil.VirtualTime(t, testPushByAddress) }
 
 func testPushByAddress(t *testing.T) {

@@ -13,7 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// queryRoutes look after the queries that run at brokers.
 func (c *Controller) queryRoutes() []route {
 	return []route{
 		{method: "GET", path: "/queries", summary: "List running queries by broker and id", out: map[string]map[string]string{}, handle: c.runningQueries},
@@ -24,20 +23,19 @@ func (c *Controller) queryRoutes() []route {
 	}
 }
 
-// cancelled is a broker's answer about a query that it ended.
 type cancelled struct {
 	Status string `json:"status"`
 }
 
-// callInstance passes an operation on to a broker or controller with the caller's
-// credentials and decodes the answer.
+// callInstance forwards a request to a broker or controller with the caller's credentials, and
+// decodes the response into out.
 func (c *Controller) callInstance(r *http.Request, method string, in *pb.Instance, path string, out any) error {
 	req, err := http.NewRequestWithContext(r.Context(), method, "http://"+in.HttpAddr+path, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Authorization", c.gate.Onward(r))
-	req.Header.Set(api.PassedHeader, "1") // it means this instance alone
+	req.Header.Set(api.PassedHeader, "1") // the instance must not forward it again
 	res, err := c.brokers.Do(req)
 	if err != nil {
 		return api.Errorf(http.StatusBadGateway, "could not reach %s: %v", in.Id, err)
@@ -75,7 +73,7 @@ func (c *Controller) runningQueries(r *http.Request) (any, error) {
 	for _, in := range c.queryBrokers(r) {
 		running := map[string]string{}
 		if err := c.callInstance(r, http.MethodGet, in, "/queries", &running); err != nil {
-			return nil, err // a list that lacks some would look whole
+			return nil, err // a partial list would look complete
 		}
 		out[in.Id] = running
 	}
@@ -102,7 +100,8 @@ func (c *Controller) cancelQuery(r *http.Request) (any, error) {
 	return out, err
 }
 
-// cancelAnywhere asks all brokers. One that cannot be reached may run the query.
+// cancelAnywhere tries all brokers. An unreachable broker is an error, because it may be running
+// the query.
 func (c *Controller) cancelAnywhere(r *http.Request) (any, error) {
 	missing := notFound("no running query has client query id %q", r.PathValue("query"))
 	for _, in := range c.queryBrokers(r) {

@@ -132,15 +132,13 @@ func (c *Controller) previewRebalance(r *http.Request) (any, error) {
 	return *p, nil
 }
 
-// rebalanceRequest is what Pinot's parameters ask for.
 type rebalanceRequest struct {
 	params   balance.Params
 	dryRun   bool
 	warnings []string
 }
 
-// idleOptions are parameters of Pinot's rebalance that have no meaning here, with the
-// reason; a value that asks for what happens anyway is no reason to warn.
+// idleOptions lists the Pinot rebalance parameters that have no effect.
 var idleOptions = map[string][2]string{ // name -> value that needs no warning, reason
 	"downtime":                              {"false", "the table always stays available"},
 	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},
@@ -238,8 +236,7 @@ func (c *Controller) postRebalance(r *http.Request) (any, error) {
 	return *res, nil
 }
 
-// startRebalance begins the rebalance of a table. One that the cluster began by
-// itself gives way.
+// startRebalance starts a rebalance job, cancelling an automatic one for the same table.
 func (c *Controller) startRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.State().Jobs() {
 		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {

@@ -9,7 +9,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// pinotRebalance is the answer to a rebalance in Pinot's shape.
+// pinotRebalance is Pinot's rebalance response.
 type pinotRebalance struct {
 	JobID       string                       `json:"jobId"`
 	Status      string                       `json:"status"` // IN_PROGRESS, DONE or NO_OP

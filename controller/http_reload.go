@@ -12,10 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Servers rebuild by themselves what does not have the layout of the table's
-// config, so that a reload has nothing to start. Pinot's operations tell how far
-// that is. A job is its id, which says what was asked and when: any controller
-// answers for it, whoever leads.
+// Servers rebuild outdated segments by themselves, so a reload starts nothing and only reports
+// progress. The job ID encodes the whole job, so any controller can report on it.
 
 func (c *Controller) reloadRoutes() []route {
 	const segments = "/segments/{table}"
@@ -32,11 +30,11 @@ func (c *Controller) reloadRoutes() []route {
 	}
 }
 
-// reloadJob is what the id of a reload says.
+// reloadJob is a decoded reload job ID.
 type reloadJob struct {
 	table   uint32
-	millis  int64 // when it was asked for
-	pending int   // replicas that lacked the layout then
+	millis  int64 // submission time
+	pending int   // outdated replicas at submission
 	segment string
 }
 
@@ -70,7 +68,7 @@ func parseReloadJob(id string) (*reloadJob, bool) {
 // reloadProgress counts replicas of sealed segments.
 type reloadProgress struct {
 	total, done, failed int
-	servers             map[string]bool // whether all that a server has is done
+	servers             map[string]bool // whether each server has finished
 	silent              int             // servers that are not alive
 	errors              []string
 }
@@ -78,8 +76,8 @@ type reloadProgress struct {
 // maxReloadErrors bounds the errors that a status shows.
 const maxReloadErrors = 10
 
-// reloadProgressOf compares what servers report with the layout that the table
-// asks for. segment is "" for all of the table.
+// reloadProgressOf compares the reported layouts with the configured one. An empty segment means
+// the whole table.
 func (c *Controller) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
 	p := &reloadProgress{servers: map[string]bool{}}
 	observed := c.observed(r.Context())
@@ -120,12 +118,12 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 	}
 }
 
-// hasFile tells whether servers have, or should have, a sealed file.
+// hasFile reports whether a segment has a committed file.
 func hasFile(s *pb.Segment) bool {
 	return s.Status == pb.SegmentStatus_SEGMENT_COMMITTED || s.Status == pb.SegmentStatus_SEGMENT_DURABLE
 }
 
-// reportsByServer sorts the reports of live instances by segment.
+// reportsByServer indexes the reports of live instances by instance ID and segment name.
 func reportsByServer(observed map[string]observation) map[string]map[string]*pb.SegmentReport {
 	out := map[string]map[string]*pb.SegmentReport{}
 	for id, o := range observed {
@@ -140,13 +138,12 @@ func reportsByServer(observed map[string]observation) map[string]map[string]*pb.
 	return out
 }
 
-// laidOut tells that a server has no other file to derive for a layout.
+// laidOut reports whether a replica needs no rebuild for a layout.
 func laidOut(rep *pb.SegmentReport, layout string) bool {
 	return rep.Layout == layout || rep.Layout == api.LayoutKept
 }
 
-// layoutsOf returns the layout that a table asks for, by the version of the
-// schema that a segment was built by.
+// layoutsOf returns a memoized function from a segment's schema version to its configured layout.
 func layoutsOf(tab *pb.Table) func(version uint32) string {
 	known := map[uint32]string{}
 	return func(version uint32) string {

@@ -59,7 +59,7 @@ func testReload(t *testing.T) {
 	l.stage(load.ID, "two", 2)
 	before := l.layout()
 	l.laidOut(before, "one", "two")
-	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // staged ones are no part of the table
+	l.must("POST", "/segments/events/reload", "", 200, `\"numMessagesSent\":\"0\"`) // staged segments are not counted
 	l.commit(load.ID, 2, 200, nil)
 	l.must("GET", "/segments/events/needReload", "", 200, `{"needReload":false}`)
 
@@ -106,7 +106,7 @@ func testReload(t *testing.T) {
 		t.Errorf("one segment: %+v", s)
 	}
 
-	l.now.Add(int64(time.Hour / time.Microsecond)) // the server is silent: nobody knows what it has
+	l.now.Add(int64(time.Hour / time.Microsecond)) // the server's lease expires
 	if s := l.reloaded(job); s.Done != 0 || s.SilentServers != 1 {
 		t.Errorf("a silent server: %+v", s)
 	}

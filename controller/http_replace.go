@@ -9,9 +9,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Pinot replaces segments in three steps: names are announced, the new segments are
-// uploaded, and all of them take the place of the old ones. That is a load here, whose id
-// is the id of Pinot's entry.
+// Pinot's segment replacement protocol announces names, uploads the segments and then swaps them.
+// It maps to a load, whose ID is the lineage entry ID.
 
 func (c *Controller) replaceRoutes() []route {
 	const segments = "/segments/{table}"
@@ -87,8 +86,8 @@ func (c *Controller) endReplacements(r *http.Request, tab *pb.Table, req *replac
 	return nil
 }
 
-// replacement returns the load that a request means. It may have begun, and got its
-// segments, by way of other controllers a moment ago.
+// replacement returns the requested load. It catches up first, because other controllers may have
+// handled the earlier steps.
 func (c *Controller) replacement(r *http.Request, tab *pb.Table) (*pb.Load, error) {
 	if err := c.catchUp(r.Context()); err != nil {
 		return nil, err
@@ -146,8 +145,8 @@ var lineageStates = map[pb.LoadStatus]string{
 	pb.LoadStatus_LOAD_OPEN: "IN_PROGRESS", pb.LoadStatus_LOAD_COMMITTED: "COMPLETED", pb.LoadStatus_LOAD_ABORTED: "REVERTED",
 }
 
-// lineage tells of all loads that replaced something, or are to. Those that did not name
-// the old segments know them as long as they are kept.
+// lineage lists the replacing loads. If a load did not name the old segments, they are listed only
+// while they are retained.
 func (c *Controller) lineage(_ *http.Request, tab *pb.Table) (any, error) {
 	out := lineage{typedName(tab), map[string]lineageEntry{}}
 	for l := range c.State().TableLoads(tab.Id) {

@@ -31,11 +31,11 @@ func (c *Controller) roleRoutes() []route {
 	}
 }
 
-// roleDoc is a role as the API and files of `alluvium apply` have it.
+// roleDoc is the representation of a role in the API and in `alluvium apply` files.
 type roleDoc struct {
 	Name  string `json:"roleName"`
 	Login bool   `json:"login,omitempty"`
-	// Password is as it is typed, or a SCRAM-SHA-256 verifier. Without one the role keeps its own.
+	// Password is plaintext or a SCRAM-SHA-256 verifier. If it is empty, the password is unchanged.
 	Password          string            `json:"password,omitempty"`
 	ValidUntil        string            `json:"validUntil,omitempty"` // RFC 3339
 	Admin             bool              `json:"admin,omitempty"`
@@ -44,11 +44,12 @@ type roleDoc struct {
 	NoInherit         bool              `json:"noInherit,omitempty"`
 	MemberOf          []string          `json:"memberOf,omitempty"`
 	Attributes        map[string]string `json:"attributes,omitempty"`
-	// Grants are those of owners and administrators; what others have granted by their options is seen and revoked by SQL.
+	// Grants lists the grants by owners and administrators. Grants made through a grant option are
+	// managed only with SQL.
 	Grants []grantDoc `json:"grants,omitempty"`
 }
 
-// grantDoc is what a role was granted on one object, or on some columns of it.
+// grantDoc lists privileges on one object or some of its columns.
 type grantDoc struct {
 	On          access.Kind `json:"on" enum:"table,sequence,function,schema,tenant,database"`
 	Name        string      `json:"name,omitempty"`
@@ -62,7 +63,7 @@ type roleList struct {
 	Predefined []string  `json:"predefined"`
 }
 
-// roleState is a state with its model, by which roles are shown and changes of them planned.
+// roleState pairs a state with its access model, to list roles and plan changes.
 type roleState struct {
 	*state.State
 	model *access.Model
@@ -70,7 +71,7 @@ type roleState struct {
 
 func (c *Controller) roleState(st *state.State) roleState { return roleState{st, c.models.of(st)} }
 
-// docs shows all roles, by their names. Attributes are shown where attributes says so.
+// docs returns all roles by name. attributes selects the roles whose attributes are included.
 func (s roleState) docs(attributes func(role string) bool) map[string]*roleDoc {
 	out := map[string]*roleDoc{}
 	for _, u := range s.model.Roles() {
@@ -101,7 +102,8 @@ func (s roleState) docs(attributes func(role string) bool) map[string]*roleDoc {
 	return out
 }
 
-// addGrant shows privileges on a column, or for "" on the whole; columns with the same ones stand together.
+// addGrant adds privileges on a column, or on the object if column is "". Columns with equal
+// privileges share an entry.
 func (d *roleDoc) addGrant(o access.Object, column string, p access.Privileges, option bool) {
 	if p == 0 {
 		return
@@ -119,7 +121,7 @@ func (d *roleDoc) addGrant(o access.Object, column string, p access.Privileges, 
 	d.Grants = append(d.Grants, g)
 }
 
-// describe finds the kind and the raw name of what has an id, and the names of its columns by their ids.
+// describe fills in the kind and name of an object, and returns its column names by ID.
 func (s roleState) describe(o access.Object) (access.Object, map[uint32]string) {
 	columns := map[uint32]string{}
 	if tab := s.Table(o.ID); tab != nil {
@@ -129,7 +131,7 @@ func (s roleState) describe(o access.Object) (access.Object, map[uint32]string) 
 		o.Kind, o.Name = access.Table, tab.Name
 	} else if object := s.Object(o.ID); object != nil {
 		var view struct{ Columns []struct{ Name string } }
-		json.Unmarshal(object.Definition, &view) // what cannot be read has no columns
+		json.Unmarshal(object.Definition, &view) // an unreadable definition has no columns
 		for i, c := range view.Columns {
 			columns[uint32(i+1)] = c.Name
 		}
@@ -138,7 +140,7 @@ func (s roleState) describe(o access.Object) (access.Object, map[uint32]string) 
 	return o, columns
 }
 
-// object finds what a grant is on.
+// object resolves the target of a grant.
 func (s roleState) object(g *grantDoc) (access.Object, error) {
 	switch g.On {
 	case access.Database:
@@ -195,7 +197,7 @@ func (s roleState) grants(role string, d *grantDoc) (access.Object, []access.Gra
 	return o, out, nil
 }
 
-// regrant makes the grants of a role those of a list.
+// regrant replaces the grants of a role with list.
 func (s roleState) regrant(edits *access.Edits, role string, list []grantDoc) error {
 	wanted := map[*access.ACL][]access.Grant{}
 	for o, acl := range s.model.ACLs() {
@@ -216,7 +218,7 @@ func (s roleState) regrant(edits *access.Edits, role string, list []grantDoc) er
 	return nil
 }
 
-// role returns the role that a document describes; old is the one that is there, nil for none.
+// role converts the document. old is the existing role, or nil.
 func (d *roleDoc) role(old *pb.User) (u *pb.User, err error) {
 	if err := access.CheckName(d.Name); err != nil && old == nil {
 		return nil, invalid("%v", err)
@@ -243,7 +245,8 @@ func (d *roleDoc) role(old *pb.User) (u *pb.User, err error) {
 	return u, nil
 }
 
-// verifierAfter returns the verifier of a role that is given a password, or with "" keeps its own.
+// verifierAfter returns the verifier for password, reusing the old one if the password is omitted
+// or unchanged.
 func verifierAfter(old *pb.User, password string) (string, error) {
 	if password == "" || password == schema.HiddenSecret || auth.CheckPassword(old.GetScramVerifier(), password) {
 		return old.GetScramVerifier(), nil
@@ -255,9 +258,9 @@ func verifierAfter(old *pb.User, password string) (string, error) {
 	return verifier, nil
 }
 
-// commands returns those that bring roles to what documents say, none if they are so.
+// commands returns the commands that make roles match docs.
 func (s roleState) commands(docs ...*roleDoc) ([]*pb.Command, error) {
-	var made, joined []*pb.Command // all are there before one is a member of another
+	var made, joined []*pb.Command // create all roles before adding memberships
 	edits := s.model.Edit()
 	for _, d := range docs {
 		old := s.User(d.Name)
@@ -280,7 +283,8 @@ func (s roleState) commands(docs ...*roleDoc) ([]*pb.Command, error) {
 	return slices.Concat(made, joined, edits.Commands()), nil
 }
 
-// proposeTogether makes changes in one entry of the log.
+// proposeTogether proposes cmds atomically. Unlike proposeAll, it wraps even a single command in a
+// Batch.
 func (c *Controller) proposeTogether(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 0 {
 		return nil
@@ -289,7 +293,8 @@ func (c *Controller) proposeTogether(ctx context.Context, cmds []*pb.Command) er
 	return err
 }
 
-// shownRoles are the roles as a caller sees them: attributes of others are for administrators.
+// shownRoles returns the roles that the caller may see. Only administrators see other roles'
+// attributes.
 func (c *Controller) shownRoles(r *http.Request) map[string]*roleDoc {
 	rights := c.rights(r)
 	docs := c.roleState(c.State()).docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
@@ -345,7 +350,7 @@ func (c *Controller) dropRole(r *http.Request, name string) (any, error) {
 	var err error
 	if cmds := edits.Commands(); len(cmds) > 0 {
 		err = c.proposeTogether(r.Context(), append(cmds, drop))
-	} else { // as controllers of all releases know it
+	} else { // the form that all controller versions support
 		_, err = c.propose(r.Context(), drop)
 	}
 	if err != nil {
@@ -367,14 +372,14 @@ type policyDoc struct {
 	Restrictive bool     `json:"restrictive,omitempty"`
 	Using       string   `json:"using,omitempty"`
 	Check       string   `json:"check,omitempty"`
-	// Column and Mask are those of a mask.
+	// Column and Mask are set for column masks.
 	Column string `json:"column,omitempty"`
 	Mask   string `json:"mask,omitempty"`
 }
 
 type policyList struct {
 	Policies []policyDoc `json:"policies"`
-	// RowSecurity are the tables in which a row is seen only where a policy allows it.
+	// RowSecurity lists the tables with row-level security enabled.
 	RowSecurity []string `json:"rowSecurity"`
 }
 

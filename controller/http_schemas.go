@@ -23,7 +23,7 @@ func (c *Controller) schemaRoutes() []route {
 	}
 }
 
-// schemaDoc describes Pinot's schema document, which is answered as it was written.
+// schemaDoc describes Pinot's schema for OpenAPI. Responses contain the document as submitted.
 type schemaDoc struct {
 	Name       string     `json:"schemaName"`
 	Dimensions []fieldDoc `json:"dimensionFieldSpecs,omitempty"`
@@ -50,7 +50,7 @@ func (c *Controller) listSchemas(*http.Request) (any, error) {
 	return append([]string{}, names...), nil
 }
 
-// schemaOf reads the body, or the only part of a form, as which Pinot's tools send a schema.
+// schemaOf parses a schema from the body or, as Pinot's tools send it, from a form part.
 func schemaOf(r *http.Request) (*definition, error) {
 	body, err := fileOf(r)
 	if err != nil {

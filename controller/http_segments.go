@@ -35,8 +35,8 @@ func helixState(s *pb.Segment) string {
 	return "ONLINE"
 }
 
-// statusName is our word: CONSUMING, ENDED, COMMITTED or DURABLE; STAGED and
-// RETIRED for segments that queries don't see yet, or no longer.
+// statusName returns CONSUMING, ENDED, COMMITTED or DURABLE for a visible segment, and otherwise
+// STAGED or RETIRED.
 func statusName(s *pb.Segment) string {
 	switch {
 	case s.Staged:
@@ -122,7 +122,7 @@ func (c *Controller) idealState(r *http.Request) (any, error) {
 	return byType(tab, c.idealStates(tab)), nil
 }
 
-// idealStates says where each segment of a table should be.
+// idealStates returns the desired placement of a table's segments.
 func (c *Controller) idealStates(tab *pb.Table) segmentStates {
 	view := segmentStates{}
 	for s := range c.State().TableSegments(tab.Id) {
@@ -134,13 +134,13 @@ func (c *Controller) idealStates(tab *pb.Table) segmentStates {
 	return view
 }
 
-// observedReport is what one instance reports of one segment.
+// observedReport is one instance's report on one segment.
 type observedReport struct {
 	instance string
 	report   *pb.SegmentReport
 }
 
-// reportsOf sorts the reports of live instances by segment.
+// reportsOf groups the reports of live instances by segment name.
 func reportsOf(observed map[string]observation) map[string][]observedReport {
 	out := map[string][]observedReport{}
 	for id, o := range observed {
@@ -192,7 +192,7 @@ func (c *Controller) externalView(r *http.Request) (any, error) {
 	return byType(tab, c.externalStates(r, tab)), nil
 }
 
-// externalStates says where each segment of a table is, by the reports of servers.
+// externalStates returns the placement that servers report.
 func (c *Controller) externalStates(r *http.Request, tab *pb.Table) segmentStates {
 	reported := reportsOf(c.observed(r.Context()))
 	view := segmentStates{}
@@ -249,8 +249,7 @@ type consumingSegments struct {
 	Segments   map[string][]consumerInfo `json:"_segmentToConsumingInfoMap"`
 }
 
-// consumerInfo is what a server tells of a segment that it consumes; texts by
-// partition.
+// consumerInfo is a server's report on a consuming segment. Its maps are keyed by partition.
 type consumerInfo struct {
 	Server  string            `json:"serverName"`
 	State   string            `json:"consumerState"`
@@ -378,8 +377,8 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 	return m
 }
 
-// giveUpWrites lets a table go on without rows that SQL wrote, and that no server has any more. Which these are
-// its servers have found out: the others of the segment stay.
+// giveUpWrites resumes a table without the SQL writes that its servers have reported as lost. The
+// segment's other rows remain.
 func (c *Controller) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := c.State().Partition(tab.Id, api.WritePartition)
 	if p.GetStop().GetSegment() != s.Name {

@@ -24,11 +24,11 @@ func (c *Controller) sessionRoutes() []route {
 	}
 }
 
-// sessionInfo is who a request comes from.
+// sessionInfo identifies the caller.
 type sessionInfo struct {
-	User  string `json:"user"` // "" for nobody
+	User  string `json:"user"` // "" if not logged in
 	Admin bool   `json:"admin"`
-	// Password tells that the user has one: without, everybody on this machine may do all.
+	// Password is false for passwordless loopback access.
 	Password bool `json:"password"`
 }
 
@@ -49,14 +49,14 @@ func (c *Controller) logout(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, sessionInfo{}, c.log)
 }
 
-// loginWays are those beside a name and a password.
+// loginWays lists the login methods other than passwords.
 type loginWays struct {
 	OIDC bool `json:"oidc"`
 }
 
 func (c *Controller) loginWays(*http.Request) (any, error) { return loginWays{c.gate.HasIssuer()}, nil }
 
-// loginStep answers with the error of a step of a browser's login, if there is one.
+// loginStep adapts a step of the OIDC flow to a handler.
 func loginStep(step func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Cache-Control", "no-store")

@@ -28,8 +28,8 @@ func (c *Controller) runPanel(w http.ResponseWriter, r *http.Request) {
 	c.proxySQL(w, r)
 }
 
-// bindPanel makes a request for a panel one for its SQL. Values become parameters, never a
-// part of the text. What people write is PostgreSQL's SQL, not that of Pinot's clients.
+// bindPanel rewrites a panel request into a SQL request in the PostgreSQL dialect. Filter values
+// are bound as parameters, never interpolated.
 func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
 	n, err := strconv.Atoi(r.PathValue("panel"))
 	if err != nil || n < 0 || n >= len(d.Panels) {
@@ -55,18 +55,18 @@ func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d 
 	r.Body = io.NopCloser(bytes.NewReader(encodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set(api.ReadsOnlyHeader, c.readsOnlyHeader(user, o)) // the text does not tell what its views and functions do
+	r.Header.Set(api.ReadsOnlyHeader, c.readsOnlyHeader(user, o)) // views and functions can hide writes
 	return nil
 }
 
 // Bounds of links.
 const (
 	maxLinkHours = 366 * 24
-	// linkTime is how long a query of a link may take, linkQueries how many run at a time
-	// at one controller: anybody may have the address.
+	// Links are public, so their queries have a timeout and a concurrency limit per controller.
 	linkTime    = 30 * time.Second
 	linkQueries = 8
-	// linkRows bounds the rows of an answer, whose errors do not quote the query. Brokers of a release before know only JSON.
+	// linkRows is the Accept header that limits rows and hides the SQL in errors. Older brokers
+	// support only JSON.
 	linkRows = "application/vnd.alluvium.rows; rows=20000; statement=hidden, application/json"
 )
 
@@ -81,7 +81,7 @@ type dashboardLink struct {
 	Until time.Time `json:"until"`
 }
 
-// grantOf is what the link of a dashboard allows: the queries that it has now.
+// grantOf returns the scope of a link: the dashboard and a digest of its current queries.
 func grantOf(o *pb.SQLObject, d *dashboard.Dashboard) string {
 	return "dashboard " + strconv.FormatUint(uint64(o.Id), 10) + " " + d.Digest()
 }
@@ -119,10 +119,10 @@ func (c *Controller) linkDashboard(r *http.Request) (any, error) {
 
 func (c *Controller) grants() *grants { return &grants{c, c.cfg.Secret, c.open} }
 
-// sharedPages is where the pages of links are. Only these may be embedded.
+// sharedPages is the path prefix of shared dashboards, the only pages that may be framed.
 const sharedPages = "/ui/shared/"
 
-// shared returns the dashboard that a token shows. It ends with the queries that it was made for.
+// shared returns the dashboard of a link. The link is invalid once the queries have changed.
 func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
 	if !c.synced() {
 		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")
@@ -142,7 +142,7 @@ func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboar
 	return nil, nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted or its queries have changed: request a new link")
 }
 
-// readLink returns what the token in an address grants.
+// readLink verifies the token in the request path.
 func (c *Controller) readLink(r *http.Request) (grant, error) {
 	token := r.PathValue("token")
 	if !auth.IsToken(token) {
@@ -184,7 +184,7 @@ func (c *Controller) getShared(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// runShared runs a panel's query on behalf of who made the link.
+// runShared runs a panel's query as the link's creator.
 func (c *Controller) runShared(w http.ResponseWriter, r *http.Request) {
 	o, d, g, err := c.shared(r)
 	if err == nil {
@@ -216,7 +216,7 @@ func (c *Controller) credentialsOf(g grant) string {
 	}
 	token := c.gate.Session(g.user, time.Now().Add(time.Minute))
 	if token == "" && c.open() {
-		token = c.cfg.Secret // nobody has an account, and all may do everything
+		token = c.cfg.Secret // authentication is off
 	}
 	return "Bearer " + token
 }

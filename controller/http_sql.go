@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// newBrokerClient returns the client that queries are passed on with. It has
-// no timeout: the query's own limits and the caller's patience count.
+// newBrokerClient returns the client for calls to other instances. It has no timeout; the request
+// context and query limits apply.
 func newBrokerClient(dial certs.Dialer) *http.Client {
 	return &http.Client{
 		Transport:     &http.Transport{DialContext: dial.DialContext, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, DisableCompression: true},
@@ -28,9 +28,8 @@ func newBrokerClient(dial certs.Dialer) *http.Client {
 // passedHeaders go from the caller to the broker.
 var passedHeaders = []string{"Content-Type", "Accept", "User-Agent", api.ReadsOnlyHeader}
 
-// proxySQL passes a query to a broker that answers for its tables, and to the next one
-// when that cannot be reached. One that was lost later may have carried it out: only what
-// changes nothing is asked of another then.
+// proxySQL forwards a query to a broker that serves its tables, failing over to the next one. If a
+// connection breaks after the request was sent, only read-only statements are retried.
 func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 	var body []byte
 	if r.Method == http.MethodPost {
@@ -51,7 +50,7 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 	for i := range brokers {
 		res, err := c.askBroker(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
 		if err == nil && res.StatusCode == http.StatusServiceUnavailable && i < len(brokers)-1 {
-			res.Body.Close() // it starts or ends, and has done nothing
+			res.Body.Close() // the broker is starting or stopping and ran nothing
 			continue
 		}
 		if err == nil {
@@ -70,7 +69,7 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 	writeError(w, api.Errorf(http.StatusBadGateway, "could not reach any broker: %s", oneLine(errors.Join(errs...))))
 }
 
-// notSent tells that a request failed before anything of it was sent.
+// notSent reports whether a request failed while dialing.
 func notSent(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial"
@@ -83,13 +82,13 @@ func statementOf(r *http.Request, body []byte) string {
 	}
 	var req sqlRequest
 	if json.Unmarshal(body, &req) != nil {
-		return "" // the broker says what is wrong with it
+		return "" // the broker reports the error
 	}
 	return req.SQL
 }
 
-// brokersOfQuery returns the brokers that are up and answer for all tables of a query.
-// Where there is none it returns all: they say who would.
+// brokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
+// returns all live brokers, which can explain the error.
 func (c *Controller) brokersOfQuery(r *http.Request, text string) []*pb.Instance {
 	live := c.queryBrokers(r)
 	tables := c.tablesOfQuery(text)
@@ -100,19 +99,20 @@ func (c *Controller) brokersOfQuery(r *http.Request, text string) []*pb.Instance
 	return live
 }
 
-// answersAll tells whether a broker answers for some tables, each given by its halves.
+// answersAll reports whether a broker serves every table. Each element is one table or a hybrid
+// pair.
 func answersAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
 		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(broker, t) })
 	})
 }
 
-// tablesOfQuery returns the tables that a query reads, each with its other half if it has one.
+// tablesOfQuery returns the tables that a query reads, grouping hybrid pairs.
 func (c *Controller) tablesOfQuery(text string) (out [][]*pb.Table) {
 	if c.cfg.TableNames == nil {
 		return nil
 	}
-	names, _ := c.cfg.TableNames(text) // none of a text that is no SQL
+	names, _ := c.cfg.TableNames(text) // invalid SQL has no tables
 	for _, name := range names {
 		raw, _ := schema.SplitTableName(name)
 		if halves := c.State().TablesNamed(raw); len(halves) > 0 {
@@ -142,7 +142,7 @@ func (c *Controller) askBroker(r *http.Request, addr string, body []byte) (*http
 	return c.brokers.Do(req)
 }
 
-// answerHeaders come back with the answer.
+// answerHeaders are copied from the broker's response.
 var answerHeaders = []string{"Content-Type", "Alluvium-Query-Id", "Alluvium-Warning"}
 
 func copyAnswer(w http.ResponseWriter, res *http.Response) {
@@ -155,15 +155,15 @@ func copyAnswer(w http.ResponseWriter, res *http.Response) {
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(res.StatusCode)
 	var to io.Writer = w
-	if res.ContentLength < 0 { // rows that come while they are made
+	if res.ContentLength < 0 { // a streamed result
 		to = &flushing{w, http.NewResponseController(w)}
 	}
 	if _, err := io.Copy(to, res.Body); err != nil {
-		panic(http.ErrAbortHandler) // the client must not take a part for all
+		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 }
 
-// flushing sends on at once what it gets.
+// flushing flushes after every write.
 type flushing struct {
 	w       io.Writer
 	control *http.ResponseController
@@ -172,6 +172,6 @@ type flushing struct {
 // Write implements io.Writer.
 func (f *flushing) Write(b []byte) (int, error) {
 	n, err := f.w.Write(b)
-	f.control.Flush() // an error is one of the next write too
+	f.control.Flush() // the next write reports any error
 	return n, err
 }

@@ -18,13 +18,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Suggestion is a proposal for a table that some rows fit into.
+// Suggestion is a table definition inferred from sample rows.
 type Suggestion struct {
 	// Schema and Config are Pinot's documents. The latter is that of an OFFLINE table, or of a
 	// REALTIME one for a stream.
 	Schema json.RawMessage `json:"schema"`
 	Config json.RawMessage `json:"config"`
-	// Notes say in sentences what was guessed and why.
+	// Notes explains the inferred choices.
 	Notes []string `json:"notes"`
 	// Sample has the beginnings of the first records of a stream.
 	Sample []string `json:"sample,omitempty"`
@@ -33,7 +33,7 @@ type Suggestion struct {
 // streamToSuggest asks for a proposal for the records of a stream.
 type streamToSuggest struct {
 	Table string `json:"table"`
-	// StreamConfigs are the settings of the stream as table configs have them.
+	// StreamConfigs has the same keys as in a table config.
 	StreamConfigs map[string]string `json:"streamConfigs"`
 }
 
@@ -49,11 +49,11 @@ func (c *Controller) suggestRoutes() []route {
 }
 
 const (
-	// maxSampleBytes is how much of a file is looked at.
+	// maxSampleBytes limits an uploaded sample.
 	maxSampleBytes = 64 << 20
-	// sampledRecords is how many records of a stream are.
+	// sampledRecords is the sample size for a stream.
 	sampledRecords = 5000
-	// shownRecords of them are in the answer, with shownBytes at most of each.
+	// The response includes shownRecords records, truncated to shownBytes each.
 	shownRecords, shownBytes = 5, 2000
 )
 
@@ -124,7 +124,6 @@ func JoinStreamSample(records [][]byte) (contents []byte, notes []string, err er
 	return bytes.Join(kept, []byte("\n")), notes, nil
 }
 
-// suggestFor proposes a table for the bytes of a file.
 func (c *Controller) suggestFor(ctx context.Context, table, file string, sample io.Reader, stream map[string]string) (Suggestion, error) {
 	path, done, err := c.sample(file, sample)
 	if err != nil {
@@ -153,8 +152,8 @@ func sampleName(path string) string {
 	return "the file"
 }
 
-// sample puts the bytes of a file into one of this machine, which done removes. The end of its name
-// stays, for it tells the format.
+// sample writes a temporary file, which done removes. It preserves the extension, which determines
+// the format.
 func (c *Controller) sample(name string, from io.Reader) (path string, done func(), err error) {
 	if err := os.MkdirAll(c.uploadDir(), 0o700); err != nil {
 		return "", nil, err

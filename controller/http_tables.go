@@ -41,7 +41,7 @@ func (c *Controller) tableNames(typ string) []string {
 		}
 	}
 	slices.Sort(out)
-	return slices.Compact(out) // a hybrid table is one
+	return slices.Compact(out) // list a hybrid pair once
 }
 
 type tableList struct {
@@ -123,7 +123,7 @@ func configByType(typ string, config []byte) tableConfigs {
 }
 
 func (c *Controller) getTable(r *http.Request) (any, error) {
-	if r.URL.Query().Has("state") { // pinot-admin's ChangeTableState, which takes any 200 for done
+	if r.URL.Query().Has("state") { // pinot-admin ChangeTableState would treat a 200 as success
 		return nil, invalid("GET cannot change a table: use PUT /tables/{table}/state?state=enable or disable, or DELETE /tables/{table}")
 	}
 	tab, err := c.table(r)
@@ -142,7 +142,7 @@ func (c *Controller) removeTable(r *http.Request) (any, error) {
 	for _, tab := range list {
 		names = append(names, typedName(tab))
 	}
-	if len(list) == 1 { // the other half, if any, stays
+	if len(list) == 1 { // keep the other table of a hybrid pair
 		typ = list[0].Type
 	}
 	if err := c.deleteTable(r.Context(), list[0].Name, typ); err != nil {
@@ -172,7 +172,7 @@ type combined struct {
 	Offline   json.RawMessage `json:"offline,omitempty"`
 }
 
-// combinedOf returns the definitions of one table, or of both halves of a hybrid one.
+// combinedOf parses a TableConfigs body into one or two definitions.
 func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 	b, err := readBody(r)
 	if err != nil {

@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// statusRoutes tell how tables and segments are, in Pinot's words.
 func (c *Controller) statusRoutes() []route {
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	typ := [][2]string{{"type", "realtime or offline"}}
@@ -144,7 +143,7 @@ type segmentStatus struct {
 	Status  string `json:"segmentStatus" enum:"GOOD,PARTIAL,BAD,UPDATING"`
 }
 
-// serverState is what a server says of a segment, and what it should say.
+// serverState is the desired and the reported state of a replica.
 type serverState struct {
 	Server   string `json:"serverName"`
 	Ideal    string `json:"idealState"`
@@ -152,7 +151,7 @@ type serverState struct {
 	Error    string `json:"errorInfo,omitempty"`
 }
 
-// statesOf returns the states of a segment at its servers, and whether all is well.
+// statesOf returns a segment's replicas and its status: GOOD, UPDATING, PARTIAL or BAD.
 func statesOf(s *pb.Segment, reports []observedReport, observed map[string]observation) (out []serverState, status string) {
 	out = []serverState{}
 	served, loading := 0, false
@@ -268,8 +267,8 @@ func (c *Controller) allSegmentMetadata(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// chosen returns a table's visible segments with rows in the range of time that a
-// request names; whole leaves out those that lie only partly in it.
+// chosen returns the visible segments that overlap the requested time range or, if whole is set,
+// are contained in it.
 func (c *Controller) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segment, error) {
 	tab, err := c.table(r)
 	if err != nil {
@@ -315,8 +314,8 @@ func (c *Controller) selectSegments(r *http.Request) (any, error) {
 	return []map[string][]string{{tab.Type: names}}, nil
 }
 
-// deleteChosen deletes by time. Without a bound it would be the whole table, which
-// has a call of its own.
+// deleteChosen deletes segments by time. It requires a bound, to avoid emptying the table by
+// accident.
 func (c *Controller) deleteChosen(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
@@ -389,7 +388,7 @@ func (c *Controller) deleteAllSegments(r *http.Request) (any, error) {
 	return c.dropSegments(r, tab, names)
 }
 
-// dropSegments deletes segments, all of them or none.
+// dropSegments deletes segments atomically.
 func (c *Controller) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
 	if err := oldestFirst(c.State(), tab, names); err != nil {
 		return nil, err

@@ -21,30 +21,29 @@ func (c *Controller) taskRoutes() []route {
 	}, c.pinotTaskRoutes()...)
 }
 
-// taskRequest asks for a task.
 type taskRequest struct {
 	Type  string `json:"type"`
-	Table string `json:"table,omitempty"` // none for tasks about the cluster
-	// Settings are those of the table's config and come before them.
+	Table string `json:"table,omitempty"` // empty for cluster-wide tasks
+	// Settings overrides the table's task config.
 	Settings map[string]string `json:"settings,omitempty"`
 	DryRun   bool              `json:"dryRun,omitempty"`
 }
 
-// taskPlan is what a task does: its job, unless it is a dry run or there is nothing to do.
+// taskPlan lists a task's subtasks. Job is nil for a dry run or if there is no work.
 type taskPlan struct {
 	Job    *jobInfo    `json:"job"`
 	Pieces []taskPiece `json:"pieces"`
 }
 
-// taskPiece is what one worker does alone.
+// taskPiece describes a subtask.
 type taskPiece struct {
-	Replaces []string         `json:"replaces"` // segments that new ones take the place of
+	Replaces []string         `json:"replaces"` // segment names
 	Reads    []string         `json:"reads"`
 	Rows     uint64           `json:"rows"`
 	Bytes    uint64           `json:"bytes"`
 	Settings json.RawMessage  `json:"settings,omitempty"`
 	State    *tasks.UnitState `json:"state,omitempty"`
-	Note     string           `json:"note,omitempty"` // what its worker last said
+	Note     string           `json:"note,omitempty"` // the worker's last progress message
 }
 
 func piecesOf(units []tasks.Unit) []taskPiece {
@@ -91,7 +90,7 @@ func (c *Controller) postTask(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// taskScope returns what a task that somebody asks for is about.
+// taskScope resolves the type, table and settings of a manually started task.
 func (c *Controller) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
@@ -126,7 +125,7 @@ func (c *Controller) taskScope(r *http.Request, kind, table string, settings map
 	return t, s, nil
 }
 
-// taskTypes returns the types that somebody can ask for.
+// taskTypes returns the task types that can be started manually.
 func (c *Controller) taskTypes() (out []string) {
 	for _, name := range tasks.Names() {
 		if tasks.ByName(name).Plan != nil {

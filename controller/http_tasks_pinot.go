@@ -390,7 +390,7 @@ func (c *Controller) subtaskConfigs(r *http.Request) (any, error) {
 	return out, c.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = c.configOf(r, job, of) })
 }
 
-// said is what a worker last told of an attempt, as far as this controller heard it.
+// said returns the last progress that this controller received for a subtask.
 func (c *Controller) said(u *tasks.UnitState) string {
 	last := c.units.Last(u.Load)
 	switch {
@@ -407,7 +407,7 @@ func (c *Controller) subtaskProgress(r *http.Request) (any, error) {
 	return out, c.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = c.said(u) })
 }
 
-// runningUnits calls f with the units that workers work on.
+// runningUnits calls f for every subtask of every open task.
 func (c *Controller) runningUnits(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
 	st := c.State()
 	for job := range st.Jobs() {
@@ -523,7 +523,7 @@ func (c *Controller) taskMetadata(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// taskNode is the mark of a task as Pinot shows it, and empty without one.
+// taskNode is a task watermark in Pinot's format.
 type taskNode struct {
 	Table  string            `json:"id,omitempty"`
 	Fields map[string]string `json:"simpleFields,omitempty"`
@@ -544,7 +544,7 @@ func (c *Controller) deleteTaskMetadata(r *http.Request) (any, error) {
 	return changed(fmt.Sprintf("Successfully deleted metadata for task type: %s from table: %s", kind, typedName(tab)), nil), nil
 }
 
-// taskGenerator tells of the last looks for work.
+// taskGenerator describes the latest task generation run.
 type taskGenerator struct {
 	Table  string            `json:"tableNameWithType"`
 	Type   string            `json:"taskType"`
@@ -564,7 +564,7 @@ func (c *Controller) taskGeneration(r *http.Request) (any, error) {
 	g := taskGenerator{Table: typedName(tab), Type: kind, Runs: []string{}, Errors: map[string]string{}}
 	last := c.planner.LastLook(kind, tab.Id)
 	switch {
-	case last.At.IsZero(): // another controller leads, or has not come to it
+	case last.At.IsZero(): // this controller has not planned the task
 	case last.Error != "":
 		g.Errors[pinotTime(last.At.UnixMilli())] = last.Error
 	default:
@@ -636,7 +636,7 @@ func (c *Controller) schedulerDetails(r *http.Request) (any, error) {
 	return nil, notFound("table %q has no schedule for task %q", want.Name, want.Group)
 }
 
-// scheduleTasks answers the begun tasks by type. What has nothing to do is left out.
+// scheduleTasks starts tasks and returns their names by type, omitting types without work.
 func (c *Controller) scheduleTasks(r *http.Request) (any, error) {
 	kind, table := r.URL.Query().Get("taskType"), r.URL.Query().Get("tableName")
 	kinds := []string{kind}
@@ -667,7 +667,7 @@ func (c *Controller) scheduleType(r *http.Request, kind, table string, named boo
 	tables := []string{table}
 	switch {
 	case t.Cluster && (!named || table != ""):
-		return nil, nil // only when it alone is asked for
+		return nil, nil // cluster-wide tasks must be requested by name
 	case table == "" && !t.Cluster:
 		tables = nil
 		for tab := range c.State().Tables() {
@@ -688,7 +688,7 @@ func (c *Controller) scheduleType(r *http.Request, kind, table string, named boo
 		}
 		switch {
 		case errors.Is(err, api.ErrConflict) && table == "":
-			continue // it has work already
+			continue // another task holds the table
 		case err != nil:
 			return names, err
 		case job != nil:

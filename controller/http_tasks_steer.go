@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 )
 
-// steerTasks brings the open tasks among jobs into a status.
+// steerTasks pauses, resumes or cancels the open jobs in a list.
 func (c *Controller) steerTasks(ctx context.Context, jobs []*pb.Job, to pb.JobStatus, reason string) error {
 	for _, job := range jobs {
 		if !state.JobOpen(job) || job.Status == to {
@@ -54,7 +54,7 @@ func (c *Controller) resumeTasks(r *http.Request) (any, error) {
 	return changed("Successfully resumed tasks for task type: "+kind, nil), nil
 }
 
-// forgetTasks drops tasks that are over from the history.
+// forgetTasks removes finished tasks from the history.
 func (c *Controller) forgetTasks(ctx context.Context, jobs []*pb.Job) error {
 	f := &pb.ForgetJobs{}
 	for _, job := range jobs {
@@ -77,7 +77,7 @@ func (c *Controller) cleanUpTasks(r *http.Request) (any, error) {
 	return changed("Successfully cleaned up tasks for task type: "+r.PathValue("taskType"), nil), nil
 }
 
-// dropTasks cancels tasks and forgets them.
+// dropTasks cancels tasks and removes them from the history.
 func (c *Controller) dropTasks(ctx context.Context, jobs []*pb.Job) error {
 	if err := c.steerTasks(ctx, jobs, pb.JobStatus_JOB_CANCELLED, "deleted"); err != nil {
 		return err
@@ -107,8 +107,8 @@ func (c *Controller) deleteTask(r *http.Request) (any, error) {
 	return changed("Successfully deleted task: "+r.PathValue("taskName"), nil), nil
 }
 
-// releaseTaskLock cancels the tasks of a type that hold a table: a lock is part of the
-// job that holds it.
+// releaseTaskLock cancels the tasks that lock a table, because a lock cannot be released without
+// its job.
 func (c *Controller) releaseTaskLock(r *http.Request) (any, error) {
 	kind := r.URL.Query().Get("taskType")
 	if tasks.ByName(kind) == nil {

@@ -63,8 +63,7 @@ func (c *Controller) postTenant(r *http.Request) (any, error) {
 	return changed(fmt.Sprintf("Successfully created or updated tenant %s with %d more instances", doc.Name, len(tunes)), nil), nil
 }
 
-// planTenant chooses the instances that a tenant of a document lacks, none of those
-// that are taken.
+// planTenant parses a tenant document and chooses the instances to tag, excluding taken.
 func (c *Controller) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
 	doc := &tenantDoc{}
 	if err := json.Unmarshal(b, doc); err != nil {
@@ -92,8 +91,8 @@ func (c *Controller) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.Tun
 	return doc, tunes, err
 }
 
-// recruit chooses untagged instances so that each tag is carried by as many as
-// wanted, on no more than most instances together and on none that is taken.
+// recruit tags untagged instances until each tag has its wanted count, using at most most instances
+// in total.
 func (c *Controller) recruit(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
 	var free []string
 	have := map[string]int{}
@@ -139,7 +138,7 @@ func (c *Controller) recruit(role pb.Role, wanted map[string]int, most int, take
 	return out, nil
 }
 
-// membersOf returns the instances that carry a tag of a tenant.
+// membersOf returns the IDs of the instances of a role that have any of the tags.
 func (c *Controller) membersOf(role pb.Role, tags ...string) []string {
 	out := []string{}
 	for in := range c.State().Instances() {
@@ -193,8 +192,7 @@ func (c *Controller) tenantMetadata(r *http.Request) (any, error) {
 	}, nil
 }
 
-// tablesOfTenant returns the tables of a tenant: by their servers, their brokers, or
-// either for "".
+// tablesOfTenant returns a tenant's tables. kind is "server", "broker", or "" for either.
 func (c *Controller) tablesOfTenant(name, kind string) []*pb.Table {
 	var out []*pb.Table
 	for tab := range c.State().Tables() {
@@ -249,7 +247,7 @@ func (c *Controller) deleteTenant(r *http.Request) (any, error) {
 	return changed("Successfully deleted tenant "+name, nil), nil
 }
 
-// tenantParams are what the rebalance of a tenant was asked for.
+// tenantParams holds the parameters of a tenant rebalance job.
 type tenantParams struct {
 	Tables []uint32       `json:"tables"`
 	AtOnce int            `json:"atOnce"`
@@ -298,7 +296,7 @@ func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// tenantStep keeps some tables of a tenant being rebalanced until all are done.
+// tenantStep is the job step that rebalances a tenant's tables, AtOnce at a time.
 func (c *Controller) tenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var p tenantParams
 	if err := json.Unmarshal(job.Parameters, &p); err != nil {
@@ -325,7 +323,7 @@ func (c *Controller) tenantStep(ctx context.Context, st *state.State, job *pb.Jo
 			if _, err := c.startRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
-			open++ // in conflict with another's job: it is tried again when that is over
+			open++ // after a lock conflict, a later step retries
 		case tab == nil || part != nil && !state.JobOpen(part):
 			next.Done++
 			if part.GetStatus() == pb.JobStatus_JOB_FAILED || part.GetStatus() == pb.JobStatus_JOB_CANCELLED {

@@ -241,7 +241,7 @@ func testHTTPAuthentication(t *testing.T) {
 			t.Errorf("%s: %d, want %d: %s", name, got, status, body)
 		}
 	}
-	// A password was set, so that demo mode opens nothing.
+	// Demo mode requires authentication once a password is set.
 	f("no credentials", 401, "GET", "/tables")
 	f("wrong password", 401, "GET", "/tables", login("admin", "wrong"))
 	f("unknown user", 401, "GET", "/tables", login("nobody", "secret"))
@@ -263,7 +263,7 @@ func testHTTPAuthentication(t *testing.T) {
 	f("reader reads", 200, "GET", "/tables", login("reader", "secret"))
 	f("reader validates", 200, "POST", "/schemas/validate", login("reader", "secret"))
 	f("reader changes", 403, "POST", "/schemas", login("reader", "secret"))
-	// It would connect to an address of the reader's choice, with stored passwords.
+	// This would send stored credentials to an address that the caller chooses.
 	f("reader tries a stream", 403, "POST", "/tables/validate", login("reader", "secret"))
 	f("reader tries a stream", 403, "POST", "/tableConfigs/validate", login("reader", "secret"))
 }
@@ -301,8 +301,7 @@ func testSecureHeaders(t *testing.T) {
 	}
 }
 
-// TestOpenAPI expects every route in the document, and nothing else: no operations that
-// are only refused.
+// The OpenAPI document lists exactly the supported routes.
 func TestOpenAPI(t *testing.T) { testutil.VirtualTime(t, testOpenAPI) }
 
 func testOpenAPI(t *testing.T) {
@@ -336,8 +335,7 @@ func testOpenAPI(t *testing.T) {
 	}
 }
 
-// TestErrorsAreJSON asks every route with nonsense and expects no panic and an
-// error in JSON.
+// Every route responds to garbage with a JSON error and does not panic.
 func TestErrorsAreJSON(t *testing.T) { testutil.VirtualTime(t, testErrorsAreJSON) }
 
 func testErrorsAreJSON(t *testing.T) {
@@ -363,7 +361,7 @@ func TestSettingsChangeTogether(t *testing.T) { testutil.VirtualTime(t, testSett
 
 func testSettingsChangeTogether(t *testing.T) {
 	n := one(t, nil)
-	eventually(t, "settings that came in one entry", func() bool { // others may come between
+	eventually(t, "settings that came in one entry", func() bool { // unrelated entries may be interleaved
 		before := n.State().Index
 		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settingGrace, before+1, settingRebalanceMoves, before, settingRebalance)
 		if status, answer := n.call(t, "POST", "/cluster/configs", body); status != 200 {

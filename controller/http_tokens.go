@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// defaultTokenSeconds is how long a token lasts unless its maker says otherwise.
 const defaultTokenSeconds = 900
 
 type tokenRequest struct {
@@ -21,9 +20,9 @@ type tokenRequest struct {
 	Subject    string            `json:"subject,omitempty"`
 	Roles      []string          `json:"roles,omitempty"`
 	Attributes map[string]string `json:"attributes,omitempty"`
-	// Filters are conditions in SQL by the name of their table.
+	// Filters holds SQL predicates by table name.
 	Filters map[string]string `json:"filters,omitempty"`
-	// Dashboard makes the token good for nothing but to show the dashboard of that name.
+	// Dashboard restricts the token to viewing one dashboard.
 	Dashboard string `json:"dashboard,omitempty"`
 }
 
@@ -60,7 +59,7 @@ func (c *Controller) makeToken(r *http.Request) (any, error) {
 	} else if err != nil {
 		return nil, invalid("%v", err)
 	}
-	for _, role := range doc.Roles { // only now: others than administrators are not told which there are
+	for _, role := range doc.Roles { // checked after Mint, so that only administrators can probe role names
 		if !c.rights(r).Model().Exists(role) {
 			return nil, invalid("role %q does not exist", role)
 		}

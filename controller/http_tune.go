@@ -16,7 +16,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-// tuneRoutes are those by which operators say what instances are for.
 func (c *Controller) tuneRoutes() []route {
 	const one = "/instances/{instance}"
 	tags := [][2]string{{"tags", "comma-separated tags; an empty value removes all tags"}, {"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"}}
@@ -37,7 +36,7 @@ func (c *Controller) tuneRoutes() []route {
 	}
 }
 
-// tune changes what operators say of instances: of all of them, or of none.
+// tune atomically changes the tags, pools or drain flags of instances.
 func (c *Controller) tune(ctx context.Context, list ...*pb.TuneInstance) error {
 	_, err := c.propose(ctx, tuneCommand(list...))
 	return err
@@ -93,8 +92,8 @@ func (c *Controller) tablesWithout(st *state.State, observed map[string]observat
 	return out
 }
 
-// putInstanceConfig takes Pinot's document of an instance. Addresses are what the
-// instance itself says.
+// putInstanceConfig applies the tags and pool of Pinot's instance document and ignores its
+// addresses.
 func (c *Controller) putInstanceConfig(r *http.Request) (any, error) {
 	in, err := c.instance(r)
 	if err != nil {
@@ -128,7 +127,7 @@ func (c *Controller) putInstanceConfig(r *http.Request) (any, error) {
 	return changed("Updated instance "+in.Id, c.unplaceable(r.Context())), nil
 }
 
-// onePool returns the pool that Pinot's pools by tag name, nil for none.
+// onePool reduces Pinot's per-tag pools to a single pool, or nil.
 func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	for _, raw := range pools {
 		name := strings.Trim(string(raw), `"`)
@@ -184,19 +183,19 @@ func (c *Controller) drainInstance(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if j := c.drainOf(in.Id); j != nil {
-		return jobInfoOf(j), nil // asking twice is asking once
+		return jobInfoOf(j), nil // idempotent
 	}
 	if left := c.homeless(r.Context(), in.Id); len(left) > 0 {
 		return nil, conflict("instance %s cannot be drained: %s", in.Id, strings.Join(left, "; "))
 	}
-	// Both or nothing: a server that is marked and has no job would stay as it is.
+	// Use one command: a server marked as draining without a job would never drain.
 	yes := true
 	_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
 		tuneCommand(&pb.TuneInstance{Id: in.Id, Draining: &yes}),
 		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, requester(r))}}},
 	}}}})
 	j := c.lastDrain(in.Id)
-	if err == nil || errors.Is(err, api.ErrConflict) && state.JobOpen(j) { // somebody else asked at the same time
+	if err == nil || errors.Is(err, api.ErrConflict) && state.JobOpen(j) { // a concurrent request won
 		return jobInfoOf(j), nil
 	}
 	return nil, err
@@ -220,7 +219,7 @@ func (c *Controller) lastDrain(id string) (last *pb.Job) {
 	return last
 }
 
-// homeless names the tables whose segments on a server no other could take.
+// homeless describes the tables whose segments cannot be moved off a server.
 func (c *Controller) homeless(ctx context.Context, id string) []string {
 	st := c.State()
 	cluster := c.survey(ctx, st)
@@ -258,8 +257,8 @@ func (c *Controller) undrainInstance(r *http.Request) (any, error) {
 	return changed("Instance "+in.Id+" is accepting segments again", nil), nil
 }
 
-// removeInstance forgets an instance that holds nothing. One that still runs and
-// was taken out of service is forgotten as soon as it stops.
+// removeInstance unregisters an instance without segments. A running instance is unregistered when
+// it stops.
 func (c *Controller) removeInstance(r *http.Request) (any, error) {
 	in, err := c.instance(r)
 	if err != nil {
@@ -282,7 +281,7 @@ func (c *Controller) removeInstance(r *http.Request) (any, error) {
 	return changed("Successfully dropped instance "+in.Id, nil), nil
 }
 
-// keeps says why an instance cannot be forgotten, "" when it can.
+// keeps returns why an instance cannot be removed, or "".
 func (c *Controller) keeps(ctx context.Context, in *pb.Instance) string {
 	const show = 5
 	st, alive := c.State(), c.observed(ctx)[in.Id].alive
@@ -307,8 +306,7 @@ func (c *Controller) keeps(ctx context.Context, in *pb.Instance) string {
 	return ""
 }
 
-// onlyOnServers tells whether the rows of a segment are neither in the deep store nor
-// still to be read from the stream.
+// onlyOnServers reports whether a segment has ended but is not in the deep store yet.
 func onlyOnServers(seg *pb.Segment) bool {
 	return seg.Status == pb.SegmentStatus_SEGMENT_ENDED || seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED
 }
@@ -320,7 +318,7 @@ func firstOf(names []string, n int) string {
 	return strings.Join(names, ", ")
 }
 
-// dropCheck tells whether an instance can be forgotten.
+// dropCheck is the result of validating a removal or tag change.
 type dropCheck struct {
 	Instance string      `json:"instanceName"`
 	Safe     bool        `json:"isSafe"`
@@ -348,13 +346,13 @@ func (c *Controller) validateDrop(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// tagWish is new tags of an instance, as Pinot's clients ask about them.
+// tagWish is a proposed tag change.
 type tagWish struct {
 	Instance string   `json:"instanceName"`
 	Tags     []string `json:"newTags"`
 }
 
-// validateTags tells which tables would lack servers if instances had other tags.
+// validateTags reports the tables that a tag change would leave with too few servers.
 func (c *Controller) validateTags(r *http.Request) (any, error) {
 	b, err := readBody(r)
 	if err != nil {
@@ -378,7 +376,7 @@ func (c *Controller) validateTags(r *http.Request) (any, error) {
 		if why := assign.CheckTags(in.Role, w.Tags); why != "" {
 			issue("BAD_TAGS", why)
 		}
-		// What the state would be: applying a command changes no state.
+		// Apply is pure, so this only simulates the change.
 		then, _ := c.State().Apply(c.State().Index+1, tuneCommand(&pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: w.Tags}}))
 		for _, why := range c.tablesWithout(then, observed) {
 			issue("TOO_FEW_SERVERS", why)

@@ -37,7 +37,7 @@ const (
 	roleUser  = "USER"
 )
 
-// userDoc is Pinot's document of a user. A user is one of all components.
+// userDoc is Pinot's user document. Here a user applies to all components.
 type userDoc struct {
 	Name        string   `json:"username,omitempty"`
 	Password    string   `json:"password,omitempty"`
@@ -75,7 +75,8 @@ func readUser(r *http.Request) (*userDoc, error) {
 	return u, nil
 }
 
-// permissions are Pinot's. There those beside READ are about the table as a whole and its segments; here a user gets them on its rows.
+// permissions maps Pinot's permissions to privileges. In Pinot the write permissions cover tables
+// and segments; here they cover rows.
 var permissions = map[string]access.Privileges{"READ": access.Select, "CREATE": access.Insert, "UPDATE": access.Update, "DELETE": access.Delete}
 
 // privileges returns what a user is to have on its tables.
@@ -86,12 +87,13 @@ func (u *userDoc) privileges() (p access.Privileges) {
 	return cmp.Or(p, access.Select)
 }
 
-// allTables tells that a document limits its user to no tables.
+// allTables reports whether the user has no table restriction.
 func (u *userDoc) allTables() bool {
 	return len(u.Excluded) == 0 && !slices.ContainsFunc(u.Tables, func(s string) bool { return !strings.EqualFold(s, "ALL") && s != "*" })
 }
 
-// grants returns the tables of a user as grants. With exceptions these are the other tables of today.
+// grants converts the table list to grants. An exclusion list expands to the other tables that
+// exist now.
 func (u *userDoc) grants(st *state.State) (out []grantDoc) {
 	names := u.Tables
 	if (&userDoc{Tables: names}).allTables() {
@@ -146,7 +148,6 @@ type userList struct {
 	Users map[string]shownUser `json:"users"`
 }
 
-// userInfo shows a user.
 func userInfo(u *pb.User) shownUser {
 	role := roleUser
 	if u.Admin {
@@ -193,7 +194,7 @@ func (c *Controller) postUser(r *http.Request) (any, error) {
 	u := &pb.User{Name: doc.Name, Admin: doc.Role == roleAdmin}
 	if old := c.State().User(doc.Name); old != nil {
 		if doc.Component != "" && old.Admin == u.Admin && auth.CheckPassword(old.ScramVerifier, doc.Password) {
-			return changed("User "+u.Name+" already exists for all components", nil), nil // Pinot's scripts make one for each
+			return changed("User "+u.Name+" already exists for all components", nil), nil // Pinot scripts create the user once per component
 		}
 		return nil, conflict("user %q already exists", doc.Name)
 	}
@@ -238,7 +239,7 @@ func (c *Controller) putUser(r *http.Request) (any, error) {
 	return c.storeUser(r, doc, old, u, "User "+u.Name+" has been successfully updated", nil)
 }
 
-// limits tells that a document says something of tables or permissions.
+// limits reports whether the document sets tables or permissions.
 func (u *userDoc) limits() bool { return u.Tables != nil || u.Excluded != nil || u.Permissions != nil }
 
 func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
@@ -253,7 +254,7 @@ func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, s
 		}
 	case u.Limited:
 		_, err = c.propose(r.Context(), access.PutRole(old, u))
-	default: // as controllers of all releases know it
+	default: // the form that all controller versions support
 		if level, _ := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); old == nil && level >= state.WithPrivileges {
 			access.AssignID(u)
 		}

@@ -11,7 +11,7 @@ import (
 func TestUsers(t *testing.T) { testutil.VirtualTime(t, testUsers) }
 
 func testUsers(t *testing.T) {
-	n := one(t, nil) // without users everybody on this machine is in
+	n := one(t, nil) // without users, loopback needs no password
 	as := func(user, password string) func(*http.Request) {
 		return func(r *http.Request) {
 			if user != "" {
@@ -46,14 +46,14 @@ func testUsers(t *testing.T) {
 	f(root, "GET", "/users/ann?component=BROKER", "", 200, "USER")
 	f(root, "GET", "/users/bob", "", 404, "bob")
 
-	// A reader looks, and changes nothing but the own password.
+	// An ordinary user can change only their own password.
 	f(ann, "GET", "/tables", "", 200, "")
 	f(ann, "POST", "/schemas", testSchema, 403, "ann")
 	f(ann, "PUT", "/users/ann", `{"role":"ADMIN"}`, 403, "own password")
 	f(ann, "PUT", "/users/root", `{"password":"pw-9"}`, 403, "own password")
 	f(ann, "DELETE", "/users/root", "", 403, "")
 	f(ann, "PUT", "/users/ann", `{"password":"pw-4"}`, 200, "updated")
-	f(ann, "GET", "/tables", "", 401, "") // at once, though it was just used
+	f(ann, "GET", "/tables", "", 401, "") // rejected immediately despite recent use
 	ann = as("ann", "pw-4")
 	f(ann, "GET", "/tables", "", 200, "")
 

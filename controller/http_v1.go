@@ -28,7 +28,7 @@ func (c *Controller) v1Routes() []route {
 	}
 }
 
-// instanceInfo is an instance with what is heard of it.
+// instanceInfo is an instance with its last heartbeat.
 type instanceInfo struct {
 	ID            string            `json:"id"`
 	Role          string            `json:"role"`
@@ -40,12 +40,12 @@ type instanceInfo struct {
 	Alive         bool              `json:"alive"`
 	State         string            `json:"state"`
 	Leader        bool              `json:"leader"`
-	LastHeartbeat int64             `json:"lastHeartbeatMillis"` // -1: not since the leader leads
+	LastHeartbeat int64             `json:"lastHeartbeatMillis"` // -1 if none in this leader's term
 	Health        map[string]string `json:"health"`
 	ResidentBytes uint64            `json:"residentBytes"`
 	Draining      bool              `json:"draining"` // its process is stopping
-	Drained       bool              `json:"drained"`  // an operator has its segments go elsewhere
-	CPU           float64           `json:"cpu"`      // busy share of its cores, -1 unknown
+	Drained       bool              `json:"drained"`  // an operator is moving its segments away
+	CPU           float64           `json:"cpu"`      // utilization from 0 to 1; -1 if unknown
 	DiskUsed      uint64            `json:"diskUsedBytes"`
 	DiskTotal     uint64            `json:"diskTotalBytes"` // 0 unknown
 	Pool          string            `json:"pool"`
@@ -85,15 +85,13 @@ type tableInfo struct {
 	Consuming int    `json:"consuming"`
 	Rows      uint64 `json:"rows"`
 	Bytes     uint64 `json:"bytes"`
-	// Uncounted is the number of consuming segments whose rows nobody tells: Rows and
-	// Bytes lack them.
+	// Uncounted is the number of consuming segments without a report, which Rows and Bytes omit.
 	Uncounted int `json:"uncounted"`
-	// How fast rows arrive, and how far the partition is behind that is farthest; -1 when
-	// nobody tells, or no stream is read.
+	// The ingestion rate, and the lag and freshness of the slowest partition (-1 if unknown).
 	RowsPerSecond float64 `json:"rowsPerSecond"`
 	Lag           int64   `json:"lagMillis"`
 	Freshness     int64   `json:"freshnessMillis"`
-	// Problem says why new rows are missing, "" when none are.
+	// Problem explains why rows are missing, or is "".
 	Problem string `json:"problem"`
 }
 
@@ -187,7 +185,7 @@ func (c *Controller) tableInfo(t *pb.Table, reported map[string][]observedReport
 type replicaInfo struct {
 	Instance string `json:"instance"`
 	State    string `json:"state"`
-	Serving  bool   `json:"serving"` // brokers ask it
+	Serving  bool   `json:"serving"` // brokers route queries to it
 	Rows     uint64 `json:"rows"`
 	Error    string `json:"error,omitempty"`
 }
@@ -197,7 +195,7 @@ type segmentInfo struct {
 	Partition  uint32        `json:"partition"`
 	Sequence   uint64        `json:"sequence"`
 	Status     string        `json:"status"`
-	Counted    bool          `json:"counted"` // false: a consuming segment whose rows nobody tells
+	Counted    bool          `json:"counted"` // false for a consuming segment without a report
 	Rows       uint64        `json:"rows"`
 	Rejected   uint64        `json:"rejected"`
 	Bytes      uint64        `json:"bytes"`
@@ -219,7 +217,7 @@ type segmentInfo struct {
 type segmentList struct {
 	Table    string        `json:"table"`
 	Type     string        `json:"type"`
-	Total    int           `json:"total"` // that were asked for, on all pages
+	Total    int           `json:"total"` // matches across all pages
 	Segments []segmentInfo `json:"segments"`
 }
 
@@ -266,7 +264,7 @@ func (c *Controller) v1Segments(r *http.Request) (any, error) {
 	return segmentList{tab.Name, tab.Type, len(found), out}, nil
 }
 
-// isFaulty tells whether a replica that should have a segment does not serve it.
+// isFaulty reports whether any assigned replica is not serving the segment.
 func isFaulty(s segmentInfo) bool {
 	return slices.ContainsFunc(s.Replicas, func(r replicaInfo) bool {
 		return r.Error != "" || !slices.Contains([]string{"ONLINE", "CONSUMING", "BUILDING"}, r.State)
@@ -300,8 +298,7 @@ func segmentInfoOf(s *pb.Segment, reports []observedReport, observed map[string]
 	return info
 }
 
-// problemOf says why a table lacks new rows: a partition is stopped, or a server
-// that is alive cannot read the stream.
+// problemOf explains why a table is not ingesting, or returns "".
 func (c *Controller) problemOf(st *state.State, tab *pb.Table, faults streamFaults) string {
 	if s := api.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
 		return s
@@ -312,12 +309,13 @@ func (c *Controller) problemOf(st *state.State, tab *pb.Table, faults streamFaul
 	return faults[tab.Name]
 }
 
-// streamFaults says by table which server cannot read its stream, or else keep its segments safe, and why.
+// streamFaults maps a table name to a server's error in reading its stream or persisting its
+// segments.
 type streamFaults map[string]string
 
 func streamFaultsOf(observed map[string]observation) streamFaults {
 	out := streamFaults{}
-	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) { // the first one counts
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) { // the lowest ID wins
 		if !observed[id].alive {
 			continue
 		}

@@ -14,7 +14,7 @@ type statements struct {
 	SQLs []string `json:"sqls,omitempty"`
 }
 
-// validation is Pinot's answer about one of them.
+// validation is Pinot's validation result for one statement.
 type validation struct {
 	Valid bool    `json:"compiledSuccessfully"`
 	Error *string `json:"errorMessage"`

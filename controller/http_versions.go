@@ -48,12 +48,12 @@ type versionDoc struct {
 	Config json.RawMessage `json:"config"`
 }
 
-// versionDiff tells how a table comes, or came, from one definition to another.
+// versionDiff describes a planned or applied change of a table definition.
 type versionDiff struct {
 	Status      string       `json:"status"`
 	Table       string       `json:"table"`
 	From        uint32       `json:"from"`
-	To          uint32       `json:"to"` // 0 while it is only planned
+	To          uint32       `json:"to"` // 0 in a dry run
 	DryRun      bool         `json:"dryRun"`
 	Differences []difference `json:"differences"`
 	Warnings    []string     `json:"warnings"`
@@ -75,7 +75,7 @@ func (c *Controller) tableVersions(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// definitionAt returns a definition that a table had; that of today is always known.
+// definitionAt returns a version of a table definition, or version def if number is "".
 func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb.TableVersion, error) {
 	n := uint64(def)
 	if number != "" {
@@ -94,8 +94,7 @@ func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb
 	return nil, notFound("version %d of table %q does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
 }
 
-// shownConfig returns the config of a version without secrets, which those of older
-// releases may hold.
+// shownConfig returns a version's config without secrets. Older releases stored them inline.
 func shownConfig(v *pb.TableVersion) ([]byte, error) {
 	shown, _, err := schema.HideSecrets(v.ConfigJson)
 	return shown, err
@@ -154,7 +153,8 @@ func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]dif
 	return append(append([]difference{}, a...), b...), err
 }
 
-// change shows what a live table becomes, and makes it that unless it is a dry run.
+// change returns the differences that a new definition makes, and applies it unless the request is
+// a dry run.
 func (c *Controller) change(r *http.Request, tab *pb.Table, d *definition, l liveChange) (any, error) {
 	dryRun, err := boolParam(r, "dryRun", false)
 	if err != nil {
@@ -190,8 +190,8 @@ func (c *Controller) change(r *http.Request, tab *pb.Table, d *definition, l liv
 	return out, nil
 }
 
-// rollback gives a table an older definition as a new version. Columns that were
-// dropped since come back with their rows; those added since are dropped.
+// rollback reapplies an older definition as a new version. It restores dropped columns with their
+// data, and drops columns added since.
 func (c *Controller) rollback(r *http.Request) (any, error) {
 	tab, err := c.table(r)
 	if err != nil {

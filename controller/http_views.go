@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// clusterViewRoutes show and change the cluster by notions that Pinot has and this
-// cluster has others for.
+// clusterViewRoutes emulates Pinot concepts without a direct equivalent, such as lead controllers
+// and databases.
 func (c *Controller) clusterViewRoutes() []route {
 	return []route{
 		{method: "GET", path: "/leader/tables", summary: "Get the lead controller of each table; one controller leads all tables", out: tableLeaders{}, handle: func(*http.Request) (any, error) {
@@ -24,8 +24,7 @@ func (c *Controller) clusterViewRoutes() []route {
 	}
 }
 
-// noNames lists what there is none of. Pinot's console asks for such lists beside those of tables, and shows
-// neither if one fails.
+// noNames returns an empty list. Pinot's console shows no tables if such a request fails.
 func noNames(*http.Request) (any, error) { return []string{}, nil }
 
 func (c *Controller) typedNames() []string {
@@ -50,7 +49,7 @@ func (c *Controller) leaderOf(tables ...string) tableLeaders {
 	return tableLeaders{true, map[string]tableLeader{"leadControllerResource_0": {c.leader(), tables}}}
 }
 
-// leader returns the id of the controller that leads, "" while none does.
+// leader returns the leader's ID, or "" if there is none.
 func (c *Controller) leader() string {
 	if c.node == nil {
 		return ""
@@ -58,7 +57,6 @@ func (c *Controller) leader() string {
 	return c.node.Leader()
 }
 
-// defaultDatabase is the only one.
 const defaultDatabase = "default"
 
 func checkDatabase(r *http.Request) error {

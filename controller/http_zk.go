@@ -13,8 +13,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// Tools of Pinot read what it keeps in ZooKeeper through its controller. These
-// operations answer from the state here, at the same paths and in the same shape.
+// Pinot's tools read ZooKeeper through the controller. These routes emulate its paths and records
+// from the cluster state.
 
 func (c *Controller) zkRoutes() []route {
 	path := [][2]string{{"path", "such as /" + clusterName + "/IDEALSTATES/events_REALTIME"}}
@@ -52,11 +52,11 @@ type zkStat struct {
 	Children int `json:"numChildren"`
 }
 
-// zkNode is a place in the tree. What it has no function for it does not have.
+// zkNode is a lazily evaluated znode. Nil functions mean no children or no data.
 type zkNode struct {
 	name   string
 	list   func() []string
-	open   func(name string) *zkNode // nil for what is not there
+	open   func(name string) *zkNode // returns nil for a missing child
 	record func(out *zkRecord)
 }
 
@@ -78,8 +78,7 @@ func (n *zkNode) child(name string) *zkNode {
 	return child
 }
 
-// children iterates over the nodes below one, but for those that went since they were
-// listed.
+// children iterates over the children, skipping any that were deleted after the listing.
 func (n *zkNode) children(yield func(string, *zkNode) bool) {
 	for _, name := range n.names() {
 		if child := n.child(name); child != nil && !yield(name, child) {
@@ -121,7 +120,7 @@ func (c *Controller) atPath(f func(*zkNode) (any, error)) func(*http.Request) (a
 	}
 }
 
-// zkFolder is a node with fixed ones below it.
+// zkFolder returns a node with fixed children.
 func zkFolder(below map[string]*zkNode) *zkNode {
 	return &zkNode{
 		list: func() []string { return slices.Collect(maps.Keys(below)) },
@@ -129,7 +128,7 @@ func zkFolder(below map[string]*zkNode) *zkNode {
 	}
 }
 
-// zkCluster is what Pinot and Helix keep of a cluster.
+// zkCluster returns the root of the emulated Helix tree.
 func (c *Controller) zkCluster(r *http.Request) *zkNode {
 	return zkFolder(map[string]*zkNode{
 		"CONFIGS": zkFolder(map[string]*zkNode{
@@ -163,10 +162,10 @@ func (c *Controller) zkTables(of func(*pb.Table) *zkNode) *zkNode {
 func zkConfig(tab *pb.Table) *zkNode {
 	return &zkNode{record: func(out *zkRecord) {
 		var parts map[string]json.RawMessage
-		json.Unmarshal(api.WithoutSecrets(tab).ConfigJson, &parts) // it was read before it was stored
+		json.Unmarshal(api.WithoutSecrets(tab).ConfigJson, &parts) // validated when it was stored
 		for key, raw := range parts {
 			text := string(raw)
-			json.Unmarshal(raw, &text) // what is no text stays JSON, as in Pinot
+			json.Unmarshal(raw, &text) // non-strings stay JSON, as in Pinot
 			out.Simple[key] = text
 		}
 	}}
@@ -209,7 +208,7 @@ func (c *Controller) zkSchemas() *zkNode {
 	}}
 }
 
-// zkInstances has a node for each instance, with observed only for those that are up.
+// zkInstances has a child for each instance or, if observed is not nil, each live instance.
 func (c *Controller) zkInstances(observed map[string]observation) *zkNode {
 	there := func(in *pb.Instance) bool { return in != nil && (observed == nil || observed[in.Id].alive) }
 	return &zkNode{

@@ -8,7 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// halfOf returns the table of a type among those of a name, else the first.
+// halfOf returns the table in list with the type of d, or else the first.
 func halfOf(list []*pb.Table, d *definition) *pb.Table {
 	for _, tab := range list {
 		if tab.Type == string(d.typ) {
@@ -18,8 +18,8 @@ func halfOf(list []*pb.Table, d *definition) *pb.Table {
 	return list[0]
 }
 
-// checkTogether refuses definitions that cannot stand beside the other half of their
-// table, which is the other one of the list or in the state.
+// checkTogether checks two definitions against each other, or one against the stored other table of
+// its hybrid pair.
 func (c *Controller) checkTogether(list []*definition) error {
 	if len(list) == 2 {
 		return checkHalves(list[0].schema, list[0].config, list[1].config)
@@ -35,8 +35,8 @@ func (c *Controller) checkTogether(list []*definition) error {
 	return checkHalves(list[0].schema, list[0].config, def.Config)
 }
 
-// checkHalves refuses configs that cannot belong to the halves of one table. One time
-// column divides them, and the same brokers must see both.
+// checkHalves rejects configs that cannot form a hybrid table. They must share a time column and a
+// broker tenant.
 func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
 	at := s.Index(a.TimeColumn)
 	switch {
@@ -65,8 +65,8 @@ func tenantOf(name string) string {
 	return name
 }
 
-// redefineOther adds to the change of one half of a hybrid table what becomes of the
-// other: it gets the same schema, and a config that goes with it.
+// redefineOther extends cmd so that the other table of a hybrid pair gets the same schema and a
+// matching config.
 func (c *Controller) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *definition, l liveChange) error {
 	other := c.State().OtherHalf(tab)
 	if other == nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// hybrid makes the REALTIME half of the loader's table.
+// hybrid adds a REALTIME table to the loader's OFFLINE table.
 func (l *loader) hybrid() (offline, realtime *pb.Table) {
 	l.t.Helper()
 	if status, body := l.call(l.t, "POST", "/tables", testTable); status != 200 {
@@ -227,7 +227,7 @@ func testMoveMarkIsSetOnce(t *testing.T) {
 	})
 }
 
-// TestRetentionLeavesNoHole: the boundary is ahead of what the REALTIME half loses.
+// The boundary advances past REALTIME segments before they expire.
 func TestRetentionLeavesNoHole(t *testing.T) { testutil.VirtualTime(t, testRetentionLeavesNoHole) }
 
 func testRetentionLeavesNoHole(t *testing.T) {
@@ -263,8 +263,7 @@ func testRetentionLeavesNoHole(t *testing.T) {
 	}
 }
 
-// TestExpiredRowsAreMovedFirst: where a task moves rows of the stream to the OFFLINE half,
-// retention waits for it, though not for ever.
+// Retention waits a limited time for RealtimeToOfflineSegmentsTask.
 func TestExpiredRowsAreMovedFirst(t *testing.T) {
 	testutil.VirtualTime(t, testExpiredRowsAreMovedFirst)
 }
@@ -306,7 +305,7 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	f(names[:2]...)
 }
 
-// TestLateRowsKeepNothingOpen: a stream with wrong times in each segment is moved all the same.
+// Late rows in every segment do not block RealtimeToOfflineSegmentsTask.
 func TestLateRowsKeepNothingOpen(t *testing.T) { testutil.VirtualTime(t, testLateRowsKeepNothingOpen) }
 
 func testLateRowsKeepNothingOpen(t *testing.T) {
@@ -332,8 +331,7 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 	}
 }
 
-// TestWrongTimesHideNoStream: a row of files that lies ahead holds no boundary there when the
-// REALTIME half is made.
+// A future timestamp in the OFFLINE table does not keep the boundary in the future.
 func TestWrongTimesHideNoStream(t *testing.T) { testutil.VirtualTime(t, testWrongTimesHideNoStream) }
 
 func testWrongTimesHideNoStream(t *testing.T) {
@@ -359,7 +357,7 @@ func testWrongTimesHideNoStream(t *testing.T) {
 	})
 }
 
-// TestRenamedMetricsKeepTheirAggregation: under the old name they would be summed.
+// If the config kept the old name, the metric would default to SUM.
 func TestRenamedMetricsKeepTheirAggregation(t *testing.T) {
 	got, err := schema.RenameInConfig([]byte(`{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"max.aggregationType":"max","1day.mergeType":"rollup"}}}}`), "max", "top", nil)
 	if want := `{"task":{"taskTypeConfigsMap":{"MergeRollupTask":{"1day.mergeType":"rollup","top.aggregationType":"max"}}}}`; err != nil || string(got) != want {

@@ -12,17 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// introducePeriod is how often a controller that no leader talks to asks the
-// others why.
+// introducePeriod is how often a leaderless controller contacts its peers.
 const introducePeriod = time.Second
 
 // electionGrace is how long a controller may be without a leader before the log warns about it.
 const electionGrace = 10 * time.Second
 
-// introduce has this controller tell the others of itself as long as it has no
-// leader: because its disk is empty, because it was removed or moved, or because it
-// is a copy of one that runs. A cluster that is only made now has no others that
-// know one, and is made by all of them.
+// introduce sends join requests whenever this controller has no leader, until shutdown. The causes
+// include an empty disk, removal, a changed address and a copied data directory. If all peers are
+// empty too, it bootstraps a new cluster.
 func (c *Controller) introduce() {
 	lastLeader, warned := time.Now(), ""
 	for {
@@ -93,8 +91,7 @@ func (c *Controller) introduceTo(others []string) (why string) {
 	return why
 }
 
-// exclude keeps this controller from voting: another one has its id, or the cluster
-// has given its place away.
+// exclude stops this controller from voting, because it was removed or another process has its ID.
 func (c *Controller) exclude() {
 	if err := c.node.Exclude(); err != nil {
 		c.log.Error("could not suspend voting on this controller", "err", err)
@@ -118,11 +115,12 @@ func (c *Controller) introduceOne(addr string) (*pb.JoinResponse, error) {
 	return res, api.FromStatus(err)
 }
 
-// empty tells that this controller knows no cluster and was part of none: nothing
-// but the list of its first members can be in its log.
+// empty reports whether this controller has never been part of a cluster: its log has at most the
+// initial configuration.
 func (c *Controller) empty() bool { return c.node.Cluster() == "" && c.node.Stats().LastIndex <= 1 }
 
-// join answers a controller that introduces itself.
+// join handles a join request. A follower forwards it, unless passed shows that it was forwarded
+// already.
 func (c *Controller) join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
 	if c.node == nil {
 		return nil, api.ErrUnavailable
@@ -147,9 +145,9 @@ func (c *Controller) join(ctx context.Context, r *pb.JoinRequest, passed bool) (
 	return res, api.FromStatus(err)
 }
 
-// admit takes in a controller that is, or is to be, a member. A voter whose disk is
-// empty loses its vote first, so that it cannot help to elect a leader who lacks
-// what it had; keepMembers gives the vote back.
+// admit handles a join request on the leader. A voter with an empty disk is demoted first, so that
+// it cannot help elect a leader that lacks entries it once acknowledged. keepMembers promotes it
+// again.
 func (c *Controller) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, note string, err error) {
 	members := c.node.Members()
 	i := slices.IndexFunc(members, func(m member) bool { return m.ID == r.Id })

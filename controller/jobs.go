@@ -14,16 +14,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// A jobStep does the next piece of a running job and returns what is to be noted
-// of it: progress, or that the job is done or failed. nil means that there is
-// nothing new. It is called by the leader every jobPeriod, must not wait for
-// anything long, and must find out from the state alone where the job stands: the
-// leader before may have been lost in the middle of a step. An error is told and
-// the step tried again; a job that cannot succeed notes FAILED.
+// jobStep advances a running job and returns the progress or outcome to record, or nil if nothing
+// changed. The leader calls it every jobPeriod.
+//
+// A step must not block for long, and must derive the job's position from the state alone, because
+// the previous leader may have died during a step. An error is logged and the step retried; a job
+// that cannot succeed returns the status FAILED.
 type jobStep func(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error)
 
-// jobSteps are the steps of the jobs that the leader carries out itself, by kind.
-// Those of other kinds are advanced by who works on them.
+// jobSteps holds the steps by job kind. Jobs without a step are advanced by their workers.
 type jobSteps struct {
 	mu    sync.Mutex // guards steps
 	steps map[string]jobStep
@@ -44,7 +43,7 @@ func (s *jobSteps) get(kind string) jobStep {
 	return s.steps[kind]
 }
 
-// runJobs lets every running job do a step.
+// runJobs runs one step of every running job.
 func (c *Controller) runJobs(ctx context.Context) error {
 	st := c.State()
 	var errs []error
@@ -75,7 +74,7 @@ func (c *Controller) runJob(ctx context.Context, st *state.State, job *pb.Job, s
 	return err
 }
 
-// beginJob opens a job; ErrConflict when another one holds one of its locks.
+// beginJob starts a job. It returns api.ErrConflict if another job holds one of its locks.
 func (c *Controller) beginJob(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	out, err := c.jobCommand(ctx, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
 	if err == nil {
@@ -84,7 +83,7 @@ func (c *Controller) beginJob(ctx context.Context, job *pb.Job) (*pb.Job, error)
 	return out, err
 }
 
-// advanceJob notes a step of a job as it was read from the state.
+// advanceJob records progress, provided that the job's version is unchanged.
 func (c *Controller) advanceJob(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) (*pb.Job, error) {
 	next.Id, next.ExpectedVersion = job.Id, job.Version
 	return c.jobCommand(ctx, &pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
@@ -105,5 +104,5 @@ func (c *Controller) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, 
 	return job, proto.Unmarshal(res.Result, job)
 }
 
-// requester is the user who made a request, for the owner of a job.
+// requester returns the name of the authenticated user.
 func requester(r *http.Request) string { return auth.User(r.Context()) }

@@ -52,7 +52,7 @@ func (c *Controller) newArchiver() *archiver {
 	}
 }
 
-// keepArchive archives the cluster as long as this controller leads.
+// keepArchive archives the cluster until ctx is done. It runs on the leader.
 func (c *Controller) keepArchive(ctx context.Context) {
 	if c.cfg.DeepStore == nil {
 		return
@@ -190,7 +190,7 @@ func (c *Controller) commandTime(index uint64) time.Time {
 	return time.UnixMicro(cmd.TimeMicros)
 }
 
-// archiveLog shows a node's log to the archive.
+// archiveLog adapts a Raft node to archive.Log.
 type archiveLog struct{ node *raft.Node }
 
 // Term implements archive.Log.

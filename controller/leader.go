@@ -23,13 +23,13 @@ const (
 	repairPeriod    = time.Second
 	retentionPeriod = time.Minute
 	jobPeriod       = time.Second
-	// maxAssignments bounds one command.
+	// maxAssignments limits the number of segments in one command.
 	maxAssignments = 1000
 )
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
-// leadership runs lead while this controller leads.
+// leadership starts and stops lead as leadership changes.
 func (c *Controller) leadership() {
 	stop := func() {}
 	defer func() { stop() }()
@@ -50,7 +50,7 @@ func (c *Controller) leadership() {
 	}
 }
 
-// startLeading starts lead and returns what ends it.
+// startLeading starts lead and returns a function that stops it and waits.
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
@@ -66,7 +66,7 @@ func (c *Controller) startLeading() (stop func()) {
 	}
 }
 
-// lead sets the cluster up if it is new and then keeps it in order.
+// lead takes over as leader and runs the leader's loops until ctx is done.
 func (c *Controller) lead(ctx context.Context) {
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err := c.takeOver(ctx)
@@ -97,14 +97,13 @@ func (c *Controller) lead(ctx context.Context) {
 	c.keepOrder(ctx)
 }
 
-// takeOver waits until all that was committed is applied, and makes the
-// cluster's first entries.
+// takeOver waits for all committed entries to be applied, and bootstraps a new cluster.
 func (c *Controller) takeOver(ctx context.Context) error {
 	if err := c.node.Barrier(ctx); err != nil {
 		return err
 	}
 	if err := c.node.Halted(); err != nil {
-		c.caughtUp.Store(len(c.node.Voters()) == 1) // nobody knows more
+		c.caughtUp.Store(len(c.node.Voters()) == 1) // a single voter has the newest state
 		return errors.Join(err, c.node.StepAside())
 	}
 	st := c.State()
@@ -145,8 +144,7 @@ func (c *Controller) admin() (*pb.User, error) {
 	return &pb.User{Name: auth.LoopbackUser, ScramVerifier: v, Admin: true}, nil
 }
 
-// hasAdmin tells whether an administrator can log in. After an import without secrets
-// there are users, and none can.
+// hasAdmin reports whether an administrator can log in. After an import without secrets, none can.
 func hasAdmin(st *state.State) bool {
 	for u := range st.Users() {
 		if u.Admin && u.ScramVerifier != "" {
@@ -166,8 +164,8 @@ func (c *Controller) putAdmin(ctx context.Context) error {
 	return err
 }
 
-// keepOrder repairs placements, drops expired segments and forgets deleted ones
-// until ctx ends.
+// keepOrder repairs placement, steps jobs and collects garbage until ctx is done. It runs them on
+// one goroutine, so their per-term state needs no locks.
 func (c *Controller) keepOrder(ctx context.Context) {
 	repair := time.NewTicker(min(repairPeriod, c.cfg.Lease/4))
 	defer repair.Stop()
@@ -208,8 +206,8 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	}
 }
 
-// decide fills in what only the leader knows: which servers are alive to take
-// new partitions.
+// decide chooses servers for the new partitions or segments in cmd. The leader does so before it
+// appends cmd, because liveness is not part of the replicated state.
 func (c *Controller) decide(cmd *pb.Command) {
 	st := c.State()
 	switch b := cmd.Body.(type) {
@@ -234,8 +232,7 @@ func (c *Controller) decide(cmd *pb.Command) {
 	}
 }
 
-// reportSelf keeps this controller registered and sends its own heartbeats,
-// to itself while it leads.
+// reportSelf registers this controller and sends its heartbeats until shutdown.
 func (c *Controller) reportSelf() {
 	for {
 		if err := c.reportOnce(); err != nil && c.ctx.Err() == nil {
@@ -271,8 +268,7 @@ func (c *Controller) reportOnce() error {
 	return err
 }
 
-// registered tells whether the cluster knows this controller as it is now: with
-// this program and the commands that it understands.
+// registered reports whether the cluster state has this controller's current addresses and version.
 func (c *Controller) registered() bool {
 	self, known := c.self(), c.State().Instance(c.cfg.ID)
 	self.JoinedMicros, self.Tags, self.TagsSet = known.GetJoinedMicros(), known.GetTags(), known.GetTagsSet()

@@ -8,7 +8,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// leases is what the leader last heard of every instance.
+// leases records the last heartbeat of every instance. It is soft state of the leader, and safe for
+// concurrent use.
 type leases struct {
 	lease time.Duration
 	now   func() time.Time
@@ -29,7 +30,7 @@ func newLeases(lease time.Duration, now func() time.Time) *leases {
 	return &leases{lease: lease, now: now, seen: map[string]report{}}
 }
 
-// begin forgets everything at the start of a leadership.
+// begin discards all heartbeats at the start of a leader's term.
 func (l *leases) begin() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -37,8 +38,8 @@ func (l *leases) begin() {
 	l.seen = map[string]report{}
 }
 
-// heard notes a heartbeat. It returns the number that the next one may continue, 0 when
-// that has to tell all.
+// heard stores a heartbeat. It returns the number that the next delta may build on, or 0 to request
+// a full report.
 func (l *leases) heard(r *pb.HeartbeatRequest) uint64 {
 	l.mu.Lock()
 	last := l.seen[r.InstanceId].beat
@@ -56,7 +57,7 @@ func (l *leases) heard(r *pb.HeartbeatRequest) uint64 {
 	return next
 }
 
-// touch notes that an instance registered.
+// touch renews the lease of an instance that has registered.
 func (l *leases) touch(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -65,8 +66,8 @@ func (l *leases) touch(id string) {
 	l.seen[id] = r
 }
 
-// silent returns for how long nothing was heard of an instance: since its last
-// heartbeat, but no longer than this controller leads.
+// silent returns the time since an instance's last heartbeat, or since the start of the term if
+// that is later.
 func (l *leases) silent(id string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +78,7 @@ func (l *leases) silent(id string) time.Duration {
 	return l.now().Sub(last)
 }
 
-// alive tells whether an instance's lease runs and it takes new work.
+// alive reports whether an instance has a valid lease and is not draining.
 func (l *leases) alive(id string) bool {
 	if l.silent(id) > l.lease {
 		return false
@@ -99,30 +100,29 @@ func (l *leases) all() map[string]observation {
 	return out
 }
 
-// leading returns for how long this controller leads.
+// leading returns how long this controller has been the leader.
 func (l *leases) leading() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.now().Sub(l.since)
 }
 
-// observation is what the leader knows of an instance. The zero value is one of
-// which nothing is known.
+// observation is the leader's view of one instance. The zero value means unknown.
 type observation struct {
-	beat  *pb.HeartbeatRequest // nil when it only registered, or was not heard of
-	age   time.Duration        // since it was heard of, or since the leader leads
+	beat  *pb.HeartbeatRequest // nil before the first heartbeat
+	age   time.Duration        // since the last heartbeat or the start of the term
 	alive bool
-	state string // as api.InstanceState tells it
+	state string // see api.InstanceState
 }
 
 func observe(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) observation {
 	return observation{beat: beat, age: age, alive: heard && age <= lease, state: api.InstanceState(heard, beat.GetDraining(), age, lease)}
 }
 
-// serves tells whether an instance is there, and not about to stop.
+// serves reports whether the instance is alive and not draining.
 func (o observation) serves() bool { return o.alive && !o.beat.GetDraining() }
 
-// silence says that an instance is not heard of, "" when that is not so.
+// silence describes the missed heartbeats of an unresponsive instance, or returns "".
 func (o observation) silence() string {
 	if o.state != api.InstanceSilent {
 		return ""

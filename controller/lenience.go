@@ -13,8 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The release before took continueOnError without effect. Replicas must make the same rows of a segment's records,
-// so the key holds from a version of the schema on (Table.lenient_from), which is made once all servers know it.
+// An earlier release accepted continueOnError but ignored it. All replicas must derive the same
+// rows from a segment's records, so the option takes effect with a new schema version
+// (Table.lenient_from), which is created once all servers support it.
 
 func lenient(cfg *schema.TableConfig) bool { return cfg.Consumes() && cfg.Ingestion.Lenient }
 
@@ -22,13 +23,13 @@ func turnsLenient(def *schema.Table, next *schema.TableConfig) bool {
 	return lenient(next) && !lenient(def.Config)
 }
 
-// asksLenience tells whether a command lets consumers follow continueOnError.
+// asksLenience reports whether a command activates continueOnError.
 func asksLenience(cmd *pb.Command) bool {
 	return cmd.GetCreateTable().GetLenient() || cmd.GetChangeTable().GetLenient() || slices.ContainsFunc(cmd.GetBatch().GetCommands(), asksLenience)
 }
 
-// allKnowLenience returns an error that names a server for which it is too early. One that is away counts
-// too: it would come back to its segments.
+// allKnowLenience returns an error that names a server without support. Offline servers count,
+// because they would return to their segments.
 func (c *Controller) allKnowLenience() error {
 	for in := range c.State().Instances() {
 		if !api.KnowsLenience(in) {
@@ -38,7 +39,8 @@ func (c *Controller) allKnowLenience() error {
 	return nil
 }
 
-// keepLenience lets continueOnError take effect for the tables that had it before an upgrade, once that is over.
+// keepLenience enables the option on tables that had it before an upgrade, once the upgrade is
+// complete.
 func (c *Controller) keepLenience(ctx context.Context) (err error) {
 	st := c.State()
 	for tab := range st.Tables() {

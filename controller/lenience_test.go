@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestLenienceWaitsForServers has a table that the release before made with continueOnError.
+// A table from an earlier release gets continueOnError only after all servers are upgraded.
 func TestLenienceWaitsForServers(t *testing.T) { testutil.VirtualTime(t, testLenienceWaitsForServers) }
 
 func testLenienceWaitsForServers(t *testing.T) {
@@ -33,7 +33,7 @@ func testLenienceWaitsForServers(t *testing.T) {
 	}
 	expect := func(want ...bool) {
 		t.Helper()
-		if err := n.keepLenience(t.Context()); err != nil && len(want) == 1 { // else the leader's own look may have been first
+		if err := n.keepLenience(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
 			t.Fatal(err)
 		}
 		var tab *pb.Table

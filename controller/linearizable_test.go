@@ -20,8 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// gate holds up everything that passes while it is closed: the connections of a
-// controller that is paused, or cut off from the others.
+// gate blocks connections while it is closed, to simulate a paused or partitioned controller.
 type gate struct {
 	mu     sync.Mutex
 	opened chan struct{} // nil while it is open
@@ -53,7 +52,7 @@ func (g *gate) pass() {
 	}
 }
 
-// Accept makes a gate's listener one whose connections pass the gate.
+// Accept returns connections that the gate controls.
 type gatedListener struct {
 	net.Listener
 	g *gate
@@ -185,9 +184,9 @@ func ask(ctx context.Context, client *http.Client, method, url, body, key string
 	return value, res.StatusCode
 }
 
-// TestLinearizable has clients change and read settings at all controllers while
-// leaders are killed, paused and cut off, and looks for an order of all operations
-// that explains every answer. ALLUVIUM_LINEARIZABLE names a longer duration.
+// TestLinearizable reads and writes settings on all controllers while leaders are killed, paused
+// and partitioned, and checks that the history is linearizable. ALLUVIUM_LINEARIZABLE sets a longer
+// duration.
 func TestLinearizable(t *testing.T) {
 	testutil.SlowUnlessRace(t)
 	t.Parallel() // on the real clock, so that requests overlap

@@ -15,26 +15,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// liveChange says how the definition of a live table changes.
+// liveChange controls how the definition of an existing table changes.
 type liveChange struct {
 	// renamed maps new names of columns to old ones.
 	renamed map[string]string
 	// drop allows the schema to lack columns that the table has.
 	drop bool
-	// proved tells that rows without a value do not hinder columns from becoming notNull.
+	// proved means that the broker has verified the rows, so columns may become notNull.
 	proved bool
-	// likeSchema is an older schema version whose dropped columns come back.
+	// likeSchema is an older schema version whose dropped columns are restored.
 	likeSchema uint32
-	// other is the new definition of the other half of a hybrid table; nil: its config
-	// stays, but for the names of columns.
+	// other is the new definition of the other table of a hybrid pair. If it is nil, only renames
+	// apply to that table's config.
 	other *definition
-	// name is the new name of the table, which its documents have already; "": it stays.
+	// name is the new table name, which the documents already use, or "".
 	name string
-	// words say what is changed, for the list of versions.
+	// words describes the change in the version history.
 	words string
 }
 
-// checkConfig refuses what of a live table's config cannot change.
+// checkConfig rejects config changes that an existing table does not support.
 func (c *Controller) checkConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
 	if err := schema.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", oneLine(err))
@@ -62,8 +62,8 @@ func (c *Controller) checkConfig(ctx context.Context, def *schema.Table, next *s
 	return nil
 }
 
-// checkTreatedKey refuses that privacyConfigs store a key in another way where rows replace those of their key: new
-// rows, and those that DELETE writes, would miss the old ones or meet those of another key.
+// checkTreatedKey rejects changing the privacy treatment of a key column in an upsert or temporal
+// table. New rows and tombstones would no longer match the stored keys.
 func checkTreatedKey(def *schema.Table, next *schema.TableConfig) error {
 	var key []string
 	if t := def.Config.Temporal; t != nil {
@@ -86,8 +86,7 @@ func checkTreatedKey(def *schema.Table, next *schema.TableConfig) error {
 	return nil
 }
 
-// checkSchema refuses a schema that a live table cannot take without its rows being
-// written again.
+// checkSchema rejects schema changes that would require rewriting rows.
 func (l *liveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
 	old, _, err := schema.ParsePinotSchema(tab.SchemaJson)
 	if err != nil {
@@ -146,8 +145,8 @@ func (l *liveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 	return nil
 }
 
-// putSchema brings a schema into the state. With create it must be new. A table
-// that uses it takes it over at once.
+// putSchema stores a schema and applies it to the tables that use it. create requires a new name,
+// and drop allows dropping columns.
 func (c *Controller) putSchema(ctx context.Context, d *definition, create, drop bool) error {
 	st := c.State()
 	old := st.Schema(d.name)
@@ -222,15 +221,14 @@ func (c *Controller) updateTable(ctx context.Context, tab *pb.Table, d *definiti
 	return err
 }
 
-// repartitions tells whether a temporal table gets another PARTITION BY. That makes a new version of its schema, so
-// that it is a commit, and the segment that takes rows ends.
+// repartitions reports whether PARTITION BY of a temporal table changes. That needs a new schema
+// version, which creates a commit and seals the consuming segment.
 func repartitions(old *schema.Table, d *definition) bool {
 	return d.config.Temporal != nil && !slices.Equal(old.PartitionBy(), d.config.Temporal.PartitionBy)
 }
 
-// readsAnew tells whether the records of a table's stream give other rows by a config. Such a change
-// makes a version of the schema, so that each segment is read by one set of rules, on all replicas and when
-// it is read again.
+// readsAnew reports whether next derives different rows from the stream's records. That needs a new
+// schema version, so that all replicas and replays of a segment use the same rules.
 func readsAnew(def *schema.Table, next *schema.TableConfig) bool {
 	return def.Config.Stream != nil && !def.Config.Ingestion.Equal(&next.Ingestion)
 }
@@ -242,8 +240,8 @@ func sameTable(tab *pb.Table, d *definition) error {
 	return nil
 }
 
-// redefine checks that a live table can get a schema with a config, and returns the
-// command that gives it both in one step; nil when nothing changes.
+// redefine validates a new schema and config for a table. It returns the command that applies both
+// atomically, or nil for a no-op.
 func (c *Controller) redefine(ctx context.Context, tab *pb.Table, d *definition, l liveChange) (*pb.Command, error) {
 	if err := sameTable(l.called(tab), d); err != nil {
 		return nil, err
@@ -286,7 +284,7 @@ func (c *Controller) redefine(ctx context.Context, tab *pb.Table, d *definition,
 	return &pb.Command{Key: newKey(), Body: &pb.Command_ChangeTable{ChangeTable: cmd}}, nil
 }
 
-// called returns a table with the name that it is to have.
+// called returns tab under its new name.
 func (l *liveChange) called(tab *pb.Table) *pb.Table {
 	if l.name == "" {
 		return tab
@@ -294,7 +292,7 @@ func (l *liveChange) called(tab *pb.Table) *pb.Table {
 	return &pb.Table{Name: l.name, Type: tab.Type}
 }
 
-// named returns a table whose config calls the columns by their new names.
+// named returns def with renamed columns in its config.
 func (l *liveChange) named(def *schema.Table) *schema.Table {
 	if len(l.renamed) == 0 {
 		return def
@@ -316,7 +314,7 @@ func sameSecrets(a, b schema.Secrets) bool {
 	return true
 }
 
-// sameJSON tells whether two documents say the same.
+// sameJSON reports whether two JSON documents have no differences.
 func sameJSON(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
@@ -325,7 +323,7 @@ func sameJSON(a, b []byte) bool {
 	return err == nil && len(diff) == 0
 }
 
-// changeTable gives a live table another definition.
+// changeTable validates and applies a new definition, and returns the updated table.
 func (c *Controller) changeTable(ctx context.Context, tab *pb.Table, d *definition, l liveChange) (*pb.Table, error) {
 	cmd, err := c.redefine(ctx, tab, d, l)
 	if err != nil || cmd == nil {

@@ -13,8 +13,7 @@ import (
 
 var errTimeText = errors.New("must be a date or timestamp, such as 2024-01-31 or 2024-01-31T12:00:00Z, or a number in the time column's unit")
 
-// loadRange turns the texts of a range of time, [from, to), into the unit in
-// which segments bound the table's time column.
+// loadRange parses the time range [from, to) into the unit of the table's time column.
 func loadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -40,9 +39,8 @@ func loadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	return lo, hi, nil
 }
 
-// timeOf reads a time for a time column: µs for timestamps and dates, the
-// column's own count for epochs, rounded up so that [from, to) means the same
-// rows.
+// timeOf parses a time into microseconds for timestamp and date columns, or into the column's unit
+// for epoch columns. It rounds up, so that [from, to) selects the same rows.
 func timeOf(f *schema.Field, text string) (int64, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && !f.Type.IsTime() {
 		return n, nil
@@ -69,7 +67,7 @@ func ceilDiv(n, d int64) int64 {
 	return q
 }
 
-// timeForms are how a time may be written; UTC where no zone is given.
+// timeForms lists the accepted formats. The default zone is UTC.
 var timeForms = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly}
 
 func parseTime(text string) (time.Time, error) {

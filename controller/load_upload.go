@@ -26,22 +26,20 @@ import (
 	"github.com/alluviumdb/alluvium/segment/format"
 )
 
-// maxUploads bounds the uploads that a controller takes at once, maxUploadPause
-// how long each may bring nothing: one that stands still would keep others out.
 const (
 	maxUploads     = 4
 	maxUploadPause = time.Minute
 )
 
-// moving is a body whose reads fail when nothing arrives for a while.
+// moving is a request body whose reads fail after an idle period.
 type moving struct {
 	io.ReadCloser
 	conn  *http.ResponseController
 	pause time.Duration
 }
 
-// Read implements io.Reader. Once the body has ended there is no deadline any
-// more: it would end the request's context.
+// Read implements io.Reader. It clears the deadline at the end of the body, because an expired
+// deadline would cancel the request context.
 func (m *moving) Read(p []byte) (int, error) {
 	m.conn.SetReadDeadline(time.Now().Add(m.pause)) // an error means that the connection has no deadlines
 	n, err := m.ReadCloser.Read(p)
@@ -51,13 +49,11 @@ func (m *moving) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// loadPrefix is where the deep store has the files of a load.
+// loadPrefix returns the deep store prefix of a load's files.
 func loadPrefix(table string, load uint64) string { return fmt.Sprintf("loads/%s/%d/", table, load) }
 
-// stage takes the file of a segment into an open load: it is read into a
-// temporary file, checked against the table, put into the deep store under a
-// name made of its content, and entered into the log. wantCRC is the checksum
-// that the sender expects, nil for none.
+// stage adds a segment file to an open load. It spools and validates the file, uploads it under a
+// content-derived key, and records it in the log. wantCRC, if not nil, is the expected CRC32C.
 func (c *Controller) stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
 	if err := checkSegmentName(name); err != nil {
 		return nil, err
@@ -73,8 +69,8 @@ func (c *Controller) stage(ctx context.Context, tab *pb.Table, l *pb.Load, name 
 	return c.stageFile(ctx, tab, l, name, f)
 }
 
-// takeIn reads a segment file that is to go into the deep store, when it is its turn.
-// done removes it here.
+// takeIn waits for an upload slot and spools body to a temporary file. done removes the file and
+// frees the slot.
 func (c *Controller) takeIn(ctx context.Context, body io.Reader) (f *upload, done func(), err error) {
 	if c.cfg.DeepStore == nil {
 		return nil, nil, errNoDeepStore()
@@ -91,7 +87,7 @@ func (c *Controller) takeIn(ctx context.Context, body io.Reader) (f *upload, don
 	return f, func() { f.drop(); <-c.uploads }, nil
 }
 
-// stageFile brings a file that was taken in into an open load.
+// stageFile adds a spooled file to an open load.
 func (c *Controller) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *upload) (*pb.Segment, error) {
 	if err := c.checkQuota(tab, f.size); err != nil {
 		return nil, err
@@ -122,8 +118,8 @@ func (c *Controller) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, n
 	return c.enter(ctx, l, seg, key)
 }
 
-// partitionsOf returns which partitions the values of a file lie in. Without that knowledge the
-// segment is merely asked more often.
+// partitionsOf returns the partitions of a file's values. A failure only disables pruning for the
+// segment.
 func (c *Controller) partitionsOf(def *schema.Table, name string, f *upload) map[uint32]*segment.Partitions {
 	if c.cfg.FindPartitions == nil || len(def.Config.Indexing.Partition) == 0 {
 		return nil
@@ -135,8 +131,8 @@ func (c *Controller) partitionsOf(def *schema.Table, name string, f *upload) map
 	return found
 }
 
-// enter brings a staged segment into the log. When it is refused nobody knows
-// of the object, unless it is that of a segment that is there already.
+// enter records a staged segment. If the command is rejected, it deletes the object unless
+// something else refers to it.
 func (c *Controller) enter(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
 	res, err := c.propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
 	if err == nil {
@@ -156,7 +152,7 @@ func errNoDeepStore() error {
 	return api.Errorf(http.StatusServiceUnavailable, "this controller has no deep store: start it with --deep-store")
 }
 
-// checkSegmentName refuses names that cannot be those of files.
+// checkSegmentName rejects names that are unsafe as file names.
 func checkSegmentName(name string) error {
 	const limit = 200
 	switch {
@@ -192,7 +188,7 @@ func asStaged(seg *pb.Segment) *pb.Segment {
 		HasTime: seg.HasTime, MinTime: seg.MinTime, MaxTime: seg.MaxTime}
 }
 
-// upload is a segment file that is being taken in.
+// upload is a spooled file.
 type upload struct {
 	file vfs.File
 	path string
@@ -200,7 +196,7 @@ type upload struct {
 	crc  uint32
 }
 
-// uploadDir is where uploads wait for the deep store.
+// uploadDir returns the directory for temporary files.
 func (c *Controller) uploadDir() string {
 	if c.cfg.DataDir == "" {
 		return os.TempDir()
@@ -246,11 +242,10 @@ func (c *Controller) spool(body io.Reader) (*upload, error) {
 
 func (u *upload) drop() {
 	u.file.Close()
-	os.Remove(u.path) // what stays is removed at the next start
+	os.Remove(u.path) // leftovers are removed at the next start
 }
 
-// describe reads the footer and returns what the state keeps of the segment, if
-// it is one of the table.
+// describe validates the footer against the table and returns the segment's metadata.
 func (u *upload) describe(tab *pb.Table, name string, partitions map[uint32]*segment.Partitions) (*pb.Segment, error) {
 	f, err := readFooter(u.file, u.size)
 	if err != nil {
@@ -307,8 +302,7 @@ func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
 	return format.ReadFooter(footer, t.FooterOffset)
 }
 
-// checkMetadata refuses a segment that is not one of the table, naming how it
-// differs.
+// checkMetadata rejects a segment that does not match the table.
 func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
 	switch {
 	case m.Name != name:

@@ -19,14 +19,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// loadsPeriod is how often the leader looks for loads and replaced segments
-// whose time is over.
+// loadsPeriod is the interval between checks for expired loads and retired segments.
 const loadsPeriod = 10 * time.Second
 
-// commitPoll is how often a commit looks whether the servers have everything.
+// commitPoll is the initial interval at which a commit polls the servers' reports.
 const commitPoll = 50 * time.Millisecond
 
-// proposeLoad proposes a command that answers a load.
+// proposeLoad proposes a command whose result is a load.
 func (c *Controller) proposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
 	res, err := c.propose(ctx, cmd)
 	if err != nil {
@@ -36,8 +35,8 @@ func (c *Controller) proposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load
 	return l, proto.Unmarshal(res.Result, l)
 }
 
-// takesFiles refuses files for a table with a unique key, since nobody looks for the keys in them, and notes
-// that they go beside a stream.
+// takesFiles rejects a file load into a table that cannot take one, such as a table with key
+// constraints. It sets BesideStream for a REALTIME table.
 func (c *Controller) takesFiles(b *pb.BeginLoad) error {
 	tab := c.State().Table(b.TableId)
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
@@ -71,10 +70,10 @@ func (c *Controller) beginLoad(ctx context.Context, b *pb.BeginLoad) (*pb.Load, 
 	return c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: b}})
 }
 
-// commitLoad waits until the servers have all segments of a load, for at most
-// wait, and then makes them visible.
+// commitLoad waits up to wait for servers to load the staged segments, and then makes them visible
+// atomically. segments is the expected count.
 func (c *Controller) commitLoad(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
-	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments { // else it is refused at once
+	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments { // otherwise there is nothing to wait for
 		if err := c.awaitStaged(ctx, l, wait); err != nil {
 			return nil, err
 		}
@@ -130,7 +129,7 @@ func stagedReports(st *state.State, l *pb.Load, observed map[string]observation)
 	return reports
 }
 
-// unloaded says which staged segments of a load are not served yet, and why.
+// unloaded describes the staged segments of a load that are not served yet.
 func unloaded(st *state.State, l *pb.Load, observed map[string]observation) []string {
 	reports := stagedReports(st, l, observed)
 	var out []string
@@ -142,7 +141,7 @@ func unloaded(st *state.State, l *pb.Load, observed map[string]observation) []st
 	return out
 }
 
-// missingAt says what keeps a segment from being served, "" for nothing.
+// missingAt returns why a segment is not served yet, or "".
 func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
 	if len(seg.Replicas) == 0 {
 		return "has no server: no live server in the table's tenant has at least a tenth of its disk free"
@@ -177,8 +176,8 @@ func (c *Controller) abortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Load, 
 	return l, err
 }
 
-// keepLoads aborts loads that nobody goes on with, drops segments that were
-// replaced a while ago, and tidies up after finished loads.
+// keepLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
+// behind.
 func (c *Controller) keepLoads(ctx context.Context) error {
 	return errors.Join(c.moveStuck(ctx), c.endSwaps(ctx), c.finishRereads(ctx), c.expireLoads(ctx), c.dropRetired(ctx), c.tidyLoads(ctx))
 }
@@ -199,11 +198,10 @@ func (c *Controller) expireLoads(ctx context.Context) error {
 	return nil
 }
 
-// purgedKeep is how long files with purged rows stay for queries that began before.
+// purgedKeep is how long files with purged rows are retained for running queries.
 const purgedKeep = time.Minute
 
-// dropRetired deletes segments that were replaced, truncated or deleted when no snapshot is
-// to have them any more.
+// dropRetired deletes replaced, truncated and deleted segments after their snapshot retention.
 func (c *Controller) dropRetired(ctx context.Context) error {
 	st := c.State()
 	oldest := map[uint32]int64{} // by table
@@ -233,8 +231,8 @@ func (c *Controller) dropRetired(ctx context.Context) error {
 	return nil
 }
 
-// tidyLoads deletes files that uploads left in the deep store without entering
-// them into the log: a controller died in between.
+// tidyLoads deletes the files of finished loads that were uploaded but never recorded, for example
+// because a controller crashed.
 func (c *Controller) tidyLoads(ctx context.Context) error {
 	if c.cfg.DeepStore == nil {
 		return nil
@@ -259,7 +257,7 @@ func (c *Controller) tidyLoads(ctx context.Context) error {
 
 func (c *Controller) tidy(ctx context.Context, st *state.State, l *pb.Load) error {
 	if l.TableId == 0 {
-		return nil // it made nothing
+		return nil // the load produced no files
 	}
 	// Another cluster may be running a load with the same table name and ID.
 	if others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
@@ -281,7 +279,7 @@ func (c *Controller) tidy(ctx context.Context, st *state.State, l *pb.Load) erro
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return err // what is not known may be what the table consists of
+		return err // an unresolved key could belong to a live segment
 	}
 	var orphans []string
 	err := c.cfg.DeepStore.List(ctx, loadPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {

@@ -30,13 +30,12 @@ import (
 const offlineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
  "tableIndexConfig":{"invertedIndexColumns":["user"]}}`
 
-// loader is a controller with a deep store, a server that reports what it is
-// told to, and an OFFLINE table.
+// loader is a controller with a deep store, a scripted server and an OFFLINE table.
 type loader struct {
 	*testNode
 	t      *testing.T
 	deep   objstore.Store
-	store  *movable // deep, as the controller has it
+	store  *movable // the controller's wrapper of deep
 	folder string
 	now    atomic.Int64 // µs; the controller reads it too
 }
@@ -133,7 +132,7 @@ func (l *loader) segmentFile(name string, change func(*schema.Table, *segment.Me
 	return raw
 }
 
-// answer makes a request and decodes its answer when it has the wanted status.
+// answer sends a request, checks its status and decodes the response.
 func (l *loader) answer(method, path string, body []byte, status int, out any) string {
 	l.t.Helper()
 	got, text := l.call(l.t, method, "/v1/tables/events/loads"+path, string(body))
@@ -355,7 +354,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
-	// A controller died between the deep store and the log.
+	// Simulate a crash between the upload and the log entry.
 	orphan := loadPrefix("events", load.ID) + "lost-00000000.seg"
 	if err := l.deep.Put(t.Context(), orphan, strings.NewReader("x"), 1); err != nil {
 		t.Fatal(err)
@@ -421,7 +420,7 @@ func testAbortWithoutServers(t *testing.T) {
 	}
 }
 
-// A load that is taken up shortly before it would expire does not.
+// Resuming a load resets its expiry.
 func TestResumedLoadsRest(t *testing.T) { testutil.VirtualTime(t, testResumedLoadsRest) }
 
 func testResumedLoadsRest(t *testing.T) {
@@ -441,7 +440,7 @@ func testResumedLoadsRest(t *testing.T) {
 	}
 }
 
-// A body of which nothing arrives any more fails, and the request goes on.
+// A stalled body fails the read without cancelling the request.
 func TestStalledUpload(t *testing.T) {
 	got := make(chan error, 2)
 	srv := serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -494,7 +493,7 @@ func TestLoadRange(t *testing.T) {
 	}
 }
 
-// The controller that took a load in dies; the others go on with it.
+// A load survives the death of the controller that started it.
 func TestLoadSurvivesTheLeader(t *testing.T) { testutil.VirtualTime(t, testLoadSurvivesTheLeader) }
 
 func testLoadSurvivesTheLeader(t *testing.T) {

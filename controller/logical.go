@@ -19,8 +19,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A logical table of Pinot is a view, the UNION ALL of its physical tables, whose definition also holds the config
-// that it was made of. Brokers know it as a view and nothing else, with a view's privileges and dependents.
+// A Pinot logical table is stored as a view: the UNION ALL of its physical tables, with the
+// original config in its definition. Brokers treat it as an ordinary view, including privileges and
+// dependencies.
 
 const kindView = "view"
 
@@ -38,14 +39,14 @@ type viewColumn struct {
 	Type string `json:"type,omitempty"`
 }
 
-// viewRef says which table a name in the query means, whatever it and its columns are called later.
+// viewRef binds a name in the query to table and column IDs, so that it survives renames.
 type viewRef struct {
 	Name    string       `json:"name"`
 	ID      uint32       `json:"id"`
 	Columns []viewColumn `json:"columns"`
 }
 
-// logicalTable is a view that was made as a logical table, with the config in the names of today.
+// logicalTable is a logical table's view and its config, with current table names.
 type logicalTable struct {
 	object *pb.SQLObject
 	config *schema.LogicalTable
@@ -82,7 +83,8 @@ func logicalNamed(st *state.State, name string) *logicalTable {
 	return nil
 }
 
-// ownsLogical refuses who must not change a logical table: it reads with the privileges of its owner.
+// ownsLogical requires the owner or an administrator, because the view reads with its owner's
+// privileges.
 func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
 	rights := c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
 	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.object.Id}) {
@@ -91,9 +93,10 @@ func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
 	return api.Errorf(http.StatusForbidden, "permission denied for logical table %q: user %q is neither its owner nor an administrator", t.config.Name, auth.User(ctx))
 }
 
-// defineLogical returns the command that makes a logical table with the columns of a schema, or changes an old one.
+// defineLogical returns the command that creates a logical table with the columns of s, or replaces
+// old.
 func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *logicalTable) (*pb.Command, error) {
-	knows := func(in *pb.Instance) bool { // older brokers take the name of a half in a view for both
+	knows := func(in *pb.Instance) bool { // older brokers ignore type suffixes in views
 		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
 	}
 	if err := c.allKnow("logical tables", knows); err != nil {
@@ -122,7 +125,7 @@ func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTa
 	return cmd, nil
 }
 
-// tableUnion writes the view of a logical table.
+// tableUnion builds the view of a logical table.
 type tableUnion struct {
 	st     *state.State
 	schema *schema.Schema
@@ -171,7 +174,7 @@ func (u *tableUnion) define() {
 	u.view.SQL = strings.Join(parts, "\nUNION ALL ")
 }
 
-// look finds a physical table, and checks that it has the columns of the logical one.
+// look looks up a physical table and checks its columns.
 func (u *tableUnion) look(name string) {
 	raw, typ := schema.SplitTableName(name)
 	tab := u.st.TableOfType(raw, string(typ))
@@ -200,7 +203,7 @@ func (u *tableUnion) look(name string) {
 	}
 }
 
-// refer notes what a name of the query means, and returns it as it is written there.
+// refer records a table reference and returns its quoted name.
 func (u *tableUnion) refer(name string, t *schema.Table) string {
 	if !slices.ContainsFunc(u.view.Refs, func(r viewRef) bool { return r.Name == name }) {
 		ref := viewRef{Name: name, ID: t.ID}
@@ -212,7 +215,7 @@ func (u *tableUnion) refer(name string, t *schema.Table) string {
 	return quoteName(name)
 }
 
-// paired tells whether all physical tables are halves of hybrid ones, together with their other halves.
+// paired reports whether the physical tables consist only of complete hybrid pairs.
 func (u *tableUnion) paired() bool {
 	for _, t := range u.tables {
 		if u.tables[t.Name+"_"+string(schema.Offline)] == nil || u.tables[t.Name+"_"+string(schema.Realtime)] == nil {
@@ -222,9 +225,9 @@ func (u *tableUnion) paired() bool {
 	return true
 }
 
-// division returns the conditions for the OFFLINE and the REALTIME tables. As in Pinot the boundary is the earliest
-// of those of some OFFLINE tables, each a day or an hour before its newest row; while these have no row, the
-// REALTIME tables answer alone.
+// division returns the WHERE clauses for the OFFLINE and REALTIME tables. As in Pinot, the boundary
+// is the minimum over the configured OFFLINE tables of the newest row minus a day or an hour. If
+// those are empty, only the REALTIME tables are read.
 func (u *tableUnion) division() (older, later string) {
 	config := u.view.Config
 	column := u.tables[config.RefOffline].Config.TimeColumn
@@ -250,8 +253,8 @@ func (u *tableUnion) division() (older, later string) {
 	return fmt.Sprintf(" WHERE %s <= (SELECT min(t)%s", quoteName(column), from), fmt.Sprintf(" WHERE %s > (SELECT coalesce(min(t), %s)%s", quoteName(column), never, from)
 }
 
-// inOldOrder returns a schema with the columns that a logical table has first: what was granted on those of a view goes
-// by their places. It refuses one that drops or changes some.
+// inOldOrder puts the existing columns first, because column grants on a view are positional. It
+// rejects dropped or retyped columns.
 func inOldOrder(s *schema.Schema, old *logicalTable) (*schema.Schema, error) {
 	var was logicalView
 	if err := json.Unmarshal(old.object.Definition, &was); err != nil {
@@ -272,7 +275,7 @@ func inOldOrder(s *schema.Schema, old *logicalTable) (*schema.Schema, error) {
 
 func quoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
-// inLogicalTable refuses to delete a table, or one half of it, that a logical one has.
+// inLogicalTable rejects deleting a table that a logical table uses.
 func inLogicalTable(st *state.State, name, typ string) error {
 	for _, t := range logicalTables(st) {
 		for _, tab := range st.TablesNamed(name) {

@@ -95,7 +95,8 @@ func testLogicalTables(t *testing.T) {
 	})
 }
 
-// A logical table reads with the privileges of its owner: nobody else must be able to point it at other tables or columns.
+// A logical table reads with its owner's privileges, so other users must not be able to change its
+// sources.
 func TestLogicalTablesHaveOwners(t *testing.T) { testutil.VirtualTime(t, testLogicalTablesHaveOwners) }
 
 func testLogicalTablesHaveOwners(t *testing.T) {

@@ -23,16 +23,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A materialized view of Pinot is an OFFLINE table whose config has a query. The leader asks that of a broker, and
-// loads the answer in the place of the table's rows as it would load a file (batches.go). Materialized views of SQL
-// are another thing, and the brokers' own.
+// A Pinot materialized view is an OFFLINE table with a query in its config. The leader runs the
+// query on a broker and loads the result like a file, replacing all rows. SQL materialized views
+// are separate, and brokers refresh them.
 
 // viewQuery returns the query of a materialized view, "" for another table.
 func viewQuery(cfg *schema.TableConfig) string {
 	return cfg.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
 }
 
-// checkViewQuery refuses a query that does more than read tables.
+// checkViewQuery rejects a view query that is not read-only or that refers to the view.
 func (c *Controller) checkViewQuery(t *schema.Table) error {
 	text := viewQuery(t.Config)
 	if text == "" || c.cfg.TableNames == nil || c.cfg.ReadsOnly == nil {
@@ -51,7 +51,8 @@ func (c *Controller) checkViewQuery(t *schema.Table) error {
 	return fmt.Errorf("task.taskTypeConfigsMap.%s.%s: %w", schema.TaskMaterializedView, schema.ViewQuery, err)
 }
 
-// checkViewAuthor lets only administrators say what a view reads: its query runs with the rights of the cluster.
+// checkViewAuthor allows only administrators to set a view's query, because it runs with the
+// cluster's privileges.
 func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 	if text := viewQuery(next); text == "" || text == viewQuery(was) || auth.IsAdmin(ctx) {
 		return nil
@@ -59,7 +60,7 @@ func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 	return api.Errorf(http.StatusForbidden, "table config: only administrators can set %s, through the HTTP API; in SQL, use CREATE MATERIALIZED VIEW", schema.ViewQuery)
 }
 
-// loadView fills a view anew unless what it reads is as it was. It returns the load, nil if none was begun.
+// loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
 func (c *Controller) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := viewQuery(def.Config)
 	if err := c.inheritKey(ctx, tab, c.sourcesOfQuery(c.State(), tab, text)); err != nil {
@@ -91,8 +92,8 @@ func (c *Controller) loadView(ctx context.Context, tab *pb.Table, def *schema.Ta
 	return l, c.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Path: path, Format: "json"})
 }
 
-// sourceMarks describes all that the answer of a view depends on as if it were a file (pb.Load.Files). It returns nil
-// where the state does not tell that: for rows that still arrive, and for relations that are no tables.
+// sourceMarks fingerprints a view's inputs in the form of pb.Load.Files. It returns nil if the
+// state cannot show changes, as for consuming tables and other views.
 func (c *Controller) sourceMarks(view *pb.Table, text string) []uint64 {
 	names, err := c.cfg.TableNames(text)
 	if err != nil {
@@ -104,7 +105,7 @@ func (c *Controller) sourceMarks(view *pb.Table, text string) []uint64 {
 		name, _ = schema.SplitTableName(name)
 		known := false
 		for tab := range st.Tables() {
-			if _, own := schema.SplitSchema(tab.Name); !strings.EqualFold(own, name) { // in whatever schema: names do not tell
+			if _, own := schema.SplitSchema(tab.Name); !strings.EqualFold(own, name) { // the names are unqualified, so match every schema
 				continue
 			}
 			if known = true; !describeRows(sum, st, tab) {
@@ -118,7 +119,8 @@ func (c *Controller) sourceMarks(view *pb.Table, text string) []uint64 {
 	return []uint64{uint64(view.Id), sum.Sum64()}
 }
 
-// describeRows writes a text that changes whenever the rows of a table do, and returns false if there is none.
+// describeRows writes a fingerprint that changes whenever the table's rows do. It returns false if
+// there is none.
 func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 	fmt.Fprintln(w, tab.Id, tab.Version)
 	for seg := range st.TableSegments(tab.Id) {
@@ -132,7 +134,7 @@ func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 	return tab.Type == string(schema.Offline) && !tab.Temporal
 }
 
-// askView writes the answer of a query to w, an object for each row.
+// askView runs a view's query on a broker and writes the rows to w as JSON objects.
 func (c *Controller) askView(ctx context.Context, def *schema.Table, text string, w io.Writer) error {
 	sources := c.tablesOfQuery(text)
 	brokers := slices.DeleteFunc(c.liveBrokers(ctx), func(in *pb.Instance) bool { return !answersAll(in, sources) })
@@ -144,7 +146,7 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	}
 	// Like Pinot's task, override the broker's default limit of ten rows.
 	text = c.cfg.WithDefaultLimit(text, math.MaxInt32)
-	// Rows that are streamed keep their NULLs unless told otherwise; the view has to agree with Pinot's answers.
+	// Streamed results preserve NULLs by default, but the view must match Pinot's results.
 	body, err := json.Marshal(sqlRequest{SQL: text, Options: "enableNullHandling=false"})
 	if err != nil {
 		return err
@@ -164,7 +166,7 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	return copyRows(w, res.Body, def.Schema)
 }
 
-// answerLine is the first line of a broker's answer, which names the columns, or the last, which tells how it ended.
+// answerLine is the header (columns) or trailer (outcome) of a streamed broker response.
 type answerLine struct {
 	DataSchema    *struct{ ColumnNames []string }
 	Exceptions    []struct{ Message string }
@@ -172,7 +174,8 @@ type answerLine struct {
 	PartialResult bool
 }
 
-// copyRows writes the rows of an answer as objects. It fails unless the answer is whole, and has the columns of a schema.
+// copyRows converts a streamed response to JSON objects. It fails on an incomplete result or a
+// column that s lacks.
 func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 	in, out := json.NewDecoder(answer), bufio.NewWriter(w)
 	var names []string

@@ -26,7 +26,7 @@ func TestCopyRows(t *testing.T) {
 	f(`{}`, "is incomplete")
 }
 
-// The context of the test is that of nobody, as is that of a change by SQL.
+// The test's context has no principal, like a change made through SQL.
 func TestOnlyAdministratorsDefineViews(t *testing.T) {
 	view := func(query string) *schema.TableConfig {
 		return &schema.TableConfig{Tasks: map[string]schema.TaskConfig{schema.TaskMaterializedView: {schema.ViewQuery: query}}}

@@ -17,8 +17,7 @@ import (
 
 type member = raft.Member
 
-// maxVoters is how many voters make sense: more of them make each change slower and
-// survive no likelier failure.
+// maxVoters limits the voters. More would slow every commit for little gain in availability.
 const maxVoters = 5
 
 // The states of a controller in lists.
@@ -29,7 +28,7 @@ const (
 	memberWaiting    = "WAITING"
 )
 
-// guests are controllers with an empty disk that want to be added.
+// guests tracks the empty controllers that have asked to join.
 type guests struct {
 	mu sync.Mutex
 	m  map[string]guest
@@ -40,7 +39,7 @@ type guest struct {
 	at time.Time
 }
 
-// guestExpiry is after how long a guest that is silent is forgotten.
+// guestExpiry is how long a join request stays valid.
 const guestExpiry = 15 * time.Second
 
 func (g *guests) seen(r *pb.JoinRequest, now time.Time) {
@@ -52,7 +51,7 @@ func (g *guests) seen(r *pb.JoinRequest, now time.Time) {
 	g.m[r.Id] = guest{r, now}
 }
 
-// all returns those that still wait, by id.
+// all returns the unexpired requests, sorted by ID.
 func (g *guests) all(now time.Time) []*pb.JoinRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -74,8 +73,8 @@ func (g *guests) forget(id string) {
 	delete(g.m, id)
 }
 
-// keepMembers gives a vote to members that have caught up, and has the log know
-// this controller's address, as long as it leads.
+// keepMembers promotes non-voters that have caught up, and updates the leader's own Raft address,
+// until ctx is done.
 func (c *Controller) keepMembers(ctx context.Context) {
 	before := c.State().Index
 	for sleep(ctx, ctx, min(time.Second, c.cfg.Lease/8)) {
@@ -89,8 +88,7 @@ func (c *Controller) keepMembers(ctx context.Context) {
 	}
 }
 
-// keepMember brings one member further; it has caught up when it has the state of
-// an index.
+// keepMember promotes a member once it has applied index, or updates the leader's address.
 func (c *Controller) keepMember(ctx context.Context, m member, index uint64) error {
 	addr := m.Address
 	switch {
@@ -113,7 +111,7 @@ func (c *Controller) keepMember(ctx context.Context, m member, index uint64) err
 	return nil
 }
 
-// Controllers lists the controllers, or changes who votes, by way of the leader.
+// Controllers lists or changes the membership through the leader, retrying across leader changes.
 func (c *Controller) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
@@ -147,12 +145,12 @@ func (c *Controller) controllersOnce(ctx context.Context, r *pb.ControllersReque
 	return res, nil
 }
 
-// changeWithin bounds one change: a new voter gets the whole state first.
+// changeWithin allows time for a new voter to receive the whole state.
 const changeWithin = 50 * time.Second
 
-// changeControllers adds one controller, removes one, or both: the new one votes
-// before the old one goes, so that a majority is there all the time. All that can be
-// refused is refused before anything is changed, and each step may be repeated.
+// changeControllers adds a controller, removes one, or both, on the leader. The new one becomes a
+// voter before the old one is removed, which preserves the quorum. Validation comes first, and each
+// step is idempotent.
 func (c *Controller) changeControllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	var done []string
 	if err := c.checkChange(r); err != nil {
@@ -192,8 +190,7 @@ func (c *Controller) memberOf(id string) (m member, known bool) {
 	return m, false
 }
 
-// checkChange refuses what would leave the cluster without a majority, and names
-// that nobody has.
+// checkChange rejects unknown IDs and changes that would lose the quorum.
 func (c *Controller) checkChange(r *pb.ControllersRequest) error {
 	voters := c.node.Voters()
 	_, added := c.memberOf(r.Add)
@@ -207,7 +204,7 @@ func (c *Controller) checkChange(r *pb.ControllersRequest) error {
 	case r.Add != "" && !added && r.Remove == "" && len(voters) >= maxVoters:
 		return conflict("cannot add a controller: the cluster already has the maximum of %d voters; replace one instead", len(voters))
 	case r.Remove == "" || !there && (r.Add == "" || added):
-		return nil // it is gone: asking twice is asking once
+		return nil // idempotent
 	case !there:
 		return notFound("controller %s is not a member of the cluster", r.Remove)
 	}
@@ -218,7 +215,7 @@ func (c *Controller) checkChange(r *pb.ControllersRequest) error {
 	return c.checkMajority(r.Remove, voters)
 }
 
-// checkMajority refuses a removal after which the rest could not decide anything.
+// checkMajority rejects a removal that leaves no live majority.
 func (c *Controller) checkMajority(gone string, rest map[string]string) error {
 	var silent []string
 	for id := range rest {
@@ -236,8 +233,8 @@ func (c *Controller) checkMajority(gone string, rest map[string]string) error {
 	return nil
 }
 
-// addController takes in a guest and waits until it votes; false means that it
-// takes longer than ctx has time.
+// addController adds a candidate and waits for its promotion. It returns false if that takes too
+// long for ctx.
 func (c *Controller) addController(ctx context.Context, id string) (voter bool, err error) {
 	if _, known := c.memberOf(id); !known {
 		for _, g := range c.guests.all(c.cfg.Now()) {
@@ -272,8 +269,8 @@ func timeLeft(ctx context.Context) time.Duration {
 	return changeWithin
 }
 
-// removeController takes out a member. The leader hands over before that, and the
-// next one does it.
+// removeController removes a member. A leader that is to be removed transfers leadership, and the
+// caller retries on its successor.
 func (c *Controller) removeController(ctx context.Context, id string) error {
 	if id == c.cfg.ID {
 		if err := c.node.StepAside(); err != nil {
@@ -283,7 +280,7 @@ func (c *Controller) removeController(ctx context.Context, id string) error {
 	}
 	c.removing.Lock()
 	defer c.removing.Unlock()
-	// Others may have gone since the request was checked.
+	// Another removal may have completed since the first check.
 	if err := c.checkChange(&pb.ControllersRequest{Remove: id}); err != nil {
 		return err
 	}
@@ -300,7 +297,7 @@ func (c *Controller) removeController(ctx context.Context, id string) error {
 	return err
 }
 
-// listControllers describes the members and those that want to be.
+// listControllers lists the members and candidates.
 func (c *Controller) listControllers(status string) *pb.ControllersResponse {
 	res := &pb.ControllersResponse{Status: status}
 	st, seen := c.State(), c.leases.all()

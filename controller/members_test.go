@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// guestOf starts a controller with an empty disk that knows the others' addresses.
+// guestOf starts an empty controller that knows its peers' addresses.
 func guestOf(t *testing.T, id string, others ...*testNode) *testNode {
 	t.Helper()
 	cfg := Config{ID: id, Demo: true, Secret: "s3cret", DataDir: t.TempDir(), Lease: time.Second, ElectionTimeout: 300 * time.Millisecond}
@@ -26,7 +26,7 @@ func guestOf(t *testing.T, id string, others ...*testNode) *testNode {
 	return start(t, cfg)
 }
 
-// changeTo asks until the controllers are changed, or refused with a text.
+// changeTo requests a membership change and expects success or the given error.
 func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.ControllersResponse {
 	t.Helper()
 	res, err := n.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
@@ -56,8 +56,8 @@ func waits(t *testing.T, n *testNode, id string) {
 	})
 }
 
-// TestChangeVoters grows a lone controller to three, replaces the leader, and asks
-// for what cannot be.
+// TestChangeVoters grows a cluster from one voter to three, replaces the leader, and tries invalid
+// changes.
 func TestChangeVoters(t *testing.T) { testutil.VirtualTime(t, testChangeVoters) }
 
 func testChangeVoters(t *testing.T) {
@@ -79,7 +79,7 @@ func testChangeVoters(t *testing.T) {
 	if res := changeTo(t, a, "b", "", ""); len(res.Warnings) != 1 || !strings.Contains(res.Warnings[0], "to get an odd number") {
 		t.Errorf("two voters: %v", res.Warnings)
 	}
-	if res := changeTo(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // asked of a follower
+	if res := changeTo(t, nodes[1], "c", "", ""); len(res.Warnings) != 0 { // sent to a follower
 		t.Errorf("three voters: %v", res.Warnings)
 	}
 	ready(t, nodes[:3]...)
@@ -93,7 +93,7 @@ func testChangeVoters(t *testing.T) {
 		h, ready := old.Health()
 		return !ready && strings.Contains(h["raft"], "was removed from the cluster")
 	})
-	// The answer may have been lost: the same again is no fault.
+	// A retry after a lost response succeeds.
 	changeTo(t, nodes[2], "d", old.id, "")
 	if res := changeTo(t, nodes[2], "", old.id, ""); !strings.Contains(res.Status, "controller "+old.id+" is not a member") {
 		t.Errorf("removing it again: %s", res.Status)
@@ -110,8 +110,8 @@ func testChangeVoters(t *testing.T) {
 	}
 }
 
-// TestRemovalsAtOnce removes two of four voters at the same time while a third is
-// down. Each may go, but not both: the last one could not decide anything alone.
+// Two of four voters are removed concurrently while a third is down. Only one removal may succeed,
+// or the quorum would be lost.
 func TestRemovalsAtOnce(t *testing.T) { testutil.VirtualTime(t, testRemovalsAtOnce) }
 
 func testRemovalsAtOnce(t *testing.T) {
@@ -143,8 +143,7 @@ func testRemovalsAtOnce(t *testing.T) {
 	}
 }
 
-// TestEmptyDiskOfVoter starts a voter again whose disk is gone: the others fill it,
-// and its vote counts after that.
+// A voter that restarts with an empty disk replicates the log and then votes again.
 func TestEmptyDiskOfVoter(t *testing.T) { testutil.VirtualTime(t, testEmptyDiskOfVoter) }
 
 func testEmptyDiskOfVoter(t *testing.T) {
@@ -177,8 +176,7 @@ func (n *testNode) putSettingFor(t *testing.T) error {
 	return err
 }
 
-// TestOthersAreRefused starts what must not take part: a controller of another
-// cluster, and a copy of a data folder beside its original.
+// A controller of another cluster, and one with a copied data directory, are rejected.
 func TestOthersAreRefused(t *testing.T) { testutil.VirtualTime(t, testOthersAreRefused) }
 
 func testOthersAreRefused(t *testing.T) {
@@ -203,14 +201,13 @@ func testOthersAreRefused(t *testing.T) {
 	cfg := stranger.cfg
 	cfg.ID, cfg.RaftListener, cfg.GRPCListener = "x", nil, nil
 	cfg.Others, cfg.Peers = twin.Others, map[string]string{"x": "127.0.0.1:1", "y": "127.0.0.1:2"}
-	alone := start(t, cfg) // it goes on with its own cluster, and takes nothing of the other
+	alone := start(t, cfg) // it stays in its own cluster
 	ready(t, alone)
 	if alone.State().ClusterID == nodes[0].State().ClusterID {
 		t.Error("a controller changed its cluster")
 	}
 }
 
-// copyTree copies a data folder.
 func copyTree(t *testing.T, from string) string {
 	t.Helper()
 	to := t.TempDir()

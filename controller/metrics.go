@@ -12,7 +12,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// metrics are the controller's figures.
 type metrics struct {
 	node atomic.Pointer[raft.Node]
 
@@ -74,7 +73,7 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 	return m
 }
 
-// silence shows at the leader for how long nothing was heard of each instance.
+// silence exports the time since each instance's last heartbeat, on the leader.
 type silence struct{ c *Controller }
 
 var silenceDesc = prometheus.NewDesc("alluvium_controller_instance_silent_seconds",
@@ -110,7 +109,6 @@ func (m *metrics) applied(kind string, code uint32, took time.Duration) {
 	m.applySeconds.WithLabelValues(kind).Observe(took.Seconds())
 }
 
-// unitFailed counts an attempt of a task that came to nothing.
 func (m *metrics) unitFailed(st *state.State, l *pb.Load) {
 	m.units.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
 }

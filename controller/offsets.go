@@ -13,23 +13,23 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// What becomes of a partition when its offset is moved.
+// The actions that an offset move can take on a partition.
 const (
-	moveSkip   = "skip"   // records ahead are left out, and a gap is recorded
+	moveSkip   = "skip"   // records are skipped and a gap is recorded
 	moveReread = "reread" // sealed segments are read again and replaced together
 	moveAgain  = "again"  // records of a temporal table are committed once more
 	moveNone   = "none"
 )
 
-// partitionMove says what a move of offsets means for one partition.
+// partitionMove is the effect of an offset move on one partition.
 type partitionMove struct {
 	Partition uint32 `json:"partition"`
 	Name      string `json:"name"`
 	Action    string `json:"action" enum:"skip,reread,again,none"`
-	From      string `json:"from"` // where the partition stands
-	To        string `json:"to"`   // where it goes on, or where the range to read again begins
-	// Records are those that are skipped or read again, -1 unknown; Rows those that
-	// are replaced.
+	From      string `json:"from"` // current position
+	To        string `json:"to"`   // new position, or start of the range to re-ingest
+	// Records counts the skipped or re-ingested records (-1 if unknown), and Rows the replaced
+	// rows.
 	Records  int64    `json:"records"`
 	Rows     uint64   `json:"rows"`
 	Segments []string `json:"segments"`
@@ -37,11 +37,11 @@ type partitionMove struct {
 	Problem  string   `json:"problem,omitempty"` // why it cannot be done
 }
 
-// movePlan is what a move of offsets does, or did.
+// movePlan describes a planned or executed offset move.
 type movePlan struct {
 	Table  string          `json:"table"`
 	DryRun bool            `json:"dryRun"`
-	Load   uint64          `json:"load,omitempty"` // that reads again, as in /v1/tables/{table}/loads
+	Load   uint64          `json:"load,omitempty"` // ID of the reread load
 	Rows   uint64          `json:"rows"`
 	Moves  []partitionMove `json:"moves"`
 }
@@ -57,8 +57,7 @@ func (p *movePlan) problem() string {
 	return strings.Join(out, "; ")
 }
 
-// moveOffsets plans a move of the partitions to the wanted positions, and carries it
-// out unless it is a dry run. It is done for all partitions or for none.
+// moveOffsets atomically moves partitions to the wanted positions. A dry run only returns the plan.
 func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*movePlan, error) {
 	if len(c.fedPartitions(tab)) > 0 {
 		return c.moveFed(ctx, tab, wanted, dryRun)
@@ -94,10 +93,10 @@ func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[
 	return plan, nil
 }
 
-// planMoves asks a server where the positions lie and says what each means.
+// planMoves resolves the positions through a server and plans each partition's move.
 func (c *Controller) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*movePlan, []*pb.OffsetMove, error) {
 	st := c.State()
-	consumers := map[string]*pb.ConsumerReport{} // by segment: the one that is farthest
+	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
 	for _, con := range consumersOf(c.observed(ctx), tab.Id) {
 		if old := consumers[con.report.Segment]; old == nil || con.report.Rows > old.Rows {
 			consumers[con.report.Segment] = con.report
@@ -140,8 +139,7 @@ func (c *Controller) planMoves(ctx context.Context, tab *pb.Table, wanted map[ui
 	return plan, moves, nil
 }
 
-// planMove says what it means that a partition goes on at an offset. rows are those
-// of its consuming segment.
+// planMove plans one partition's move. rows is the row count of its consuming segment.
 func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64) (partitionMove, *pb.OffsetMove) {
 	m := partitionMove{Partition: open.Partition, Action: moveNone, To: o.AtText, Segments: []string{}, Problem: o.Error}
 	move := &pb.OffsetMove{Partition: open.Partition, Segment: open.Name, Offset: o.At, OffsetText: o.AtText}
@@ -161,7 +159,7 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 	return m, nil
 }
 
-// outside says why a stream has no such offset, "" if it has.
+// outside returns why an offset is not in the stream, or "".
 func outside(o *pb.PartitionOffsets) string {
 	switch {
 	case bytes.Compare(o.At, o.Latest) > 0:
@@ -172,7 +170,7 @@ func outside(o *pb.PartitionOffsets) string {
 	return ""
 }
 
-// planReread chooses the segments that hold what lies behind an offset.
+// planReread selects the segments that hold the records from an offset onwards.
 func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64, m partitionMove, move *pb.OffsetMove) (partitionMove, *pb.OffsetMove) {
 	var notes []string
 	take := func(seg *pb.Segment, rows, records uint64) {
@@ -211,7 +209,7 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 	return m, move
 }
 
-// streamOffsets asks the first live server that can tell.
+// streamOffsets resolves offsets on the first live server that succeeds.
 func (c *Controller) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
 	defer cancel()

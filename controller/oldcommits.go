@@ -13,13 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// DefaultWholeCommits is how many commits of temporal tables the state keeps whole at least.
+// DefaultWholeCommits is the default of Config.WholeCommits.
 const DefaultWholeCommits = 20_000
 
-// runCommits is how many old commits become a run.
+// runCommits is the number of commits in one archived run.
 const runCommits = 4096
 
-// keepCommits has old commits leave the state, as long as this controller leads.
+// keepCommits archives old temporal commits until ctx is done. It runs on the leader.
 func (c *Controller) keepCommits(ctx context.Context) {
 	for sleep(ctx, ctx, min(jobPeriod, c.cfg.Lease/4)) {
 		if err := c.archiveCommits(ctx, c.cfg.WholeCommits); err != nil && ctx.Err() == nil {
@@ -29,8 +29,9 @@ func (c *Controller) keepCommits(ctx context.Context) {
 	}
 }
 
-// archiveCommits puts runs in the place of old commits, of which some stay whole. Their records are in the deep store before: who is
-// stopped in between leaves an object that the next one writes again, for its name follows from the commits.
+// archiveCommits packs old commits into runs, leaving at least keep unpacked. It uploads the
+// records before it proposes. The object key is deterministic, so a retry overwrites the leftover
+// of an interrupted attempt.
 func (c *Controller) archiveCommits(ctx context.Context, keep int) error {
 	for {
 		before, list := c.State().OldCommits(min(runCommits, keep), keep)
@@ -50,7 +51,7 @@ func (c *Controller) archiveCommits(ctx context.Context, keep int) error {
 			if err := deep.Put(ctx, run.Object, bytes.NewReader(records), int64(len(records))); err != nil {
 				return fmt.Errorf("%s: %w", run.Object, err)
 			}
-			if err := ctx.Err(); err != nil { // another one leads
+			if err := ctx.Err(); err != nil { // leadership was lost
 				return err
 			}
 		}
@@ -60,7 +61,7 @@ func (c *Controller) archiveCommits(ctx context.Context, keep int) error {
 	}
 }
 
-// commitsKey names the object with the records of a run by its commits, and by their hash.
+// commitsKey returns the deep store key of a run's records.
 func commitsKey(cluster string, r *pb.CommitRun) string {
 	return fmt.Sprintf("commits/%s/%016x-%016x-%x", cluster, r.First, r.Last, r.Hash[:8])
 }
@@ -72,7 +73,7 @@ func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest
 	}
 	run, records := c.State().CommitRecords(r.GetFirst())
 	switch {
-	case run == nil: // the one who asks may know more
+	case run == nil: // the caller may have a newer state
 		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil

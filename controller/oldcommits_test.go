@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestOldCommitsInTheDeepStore: what a leader has written when it is stopped before the entry of the log is what the
-// next one writes, and no object stays that no run names.
+// An interrupted archival is retried under the same key and leaves no orphan.
 func TestOldCommitsInTheDeepStore(t *testing.T) {
 	testutil.VirtualTime(t, testOldCommitsInTheDeepStore)
 }
@@ -90,7 +89,7 @@ func temporalTable(t *testing.T, n *testNode) *pb.Table {
 	return tab
 }
 
-// TestEraseByNumbers: which segments ERASE looks at follows from the numbers of rows, and from no clock.
+// ERASE selects segments by row number and not by time.
 func TestEraseByNumbers(t *testing.T) { testutil.VirtualTime(t, testEraseByNumbers) }
 
 func testEraseByNumbers(t *testing.T) {

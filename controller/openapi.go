@@ -11,8 +11,8 @@ import (
 
 var pathParam = regexp.MustCompile(`\{(\w+)\}`)
 
-// openAPI describes the routes as an OpenAPI 3 document. The documents that they
-// take and answer are described by their Go types, so that none can drift.
+// openAPI returns the OpenAPI 3 document of routes. Schemas are derived from the Go types, so the
+// names of request and response types are part of the public API.
 func openAPI(routes []route, version string) map[string]any {
 	paths := map[string]map[string]any{}
 	types := &typeSchemas{named: map[string]any{}, names: map[reflect.Type]string{}}
@@ -41,7 +41,7 @@ func openAPI(routes []route, version string) map[string]any {
 	}
 }
 
-// Error is the answer to a request that was refused or failed.
+// Error is the JSON body of an error response.
 type Error struct {
 	Code  int    `json:"code"`
 	Error string `json:"error"`
@@ -127,8 +127,8 @@ var (
 	timeType = reflect.TypeFor[time.Time]()
 )
 
-// of returns the schema of a type. A nil pointer is null; lists and maps are never:
-// handlers answer empty ones.
+// of returns the schema of a type. Only pointers are nullable: handlers must return empty slices
+// and maps rather than nil.
 func (s *typeSchemas) of(t reflect.Type) map[string]any {
 	switch {
 	case t == rawJSON || t.Kind() == reflect.Interface:

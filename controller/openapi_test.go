@@ -24,7 +24,7 @@ type apiDocument struct {
 	Components struct{ Schemas map[string]map[string]any }
 }
 
-// check says where a value does not have a schema, "" if it does.
+// check describes where a value violates a schema, or returns "".
 func (d *apiDocument) check(at string, schema map[string]any, v any) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return d.check(at, d.Components.Schemas[strings.TrimPrefix(ref, "#/components/schemas/")], v)
@@ -77,12 +77,11 @@ func (d *apiDocument) checkObject(at string, schema, v map[string]any) string {
 	return ""
 }
 
-// wantParameters are operations that answer nothing without parameters, or do something.
+// wantParameters lists the GET operations that need parameters or have side effects.
 var wantParameters = []string{"/sql", "/periodictask/run", "/tasks/scheduler/jobDetails",
-	"/tenants/rebalanceStatus/{job}"} // the job is another one
+	"/tenants/rebalanceStatus/{job}"} // needs another kind of job
 
-// Every operation says what it answers, and what can be asked without changing
-// anything answers so.
+// Every operation declares a response type, and read-only operations conform to it.
 func TestAnswersHaveTheirSchemas(t *testing.T) { testutil.VirtualTime(t, testAnswersHaveTheirSchemas) }
 
 func testAnswersHaveTheirSchemas(t *testing.T) {
@@ -134,7 +133,7 @@ func testAnswersHaveTheirSchemas(t *testing.T) {
 			}
 			status, body := n.call(t, "GET", at, "", login)
 			if status == http.StatusServiceUnavailable {
-				continue // what the leader has not found out yet
+				continue // the leader has no data yet
 			}
 			if status != 200 {
 				t.Errorf("GET %s: %d %s", at, status, body)

@@ -8,12 +8,11 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// objectOf takes the key of a segment's file apart: the load whose file it is, if any,
-// and the segment's name.
+// objectOf matches the key of a segment file, capturing the load ID, if any, and the segment name.
 var objectOf = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)-[0-9a-f]{8}\.seg$`)
 
-// orphans returns the keys of files that no segment of the state has, is to get, or
-// leaves to its servers to delete, and of manifests and ledgers that nobody has. Keys of other forms are never among them.
+// orphans returns the keys of unreferenced segment files, manifests and ledgers. It never returns
+// keys of other forms, uploads in progress, or files that servers will delete.
 func (c *Controller) orphans(st *state.State, keys []string) (out []string) {
 	if len(keys) == 0 || c.cfg.DeepStore == nil {
 		return nil
@@ -36,7 +35,7 @@ func (c *Controller) orphans(st *state.State, keys []string) (out []string) {
 		}
 		seg := st.Segment(m[2])
 		if seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
-			continue // it may be about to be entered
+			continue // the upload may be about to be recorded
 		}
 		if have, err := c.cfg.DeepStore.Key(seg.GetUri()); seg == nil || err == nil && have != key {
 			out = append(out, key)

@@ -11,14 +11,14 @@ import (
 )
 
 const (
-	// partBytes is the size above which a command goes into the log in parts, and their size.
+	// partBytes is the chunk size for large commands.
 	partBytes = 4 << 20
-	// joinTimeout bounds the wait for such a command, which may make a million segments.
+	// joinTimeout limits the wait for a chunked command, which may create a million segments.
 	joinTimeout = 5 * time.Minute
 )
 
-// proposeLarge is propose for a command that may be too large for one entry of the log. The leader
-// decides nothing about it.
+// proposeLarge proposes a command that may exceed one log entry, in chunks if necessary. The
+// leader's hooks do not see the contents of a chunked command.
 func (c *Controller) proposeLarge(ctx context.Context, cmd *pb.Command) error {
 	if proto.Size(cmd) <= partBytes {
 		_, err := c.propose(ctx, cmd)
@@ -33,7 +33,7 @@ func (c *Controller) proposeLarge(ctx context.Context, cmd *pb.Command) error {
 	}
 	key := newKey()
 	if err = c.proposeParts(ctx, key, raw, cmd.Version); err != nil {
-		// If this fails too, the parts go when those of a later command come.
+		// Discard the chunks. If this fails too, a later chunked command removes them.
 		_, _ = c.propose(context.WithoutCancel(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
 	}
 	return err

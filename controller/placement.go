@@ -76,10 +76,10 @@ func rebalanceLimits(st *state.State) balance.Limits {
 	}
 }
 
-// diskReserve is the part of a disk that placement leaves free: one in so many.
+// diskReserve makes placement leave 1/diskReserve of each disk free.
 const diskReserve = 10
 
-// healthOf tells placement what is known of the servers.
+// healthOf converts observations to the input of package assign.
 func (c *Controller) healthOf(st *state.State, observed map[string]observation) assign.Health {
 	lost := c.cfg.Lease + c.grace(st)
 	return assign.Health{
@@ -103,19 +103,19 @@ func (c *Controller) healthOf(st *state.State, observed map[string]observation) 
 	}
 }
 
-// survey looks at all servers as the leader knows them.
+// survey returns the servers with their current health and load.
 func (c *Controller) survey(ctx context.Context, st *state.State) *assign.Cluster {
 	return assign.Survey(st, c.healthOf(st, c.observed(ctx)))
 }
 
-// tend keeps every segment on the servers where it belongs: see balance.Keeper.
+// tend runs one pass of balance.Keeper. Only the leader loop may call it.
 func (c *Controller) tend(ctx context.Context) error {
 	st := c.State()
 	return c.carryOut(ctx, c.keeper.Look(st, c.healthOf(st, c.observed(ctx)), rebalanceLimits(st), c.cfg.Now()))
 }
 
-// carryOut proposes what the keeper decided. After a failure it begins anew, since
-// it cannot tell what became of its decisions.
+// carryOut proposes the keeper's commands. After an error with an unknown outcome it resets the
+// keeper.
 func (c *Controller) carryOut(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
@@ -168,12 +168,12 @@ func (c *Controller) serversFor(st *state.State, tab *pb.Table, segments []*pb.S
 	}
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
-		return nil // the table's config is of a newer release; they are placed when it is understood
+		return nil // the config is from a newer release; repair places the segments later
 	}
 	return c.survey(c.ctx, st).Fresh(rules, segments, c.cfg.Now().UnixMicro())
 }
 
-// checkPlacement refuses a table whose segments no servers could hold.
+// checkPlacement rejects a table that the available instances cannot host.
 func (c *Controller) checkPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
 	if why := assign.RulesFor(typ, cfg).Check(c.survey(ctx, c.State())); why != "" {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %s", why)
@@ -181,8 +181,8 @@ func (c *Controller) checkPlacement(ctx context.Context, typ schema.TableType, c
 	return cmp.Or(c.checkTiers(cfg), c.checkEncryption(cfg), c.checkBrokers(cfg))
 }
 
-// checkAdded refuses what a config has beyond an earlier one while an instance runs a release that would not
-// understand it.
+// checkAdded rejects newly configured features that an instance does not support, or that the
+// caller may not use.
 func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConfig) error {
 	if len(next.Indexing.Vector) > len(was.Indexing.Vector) || viewQuery(was) == "" && viewQuery(next) != "" {
 		if err := c.allKnow("vector indexes and Pinot materialized views", knowsVectors); err != nil {
@@ -192,9 +192,9 @@ func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConf
 	return checkViewAuthor(ctx, was, next)
 }
 
-// checkTiers refuses tiers that are read from the deep store or have a storage class while an
-// instance runs a release that would not understand the table's config. Those of temporal tables
-// are refused here and not where configs are read, since earlier releases took them without effect, and such tables must stay readable.
+// checkTiers rejects remote tiers and storage classes until all instances support them. Tiers on
+// temporal tables are rejected here and not in the parser, because earlier releases ignored them
+// and those configs must stay readable.
 func (c *Controller) checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
@@ -205,7 +205,7 @@ func (c *Controller) checkTiers(cfg *schema.TableConfig) error {
 	return c.allKnow("tierBackend and storageClass", knowsSharedFiles)
 }
 
-// checkEncryption refuses a key while an instance would write segments without it.
+// checkEncryption rejects server-side encryption until all instances support it.
 func (c *Controller) checkEncryption(cfg *schema.TableConfig) error {
 	if cfg.Encryption.SSE == "" {
 		return nil
@@ -213,8 +213,8 @@ func (c *Controller) checkEncryption(cfg *schema.TableConfig) error {
 	return c.allKnow("encryptionConfig", knowsSharedFiles)
 }
 
-// placedOtherwise tells whether a change of a config is one of where segments lie. A
-// table that lacks servers for the moment can still be changed otherwise.
+// placedOtherwise reports whether a config change affects placement. Other changes are allowed even
+// while the table lacks servers.
 func placedOtherwise(a, b *schema.TableConfig) bool {
 	return a.Replication != b.Replication || a.ServerTenant != b.ServerTenant || !reflect.DeepEqual(a.Placement, b.Placement)
 }

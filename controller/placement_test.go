@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// crew is servers that do what the state asks of them: each has a new copy ready at
-// the next call of work.
+// crew simulates servers that load their assigned replicas on each call to work.
 type crew struct {
 	t   *testing.T
 	n   *testNode
@@ -57,7 +56,7 @@ func (c *crew) until(what string, ok func() bool) {
 	})
 }
 
-// done waits until a job that an answer names is over, and wants it to have ended well.
+// done waits for the job in a response to succeed.
 func (c *crew) done(answer string) {
 	c.t.Helper()
 	var res struct{ JobID, ID string }
@@ -74,7 +73,7 @@ func (c *crew) done(answer string) {
 	}
 }
 
-// must sends a request that has to have a status and returns the answer.
+// must sends a request, checks its status and returns the body.
 func (c *crew) must(method, path string, status int, want ...string) string {
 	c.t.Helper()
 	got, body := c.n.call(c.t, method, path, "")
@@ -89,7 +88,7 @@ func (c *crew) must(method, path string, status int, want ...string) string {
 	return body
 }
 
-// TestAutoscalingCalls plays what scripts for Pinot do when servers come and go.
+// TestAutoscalingCalls replays the calls of Pinot's autoscaling scripts.
 func TestAutoscalingCalls(t *testing.T) { testutil.VirtualTime(t, testAutoscalingCalls) }
 
 func testAutoscalingCalls(t *testing.T) {
@@ -148,7 +147,7 @@ func testDrain(t *testing.T) {
 	c.must("DELETE", "/v1/instances/Server_a_1/drain", 200, "is accepting segments again")
 }
 
-// TestSpreadsByItself lets a server join, without anybody asking for a rebalance.
+// A new server triggers an automatic rebalance.
 func TestSpreadsByItself(t *testing.T) { testutil.VirtualTime(t, testSpreadsByItself) }
 
 func testSpreadsByItself(t *testing.T) {
@@ -225,8 +224,7 @@ func testTenants(t *testing.T) {
 	f("DELETE", "/tenants/x?type=server", "", 200)
 }
 
-// TestDrainAskedAtOnce has several ask for the same drain: it is one, and nobody is
-// refused.
+// Concurrent drain requests all succeed and share one job.
 func TestDrainAskedAtOnce(t *testing.T) { testutil.VirtualTime(t, testDrainAskedAtOnce) }
 
 func testDrainAskedAtOnce(t *testing.T) {
@@ -243,8 +241,7 @@ func testDrainAskedAtOnce(t *testing.T) {
 	all.Wait()
 }
 
-// TestDrainIsMarkedWithItsJob has a drain that cannot begin: the server is not marked, or
-// it would get no segments and keep those that it has.
+// If the drain job cannot start, the server must not be marked as draining.
 func TestDrainIsMarkedWithItsJob(t *testing.T) { testutil.VirtualTime(t, testDrainIsMarkedWithItsJob) }
 
 func testDrainIsMarkedWithItsJob(t *testing.T) {

@@ -25,9 +25,8 @@ const (
 	maxBackoff     = 500 * time.Millisecond
 )
 
-// repeatable are the commands that do nothing more when they come again, whatever
-// happened in between. Every other one has a key: a setting that is set twice would
-// undo what somebody else set meanwhile.
+// repeatable lists the commands that are safe to apply twice, whatever happens in between. Others
+// get an idempotency key: a retried PutSetting, for example, could undo a concurrent change.
 var repeatable = map[string]bool{
 	"bootstrap": true, "put_instance": true, "propose_partitions": true, "end_segment": true, "publish_segment": true,
 	"durable_segment": true, "assign_segments": true, "purge_segments": true, "stage_segment": true, "tidy_loads": true,
@@ -38,11 +37,11 @@ var repeatable = map[string]bool{
 // newKey returns an idempotency key for a command.
 func newKey() string { return uuid.NewString() }
 
-// propose brings a command into the log, by whichever controller leads, and
-// returns its answer once the state here has it. While the leadership changes
-// it tries again until ctx ends (at most proposeTimeout without a deadline);
-// commands are idempotent, so that trying twice is not doing twice. A refusal
-// is an *api.Error.
+// propose commits a command through the leader and returns once the local state reflects it. It
+// fills in the key, user, timestamp and version of cmd.
+//
+// It retries across leader changes until ctx is done, or for proposeTimeout if ctx has no deadline.
+// Idempotency keys make that safe. A rejection is an *api.Error.
 func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
@@ -72,7 +71,7 @@ func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 	}
 }
 
-// proposeAll brings several changes into the log of which all are made or none.
+// proposeAll proposes cmds atomically. An empty list is a no-op.
 func (c *Controller) proposeAll(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 0 {
 		return nil
@@ -97,7 +96,6 @@ func tryAgain(err error) bool {
 		errors.Is(err, context.DeadlineExceeded)
 }
 
-// sleep waits for d; false means that one of the contexts ended.
 func sleep(a, b context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -121,7 +119,7 @@ func (c *Controller) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.Appl
 			return nil, err
 		}
 	}
-	// Asked here as well as by the leader, which may be too old to ask.
+	// Check here too, because an older leader may not.
 	if res := c.tooNew(cmd); res != nil {
 		return res, nil
 	}
@@ -131,7 +129,7 @@ func (c *Controller) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.Appl
 	return c.forward(ctx, cmd)
 }
 
-// applyHere decides what is the leader's to decide and applies the command.
+// applyHere checks, completes and applies a command, without retrying or forwarding.
 func (c *Controller) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if api.IsTimeBarrier(cmd) {
 		return c.closeTime(ctx, cmd.TimeMicros)
@@ -159,7 +157,7 @@ func (c *Controller) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 	return &pb.ApplyResponse{Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer}, nil
 }
 
-// forward sends a command to the leader and waits until its effect is here.
+// forward sends a command to the leader and waits until it is applied locally.
 func (c *Controller) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	leader, err := c.leaderClient()
 	if err != nil {
@@ -178,7 +176,7 @@ func (c *Controller) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 	return res, c.node.WaitIndex(actx, res.Index)
 }
 
-// catchUp waits until the state here has all that was committed before the call.
+// catchUp waits until the local state includes everything committed before the call.
 func (c *Controller) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
@@ -200,7 +198,8 @@ func stale(err error) error {
 	return api.Errorf(http.StatusServiceUnavailable, "could not confirm that this controller is up to date: timed out waiting for the leader")
 }
 
-// LatestIndex implements api.Controller. Brokers that follow this controller hear of the index at once.
+// LatestIndex returns the leader's commit index, and notifies local watchers as soon as it is
+// applied.
 func (c *Controller) LatestIndex(ctx context.Context) (uint64, error) {
 	index, err := c.latestIndex(ctx)
 	if err == nil && c.node != nil {
@@ -209,7 +208,7 @@ func (c *Controller) LatestIndex(ctx context.Context) (uint64, error) {
 	return index, err
 }
 
-// latestIndex asks the leader.
+// latestIndex gets the commit index from the leader.
 func (c *Controller) latestIndex(ctx context.Context) (uint64, error) {
 	if c.leads() {
 		return c.node.LatestIndex(ctx)
@@ -222,7 +221,7 @@ func (c *Controller) latestIndex(ctx context.Context) (uint64, error) {
 	return res.GetIndex(), err
 }
 
-// afterForward sorts the errors of a forwarded call.
+// afterForward converts the error of a forwarded call. After a timeout, the outcome is uncertain.
 func afterForward(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", raft.ErrUncertain, ctx.Err())

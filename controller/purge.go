@@ -7,8 +7,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// purge forgets deleted segments that their servers have dealt with. before is
-// the state at the previous look, nil for none; it returns the present one.
+// purge removes the records of deleted segments that their servers have processed. before is the
+// result of the previous call, or nil.
 func (c *Controller) purge(ctx context.Context, before *state.State) (*state.State, error) {
 	st := c.State()
 	if before == nil {
@@ -18,7 +18,7 @@ func (c *Controller) purge(ctx context.Context, before *state.State) (*state.Sta
 	names, left := purgeable(before, st, observed, c.healthOf(st, observed).Gone)
 	for _, seg := range left {
 		if c.cfg.DeepStore == nil {
-			break // a controller that has one sees to it when it leads
+			break // left to a leader that has one
 		}
 		if err := c.deleteObject(ctx, seg); err != nil {
 			return before, err
@@ -35,9 +35,9 @@ func (c *Controller) purge(ctx context.Context, before *state.State) (*state.Sta
 	return st, nil
 }
 
-// purgeable returns the segments that were deleted by the earlier state and
-// whose servers are all alive and have seen that state since. left are those of which
-// a server is gone that may have been the one to delete the object in the deep store.
+// purgeable returns the segments that were deleted in before and whose remaining servers have all
+// applied that state. Segments in left have lost a server, so their deep store object may still
+// exist.
 func purgeable(before, now *state.State, observed map[string]observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
@@ -64,8 +64,7 @@ func purgeable(before, now *state.State, observed map[string]observation, gone f
 	return names, left
 }
 
-// deleteObject deletes the file of a deleted segment from the deep store, in the place
-// of a server that is gone.
+// deleteObject deletes a segment's file from the deep store on behalf of a lost server.
 func (c *Controller) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := c.cfg.DeepStore.Key(seg.Uri)
 	if err != nil {

@@ -20,40 +20,40 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Rows are purged by a job of its own (kindPurge), which holds the table, so that no
-// merge moves them meanwhile. It has the segments that consume end, lets tasks write
-// every sealed one anew without the rows, and is done when the old files are deleted.
+// A purge job locks its table, so that no merge moves rows meanwhile. It seals the consuming
+// segments, runs tasks that rewrite all segments without the rows, and finishes when the old files
+// are deleted.
 const kindPurge = api.JobPurge
 
-// purgeRequest names the rows to delete for good.
+// purgeRequest selects rows to delete permanently.
 type purgeRequest struct {
 	Where  string `json:"where"`
 	DryRun bool   `json:"dryRun,omitempty"`
-	// KeptOut tells that the rows are those which the table's privacyConfigs name as erased. A partial upsert
-	// completes no others by them, and so needs no pause.
+	// KeptOut means that privacyConfigs already lists the rows as erased. Partial upserts then
+	// cannot copy their values, so the table need not be paused.
 	KeptOut bool `json:"keptOut,omitempty"`
 }
 
-// purgeAnswer has the job, or of a dry run the rows that it would delete.
+// purgeAnswer holds the job or, for a dry run, the matching row counts.
 type purgeAnswer struct {
 	Job      *jobInfo          `json:"job"`
-	Rows     uint64            `json:"rows"`     // of a dry run, those of consuming segments too
-	Segments map[string]uint64 `json:"segments"` // which have them, and how many
+	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments
+	Segments map[string]uint64 `json:"segments"` // matching rows by segment
 	// HeldBy are the backups, clones and branches of the table. A purge leaves them as they are.
 	HeldBy []string `json:"heldBy,omitempty"`
 }
 
-// purgeParameters are those of the job.
+// purgeParameters holds the parameters of a purge job.
 type purgeParameters struct {
 	Where string `json:"where"`
 	Now   int64  `json:"nowMicros"`
-	// Written is how many rows a temporal table had when ERASE was asked for: later ones stay.
+	// Written is the row count of a temporal table at the time of ERASE. Later rows are not erased.
 	Written uint64 `json:"written,omitempty"`
 	// Erasure also discards the stored contents of rejected records, which no predicate can match.
 	Erasure bool `json:"erasure,omitempty"`
 }
 
-// purgeProgress says what a purge waits for.
+// purgeProgress is the progress of a purge job.
 type purgeProgress struct {
 	Phase  string `json:"phase"` // SEALING, REWRITING or DELETING
 	Detail string `json:"detail,omitempty"`
@@ -114,7 +114,8 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: c.holdersOf(r.Context(), c.State(), tab)}, nil
 }
 
-// checkPurgeOfKeys refuses to purge rows that replace others where some would be left or come back.
+// checkPurgeOfKeys rejects purging an upsert or dedup table if purged values could survive or
+// reappear.
 func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
@@ -141,8 +142,7 @@ func (c *Controller) erase(ctx context.Context, r *pb.DefineRequest, asked *pb.J
 	return &pb.DefineResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
 }
 
-// beginAlone begins a job in the place of what the cluster does with the table by
-// itself, which can as well be done later.
+// beginAlone cancels the automatic tasks that hold a job's locks, and then starts the job.
 func (c *Controller) beginAlone(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.State().Jobs() {
 		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
@@ -214,8 +214,8 @@ func (c *Controller) holdersOf(ctx context.Context, st *state.State, tab *pb.Tab
 	return holders
 }
 
-// purges tells whether rows of a table are being purged. Snapshots from before are refused as soon
-// as the rows are gone from the present, so that nothing but running queries needs their files.
+// purges reports whether a table has an open purge job. A purge invalidates older snapshots, so
+// only running queries need the retired files.
 func purges(st *state.State, table uint32) bool {
 	for job := range st.Jobs() {
 		if job.Kind == kindPurge && job.TableId == table && state.JobOpen(job) {
@@ -278,7 +278,7 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 		if err != nil {
 			return nil, err
 		}
-		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the table is held already
+		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent holds the table lock
 		if _, err := c.beginJob(ctx, part); err != nil {
 			return nil, err
 		}
@@ -291,8 +291,8 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 	return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
 }
 
-// purgeTask returns the task that writes segments anew for a purge. Where a row may decide what others
-// mean, all of a partition go in one step.
+// purgeTask returns the task that rewrites segs. In upsert and temporal tables rows supersede each
+// other, so a whole partition is one subtask.
 func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -316,7 +316,7 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	return tasks.Job(kind, tab, job.Owner, plan)
 }
 
-// purgeNote notes where a purge is, nil when that is known.
+// purgeNote returns the job update for p, or nil if nothing changed.
 func purgeNote(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob {
 	raw, err := json.Marshal(p)
 	if err != nil || status == pb.JobStatus_JOB_RUNNING && string(raw) == string(job.Progress) {
@@ -325,9 +325,8 @@ func purgeNote(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob
 	return &pb.AdvanceJob{Progress: raw, Status: status, Total: 1, Done: map[pb.JobStatus]uint64{pb.JobStatus_JOB_DONE: 1}[status]}
 }
 
-// purgeable returns the segments that may still have rows of a purge: those that were
-// there when it was asked for, and those that were read again from the stream since. waits
-// tells what keeps one from being written anew.
+// purgeable returns the segments that may still hold purged rows, because they predate the job or
+// were re-ingested. It seals consuming segments; waits describes a segment that is not ready.
 func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
 	ends, temporal := false, st.Table(job.TableId).GetTemporal()
 	how := purgeParameters{}
@@ -337,7 +336,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 	for seg := range st.TableSegments(job.TableId) {
 		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
 		made := seg.EndReason == "task" && seg.CommittedMicros > job.CreatedMicros
-		if temporal { // numbers say it whatever the clocks do, and of rows that no segment had taken when ERASE came
+		if temporal { // row numbers are immune to clock skew and cover rows that no segment had yet
 			there, made = seg.FirstSeq < how.Written, seg.EndReason == "task" && seg.Load > job.Number
 		}
 		switch {
@@ -347,7 +346,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
 		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
 			waits = "segment " + seg.Name + " is being uploaded to the deep store"
-		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.Numbers(seg) > 0: // what has gone before is told again
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.Numbers(seg) > 0: // earlier removals must be reported again
 			todo = append(todo, seg)
 		}
 	}
@@ -357,7 +356,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 	return todo, waits, err
 }
 
-// undeleted tells which file with purged rows is still there, "" for none.
+// undeleted describes a remaining file with purged rows, or returns "".
 func undeleted(st *state.State, job *pb.Job) string {
 	for seg := range st.RetiredSegments() {
 		if seg.TableId == job.TableId {

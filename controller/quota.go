@@ -13,8 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// storedBytes returns the size of a table's segments that have files, each counted
-// once. Replaced ones go soon and do not count.
+// storedBytes returns the size of one replica of a table, excluding retired segments.
 func storedBytes(st *state.State, tableID uint32) (n int64) {
 	for seg := range st.TableSegments(tableID) {
 		if seg.RetiredMicros == 0 {
@@ -24,8 +23,8 @@ func storedBytes(st *state.State, tableID uint32) (n int64) {
 	return n
 }
 
-// overfull returns why tables have no room by the quotas of the cluster's settings, by their ids, were one of them
-// larger by some bytes.
+// overfull returns the reasons why tables exceed cluster-level quotas, by table ID, assuming that
+// table growing gains more bytes.
 func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[uint32]string {
 	rules := resource.ParseRules(maps.Collect(st.Settings()))
 	if !rules.BoundsStorage() {
@@ -36,7 +35,7 @@ func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[u
 	for tab := range st.Tables() {
 		def, err := api.DecodeTable(tab)
 		if err != nil {
-			continue // its health tells
+			continue // reported by the health check
 		}
 		t := metering.StoredOf(def, c.models.of(st), storedBytes(st, tab.Id))
 		if tab.Id == growing {
@@ -51,9 +50,8 @@ func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[u
 	return out
 }
 
-// keepQuotas pauses the tables that hold more than their quota of storage, and lets
-// them go on when retention or a larger quota made room. Queries are answered all
-// the while.
+// keepQuotas pauses ingestion for tables over their storage quota, and resumes it once they fit.
+// Queries are unaffected.
 func (c *Controller) keepQuotas(ctx context.Context) error {
 	st := c.State()
 	full := c.overfull(st, 0, 0)
@@ -83,7 +81,7 @@ func (c *Controller) keepQuotas(ctx context.Context) error {
 	return nil
 }
 
-// checkQuota refuses a segment that a table has no room for.
+// checkQuota returns a 403 error if size more bytes would exceed a storage quota.
 func (c *Controller) checkQuota(tab *pb.Table, size int64) error {
 	def, err := api.DecodeTable(tab)
 	if err != nil {

@@ -8,10 +8,10 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// maxWaiting bounds the reasons that are told of a load.
+// maxWaiting limits the reasons that waitingFor returns.
 const maxWaiting = 10
 
-// waitingFor says what keeps an open load from being committed.
+// waitingFor lists what blocks the commit of an open load.
 func (c *Controller) waitingFor(ctx context.Context, l *pb.Load) []string {
 	st := c.State()
 	out := unloaded(st, l, c.observed(ctx))
@@ -21,9 +21,8 @@ func (c *Controller) waitingFor(ctx context.Context, l *pb.Load) []string {
 	return out[:min(len(out), maxWaiting)]
 }
 
-// finishRereads makes the segments of partitions that were read again visible, once
-// servers have all of them. One whose originals went meanwhile is given up: its
-// rows would be there twice.
+// finishRereads commits reread loads once servers have all their segments. It aborts a load whose
+// original segments were replaced meanwhile, which would duplicate rows.
 func (c *Controller) finishRereads(ctx context.Context) error {
 	st := c.State()
 	var observed map[string]observation

@@ -6,8 +6,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// A segment that is read again answers on its server before its file is committed. A load
-// that was committed then would be refused, and given up with all that was read.
+// A re-ingested segment is served before its file is committed. Committing the load then would be
+// rejected and would discard the work.
 func TestRereadWaitsForCommittedFiles(t *testing.T) {
 	reports := map[string]map[string]*pb.SegmentReport{"a": {"s": {Name: "s", State: "ONLINE"}}}
 	seg := &pb.Segment{Name: "s", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_ENDED}

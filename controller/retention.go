@@ -12,12 +12,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// The values of the setting alluvium.retention.doubtful: what becomes of
-// segments whose times cannot be right.
+// The values of alluvium.retention.doubtful, the policy for segments with implausible timestamps.
 const (
-	doubtfulKeep    = "keep"    // they stay until somebody decides
-	doubtfulArrival = "arrival" // they expire as if their rows were of the time when they arrived
-	doubtfulDelete  = "delete"  // their times are believed all the same
+	doubtfulKeep    = "keep"    // retain them
+	doubtfulArrival = "arrival" // expire them by arrival time
+	doubtfulDelete  = "delete"  // trust their timestamps
 )
 
 func checkDoubtful(v string) error {
@@ -28,8 +27,8 @@ func checkDoubtful(v string) error {
 	return fmt.Errorf("must be %s, %s or %s, not %q", doubtfulKeep, doubtfulArrival, doubtfulDelete, v)
 }
 
-// expire drops the segments whose rows are all older than their table's
-// retention, and counts those that it keeps because their times are in doubt.
+// expire deletes the segments whose rows are all past their table's retention, and counts the
+// segments that cannot expire.
 func (c *Controller) expire(ctx context.Context) error {
 	st := c.State()
 	doubtful := doubts{}
@@ -55,11 +54,10 @@ func (c *Controller) expire(ctx context.Context) error {
 	return nil
 }
 
-// doubts are the segments that retention keeps because of their times, as of
-// the last look.
+// doubts summarizes the segments that the last retention pass could not expire.
 type doubts struct {
 	segments int
-	first    string // the table and reason of one
+	first    string // table and reason of the first one
 }
 
 func (d *doubts) add(table string, kept []string) {
@@ -69,7 +67,7 @@ func (d *doubts) add(table string, kept []string) {
 	d.segments += len(kept)
 }
 
-// count returns the number of segments, 0 before the first look.
+// count returns the number of segments. d may be nil.
 func (d *doubts) count() int {
 	if d == nil {
 		return 0
@@ -85,20 +83,19 @@ func (d *doubts) health() string {
 	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", d.segments, d.first, settingDoubtful)
 }
 
-// expired returns the committed segments of a table that hold only rows older
-// than its retention, and why others are kept that may.
+// expired returns the committed segments that are past retention, and a reason for each segment
+// that cannot expire.
 func expired(st *state.State, def *schema.Table, now time.Time, doubtful string) (names, kept []string) {
 	oldest := now.Add(-def.Config.Retention).UnixMicro()
-	// Where rows replace others a partition loses its oldest rows first: else rows that
-	// were replaced would outlive those that took their place.
+	// Upsert and dedup partitions expire in order. Otherwise superseded rows could reappear.
 	together, stays := def.Config.Together(), map[uint32]bool{}
-	blocked := map[uint32]bool{} // partitions that stay because of a segment that is reported
+	blocked := map[uint32]bool{} // partitions blocked by a reported segment
 	for seg := range st.TableSegments(def.ID) {
 		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue
 		}
 		if !api.Visible(seg) {
-			continue // its load decides
+			continue // staged or retired
 		}
 		expires, doubt := judge(def, seg, oldest, doubtful)
 		doubt = cmp.Or(doubt, api.RetentionObstacle(def, seg, now.UnixMicro()))
@@ -119,8 +116,8 @@ func expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 	return names, kept
 }
 
-// judge tells whether a segment is older than a time, and if not, whether that
-// is so only because its times are in doubt.
+// judge reports whether a segment is older than oldest and, if not, why its timestamps are
+// implausible.
 func judge(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
 	doubt = api.DoubtfulTimes(def, seg)
 	if newest, ok := ageOf(def, seg, doubt != "", doubtful); ok && newest < oldest {
@@ -132,10 +129,9 @@ func judge(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (e
 	return false, doubt
 }
 
-// ageOf returns the time in µs that decides when a segment expires: that of its
-// newest row. A segment without a range of times, such as one with textual
-// times, is as old as its end; one of whose rows only some have impossible times
-// is no older than its arrival. false means that it does not expire.
+// ageOf returns the time in microseconds from which retention counts, or false if the segment never
+// expires. That is normally its newest row. Without a time range it is the seal time, and if only
+// the minimum is implausible, no earlier than the arrival.
 func ageOf(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
 	oldest, newest, ok := api.SegmentTimes(def, seg)
 	arrived := api.Arrived(seg)
@@ -152,8 +148,8 @@ func ageOf(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int
 	return 0, false
 }
 
-// oldestFirst refuses to delete segments by hand before older ones of their partition where rows replace others:
-// rows that were replaced would show again.
+// oldestFirst rejects deleting a segment of an upsert or dedup table before the older ones in its
+// partition, because superseded rows would reappear.
 func oldestFirst(st *state.State, tab *pb.Table, names []string) error {
 	def, err := api.DecodeTable(tab)
 	if err != nil || !def.Config.Together() {

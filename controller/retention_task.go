@@ -13,12 +13,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// Retention is a task like others, so that people see what expired when, and what would.
-// The leader does it itself: there is nothing to build.
+// Retention is registered as a task type to give it a history and dry runs. The leader executes it,
+// because there is nothing to build.
 
 func init() { tasks.Add(&tasks.Type{Name: schema.TaskRetention, Plan: planRetention}) }
 
-// notedSegments bounds the names that a plan of a retention has.
+// notedSegments limits the segment names in a retention plan.
 const notedSegments = 200
 
 func planRetention(s *tasks.Scope) ([]tasks.Unit, error) {
@@ -41,16 +41,16 @@ func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Unit {
 	return u
 }
 
-// expireNoted deletes the expired segments of a table and notes a job about it.
+// expireNoted deletes a table's expired segments under a new job.
 func (c *Controller) expireNoted(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
 	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Unit{expiredUnit(st, tab, names)}})
 	if err != nil {
 		return err
 	}
-	job.Locks = []string{fmt.Sprintf("retention/%d", tab.Id)} // merges go on
+	job.Locks = []string{fmt.Sprintf("retention/%d", tab.Id)} // not the rewrite lock, so merges continue
 	job, err = c.beginJob(ctx, job)
 	if errors.Is(err, api.ErrConflict) {
-		return nil // one is at it, or rests by somebody's wish
+		return nil // a retention job is running or paused
 	}
 	if err != nil {
 		return err
@@ -58,8 +58,8 @@ func (c *Controller) expireNoted(ctx context.Context, st *state.State, tab *pb.T
 	return c.runJob(ctx, c.State(), job, c.retentionStep)
 }
 
-// retentionStep is the step of jobs that delete expired segments. It looks anew which
-// these are: the job may have rested.
+// retentionStep is the job step that deletes expired segments. It recomputes them, because the job
+// may have been paused.
 func (c *Controller) retentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	def, err := api.DecodeTable(tab)

@@ -112,8 +112,7 @@ func testFutureRowsAreReported(t *testing.T) {
 	}
 }
 
-// TestDoubtfulTimes has rows whose times are of another unit than the column's,
-// beside a backfill of old rows, which expires.
+// Timestamps in the wrong unit keep a segment from expiring, but a backfill of old rows expires.
 func TestDoubtfulTimes(t *testing.T) {
 	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
 	year := 365 * 24 * time.Hour
@@ -145,8 +144,7 @@ func TestDoubtfulTimes(t *testing.T) {
 	f("a zero among old rows, long ago", time.UnixMicro(0), now.Add(-3*year), 2*year, all)
 }
 
-// A server that leaves before it has dealt with a deletion leaves nothing behind: the
-// leader deletes the object in its place.
+// The leader deletes the object if its server leaves before processing the deletion.
 func TestPurgeAfterItsServerLeft(t *testing.T) { testutil.VirtualTime(t, testPurgeAfterItsServerLeft) }
 
 func testPurgeAfterItsServerLeft(t *testing.T) {
@@ -233,7 +231,7 @@ func testPurge(t *testing.T) {
 	}
 }
 
-// Where rows replace others, segments go by hand as they do by age: the oldest of a partition first.
+// Segments of an upsert partition must be deleted oldest first.
 func TestOldestFirst(t *testing.T) {
 	def, err := new(Controller).readWhole([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
  "routing":{"instanceSelectorType":"strictReplicaGroup"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`),

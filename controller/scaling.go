@@ -18,19 +18,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// scalingPeriod is how often the leader thinks about the number of replicas.
+// scalingPeriod is the interval between scaling recommendations.
 const scalingPeriod = 15 * time.Second
 
-// scaling is the leader's latest advice about the number of replicas, and what it
-// needs of the past. It is soft state: a new leader asks for no smaller number until
-// it has seen the load for a while.
+// scaling holds the latest recommendation and its history. It is soft state, so a new leader
+// recommends no scale-down until it has observed the load for a while.
 type scaling struct {
 	mu      sync.Mutex // guards the fields below
 	history *scale.History
 	advice  scaleAdvice
 }
 
-// scaleAdvice is the answer of GET /v1/scale.
+// scaleAdvice is the response to GET /v1/scale.
 type scaleAdvice struct {
 	AsOf   time.Time      `json:"asOf"`
 	Groups []scale.Advice `json:"groups"`
@@ -97,13 +96,12 @@ func (g *grpcService) Scale(ctx context.Context, r *pb.ScaleRequest) (*pb.ScaleR
 	return res, api.ToStatus(err)
 }
 
-// keepScaling looks at the load now and then until ctx ends.
+// keepScaling updates the recommendation until ctx is done. It runs on the leader.
 func (c *Controller) keepScaling(ctx context.Context) {
 	c.scaling.mu.Lock()
 	c.scaling.history, c.scaling.advice = &scale.History{}, scaleAdvice{}
 	c.scaling.mu.Unlock()
-	// Instances report within a lease; what was heard of only some would look like
-	// a small cluster.
+	// Wait one lease first. Before all instances have reported, the cluster looks too small.
 	for wait := c.cfg.Lease; sleep(ctx, c.ctx, wait); wait = scalingPeriod {
 		c.lookAtLoad(c.State(), c.leases.all())
 	}
@@ -149,8 +147,8 @@ func (x *groupIndex) of(role, tenant string) *scale.Group {
 	return &x.groups[i]
 }
 
-// scaleGroups sums up what was observed, by role and tenant. A tenant that only tables
-// name is there too: it needs its first instance.
+// scaleGroups aggregates observations by role and tenant. It includes tenants that have tables but
+// no instances yet.
 func scaleGroups(st *state.State, observed map[string]observation) []scale.Group {
 	x := &groupIndex{at: map[[2]string]int{}}
 	tenants := map[uint32]string{}
@@ -199,7 +197,7 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 	return in
 }
 
-// desired shows the advice as metrics, at the leader.
+// desired exports the recommendation on the leader.
 type desired struct{ c *Controller }
 
 var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",

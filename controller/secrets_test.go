@@ -22,8 +22,7 @@ const secretTable = `{"tableName":"events","tableType":"REALTIME",
 
 func secretConfig(index string) string { return strings.Replace(secretTable, "INDEX", index, 1) }
 
-// TestSecretsOfTables looks for the password of a stream in everything that can
-// be asked of a controller, and in its log.
+// A stream password appears in no response and no log line.
 func TestSecretsOfTables(t *testing.T) { testutil.VirtualTime(t, testSecretsOfTables) }
 
 func testSecretsOfTables(t *testing.T) {
@@ -53,7 +52,7 @@ func testSecretsOfTables(t *testing.T) {
 		}
 	}
 
-	// What was shown can be sent back, changed elsewhere.
+	// A redacted config can be edited and submitted again.
 	var shown struct{ REALTIME json.RawMessage }
 	n.get(t, "/tables/events", &shown)
 	if !strings.Contains(string(shown.REALTIME), `"sasl.jaas.config":"********"`) {
@@ -82,7 +81,7 @@ func testSecretsOfTables(t *testing.T) {
 	checkWatch(t, n, tab)
 }
 
-// checkWatch expects secrets only for those that ask for them.
+// checkWatch checks that only watchers that request secrets receive them.
 func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 	t.Helper()
 	enough := errors.New("enough")
@@ -108,7 +107,7 @@ func checkWatch(t *testing.T, n *testNode, tab *pb.Table) {
 	}
 }
 
-// A table that was stored with its secrets inside shows them no more.
+// Secrets that an older release stored inline are redacted.
 func TestSecretsOfOldTables(t *testing.T) {
 	old := &pb.Table{Name: "events", ConfigJson: []byte(secretConfig(""))}
 	if shown := api.WithoutSecrets(old); strings.Contains(string(shown.ConfigJson), "hunter2") || shown == old {

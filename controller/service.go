@@ -28,8 +28,7 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 	return &pb.RegisterResponse{ClusterId: c.State().ClusterID, LeaseMillis: c.cfg.Lease.Milliseconds(), Index: res.Index}, nil
 }
 
-// Heartbeat implements api.Controller. Only the leader keeps it; others pass it
-// on.
+// Heartbeat records a heartbeat. A follower forwards it to the leader.
 func (c *Controller) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
@@ -90,7 +89,7 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	return c.node.Watch(ctx, r.GetFromIndex(), of, f)
 }
 
-// withoutSecrets returns an event whose tables have none. It does not change ev.
+// withoutSecrets returns ev with table secrets removed. It does not modify ev.
 func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	out := ev
 	for i, change := range ev.Changes {
@@ -111,8 +110,8 @@ func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	return out
 }
 
-// shownChange returns a change without secrets, itself when it has none. Of old
-// definitions watchers need to know only that they exist.
+// shownChange returns change without secrets, copying it only if necessary. It omits the documents
+// of old table versions.
 func shownChange(change *pb.Change) *pb.Change {
 	if v := change.GetTableVersion(); v != nil {
 		return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_TableVersion{TableVersion: &pb.TableVersion{
@@ -154,8 +153,8 @@ func (c *Controller) EndSegment(ctx context.Context, r *pb.EndSegmentRequest) (*
 	return out, nil
 }
 
-// PublishSegment implements api.Controller. A file that differs from the
-// committed one is refused with ErrConflict and noted in the segment.
+// PublishSegment implements api.Controller. A file that differs from the committed one is recorded
+// as a conflict and rejected with api.ErrConflict.
 func (c *Controller) PublishSegment(ctx context.Context, r *pb.PublishSegmentRequest) (*pb.SegmentResponse, error) {
 	out := &pb.SegmentResponse{}
 	err := c.complete(ctx, r.GetProtocolVersion(), &pb.Command{
@@ -213,7 +212,7 @@ func (c *Controller) ServeSegments(ctx context.Context, r *pb.ServeSegmentsReque
 	}}})
 }
 
-// complete proposes a step of a segment's completion and decodes its answer.
+// complete proposes a segment completion command and decodes its result into out.
 func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Command, out proto.Message) error {
 	if err := api.CheckVersion(version); err != nil {
 		return err
@@ -225,7 +224,7 @@ func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Comma
 	return proto.Unmarshal(res.Result, out)
 }
 
-// PurgeSegments tells that the deep-store copies of deleted segments are gone.
+// PurgeSegments records that the deep store files of deleted segments have been removed.
 func (c *Controller) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
 	return c.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
 }

@@ -14,8 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/resource"
 )
 
-// The cluster settings: those that override Config.ReassignGrace, LoadExpiry and
-// RetiredKeep, and what becomes of segments with impossible times.
+// Names of cluster settings. The durations override the defaults in controller.Config.
 const (
 	settingGrace       = "alluvium.reassign.grace"
 	settingLoadExpiry  = "alluvium.load.expiry"
@@ -24,7 +23,7 @@ const (
 	settingDoubtful    = "alluvium.retention.doubtful"
 )
 
-// settings are the cluster settings that exist, each with its check.
+// settings maps each cluster setting to its validator.
 var settings = map[string]func(value string) error{
 	settingGrace:       checkDuration,
 	settingLoadExpiry:  checkDuration,
@@ -68,8 +67,7 @@ func checkRule(name, value string) error {
 	return err
 }
 
-// settingCheck returns the check of a cluster setting, nil if there is none of that
-// name. Rules about statements have names of their own.
+// settingCheck returns the validator of a cluster setting, or nil for an unknown name.
 func settingCheck(name string) func(value string) error {
 	for prefix, check := range prefixedSettings {
 		// The other checks reject an empty name themselves.
@@ -88,7 +86,7 @@ func checkDuration(v string) error {
 	return nil
 }
 
-// grace is how long after its lease ended a server's segments stay its own.
+// grace returns how long a server keeps its segments after its lease expires.
 func (c *Controller) grace(st *state.State) time.Duration {
 	return durationSetting(st, settingGrace, c.cfg.ReassignGrace)
 }
@@ -102,7 +100,7 @@ func (c *Controller) snapshotRetention(st *state.State, tab *pb.Table) time.Dura
 	return durationSetting(st, settingSnapshots, durationSetting(st, settingRetiredKeep, c.cfg.RetiredKeep))
 }
 
-// durationSetting returns a cluster setting, def where it is not set.
+// durationSetting returns the value of a duration setting, or def if it is unset.
 func durationSetting(st *state.State, name string, def time.Duration) time.Duration {
 	if d, err := time.ParseDuration(st.Setting(name)); err == nil {
 		return d

@@ -7,10 +7,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// noteShown tells in assignments of consuming segments how many rows queries may
-// have seen on the lost servers, as far as these reported to this leader: the new
-// ones read the segments again, and no count is to go back meanwhile. Voters that
-// do not know of it are spared.
+// noteShown records how many rows the previous replicas exposed to queries. The new replicas
+// re-ingest the segment, and use the watermark to keep reads monotonic. It is omitted if a voter
+// does not support it.
 func (c *Controller) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
 	reports := c.leases.all()
 	for _, a := range moves {
@@ -25,7 +24,7 @@ func (c *Controller) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
 	}
 }
 
-// shownRows returns the most rows that a former replica showed.
+// shownRows returns the highest row count that a departing replica exposed.
 func shownRows(reports map[string]observation, a *pb.Assignment) (rows uint64) {
 	for _, id := range a.Expected {
 		for _, r := range reports[id].beat.GetConsumers() {

@@ -6,8 +6,7 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// What a lost server showed of a segment goes with it; what those that stay have
-// does not matter.
+// Only departing replicas contribute to the read watermark.
 func TestShownRows(t *testing.T) {
 	beat := func(segment string, rows uint64) observation {
 		return observation{beat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}

@@ -10,8 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestSilence lets a server with a consuming partition fall silent, and expects
-// that nothing pretends to know how it does.
+// The status of an unresponsive server's partition is reported as unknown.
 func TestSilence(t *testing.T) { testutil.VirtualTime(t, testSilence) }
 
 func testSilence(t *testing.T) {

@@ -11,7 +11,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// clusterStatus is how the cluster is.
 type clusterStatus struct {
 	AsOf      int64        `json:"asOfMillis"`
 	ClusterID string       `json:"clusterId"`
@@ -20,12 +19,11 @@ type clusterStatus struct {
 	Roles     []roleStatus `json:"roles"`
 	Tenants   int          `json:"tenants"`
 	Tables    int          `json:"tables"`
-	// Sums are those of all tables: rows and bytes, lag and freshness of the partition
-	// that is farthest behind.
+	// Sums totals all tables. Lag and freshness are the maximums.
 	Sums      tableInfo `json:"sums"`
 	DiskUsed  uint64    `json:"diskUsedBytes"` // of servers, 0 unknown
 	DiskTotal uint64    `json:"diskTotalBytes"`
-	// Problems are at most 50, the gravest first; ProblemCount is that of all.
+	// Problems lists up to maxProblems entries, severe ones first. ProblemCount is the total.
 	Problems     []problemInfo `json:"problems"`
 	ProblemCount int           `json:"problemCount"`
 }
@@ -36,7 +34,7 @@ type roleStatus struct {
 	All  int    `json:"all"`
 }
 
-// problemInfo is something that somebody should look after.
+// problemInfo is a condition that needs an operator's attention.
 type problemInfo struct {
 	Kind    string `json:"kind" enum:"cluster,instance,table,job"`
 	Subject string `json:"subject"`
@@ -99,14 +97,13 @@ func (c *Controller) problems(st *state.State, sum *summary, observed map[string
 	return append(out, c.failedJobs(st)...)
 }
 
-// aboutAnother tells that a part of an instance's health is that of a table or of another
-// instance, which have problems of their own.
+// aboutAnother reports whether a health component describes a table or another instance.
 func aboutAnother(part string) bool {
 	kind, _, several := strings.Cut(part, " ")
 	return several && (kind == "instance" || kind == "table" || kind == "stream" || kind == "copies")
 }
 
-// diskAlarm is the share of a disk from which on it is a problem.
+// diskAlarm is the disk utilization above which a problem is reported.
 const diskAlarm = 0.85
 
 func instanceProblems(in *pb.Instance, o observation) (out []problemInfo) {

@@ -14,17 +14,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// streamCheckTime bounds the question whether a stream can be read, over all
-// servers that are asked.
+// streamCheckTime limits a request about a stream, across all servers tried.
 const streamCheckTime = 10 * time.Second
 
-// skipStreamCheck is the value of Pinot's parameter validationTypesToSkip that
-// makes a table although its stream does not answer.
+// skipStreamCheck is the value of validationTypesToSkip that disables the stream check.
 const skipStreamCheck = "STREAM"
 
-// checkStream refuses a table whose stream can never be read. Controllers do not
-// talk to streams, and may not reach them: a server is asked. What may come right
-// by itself is a warning.
+// checkStream checks the stream of d, unless the request sets validationTypesToSkip.
 func (c *Controller) checkStream(r *http.Request, d *definition) error {
 	skip := strings.Split(strings.ToUpper(r.URL.Query().Get("validationTypesToSkip")), ",")
 	if slices.Contains(skip, skipStreamCheck) || slices.Contains(skip, "ALL") {
@@ -37,7 +33,9 @@ func (c *Controller) checkStream(r *http.Request, d *definition) error {
 	return err
 }
 
-// checkStreamOf is checkStream where nobody can ask for less.
+// checkStreamOf rejects a table whose stream is permanently unreadable, and adds transient errors
+// to the warnings of d. A server runs the check, because controllers may have no route to the
+// stream.
 func (c *Controller) checkStreamOf(ctx context.Context, d *definition) error {
 	if d.config.Stream == nil {
 		return nil
@@ -60,8 +58,8 @@ func (c *Controller) checkStreamOf(ctx context.Context, d *definition) error {
 	return nil
 }
 
-// checkNewStream checks the stream of a changed config, where it is another one or
-// is read otherwise: other changes don't need it to answer.
+// checkNewStream checks the stream only if its config changes, so that other changes work during a
+// stream outage.
 func (c *Controller) checkNewStream(r *http.Request, tab *pb.Table, d *definition) error {
 	if same, err := sameStream(tab, d); err != nil || same {
 		return err
@@ -74,7 +72,7 @@ func sameStream(tab *pb.Table, d *definition) (bool, error) {
 	return err == nil && reflect.DeepEqual(def.Config.Stream, d.config.Stream), err
 }
 
-// askStream asks a server whether it can read a stream, and for some of its records.
+// askStream has a server connect to a stream and read up to sample records.
 func (c *Controller) askStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
 	defer cancel()
@@ -86,7 +84,7 @@ func (c *Controller) askStream(ctx context.Context, config []byte, sample uint32
 	return res, err
 }
 
-// askServers asks one live server after the other until one answers.
+// askServers calls ask on each live server until one call succeeds.
 func (c *Controller) askServers(ctx context.Context, ask func(pb.ServerClient) error) error {
 	observed := c.observed(ctx)
 	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))

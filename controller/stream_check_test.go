@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// tester is a server that only says how a stream is.
+// tester is a server that implements only CheckStream.
 type tester struct {
 	pb.UnimplementedServerServer
 	answer *pb.CheckStreamResponse
@@ -25,7 +25,7 @@ func (s *tester) CheckStream(context.Context, *pb.CheckStreamRequest) (*pb.Check
 	return s.answer, nil
 }
 
-// TestStreamIsCheckedByAServer has a server that refuses, warns and agrees.
+// TestStreamIsCheckedByAServer covers errors, warnings and success.
 func TestStreamIsCheckedByAServer(t *testing.T) {
 	testutil.VirtualTime(t, testStreamIsCheckedByAServer)
 }
@@ -72,7 +72,7 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 	}
 }
 
-// checkSuggestedStream has a table proposed for the records that a server reads.
+// checkSuggestedStream requests a table suggestion for sampled records.
 func checkSuggestedStream(t *testing.T, n *testNode, s *tester, bad *pb.CheckStreamResponse) {
 	n.Controller.cfg.DataDir = t.TempDir()
 	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, stream map[string]string) (*Suggestion, error) {

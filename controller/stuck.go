@@ -10,12 +10,12 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 )
 
-// stateStuck is what a server reports of a consumer that stands still although its
-// stream has records, also after the stream was opened anew.
+// stateStuck is the state of a consumer that makes no progress despite available records and a
+// reconnect.
 const stateStuck = "STUCK"
 
-// stuckRest is how long a partition stays where a stuck consumer was moved to: if it
-// is stuck there too, no server is at fault.
+// stuckRest is the minimum time between moves of a partition. If it stalls again, the server was
+// not the cause.
 const stuckRest = 15 * time.Minute
 
 // stuckMoves remembers which partitions were moved, and when.
@@ -24,7 +24,7 @@ type stuckMoves struct {
 	at map[[2]uint32]time.Time
 }
 
-// rested tells whether a partition may be moved now, and notes that it is.
+// rested reports whether a partition may be moved now, and if so starts its cooldown.
 func (m *stuckMoves) rested(table, partition uint32, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -16,8 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// summaryRoutes tell how the cluster is, in answers that stay small however many tables
-// and segments it has.
+// summaryRoutes returns the routes whose responses stay small in large clusters.
 func (c *Controller) summaryRoutes() []route {
 	return []route{
 		{method: "GET", path: "/v1/status", summary: "Get a cluster summary: instance status, data size and problems", out: clusterStatus{}, handle: c.getStatus},
@@ -28,7 +27,6 @@ func (c *Controller) summaryRoutes() []route {
 	}
 }
 
-// instanceInfos is the answer of GET /v1/instances.
 type instanceInfos struct {
 	Instances []instanceInfo `json:"instances"`
 }
@@ -42,25 +40,25 @@ func (c *Controller) instanceInfos(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// summary is what is told of all tables together.
+// summary holds the size and health of all tables. It is shared and must not be modified.
 type summary struct {
 	at     time.Time
 	tables []tableInfo // by name
 	sum    tableInfo
 }
 
-// summaries keeps the latest summary: making one looks at all tables and reports.
+// summaries caches the summary, which takes a scan of all tables and reports.
 type summaries struct {
-	mu   sync.Mutex // guards the fields below, and lets one be made at a time
+	mu   sync.Mutex // also held while computing a summary
 	last *summary
 	took time.Duration
 }
 
-// summaryShare is how much longer a summary is used than it took to make: small
-// clusters get a new one for each request.
+// summaryShare is the cache lifetime as a multiple of the computation time. It caps the cost at a
+// tenth of a core.
 const summaryShare = 10
 
-// summed returns a summary of about now.
+// summed returns a recent summary of all tables.
 func (c *Controller) summed(ctx context.Context) *summary {
 	s := &c.summaries
 	s.mu.Lock()
@@ -93,7 +91,6 @@ func (c *Controller) sumUp(ctx context.Context) *summary {
 	return out
 }
 
-// add makes t the sum of it and another table.
 func (t *tableInfo) add(o *tableInfo) {
 	t.Segments, t.Consuming, t.Uncounted = t.Segments+o.Segments, t.Consuming+o.Consuming, t.Uncounted+o.Uncounted
 	t.Rows, t.Bytes, t.RowsPerSecond = t.Rows+o.Rows, t.Bytes+o.Bytes, t.RowsPerSecond+o.RowsPerSecond
@@ -120,7 +117,7 @@ func supersededRows(st *state.State, observed map[string]observation) map[uint32
 	return byTable
 }
 
-// unsealedReports is reportsOf without the segments whose rows the state knows.
+// unsealedReports groups the reports of live instances by segment, omitting sealed segments.
 func unsealedReports(observed map[string]observation) map[string][]observedReport {
 	out := map[string][]observedReport{}
 	for id, o := range observed {
@@ -136,7 +133,7 @@ func unsealedReports(observed map[string]observation) map[string][]observedRepor
 	return out
 }
 
-// consumption is what the consumers of a table report, the best replica of each partition.
+// consumption holds the report of the most advanced replica of each partition of a table.
 type consumption map[uint32]*pb.ConsumerReport
 
 func consumptionOf(observed map[string]observation) map[uint32]consumption {
@@ -159,8 +156,8 @@ func consumptionOf(observed map[string]observation) map[uint32]consumption {
 	return out
 }
 
-// sums returns how fast rows arrive, and how far the partition is behind that is
-// farthest; -1 for what nobody knows.
+// sums returns the total rows per second, and the maximum lag and freshness in milliseconds (-1 if
+// unknown).
 func (c consumption) sums() (rate float64, lag, freshness int64) {
 	lag, freshness = -1, -1
 	for _, r := range c {
@@ -170,10 +167,9 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 	return rate, lag, freshness
 }
 
-// tablePage is a part of the tables.
 type tablePage struct {
 	AsOf   int64       `json:"asOfMillis"`
-	Total  int         `json:"total"` // that were asked for, on all pages
+	Total  int         `json:"total"` // matches across all pages
 	Tables []tableInfo `json:"tables"`
 }
 
@@ -212,7 +208,7 @@ func hasWords(name string, words []string) bool {
 	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(name, w) })
 }
 
-// sortBy sorts as a parameter says; without one rows stay as they are.
+// sortBy sorts rows by the key by, descending if it starts with "-". An empty key keeps the order.
 func sortBy[T any](rows []T, by string, orders map[string]func(a, b *T) int) error {
 	if by == "" {
 		return nil
@@ -231,7 +227,7 @@ func sortBy[T any](rows []T, by string, orders map[string]func(a, b *T) int) err
 	return nil
 }
 
-// pageOf returns the part of a list that offset and limit ask for; def 0 is no limit.
+// pageOf applies the offset and limit parameters. def is the default limit, and 0 means unlimited.
 func pageOf[T any](r *http.Request, rows []T, def int) ([]T, error) {
 	offset, err := countParam(r, "offset", 0)
 	if err != nil {

@@ -72,7 +72,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 	segments("limit=1&sort=-created", 2, 1)
 	segments("search=events__0", 1, 1)
 	segments("status=durable", 0, 0)
-	segments("faulty=true", 1, 1) // nobody reports that of partition 1
+	segments("faulty=true", 1, 1) // partition 1 has no report
 
 	var st clusterStatus
 	n.get(t, "/v1/status", &st)

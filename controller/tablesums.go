@@ -11,26 +11,25 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// tableSums adds up the segments of each table. It follows the state by what changed:
-// to read all segments of a large cluster takes seconds.
+// tableSums maintains per-table totals incrementally, because scanning all segments of a large
+// cluster takes seconds.
 type tableSums struct {
 	mu     sync.Mutex   // guards the fields below
-	seen   *state.State // that the sums are of; nil before the first
+	seen   *state.State // the state that the totals reflect, initially nil
 	tables map[uint32]*segmentSums
 }
 
-// segmentSums are of the segments that queries see.
+// segmentSums totals a table's visible segments.
 type segmentSums struct {
 	segments  int
 	sealed    rowsAndBytes
-	consuming map[string]rowsAndBytes // by name; their servers may know of more
+	consuming map[string]rowsAndBytes // by name; servers may have more rows
 }
 
 // rowsAndBytes is the size of segments. rows includes the deleted rows.
 type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 
-// followPeriod is how often sums follow the state while nobody asks: what changed since
-// is then little, and no old state is kept for long.
+// followPeriod is the background update interval. It keeps each diff small and releases old states.
 const followPeriod = 10 * time.Second
 
 func (c *Controller) keepSums() {
@@ -39,7 +38,7 @@ func (c *Controller) keepSums() {
 	}
 }
 
-// table returns the sums of a table in a state; they are the caller's.
+// table returns a copy of a table's totals in st.
 func (t *tableSums) table(st *state.State, id uint32) segmentSums {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,7 +52,7 @@ func (t *tableSums) table(st *state.State, id uint32) segmentSums {
 	return out
 }
 
-// follow brings the sums to a state, which may be an earlier one. t.mu is held.
+// follow brings the totals to st, which may be an older state. The caller holds t.mu.
 func (t *tableSums) follow(st *state.State) {
 	if t.seen == st {
 		return
@@ -84,7 +83,7 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	case consumes:
 		of.consuming[s.Name] = rowsAndBytes{s.Rows, api.DeadRows(s), s.Bytes}
 	default:
-		of.sealed.rows += uint64(n) * s.Rows // -1 takes away: sums wrap around
+		of.sealed.rows += uint64(n) * s.Rows // n = -1 subtracts by unsigned wraparound
 		of.sealed.deleted += uint64(n) * api.DeadRows(s)
 		of.sealed.bytes += uint64(n) * s.Bytes
 	}
@@ -93,13 +92,13 @@ func (t *tableSums) count(s *pb.Segment, n int) {
 	}
 }
 
-// lostSegments are segments of a table that only silent servers have.
+// lostSegments counts a table's segments whose replicas are all unresponsive.
 type lostSegments struct {
 	n     int
 	first *pb.Segment
 }
 
-// lostByTable finds them. Its time follows from what silent servers hold.
+// lostByTable finds lost segments, scanning only the segments of unresponsive servers.
 func lostByTable(st *state.State, observed map[string]observation) map[uint32]*lostSegments {
 	out := map[uint32]*lostSegments{}
 	for id, o := range observed {
@@ -132,7 +131,7 @@ func allSilent(ids []string, observed map[string]observation) bool {
 	return true
 }
 
-// problem says that queries fail, "" when nothing is lost.
+// problem describes the outage, or returns "" if l is nil.
 func (l *lostSegments) problem(observed map[string]observation) string {
 	if l == nil {
 		return ""
@@ -141,8 +140,7 @@ func (l *lostSegments) problem(observed map[string]observation) string {
 	return fmt.Sprintf("queries fail because %d of the segments are unavailable: %s %s", l.n, id, observed[id].silence())
 }
 
-// unserved says which segments of a table are on silent servers alone, so that queries
-// fail, "" when none are.
+// unserved describes a table's segments without a responsive replica, or returns "".
 func unserved(st *state.State, tab *pb.Table, observed map[string]observation) string {
 	return lostByTable(st, observed)[tab.Id].problem(observed)
 }

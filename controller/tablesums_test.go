@@ -11,8 +11,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// stateOf makes a state with n segments, a thousand a table. Those whose number keep
-// refuses are missing, the last of each table consumes.
+// stateOf builds a state with n segments, 1,000 per table, omitting those for which keep is false.
+// The last segment of each table is consuming.
 func stateOf(t *testing.T, n int, keep func(int) bool) *state.State {
 	t.Helper()
 	st, err := state.Of(func(yield func(*pb.SnapshotRecord) bool) {
@@ -37,8 +37,8 @@ func stateOf(t *testing.T, n int, keep func(int) bool) *state.State {
 	return st
 }
 
-// Sums follow the state forwards and backwards. ALLUVIUM_SEGMENTS names another number
-// of segments, to see how long that takes.
+// Totals follow the state in both directions. ALLUVIUM_SEGMENTS overrides the segment count, for
+// timing.
 func TestTableSums(t *testing.T) {
 	n, _ := strconv.Atoi(os.Getenv("ALLUVIUM_SEGMENTS"))
 	n = max(n, 5000)

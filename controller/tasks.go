@@ -15,7 +15,7 @@ import (
 
 var _ api.Tasks = (*Controller)(nil)
 
-// LeaseUnits implements api.Tasks. The leader knows who works on what.
+// LeaseUnits leases subtasks to a minion. A follower forwards the call.
 func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (c *Controller) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 	return u, nil
 }
 
-// segmentsNamed returns those of some segments that are there.
+// segmentsNamed returns the named segments that exist.
 func segmentsNamed(st *state.State, names []string) (out []*pb.Segment) {
 	for _, name := range names {
 		if seg := st.Segment(name); seg != nil {
@@ -128,7 +128,8 @@ func segmentsNamed(st *state.State, names []string) (out []*pb.Segment) {
 	return out
 }
 
-// ReportUnit implements api.Tasks.
+// ReportUnit records a subtask's progress or result and renews its lease. A follower forwards the
+// call.
 func (c *Controller) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
@@ -193,8 +194,8 @@ func (c *Controller) placeSwapped(st *state.State, s *pb.StageSwap) {
 	}
 }
 
-// taskStep is the step of jobs that are tasks: attempts whose workers fell silent are
-// given up, and those that are built and loaded by the servers become visible.
+// taskStep is the job step of tasks. It fails attempts whose lease has expired, and commits
+// attempts whose output servers have loaded.
 func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
@@ -216,8 +217,8 @@ func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job)
 	return tasks.Step(c.State(), job, plan), nil
 }
 
-// swap puts what an attempt made in the place of the old segments once the servers
-// have it. What was overtaken by another change is given up.
+// swap commits an attempt once servers have loaded its output, or aborts it after a conflicting
+// change.
 //
 // A built attempt has no lease, so swap must end every attempt that cannot succeed: one whose
 // output the servers keep failing to load, and one whose commit is rejected.
@@ -233,7 +234,7 @@ func (c *Controller) swap(ctx context.Context, st *state.State, job *pb.Job, l *
 	done, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
 	if errors.Is(err, api.ErrConflict) {
 		if c.State().JobNumbered(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
-			return nil // it rests, or endSwaps sees to it
+			return nil // paused, or endSwaps will abort it
 		}
 		_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		return err
@@ -262,7 +263,7 @@ func loadFailure(st *state.State, l *pb.Load, observed map[string]observation) s
 	return ""
 }
 
-// endSwaps gives up the attempts of tasks that are over: those that were cancelled.
+// endSwaps aborts the open attempts of cancelled or finished tasks.
 func (c *Controller) endSwaps(ctx context.Context) error {
 	st := c.State()
 	for l := range st.Loads() {
@@ -294,7 +295,7 @@ func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (
 	return res, api.ToStatus(err)
 }
 
-// tasksPeriod is how often the leader looks for work.
+// tasksPeriod is the default of Config.TasksPeriod.
 const tasksPeriod = 20 * time.Second
 
 func init() {
@@ -305,12 +306,12 @@ func init() {
 	settings[tasks.SettingMergeAge] = checkDuration
 }
 
-// keepTasks begins the tasks that are due until ctx ends.
+// keepTasks starts tasks as they become due, until ctx is done. It runs on the leader.
 func (c *Controller) keepTasks(ctx context.Context) {
 	for sleep(ctx, c.ctx, c.cfg.TasksPeriod) {
 		st := c.State()
 		if !c.hasMinion(ctx, st) {
-			continue // jobs would hold their tables and get nowhere
+			continue // jobs would lock tables without making progress
 		}
 		if err := c.endForgotten(ctx, st); err != nil && ctx.Err() == nil {
 			c.log.Warn("could not seal segments with expired history", "err", err)
@@ -324,7 +325,7 @@ func (c *Controller) keepTasks(ctx context.Context) {
 	}
 }
 
-// hasMinion tells whether anybody could work on a task.
+// hasMinion reports whether any minion is alive.
 func (c *Controller) hasMinion(ctx context.Context, st *state.State) bool {
 	observed := c.observed(ctx)
 	for in := range st.Instances() {

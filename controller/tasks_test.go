@@ -34,7 +34,7 @@ func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 	}
 }
 
-// A minion that falls silent loses its piece, and whatever it still says is refused.
+// An unresponsive minion loses its subtask, and its later reports are rejected.
 func TestSilentMinionLosesItsPiece(t *testing.T) {
 	testutil.VirtualTime(t, testSilentMinionLosesItsPiece)
 }
@@ -75,7 +75,7 @@ func testSilentMinionLosesItsPiece(t *testing.T) {
 	if other := lease("Minion_b_1"); other != nil {
 		t.Errorf("two minions have the same piece: %v", other)
 	}
-	ahead.Add(int64(time.Minute)) // the lease of the piece is over; it rests a moment
+	ahead.Add(int64(time.Minute)) // past the lease; a backoff follows
 	eventually(t, "the piece waits again", func() bool {
 		var states map[string]string
 		n.json(t, "GET", "/tasks/subtask/"+task+"/state", "", &states)
@@ -116,7 +116,7 @@ func testSilentMinionLosesItsPiece(t *testing.T) {
 	}
 }
 
-// mergeWait is longer than segments rest before they are merged.
+// mergeWait exceeds the minimum age for merging.
 const mergeWait = 20 * time.Minute
 
 // json sends a request that must succeed and decodes the answer, unless out is nil.
@@ -133,7 +133,7 @@ func (n *testNode) json(t *testing.T, method, path, body string, out any) {
 	}
 }
 
-// Files that somebody needs, or may be about to need, are no orphans.
+// Referenced files and uploads in progress are not orphans.
 func TestOrphans(t *testing.T) { testutil.VirtualTime(t, testOrphans) }
 
 func testOrphans(t *testing.T) {

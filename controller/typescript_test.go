@@ -15,8 +15,8 @@ import (
 // typesOfUI is the file with the API's types that the web pages are compiled with.
 const typesOfUI = "ui/app/src/api/schema.ts"
 
-// The pages are compiled against the API as it is: a call that is gone, or a field
-// with another name, is an error of their build.
+// The console compiles against generated types, so a removed route or renamed field breaks its
+// build.
 func TestUITypes(t *testing.T) { testutil.VirtualTime(t, testUITypes) }
 
 func testUITypes(t *testing.T) {
@@ -96,7 +96,7 @@ func tsType(schema map[string]any, indent string) string {
 	if ref, ok := schema["$ref"].(string); ok {
 		return strings.TrimPrefix(ref, "#/components/schemas/")
 	}
-	if all, ok := schema["allOf"].([]any); ok { // what may be null
+	if all, ok := schema["allOf"].([]any); ok { // nullable
 		return tsType(all[0].(map[string]any), indent) + " | null"
 	}
 	if values, ok := schema["enum"].([]any); ok {

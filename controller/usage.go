@@ -10,14 +10,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 )
 
-// storageSource is the source of what leaders report. Its numbers are the seconds since 1970 up to
-// which storage is charged, so that a new leader goes on where the last one was.
+// storageSource identifies the leader's usage reports. Their sequence number is the Unix time up to
+// which storage is charged, so a new leader resumes there.
 const storageSource = "storage"
 
-// storagePerTable makes clusters with many tables look less often: every ten minutes with 10,000.
+// storagePerTable scales the interval with the table count: ten minutes for 10,000 tables.
 const storagePerTable = 60 * time.Millisecond
 
-// keepUsage charges tables for what they hold, as long as this controller leads.
+// keepUsage records storage usage until ctx is done. It runs on the leader.
 func (c *Controller) keepUsage(ctx context.Context) {
 	for wait := metering.Period; sleep(ctx, ctx, wait); {
 		tables, err := c.chargeStorage(ctx, c.cfg.Now())
@@ -28,13 +28,13 @@ func (c *Controller) keepUsage(ctx context.Context) {
 	}
 }
 
-// chargeStorage charges what tables hold now for the time since they were last charged, and returns
-// how many of them hold something.
+// chargeStorage charges the current table sizes for the time since the last charge. It returns the
+// number of non-empty tables.
 func (c *Controller) chargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
 	st := c.State()
 	from := time.Unix(int64(st.UsageReported(storageSource)), 0)
 	now = now.Truncate(time.Second)
-	if now.Sub(from) > time.Hour { // nothing was held, or the cluster did not run
+	if now.Sub(from) > time.Hour { // the cluster was empty or down
 		from = now.Add(-metering.Period)
 	}
 	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
@@ -45,7 +45,7 @@ func (c *Controller) chargeStorage(ctx context.Context, now time.Time) (tables i
 		}
 		def, err := api.DecodeTable(tab)
 		if err != nil {
-			continue // its health tells
+			continue // reported by the health check
 		}
 		tables++
 		for at := from; at.Before(now); at = at.Truncate(time.Hour).Add(time.Hour) {

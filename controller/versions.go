@@ -12,8 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// halted returns why this controller follows the cluster no more, as a refusal
-// of requests; nil while it does.
+// halted returns a 503 error if this controller has stopped applying the log.
 func (c *Controller) halted() error {
 	if c.node == nil || c.node.Halted() == nil {
 		return nil
@@ -21,9 +20,8 @@ func (c *Controller) halted() error {
 	return api.Errorf(http.StatusServiceUnavailable, "%v", c.node.Halted())
 }
 
-// tooNew sets the version of a command, and returns the refusal of one that
-// some voter does not know yet: it would stop there. It may be asked for again
-// when they were upgraded.
+// tooNew sets a command's version. It returns a retryable rejection if a voter does not support the
+// command and would halt on it.
 func (c *Controller) tooNew(cmd *pb.Command) *pb.ApplyResponse {
 	if err := c.node.Halted(); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
@@ -57,9 +55,8 @@ func (c *Controller) hasUnregisteredVoter() bool {
 	return false
 }
 
-// commandLevel returns the newest version of commands that all voters know, and
-// names those that know no newer one. A voter tells its version when it
-// registers; those that never did are of the first release.
+// commandLevel returns the highest command version that all voters support, and the voters at that
+// version. An unregistered voter counts as version 1.
 func commandLevel(voters map[string]string, self string, st *state.State) (level uint32, behind []string) {
 	level = state.CommandVersion
 	for id := range voters {
@@ -80,8 +77,8 @@ func commandLevel(voters map[string]string, self string, st *state.State) (level
 	return level, behind
 }
 
-// tooEarly refuses to have temporal tables forget, or old commits become runs, while brokers or servers run that know
-// neither: they would answer from a part of the past. The same goes for the audit, and for continueOnError.
+// tooEarly rejects commands that enable a feature before all brokers and servers support it. An old
+// broker would, for example, ignore privileges or read partly expired history.
 func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 	if asksLenience(cmd) {
 		if err := c.allKnowLenience(); err != nil {
@@ -106,7 +103,8 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 	return nil
 }
 
-// allKnowHorizons returns an error that names a running broker or server for which it is too early.
+// allKnowHorizons returns an error that names a live broker or server without support for history
+// retention.
 func (c *Controller) allKnowHorizons() error {
 	for in := range c.State().Instances() {
 		if !api.KnowsHorizons(in) && c.leases.silent(in.Id) <= c.leases.lease {
@@ -116,9 +114,9 @@ func (c *Controller) allKnowHorizons() error {
 	return nil
 }
 
-// allKnow refuses something new while an instance runs a release that does not know it. One that is away
-// counts, for it would come back with that release. Controllers are asked as voters: see tooNew.
-// An instance that was announced but never started has no release yet, and does not count.
+// allKnow returns a 503 error unless knows is true for every broker, server and minion. Offline
+// instances count, because they would return with the same version; instances that never started do
+// not. Controllers are covered by command versions.
 func (c *Controller) allKnow(what string, knows func(*pb.Instance) bool) error {
 	for in := range c.State().Instances() {
 		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !neverStarted(in) && !knows(in) {
@@ -128,8 +126,8 @@ func (c *Controller) allKnow(what string, knows func(*pb.Instance) bool) error {
 	return nil
 }
 
-// knowsSharedFiles tells a release with clones, tiers in S3 and encryption by table, which came together with a
-// form of segments.
+// knowsSharedFiles reports whether an instance supports clones, S3 tiers and per-table encryption,
+// which shipped with one segment format.
 func knowsSharedFiles(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatStripes }
 
 func knowsVectors(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatVectors }

@@ -32,7 +32,7 @@ func TestCommandLevel(t *testing.T) {
 	f(state.CommandVersion, "a")
 }
 
-// TestRefusesWhatVotersDoNotKnow proposes a command of a later release.
+// A command from a later release is rejected.
 func TestRefusesWhatVotersDoNotKnow(t *testing.T) {
 	testutil.VirtualTime(t, testRefusesWhatVotersDoNotKnow)
 }

@@ -16,10 +16,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A materialized view that has rows of its own must not outlast the key of a table that they are made of. So it is
-// locked whenever one of these tables is, and is encrypted as one of them is: it follows when that gets another key.
+// A materialized view must not stay readable after a source table's key is revoked. It is therefore
+// locked with its sources, and inherits the key of one of them.
 
-// viewSources returns the tables that views read, also through other views, by the id of the table with a view's rows.
+// viewSources returns the transitive source tables of materialized views, by the ID of the table
+// that stores the view.
 func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
 	out := map[uint32][]*pb.Table{}
 	for o := range st.Objects() {
@@ -29,7 +30,7 @@ func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
 		}
 	}
 	for tab := range st.Tables() {
-		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) { // spares decoding
+		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) { // avoids decoding
 			continue
 		}
 		if def := loadsFiles(tab); def != nil && viewQuery(def.Config) != "" {
@@ -39,12 +40,13 @@ func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
 	return out
 }
 
-// sourcesOfQuery returns the tables that a view of Pinot reads. Its names do not tell schemas, so those of all count.
+// sourcesOfQuery returns the source tables of a Pinot materialized view. Names are unqualified, so
+// they match in every schema.
 func (c *Controller) sourcesOfQuery(st *state.State, view *pb.Table, text string) []*pb.Table {
 	if c.cfg.TableNames == nil {
 		return nil
 	}
-	names, _ := c.cfg.TableNames(text) // none of a text that is no SQL
+	names, _ := c.cfg.TableNames(text) // invalid SQL has no tables
 	var ids []uint32
 	add := func(id uint32, raw string) {
 		if _, own := schema.SplitSchema(raw); schema.Mentioned(names, own) {
@@ -62,7 +64,7 @@ func (c *Controller) sourcesOfQuery(st *state.State, view *pb.Table, text string
 	return tablesBelow(st, ids, view.Id)
 }
 
-// tablesBelow returns the tables among some ids and among what the objects of these use, but one.
+// tablesBelow returns the tables reachable from ids through view dependencies, except but.
 func tablesBelow(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 	seen := map[uint32]bool{but: true}
 	for ids = slices.Clone(ids); len(ids) > 0; ids = ids[1:] {
@@ -81,8 +83,9 @@ func tablesBelow(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 	return out
 }
 
-// keyGiver returns the table whose key a view is to have, nil for no key. That is the view itself where it has the key of
-// one of its tables, or one that none of them has ever had: somebody who keeps the keys has chosen that.
+// keyGiver returns the table whose key a view should use, or nil for no key. It returns the view
+// itself if its key matches a source, or if no source ever had that key, which means that an
+// administrator chose it.
 func keyGiver(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.Table) {
 	var none schema.Encryption
 	own := api.Encryption(view.ConfigJson)
@@ -108,7 +111,7 @@ func keyGiver(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.T
 	return view
 }
 
-// followSources gives views the keys of their tables.
+// followSources calls inheritKey for each unlocked view.
 func (c *Controller) followSources(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(views)) {
 		if view := c.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
@@ -118,7 +121,7 @@ func (c *Controller) followSources(ctx context.Context, views map[uint32][]*pb.T
 	return err
 }
 
-// inheritKey gives a view the key of its tables.
+// inheritKey sets a view's encryption key from its source tables.
 func (c *Controller) inheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
 	giver := keyGiver(c.State(), view, sources)
 	if giver == view {

@@ -18,18 +18,16 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// A purge is done when no segment has the rows. Their bytes may still lie in files that all tables share:
-// the blocks of servers, the log, its snapshots, the archive. A wipe is a job that everybody sees and does
-// their part of; the leader only waits until all have told so. What is done is soft state: whoever starts
-// anew while the job runs does it again.
+// After a purge, row bytes can remain in files that tables share: write blocks, the Raft log, its
+// snapshots and the archive. During a wipe job, every instance cleans its own files and the leader
+// waits for their reports. Completion is soft state, so an instance that restarts repeats its part.
 
-// wipeSilence is for how long a wipe waits for an instance that is not heard of.
+// wipeSilence is how long a wipe waits for an unresponsive instance.
 const wipeSilence = 2 * time.Minute
 
-// wipes are the numbers of the last jobs for which this controller has wiped its log, and the archive.
 type wipes struct{ log, archive atomic.Uint64 }
 
-// wipeProgress names those that have not done their part.
+// wipeProgress lists what a wipe is waiting for.
 type wipeProgress struct {
 	Waiting []string `json:"waitingFor"`
 }
@@ -45,7 +43,7 @@ func (c *Controller) postWipe(r *http.Request) (any, error) {
 	return jobInfoOf(job), nil
 }
 
-// allKnowErasure refuses what needs state.WithErasure of every instance.
+// allKnowErasure returns a 503 error unless all instances support state.WithErasure.
 func (c *Controller) allKnowErasure(what string) error {
 	if level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); level < state.WithErasure {
 		return api.Errorf(http.StatusServiceUnavailable, "some controllers do not support %s: upgrade %s and retry", what, strings.Join(behind, ", "))
@@ -111,7 +109,8 @@ func (c *Controller) finishWipe(ctx context.Context, st *state.State, next *pb.A
 	return nil
 }
 
-// deletesOwnerless tells whether files of deleted backups or tables, which no purge waits for, are still there.
+// deletesOwnerless reports whether files of deleted backups or tables remain. No purge waits for
+// such files.
 func deletesOwnerless(st *state.State) bool {
 	for file := range st.Deleted() {
 		if st.Table(file.TableId) == nil {
@@ -121,7 +120,7 @@ func deletesOwnerless(st *state.State) bool {
 	return false
 }
 
-// erases tells whether a purge or a wipe is running: somebody waits for files to go.
+// erases reports whether a purge or wipe job is open, and so waiting for file deletions.
 func erases(st *state.State) bool {
 	for job := range st.Jobs() {
 		if (job.Kind == api.JobPurge || job.Kind == api.JobWipe) && state.JobOpen(job) {
@@ -131,8 +130,8 @@ func erases(st *state.State) bool {
 	return false
 }
 
-// keepWiped does this controller's part of wipes until it closes. A period lies between the two steps, in
-// which followers get the entries that go.
+// keepWiped wipes the local Raft log for each wipe job, until shutdown. It waits one period between
+// sealing and deleting, so that followers can fetch the entries.
 func (c *Controller) keepWiped() {
 	var sealed struct{ job, index uint64 }
 	for sleep(c.ctx, c.ctx, jobPeriod) {

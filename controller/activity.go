@@ -77,15 +77,20 @@ func (c *Controller) getActivity(r *http.Request) (any, error) {
 		err := c.callInstance(r, http.MethodGet, leader, "/v1/activity", &out)
 		return out, err
 	}
+	return activityList{c.recentActivity()}, nil
+}
+
+// recentActivity returns the samples that this controller took as leader, oldest first.
+func (c *Controller) recentActivity() []activitySample {
 	c.activity.mu.Lock()
 	defer c.activity.mu.Unlock()
-	return activityList{append([]activitySample{}, c.activity.samples...)}, nil
+	return append([]activitySample{}, c.activity.samples...)
 }
 
 // keepActivity samples the cluster's load until ctx is done. It runs on the leader.
 func (c *Controller) keepActivity(ctx context.Context) {
 	c.activity.brokers, c.activity.read = nil, nil
-	for wait := time.Second; sleep(ctx, c.ctx, wait); wait = activityPeriod {
+	for wait := time.Second; c.sleep(ctx, wait); wait = activityPeriod {
 		c.activity.add(c.sampleActivity(ctx))
 	}
 }

@@ -13,7 +13,7 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	t.Helper()
 	req := applyRequest{}
 	for i, d := range docs {
-		req.Documents = append(req.Documents, applyDocument{string(rune('a'+i)) + ".json", json.RawMessage(d)})
+		req.Documents = append(req.Documents, applyDocument{Source: string(rune('a'+i)) + ".json", Document: json.RawMessage(d)})
 	}
 	body, err := json.Marshal(req)
 	if err != nil {
@@ -33,8 +33,8 @@ func (n *testNode) apply(t *testing.T, query string, status int, docs ...string)
 	return out
 }
 
-// actions lists the result's actions in order.
-func (r applyResult) actions() string {
+// actionsOf lists the result's actions in order.
+func actionsOf(r applyResult) string {
 	var out []string
 	for _, t := range r.Things {
 		out = append(out, t.Action+" "+t.Name)
@@ -51,8 +51,8 @@ func testApply(t *testing.T) {
 	f := func(query string, changed bool, want string, docs ...string) applyResult {
 		t.Helper()
 		res := n.apply(t, query, 200, docs...)
-		if res.Changed != changed || res.actions() != want {
-			t.Errorf("apply %s: %v, %s; want %v, %s", query, res.Changed, res.actions(), changed, want)
+		if res.Changed != changed || actionsOf(res) != want {
+			t.Errorf("apply %s: %v, %s; want %v, %s", query, res.Changed, actionsOf(res), changed, want)
 		}
 		return res
 	}

@@ -31,19 +31,13 @@ const (
 	auditPageBlocks = 2000
 )
 
-func init() {
-	for _, name := range audit.Settings() {
-		settings[name] = func(v string) error { return audit.Check(name, v) }
-	}
-}
-
 func checkReceiver(address string) error {
 	_, err := sink.Parse(address)
 	return err
 }
 
 // auditPolicy returns the audit policy, or nil if auditing is off.
-func (c *Controller) auditPolicy() *audit.Policy { return audit.PolicyOf(c.State().Setting) }
+func auditPolicy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
 
 // mayAudit rejects a command that enables auditing if there is no deep store or a live broker does
 // not support it.
@@ -60,7 +54,7 @@ func (c *Controller) mayAudit(cmd *pb.Command) error {
 		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
 	}
 	for in := range c.State().Instances() {
-		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && c.leases.silent(in.Id) <= c.leases.lease {
+		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && c.leases.silent(in.Id) <= c.cfg.Lease {
 			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
 		}
 	}
@@ -94,7 +88,7 @@ func (c *Controller) keepAudit(ctx context.Context) {
 	defer c.auditFaults.Clear()
 	senders := auditSenders{}
 	defer senders.stop()
-	for sleep(ctx, ctx, min(jobPeriod, c.cfg.Lease/4)) {
+	for c.sleep(ctx, min(jobPeriod, c.cfg.Lease/4)) {
 		if c.State().AuditHead() == nil {
 			continue
 		}
@@ -314,3 +308,6 @@ func (c *Controller) auditLines(ctx context.Context, from uint64) (first uint64,
 	}
 	return first, lines, nil
 }
+
+// auditHealth adds archiving and forwarding errors to a health report.
+func (c *Controller) auditHealth(h map[string]string) { c.auditFaults.addTo(h) }

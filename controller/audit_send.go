@@ -82,7 +82,7 @@ func (c *Controller) keepSending(ctx context.Context, name, address string) {
 			return
 		}
 		c.noteAuditFault(receiverComponent(name), err)
-		sleep(ctx, ctx, sendPause)
+		c.sleep(ctx, sendPause)
 	}
 }
 
@@ -105,7 +105,7 @@ func (c *Controller) sendTo(ctx context.Context, name, address string) error {
 			}
 			c.noteAuditFault(receiverComponent(name), nil)
 		}
-		if !sleep(ctx, ctx, target.Pause()) {
+		if !c.sleep(ctx, target.Pause()) {
 			return ctx.Err()
 		}
 	}

@@ -30,13 +30,13 @@ const (
 	maxManifestBytes = 2000 << 20
 	// manifestPause is how often awaitState checks the state.
 	manifestPause = 50 * time.Millisecond
-	maxBackupName = 200
 )
 
-var (
-	notInBackupName = regexp.MustCompile(`[^\w.-]`)
-	castagnoli      = crc32.MakeTable(crc32.Castagnoli)
-)
+const maxBackupName = 200
+
+var notInBackupName = regexp.MustCompile(`[^\w.-]`)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // manifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.

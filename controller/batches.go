@@ -51,7 +51,7 @@ func (c *Controller) keepBatches(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	seats, known := make(chan struct{}, batchesAtOnce), map[uint32]*batchTable{}
-	for c.cfg.FindFiles != nil && sleep(ctx, c.ctx, time.Second) {
+	for c.cfg.FindFiles != nil && c.sleep(ctx, time.Second) {
 		st, now := c.State(), c.cfg.Now()
 		for id := range known {
 			if st.Table(id) == nil {
@@ -218,7 +218,7 @@ func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
 func (c *Controller) loadBatchesNow(ctx context.Context, kind, table string) (names []string, err error) {
 	tables := slices.Collect(c.State().Tables())
 	if table != "" {
-		tab, err := c.offlineTable(table)
+		tab, err := offlineTable(c.State(), table)
 		if err != nil {
 			return nil, err
 		}

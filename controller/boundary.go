@@ -377,3 +377,6 @@ func (c *Controller) keepBoundaryNow(ctx context.Context, id uint32) error {
 	}
 	return nil
 }
+
+// resetBoundaries discards the state of the previous term. Only the leader loop may call it.
+func (c *Controller) resetBoundaries() { c.bounds = boundaryKeeper{} }

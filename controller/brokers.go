@@ -31,7 +31,7 @@ func (c *Controller) brokersFor(id string) (n uint32) {
 // checkBrokers rejects a table that no broker would serve.
 func (c *Controller) checkBrokers(cfg *schema.TableConfig) error {
 	tag := assign.BrokerTag(cfg.BrokerTenant)
-	if assign.TenantOf(tag) != schema.DefaultTenant && len(c.membersOf(pb.Role_ROLE_BROKER, tag)) == 0 {
+	if assign.TenantOf(tag) != schema.DefaultTenant && len(membersOf(c.State(), pb.Role_ROLE_BROKER, tag)) == 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: no broker has tag %s, so no broker could serve queries on the table", tag)
 	}
 	return nil

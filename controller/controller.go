@@ -37,43 +37,43 @@ var ErrNoPassword = errors.New("a password for user admin is required to initial
 
 // Controller is one controller instance. It is safe for concurrent use.
 type Controller struct {
-	models       models
-	cfg          Config
-	log          *slog.Logger
-	metrics      *metrics
-	node         *raft.Node
-	leases       *leases
-	peers        *peerConns
-	gate         *auth.Gate
-	handler      http.Handler
-	brokers      *http.Client
-	nextBroker   atomic.Uint32
-	jobs         jobSteps
-	keeper       *balance.Keeper
-	units        tasks.Leases
-	planner      *tasks.Planner
-	wake         chan struct{}
-	uploads      chan struct{}
-	caughtUp     atomic.Bool
-	closedTime   closedTime
-	stuck        stuckMoves
-	bounds       boundaryKeeper
-	doubts       atomic.Pointer[doubts]
-	scaling      scaling
-	activity     activityHistory
-	summaries    summaries
-	sums         tableSums
-	linked       chan struct{}
-	folders      folders
-	guests       guests
-	removing     sync.Mutex
-	outside      atomic.Pointer[string]
-	recovery     recoveryPoint
-	finalArchive sync.Once
-	wiped        wipes
-	keys         keySurvey
-	recorder     *audit.Recorder
-	auditFaults  auditFaults
+	models                 models
+	cfg                    Config
+	log                    *slog.Logger
+	metrics                *metrics
+	node                   *raft.Node
+	leases                 *leases
+	peers                  *peerConns
+	gate                   *auth.Gate
+	handler                http.Handler
+	brokers                *http.Client
+	nextBroker             atomic.Uint32
+	jobs                   jobSteps
+	keeper                 *balance.Keeper
+	units                  tasks.Leases
+	planner                *tasks.Planner
+	wake                   chan struct{}
+	uploads                chan struct{}
+	caughtUp               atomic.Bool
+	closedTime             closedTime
+	stuck                  stuckMoves
+	bounds                 boundaryKeeper
+	doubts                 atomic.Pointer[doubts]
+	scaling                scaling
+	activity               activityHistory
+	summaries              summaries
+	sums                   tableSums
+	linked                 chan struct{}
+	folders                folders
+	guests                 guests
+	removing               sync.Mutex
+	outside                atomic.Pointer[string]
+	recovery               recoveryPoint
+	finalArchive           sync.Once
+	wipedLog, wipedArchive atomic.Uint64 //        wipes
+	keys                   keySurvey
+	recorder               *audit.Recorder
+	auditFaults            auditFaults
 
 	begun time.Time
 
@@ -81,8 +81,6 @@ type Controller struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 }
-
-var _ api.Controller = (*Controller)(nil)
 
 // New returns a controller that does nothing until Start.
 func New(cfg Config) (*Controller, error) {
@@ -103,21 +101,22 @@ func New(cfg Config) (*Controller, error) {
 		uploads: make(chan struct{}, maxUploads), linked: make(chan struct{}, linkQueries), ctx: ctx, cancel: cancel, begun: time.Now(), planner: tasks.NewPlanner(),
 	}
 	c.planner.Sealed = c.sealedBefore
-	c.metrics = newMetrics(cfg.Registerer, c)
+	c.metrics = newMetrics()
+	c.registerMetrics()
 	c.gate = auth.NewGate(c, cfg.Secret, c.open)
-	c.recorder = audit.NewRecorder(audit.Config{Instance: cfg.ID, Policy: c.auditPolicy, Propose: c.propose, Reserved: true, Logger: c.log})
+	c.recorder = audit.NewRecorder(audit.Config{Instance: cfg.ID, Policy: func() *audit.Policy { return auditPolicy(c.State()) }, Propose: c.propose, Reserved: true, Logger: c.log})
 	c.gate.Observe(c.witness)
 	for _, kind := range []string{balance.KindRebalance, balance.KindDrain} {
-		c.jobs.put(kind, c.moveSegments)
+		c.registerStep(kind, c.moveSegments)
 	}
-	c.jobs.put(balance.KindTenant, c.tenantStep)
+	c.registerStep(balance.KindTenant, c.tenantStep)
 	for _, kind := range tasks.Names() {
-		c.jobs.put(kind, c.taskStep)
+		c.registerStep(kind, c.taskStep)
 	}
-	c.jobs.put(kindPurge, c.purgeStep)
-	c.jobs.put(api.JobWipe, c.wipeStep)
-	c.jobs.put(schema.TaskRetention, c.retentionStep)
-	c.handler = c.newHandler()
+	c.registerStep(kindPurge, c.purgeStep)
+	c.registerStep(api.JobWipe, c.wipeStep)
+	c.registerStep(schema.TaskRetention, c.retentionStep)
+	c.handler = c.mount(c.routes())
 	return c, nil
 }
 
@@ -199,7 +198,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
 	if c.node == nil || c.node.Leader() == "" {
 		h["raft"] = "no leader"
-		if why := c.outside.Load(); why != nil {
+		if why := c.leaderlessReason(); why != nil {
 			h["raft"] += ": " + *why
 		}
 	} else if err := c.node.Halted(); err != nil {
@@ -215,11 +214,11 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	} else if !c.versionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}
-	if _, _, problem := c.recovery.load(); problem != "" && c.leads() {
+	if problem := c.archiveProblem(); problem != "" && c.leads() {
 		h["state archive"] = problem
 	}
-	c.auditFaults.addTo(h)
-	if text := c.doubts.Load().health(); text != "ok" {
+	c.auditHealth(h)
+	if text := c.retentionHealth(); text != "ok" {
 		h["retention"] = text
 	}
 	c.keyHealth(h)
@@ -300,8 +299,6 @@ func (c *Controller) self() *pb.Instance {
 	in.Host, in.Port = splitAddr(c.cfg.AdvertiseHTTP)
 	return in
 }
-
-var _ auth.Accounts = (*Controller)(nil)
 
 // Account implements auth.Accounts.
 func (c *Controller) Account(user string) (auth.Account, bool) {

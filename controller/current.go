@@ -22,7 +22,7 @@ func (c *Controller) current(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, currentWithin)
 	defer cancel()
 	for !c.synced() {
-		if !sleep(ctx, c.ctx, currentPause) {
+		if !c.sleep(ctx, currentPause) {
 			return api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with the cluster yet")
 		}
 	}

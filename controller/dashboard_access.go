@@ -90,7 +90,7 @@ func (c *Controller) readsOnlyHeader(user string, o *pb.SQLObject) string {
 // and users who monitor the cluster may. Other users may if an administrator wrote the document and
 // they can read every table that it names.
 func (c *Controller) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
-	rights := c.rights(r)
+	rights := c.rights(r.Context())
 	if c.mayChange(r, o) || rights.Can(access.Monitor) {
 		return true
 	}
@@ -137,7 +137,7 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 
 // shownOwner names the owner of a document in an error message.
 func (c *Controller) shownOwner(r *http.Request, o *pb.SQLObject) string {
-	if c.rights(r).SeesRole(o.Owner) {
+	if c.rights(r.Context()).SeesRole(o.Owner) {
 		return o.Owner
 	}
 	return "another user"

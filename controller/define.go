@@ -34,6 +34,12 @@ func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 	if len(r.Commands) == 1 && r.Commands[0].GetBeginJob() != nil {
 		return c.erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
 	}
+	return c.applyDDL(ctx, r)
+}
+
+// applyDDL validates a broker's DDL commands and, unless r.Check is set, applies them atomically.
+// It is idempotent by r.Key. The caller must have caught up with the leader.
+func (c *Controller) applyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	res, err := c.define(ctx, r)
 	if index, done := c.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
 		// The broker retried a request whose response was lost. The retry was checked against the

@@ -179,7 +179,7 @@ func (c *Controller) lacksKey() bool {
 
 // keepKeys calls followKeys periodically until ctx is done. It runs on the leader.
 func (c *Controller) keepKeys(ctx context.Context) {
-	for pause := min(c.cfg.KeyCheck, jobPeriod); sleep(ctx, ctx, pause); pause = c.cfg.KeyCheck {
+	for pause := min(c.cfg.KeyCheck, jobPeriod); c.sleep(ctx, pause); pause = c.cfg.KeyCheck {
 		if err := c.followKeys(ctx); err != nil && ctx.Err() == nil {
 			c.log.Warn("could not apply key status to tables; retrying", "err", err)
 		}
@@ -303,7 +303,7 @@ func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryp
 	if was == next {
 		return nil
 	}
-	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !c.models.of(c.State()).Of(who).Can(access.Keys) {
+	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !c.model(c.State()).Of(who).Can(access.Keys) {
 		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig requires the %s privilege, which user %q does not have", access.Keys, auth.User(ctx))
 	}
 	if next.Key == was.Key || c.cfg.Keys == nil {
@@ -317,3 +317,6 @@ func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryp
 	}
 	return nil
 }
+
+// keyStatus returns the cached status of a key, or the zero value.
+func (c *Controller) keyStatus(key string) keyring.Status { return c.keys.status(key) }

@@ -20,11 +20,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/invariants"
 )
 
-// Size limits of a request body and of an uploaded segment. The latter is the deep store's limit
-// for one request.
 const (
-	maxBodyBytes    = 8 << 20
-	maxSegmentBytes = 5 << 30
+	// maxBodyBytes limits the body of a request that is not a file upload.
+	maxBodyBytes = 8 << 20
+	// maxUploadPause is the idle timeout of an upload, which occupies one of a few slots.
+	maxUploadPause = time.Minute
 )
 
 // route describes one operation. Routing, authorization and the OpenAPI document all derive from
@@ -68,9 +68,8 @@ type httpAPI struct {
 	mux, words *http.ServeMux // the second mux has the Literal routes
 }
 
-func (c *Controller) newHandler() http.Handler {
+func (c *Controller) mount(routes []route) http.Handler {
 	a := &httpAPI{c: c, mux: http.NewServeMux(), words: http.NewServeMux()}
-	routes := c.routes()
 	for i := range routes {
 		a.add(&routes[i])
 	}
@@ -254,7 +253,7 @@ func writeError(w http.ResponseWriter, err error) {
 	if !errors.As(err, &e) {
 		e = &api.Error{Code: http.StatusInternalServerError, Message: err.Error()}
 	}
-	body, _ := json.Marshal(Error{e.Code, e.Message}) // cannot fail for these types
+	body, _ := json.Marshal(Error{Code: e.Code, Error: e.Message}) // cannot fail for these types
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(e.Code)

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
 	"slices"
@@ -73,8 +74,8 @@ func (a *httpAPI) permitted(rt *route, next http.Handler) http.Handler {
 // refusal returns an error if a non-administrator may not call a route. A nonzero need overrides
 // the default privilege.
 func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) error {
-	rights := c.rights(r)
-	table, ofTable := c.protected(r.PathValue("table"))
+	rights := c.rights(r.Context())
+	table, ofTable := protected(c.State(), r.PathValue("table"))
 	switch reads := !rt.changes(); {
 	case need != 0:
 	case rt.own && len(rights.Filters()) > 0:
@@ -85,13 +86,13 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(c.madeOf(table.ID), rights.Restricted) {
 			return nil
 		}
-		return forbidden(r, "the SELECT privilege on all rows and columns of table %q", table.Name)
+		return forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
 		if rights.SeesFigures(table) && !slices.ContainsFunc(c.madeOf(table.ID), hidden) {
 			return nil
 		}
-		return forbidden(r, "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
+		return forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
 	case reads:
 		need = access.Monitor
 	case ofTable && ofOneTable[rt.path[strings.LastIndex(rt.path, "/")+1:]] && len(rights.Filters()) == 0 && rights.On(table, 0).Has(access.Operate):
@@ -99,36 +100,36 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 	default:
 		need = access.Operate
 	}
-	return c.require(r, need)
+	return c.require(r.Context(), need)
 }
 
 // require returns a 403 error unless the caller has a cluster privilege.
-func (c *Controller) require(r *http.Request, a access.Action) error {
+func (c *Controller) require(ctx context.Context, a access.Action) error {
 	switch {
-	case auth.IsAdmin(r.Context()) || c.rights(r).Can(a):
+	case auth.IsAdmin(ctx) || c.rights(ctx).Can(a):
 		return nil
 	case a == access.Administer:
-		return api.Errorf(http.StatusForbidden, "permission denied: user %q is not an administrator", auth.User(r.Context()))
+		return api.Errorf(http.StatusForbidden, "permission denied: user %q is not an administrator", auth.User(ctx))
 	}
-	return forbidden(r, "the %s privilege", a)
+	return forbidden(ctx, "the %s privilege", a)
 }
 
-func forbidden(r *http.Request, format string, args ...any) error {
-	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(r.Context()))...)
+func forbidden(ctx context.Context, format string, args ...any) error {
+	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(ctx))...)
 }
 
 // mayChangeRole returns an error unless the caller may replace old with next. old is nil to create
 // a role, and next is nil to drop one.
-func (c *Controller) mayChangeRole(r *http.Request, old, next *pb.User) error {
-	if err := c.rights(r).MayChangeRole(old, next); err != nil && !auth.IsAdmin(r.Context()) {
-		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(r.Context()), err)
+func (c *Controller) mayChangeRole(ctx context.Context, old, next *pb.User) error {
+	if err := c.rights(ctx).MayChangeRole(old, next); err != nil && !auth.IsAdmin(ctx) {
+		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(ctx), err)
 	}
 	return nil
 }
 
 // rights returns the caller's privileges.
-func (c *Controller) rights(r *http.Request) *access.Rights {
-	return c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(r.Context()), &auth.Principal{}))
+func (c *Controller) rights(ctx context.Context) *access.Rights {
+	return c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
 }
 
 // models caches the access model of the most recently used state.
@@ -149,9 +150,9 @@ func (m *models) of(st *state.State) *access.Model {
 
 // protected returns the object on which a table's privileges are granted. name may have a type
 // suffix.
-func (c *Controller) protected(name string) (access.Object, bool) {
+func protected(st *state.State, name string) (access.Object, bool) {
 	raw, _ := schema.SplitTableName(name)
-	return protectedTable(c.State().TablesNamed(raw))
+	return protectedTable(st.TablesNamed(raw))
 }
 
 // protectedTable returns the privilege object of a table or hybrid pair, REALTIME first.
@@ -183,7 +184,7 @@ func (c *Controller) madeOf(store uint32) (from []access.Object) {
 			from = append(from, o)
 		}
 		if def, err := api.DecodeTable(tables[i]); err == nil && viewQuery(def.Config) != "" {
-			sources := c.sourcesOfQuery(st, tables[i], viewQuery(def.Config))
+			sources := sourcesOfQuery(c.cfg.TableNames, st, tables[i], viewQuery(def.Config))
 			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)
 		}
 	}
@@ -192,3 +193,6 @@ func (c *Controller) madeOf(store uint32) (from []access.Object) {
 
 // Superuser implements auth.Accounts.
 func (c *Controller) Superuser(p *auth.Principal) bool { return access.Superuser(c.State().User, p) }
+
+// model returns the access model of st.
+func (c *Controller) model(st *state.State) *access.Model { return c.models.of(st) }

@@ -116,10 +116,10 @@ func (c *Controller) authInfo(*http.Request) (any, error) {
 func (c *Controller) verifyAccess(r *http.Request) (any, error) {
 	switch kind := strings.ToUpper(r.URL.Query().Get("accessType")); kind {
 	case "", "READ":
-		table, named := c.protected(r.URL.Query().Get("tableName"))
-		return !named || auth.IsAdmin(r.Context()) || c.rights(r).OnAnyColumn(table).Has(access.Select), nil
+		table, named := protected(c.State(), r.URL.Query().Get("tableName"))
+		return !named || auth.IsAdmin(r.Context()) || c.rights(r.Context()).OnAnyColumn(table).Has(access.Select), nil
 	case "CREATE", "UPDATE", "DELETE":
-		return c.require(r, access.Operate) == nil, nil
+		return c.require(r.Context(), access.Operate) == nil, nil
 	default:
 		return nil, invalid("parameter accessType must be READ, CREATE, UPDATE or DELETE, not %q", kind)
 	}
@@ -161,10 +161,7 @@ func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 			if !c.leads() { // only the leader receives heartbeats
 				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.node.Leader()).GetHttpAddr())
 			}
-			select {
-			case c.wake <- struct{}{}:
-			default:
-			}
+			c.wakeReconciler()
 			return nil
 		},
 	}
@@ -177,7 +174,7 @@ type taskRun struct {
 }
 
 func (c *Controller) runPeriodic(r *http.Request) (any, error) {
-	if err := c.require(r, access.Operate); err != nil {
+	if err := c.require(r.Context(), access.Operate); err != nil {
 		return nil, err
 	}
 	name := r.URL.Query().Get("taskname")

@@ -157,7 +157,7 @@ func (c *Controller) witness(a auth.Attempt) error {
 func (c *Controller) audited(rt *route, next http.Handler) http.Handler {
 	kind, _ := rt.kind()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c.auditPolicy() == nil && !rt.steers() {
+		if auditPolicy(c.State()) == nil && !rt.steers() {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -182,7 +182,7 @@ func (c *Controller) conclude(at *call, r *http.Request, status int) {
 		e.Outcome = audit.Failed
 	}
 	switch {
-	case at.begun && (e.ID != "" || c.auditPolicy() != nil): // the call may have turned the audit on, or off
+	case at.begun && (e.ID != "" || auditPolicy(c.State()) != nil): // the call may have turned the audit on, or off
 		_ = c.recorder.Keep(e) // the call has already run; the entry stays queued
 	case !at.begun && status == http.StatusForbidden && e.User != "":
 		e.Statement = audit.Clip(shownAddress(r.URL), maxRefusedAddress)
@@ -200,7 +200,7 @@ func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, ok := r.Context().Value(callKey{}).(*call)
-		p := c.auditPolicy()
+		p := auditPolicy(c.State())
 		if !ok || !rt.steers() && !p.Records(at.entry.Kind, at.entry.User) {
 			next.ServeHTTP(w, r)
 			return

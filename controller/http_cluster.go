@@ -20,7 +20,6 @@ func (c *Controller) routes() []route {
 		c.segmentRoutes(),
 		c.instanceRoutes(),
 		c.clusterRoutes(),
-		c.v1Routes(),
 		c.loadRoutes(),
 		c.reloadRoutes(),
 		c.jobRoutes(),
@@ -48,7 +47,20 @@ func (c *Controller) routes() []route {
 		c.dashboardRoutes(),
 		c.scaleRoutes(),
 		c.controllerRoutes(),
-		c.pinotRoutes(),
+		c.disableRoutes(),
+		c.keyRoutes(),
+		c.careRoutes(),
+		c.fileRoutes(),
+		c.replaceRoutes(),
+		c.ingestRoutes(),
+		c.consumerRoutes(),
+		c.indexRoutes(),
+		c.clusterViewRoutes(),
+		c.logicalRoutes(),
+		c.announceRoutes(),
+		c.tenantPartsRoutes(),
+		c.zkRoutes(),
+		lackingRoutes(),
 	)
 	document := encodeJSON(openAPI(rs, c.cfg.Version))
 	for i := range rs {
@@ -76,8 +88,11 @@ func (c *Controller) clusterRoutes() []route {
 	}
 }
 
-// sqlRequest is the body of a query, as brokers take it.
-type sqlRequest struct {
+// sqlRequest gives the type its name in the OpenAPI document.
+type sqlRequest queryRequest
+
+// queryRequest is the body of a query to a broker.
+type queryRequest struct {
 	SQL     string `json:"sql"`
 	Options string `json:"queryOptions,omitempty"`
 	Trace   bool   `json:"trace,omitempty"`

@@ -13,12 +13,14 @@ func (c *Controller) consumerRoutes() []route {
 	const one = "/tables/{table}"
 	return []route{
 		{method: "GET", path: one + "/consumerWatermarks", summary: "Get the offset at which each partition would resume if its unsealed rows were lost", out: watermarks{}, handle: c.consumerWatermarks},
-		{method: "GET", path: one + "/badLLCSegmentsPerPartition", summary: "List segments that no server is serving, by partition", out: map[string][]string{}, handle: c.unservedByPartition},
 		{method: "GET", path: one + "/pauselessDebugInfo", summary: "List segments with errors by server, and completed segments that are not committed", out: unfinished{}, handle: c.unfinishedSegments},
 		{method: "DELETE", path: one + "/{instance}/ingestionMetrics", summary: "No-op: partition metrics are removed with their consumer", out: change{},
 			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) {
 				return changed("Partition metrics are removed with their consumers; nothing to remove for "+typedName(tab), nil), nil
 			})},
+		{method: "GET", path: "/v1/tables/{table}/consuming", summary: "List consuming partitions with their offsets, lag and freshness", out: consumingList{}, handle: c.v1Consuming},
+		{method: "GET", path: "/v1/tables/{table}/audit", summary: "Get the offset ledger of every partition", out: auditDoc{}, handle: c.v1Audit},
+		{method: "GET", path: "/v1/gaps", summary: "List records lost to stream retention", out: gapList{}, handle: c.v1Gaps},
 	}
 }
 

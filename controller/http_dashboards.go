@@ -49,6 +49,8 @@ func (c *Controller) dashboardRoutes() []route {
 		{method: "PUT", path: queries + "/{name}", summary: "Save a query, or update one that you own", own: true, params: version,
 			in: dashboard.Panel{}, out: savedQuery{}, handle: c.putQuery},
 		{method: "DELETE", path: queries + "/{name}", summary: "Delete a saved query that you own", own: true, out: change{}, handle: c.deleteDoc(kindQuery, "name")},
+		{method: "POST", path: "/v1/tokens", summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", own: true,
+			in: tokenRequest{}, out: madeToken{}, handle: c.makeToken},
 	}
 }
 

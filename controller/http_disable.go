@@ -70,7 +70,7 @@ func (c *Controller) putTenantState(r *http.Request) (any, error) {
 	if kind != "" && kind != "server" && kind != "broker" {
 		return nil, invalid("parameter type must be server or broker, not %q", kind)
 	}
-	tables := c.tablesOfTenant(name, kind)
+	tables := tablesOfTenant(c.State(), name, kind)
 	verb, cmds, err := disabling(r, tables...)
 	if err != nil {
 		return nil, err

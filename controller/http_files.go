@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
@@ -92,11 +93,11 @@ func fileOf(r *http.Request) (io.Reader, error) {
 }
 
 // offlineTable returns the OFFLINE table with a name, or a 404 error.
-func (c *Controller) offlineTable(name string) (*pb.Table, error) {
+func offlineTable(st *state.State, name string) (*pb.Table, error) {
 	raw, typ := schema.SplitTableName(name)
-	tab := c.State().TableOfType(raw, string(schema.Offline))
+	tab := st.TableOfType(raw, string(schema.Offline))
 	if tab == nil || typ == schema.Realtime {
-		return nil, notFound("OFFLINE table %q does not exist%s", name, didYouMean(raw, c.tableNames(string(schema.Offline))))
+		return nil, notFound("OFFLINE table %q does not exist%s", name, didYouMean(raw, tableNames(st, string(schema.Offline))))
 	}
 	return tab, nil
 }

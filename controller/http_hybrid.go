@@ -75,7 +75,7 @@ func (c *Controller) tables(r *http.Request) ([]*pb.Table, error) {
 		list = ofType(list, string(typ))
 	}
 	if len(list) == 0 {
-		return nil, notFound("table %q does not exist%s", name, didYouMean(raw, c.tableNames("")))
+		return nil, notFound("table %q does not exist%s", name, didYouMean(raw, tableNames(c.State(), "")))
 	}
 	if want := r.URL.Query().Get("type"); want != "" {
 		if list = ofType(list, want); len(list) == 0 {

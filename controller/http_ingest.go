@@ -60,7 +60,7 @@ func (c *Controller) fileLoadOf(r *http.Request) (*pb.Table, *FileLoad, error) {
 		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
 	q := r.URL.Query()
-	tab, err := c.offlineTable(q.Get("tableNameWithType"))
+	tab, err := offlineTable(c.State(), q.Get("tableNameWithType"))
 	if err != nil {
 		return nil, nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 func (c *Controller) instanceRoutes() []route {
@@ -28,6 +29,10 @@ func (c *Controller) instanceRoutes() []route {
 		{method: "GET", path: "/v2/brokers/tables/{table}", summary: "List the brokers of a table with their addresses", params: state, out: []broker{}, handle: c.brokersOfTableV2},
 		{method: "GET", path: "/v2/brokers/tenants", summary: "List brokers and their addresses by tenant", params: state, out: map[string][]broker{}, handle: c.brokersByTenantV2},
 		{method: "GET", path: "/v2/brokers/tenants/{tenant}", summary: "List the brokers of a tenant with their addresses", params: state, out: []broker{}, handle: c.brokersOfTenantV2},
+		{method: "GET", path: "/tables/livebrokers", summary: "List live brokers by table, with and without the type suffix", out: map[string][]broker{},
+			params: [][2]string{{"tables", "comma-separated list; default: all"}}, handle: c.liveBrokersByTable},
+		{method: "GET", path: "/tables/{table}/instances", summary: "List the brokers and servers of a table", params: [][2]string{{"type", "realtime or offline"}}, out: tableInstances{}, handle: c.tableInstances},
+		{method: "GET", path: "/liveinstances", summary: "List the ids of live instances", out: instanceIDs{}, handle: c.liveInstances},
 	}
 }
 
@@ -100,9 +105,9 @@ func poolsOf(in *pb.Instance) *map[string]string {
 }
 
 // tenants returns the names of the tenants that instances of a role serve.
-func (c *Controller) tenants(role pb.Role) []string {
+func tenants(st *state.State, role pb.Role) []string {
 	out := []string{}
-	for in := range c.State().Instances() {
+	for in := range st.Instances() {
 		if in.Role == role {
 			out = append(out, assign.Tenants(in)...)
 		}
@@ -117,7 +122,7 @@ type tenantNames struct {
 }
 
 func (c *Controller) listTenants(*http.Request) (any, error) {
-	return tenantNames{c.tenants(pb.Role_ROLE_SERVER), c.tenants(pb.Role_ROLE_BROKER)}, nil
+	return tenantNames{tenants(c.State(), pb.Role_ROLE_SERVER), tenants(c.State(), pb.Role_ROLE_BROKER)}, nil
 }
 
 // broker is a broker's address in Pinot's format.
@@ -166,7 +171,7 @@ func (c *Controller) byTable(r *http.Request) map[string][]broker {
 
 func (c *Controller) byTenant(r *http.Request) map[string][]broker {
 	out := map[string][]broker{}
-	for _, t := range c.tenants(pb.Role_ROLE_BROKER) {
+	for _, t := range tenants(c.State(), pb.Role_ROLE_BROKER) {
 		out[t] = c.brokersOf(r, t)
 	}
 	return out
@@ -222,7 +227,7 @@ func (c *Controller) brokersOfTable(r *http.Request) (any, error) {
 
 func (c *Controller) tenant(r *http.Request) (string, error) {
 	t := r.PathValue("tenant")
-	if known := c.tenants(pb.Role_ROLE_BROKER); !slices.Contains(known, t) {
+	if known := tenants(c.State(), pb.Role_ROLE_BROKER); !slices.Contains(known, t) {
 		return "", notFound("broker tenant %q does not exist%s", t, didYouMean(t, known))
 	}
 	return t, nil

@@ -60,8 +60,8 @@ func (c *Controller) seesJobValues(r *http.Request, j *pb.Job) bool {
 	if !api.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
 		return true
 	}
-	table, ok := c.protected(c.State().Table(j.TableId).GetName())
-	return ok && c.rights(r).ReadsWholly(table)
+	table, ok := protected(c.State(), c.State().Table(j.TableId).GetName())
+	return ok && c.rights(r.Context()).ReadsWholly(table)
 }
 
 // shownJob is jobInfoOf for a job that the caller may not have started.

@@ -34,7 +34,7 @@ func testJobsAreCarriedOut(t *testing.T) {
 		}
 		return next, nil
 	}
-	n.jobs.put("count", count)
+	n.registerStep("count", count)
 	job, err := n.beginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
 	if err != nil {
 		t.Fatal(err)

@@ -85,7 +85,7 @@ func (c *Controller) getKeys(r *http.Request) (any, error) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(uses)) {
-		s := c.keys.status(key)
+		s := c.keyStatus(key)
 		info := keyInfo{Key: key, State: cmp.Or(string(s.State), "UNKNOWN"), Since: millisOrZero(s.Since), Checked: millisOrZero(s.Checked), Tables: uses[key]}
 		if s.Err != nil {
 			info.Error = s.Err.Error()

@@ -45,7 +45,7 @@ func partsKey(p *pb.InstancePartitions, i int) string {
 func (c *Controller) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.InstancePartitions) pinotParts {
 	out := pinotParts{Name: tab.Name + "_" + class.Name, Parts: map[string][]string{}}
 	if p == nil {
-		out.Parts["0_0"] = c.membersOf(pb.Role_ROLE_SERVER, class.Tag)
+		out.Parts["0_0"] = membersOf(c.State(), pb.Role_ROLE_SERVER, class.Tag)
 		return out
 	}
 	for i, g := range p.Groups {

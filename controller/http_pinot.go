@@ -2,32 +2,10 @@ package controller
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/alluviumdb/alluvium/api/pb"
 )
-
-// pinotRoutes are operations of Pinot's controller that its scripts and tools call.
-// docs/reference/pinot-controller-api.md lists all of them; a test writes it from the routes.
-func (c *Controller) pinotRoutes() []route {
-	return slices.Concat(
-		c.disableRoutes(),
-		c.keyRoutes(),
-		c.careRoutes(),
-		c.fileRoutes(),
-		c.replaceRoutes(),
-		c.ingestRoutes(),
-		c.consumerRoutes(),
-		c.indexRoutes(),
-		c.clusterViewRoutes(),
-		c.logicalRoutes(),
-		c.announceRoutes(),
-		c.tenantPartsRoutes(),
-		c.zkRoutes(),
-		lackingRoutes(),
-	)
-}
 
 // forTable adapts a handler that needs the table in the request path.
 func (c *Controller) forTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {

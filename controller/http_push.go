@@ -89,7 +89,7 @@ func (c *Controller) postSegmentFile(r *http.Request) (any, error) {
 			tab, name, err = c.takePushed(r.Context(), p, body)
 		}
 	case "URI", "METADATA": // the metadata is in the segment too
-		tab, name, err = c.fetchPushed(r, p, r.Header.Get("DOWNLOAD_URI"))
+		tab, name, err = c.fetchPushed(r.Context(), p, r.Header.Get("DOWNLOAD_URI"))
 	default:
 		err = invalid("header UPLOAD_TYPE must be SEGMENT, URI or METADATA, not %q", kind)
 	}
@@ -122,7 +122,7 @@ func (c *Controller) postSegmentList(r *http.Request) (any, error) {
 	var names []string
 	for pair := range slices.Chunk(lines, 2) {
 		var name string
-		if tab, name, err = c.fetchPushed(r, p, strings.TrimSpace(pair[1])); err != nil {
+		if tab, name, err = c.fetchPushed(r.Context(), p, strings.TrimSpace(pair[1])); err != nil {
 			return nil, withContext(err, "could not add segment %s (%d earlier segments were added)", strings.TrimSpace(pair[0]), len(names))
 		}
 		names = append(names, name)
@@ -139,11 +139,10 @@ func withContext(err error, format string, args ...any) error {
 
 // fetchPushed loads a segment from a URI. It requires an administrator, because the controller uses
 // its own credentials.
-func (c *Controller) fetchPushed(r *http.Request, p *push, uri string) (*pb.Table, string, error) {
-	if err := c.require(r, access.Administer); err != nil {
+func (c *Controller) fetchPushed(ctx context.Context, p *push, uri string) (*pb.Table, string, error) {
+	if err := c.require(ctx, access.Administer); err != nil {
 		return nil, "", err
 	}
-	ctx := r.Context()
 	switch {
 	case uri == "":
 		return nil, "", invalid("header DOWNLOAD_URI is missing")
@@ -187,7 +186,7 @@ func (c *Controller) pushedTo(ctx context.Context, p *push, table, name string) 
 	if err := c.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	return c.offlineTable(cmp.Or(p.table, table))
+	return offlineTable(c.State(), cmp.Or(p.table, table))
 }
 
 // takeArchive converts and loads a Pinot segment.

@@ -72,7 +72,7 @@ func newPusher(t *testing.T) *pusher {
 		if err := os.WriteFile(path, file, 0o600); err != nil {
 			return nil, nil, err
 		}
-		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32.Checksum(file, castagnoli))
+		return []string{load.Name}, nil, load.Emit(ctx, load.Name, path, crc32.Checksum(file, crc32.MakeTable(crc32.Castagnoli)))
 	}
 	return p
 }

@@ -41,7 +41,7 @@ func (c *Controller) callInstance(r *http.Request, method string, in *pb.Instanc
 		return api.Errorf(http.StatusBadGateway, "could not reach %s: %v", in.Id, err)
 	}
 	defer res.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(res.Body, maxBodyBytes))
+	raw, err := io.ReadAll(io.LimitReader(res.Body, maxResponseBytes))
 	if err != nil {
 		return api.Errorf(http.StatusBadGateway, "%s: %v", in.Id, err)
 	}
@@ -55,9 +55,6 @@ func (c *Controller) callInstance(r *http.Request, method string, in *pb.Instanc
 	return json.Unmarshal(raw, out)
 }
 
-// queryBrokers returns the brokers that are up.
-func (c *Controller) queryBrokers(r *http.Request) []*pb.Instance { return c.liveBrokers(r.Context()) }
-
 func (c *Controller) liveBrokers(ctx context.Context) (out []*pb.Instance) {
 	observed := c.observed(ctx)
 	for in := range c.State().Instances() {
@@ -70,7 +67,7 @@ func (c *Controller) liveBrokers(ctx context.Context) (out []*pb.Instance) {
 
 func (c *Controller) runningQueries(r *http.Request) (any, error) {
 	out := map[string]map[string]string{}
-	for _, in := range c.queryBrokers(r) {
+	for _, in := range c.liveBrokers(r.Context()) {
 		running := map[string]string{}
 		if err := c.callInstance(r, http.MethodGet, in, "/queries", &running); err != nil {
 			return nil, err // a partial list would look complete
@@ -104,7 +101,7 @@ func (c *Controller) cancelQuery(r *http.Request) (any, error) {
 // the query.
 func (c *Controller) cancelAnywhere(r *http.Request) (any, error) {
 	missing := notFound("no running query has client query id %q", r.PathValue("query"))
-	for _, in := range c.queryBrokers(r) {
+	for _, in := range c.liveBrokers(r.Context()) {
 		var out cancelled
 		err := c.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)
 		if err == nil {
@@ -116,3 +113,8 @@ func (c *Controller) cancelAnywhere(r *http.Request) (any, error) {
 	}
 	return nil, missing
 }
+
+const maxResponseBytes = 8 << 20
+
+// nextBrokerIndex returns a counter for round-robin broker selection.
+func (c *Controller) nextBrokerIndex() int { return int(c.nextBroker.Add(1)) }

@@ -63,7 +63,7 @@ func testReload(t *testing.T) {
 	l.commit(load.ID, 2, 200, nil)
 	l.must("GET", "/segments/events/needReload", "", 200, `{"needReload":false}`)
 
-	l.must("PUT", "/tables/events", strings.Replace(offlineTable, `{"inv`, `{"bloomFilterColumns":["user"],"inv`, 1), 200, "updated")
+	l.must("PUT", "/tables/events", strings.Replace(testOfflineTable, `{"inv`, `{"bloomFilterColumns":["user"],"inv`, 1), 200, "updated")
 	l.must("GET", "/segments/events_OFFLINE/needReload", "", 200, `{"needReload":true}`)
 	var change struct {
 		Status   string

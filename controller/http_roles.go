@@ -69,7 +69,7 @@ type roleState struct {
 	model *access.Model
 }
 
-func (c *Controller) roleState(st *state.State) roleState { return roleState{st, c.models.of(st)} }
+func (c *Controller) roleState(st *state.State) roleState { return roleState{st, c.model(st)} }
 
 // docs returns all roles by name. attributes selects the roles whose attributes are included.
 func (s roleState) docs(attributes func(role string) bool) map[string]*roleDoc {
@@ -296,7 +296,7 @@ func (c *Controller) proposeTogether(ctx context.Context, cmds []*pb.Command) er
 // shownRoles returns the roles that the caller may see. Only administrators see other roles'
 // attributes.
 func (c *Controller) shownRoles(r *http.Request) map[string]*roleDoc {
-	rights := c.rights(r)
+	rights := c.rights(r.Context())
 	docs := c.roleState(c.State()).docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
 	maps.DeleteFunc(docs, func(name string, _ *roleDoc) bool { return !rights.SeesRole(name) })
 	return docs
@@ -343,7 +343,7 @@ func (c *Controller) dropRole(r *http.Request, name string) (any, error) {
 	if u == nil {
 		return nil, notFound("user or role %q does not exist", name)
 	}
-	if err := cmp.Or(c.mayChangeRole(r, u, nil), s.regrant(edits, name, nil)); err != nil {
+	if err := cmp.Or(c.mayChangeRole(r.Context(), u, nil), s.regrant(edits, name, nil)); err != nil {
 		return nil, err
 	}
 	drop := &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name}, Deleted: true}}}

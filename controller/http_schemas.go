@@ -20,6 +20,7 @@ func (c *Controller) schemaRoutes() []route {
 		{method: "GET", path: one, summary: "Get a schema as it was submitted", out: schemaDoc{}, handle: c.getSchema},
 		{method: "PUT", path: one, summary: "Update a schema; columns can be added, widened and dropped while a table uses it", params: [][2]string{force}, in: schemaDoc{}, out: change{}, handle: c.replaceSchema},
 		{method: "DELETE", path: one, summary: "Delete a schema that no table uses", out: change{}, handle: c.removeSchema},
+		{method: "GET", path: "/schemas/info", summary: "List schemas with their column counts", out: schemasInfo{}, handle: c.schemasInfo},
 	}
 }
 

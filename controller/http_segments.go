@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -24,6 +25,9 @@ func (c *Controller) segmentRoutes() []route {
 		{method: "GET", path: segments + "/{segment}/metadata", summary: "Get the metadata of a segment", out: map[string]string{}, handle: c.segmentMetadata},
 		{method: "DELETE", path: segments + "/{segment}", summary: "Delete a sealed segment", out: change{}, handle: c.removeSegment,
 			params: [][2]string{{"lost", "if true, abandon a segment whose rows are unrecoverable and record the gap"}}},
+		{method: "GET", path: "/v1/tables/{table}/segments", summary: "List the segments of a table with their desired and observed state", out: segmentList{}, handle: c.v1Segments,
+			params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
+				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
 	}
 }
 
@@ -222,7 +226,7 @@ func consumersOf(observed map[string]observation, tableID uint32) []consumerOf {
 		if a.report.Partition != b.report.Partition {
 			return int(a.report.Partition) - int(b.report.Partition)
 		}
-		return compare(a.server, b.server)
+		return cmp.Compare(a.server, b.server)
 	})
 	return out
 }
@@ -230,16 +234,6 @@ func consumersOf(observed map[string]observation, tableID uint32) []consumerOf {
 type consumerOf struct {
 	server string
 	report *pb.ConsumerReport
-}
-
-func compare(a, b string) int {
-	switch {
-	case a < b:
-		return -1
-	case a > b:
-		return 1
-	}
-	return 0
 }
 
 // consumingSegments is Pinot's ConsumingSegmentsInfoMap.

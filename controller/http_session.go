@@ -14,8 +14,6 @@ func (c *Controller) sessionRoutes() []route {
 		{method: "GET", path: path, summary: "Get the current user", out: sessionInfo{}, handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
 		{method: "POST", path: path, summary: "Log in with basic authentication and receive a session cookie", out: sessionInfo{}, asks: true, raw: c.login},
 		{method: "DELETE", path: path, summary: "Log out and clear the session cookie", out: sessionInfo{}, public: true, raw: c.logout},
-		{method: "POST", path: "/v1/tokens", summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", own: true,
-			in: tokenRequest{}, out: madeToken{}, handle: c.makeToken},
 		{method: "GET", path: "/v1/login", summary: "List the login methods available to browsers", out: loginWays{}, public: true, handle: c.loginWays},
 		{method: "GET", path: "/v1/login/oidc", summary: "Redirect a browser to the identity provider", public: true, redirects: true, raw: loginStep(c.gate.SendToIssuer),
 			params: [][2]string{{"next", "console page to return to"}}},

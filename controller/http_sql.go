@@ -2,6 +2,7 @@ package controller
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
@@ -40,13 +41,13 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	text := statementOf(r, body)
-	brokers := c.brokersOfQuery(r, text)
+	brokers := c.brokersOfQuery(r.Context(), text)
 	if len(brokers) == 0 {
 		writeError(w, api.Errorf(http.StatusServiceUnavailable, "no broker is available"))
 		return
 	}
 	var errs []error
-	first := int(c.nextBroker.Add(1))
+	first := c.nextBrokerIndex()
 	for i := range brokers {
 		res, err := c.askBroker(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
 		if err == nil && res.StatusCode == http.StatusServiceUnavailable && i < len(brokers)-1 {
@@ -80,7 +81,7 @@ func statementOf(r *http.Request, body []byte) string {
 	if r.Method != http.MethodPost {
 		return r.URL.Query().Get("sql")
 	}
-	var req sqlRequest
+	var req queryRequest
 	if json.Unmarshal(body, &req) != nil {
 		return "" // the broker reports the error
 	}
@@ -89,8 +90,8 @@ func statementOf(r *http.Request, body []byte) string {
 
 // brokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
 // returns all live brokers, which can explain the error.
-func (c *Controller) brokersOfQuery(r *http.Request, text string) []*pb.Instance {
-	live := c.queryBrokers(r)
+func (c *Controller) brokersOfQuery(ctx context.Context, text string) []*pb.Instance {
+	live := c.liveBrokers(ctx)
 	tables := c.tablesOfQuery(text)
 	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !answersAll(in, tables) })
 	if len(own) > 0 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -30,12 +31,13 @@ func (c *Controller) tableRoutes() []route {
 		{method: "PUT", path: config, summary: "Atomically update the schema and config of a live table", in: combined{}, out: versionDiff{}, handle: c.putTableConfigs,
 			params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
 		{method: "DELETE", path: config, summary: "Delete a table and its schema", out: change{}, handle: c.removeTableConfigs},
+		{method: "POST", path: "/tableConfigs/tune", summary: "Validate a schema and table config and return them unchanged; tuners are not supported", in: combined{}, out: combined{}, asks: true, handle: c.tuneTableConfigs},
 	}
 }
 
-func (c *Controller) tableNames(typ string) []string {
+func tableNames(st *state.State, typ string) []string {
 	out := []string{}
-	for t := range c.State().Tables() {
+	for t := range st.Tables() {
 		if typ == "" || strings.EqualFold(typ, t.Type) {
 			out = append(out, t.Name)
 		}
@@ -49,7 +51,7 @@ type tableList struct {
 }
 
 func (c *Controller) listTables(r *http.Request) (any, error) {
-	return tableList{c.tableNames(r.URL.Query().Get("type"))}, nil
+	return tableList{tableNames(c.State(), r.URL.Query().Get("type"))}, nil
 }
 
 func typedName(t *pb.Table) string { return t.Name + "_" + t.Type }
@@ -162,7 +164,9 @@ func (c *Controller) tableSchema(r *http.Request) (any, error) {
 	return clientSchema(tab.SchemaJson)
 }
 
-func (c *Controller) listTableConfigs(*http.Request) (any, error) { return c.tableNames(""), nil }
+func (c *Controller) listTableConfigs(*http.Request) (any, error) {
+	return tableNames(c.State(), ""), nil
+}
 
 // combined is Pinot's TableConfigs document.
 type combined struct {

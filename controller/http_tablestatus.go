@@ -22,9 +22,6 @@ func (c *Controller) statusRoutes() []route {
 	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
 		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"}}
 	return []route{
-		{method: "GET", path: "/tables/livebrokers", summary: "List live brokers by table, with and without the type suffix", out: map[string][]broker{},
-			params: [][2]string{{"tables", "comma-separated list; default: all"}}, handle: c.liveBrokersByTable},
-		{method: "GET", path: table + "/instances", summary: "List the brokers and servers of a table", params: typ, out: tableInstances{}, handle: c.tableInstances},
 		{method: "GET", path: table + "/status", summary: "Get the ingestion status of a table", params: typ, out: tableStatus{}, handle: c.tableStatus},
 		{method: "GET", path: table + "/stats", summary: "Get the creation time of a table", params: typ, out: tableStats{}, handle: c.tableStats},
 		{method: "GET", path: table + "/segmentsStatus", summary: "List segments by whether all, some or none of their replicas are serving", params: typ,
@@ -39,9 +36,7 @@ func (c *Controller) statusRoutes() []route {
 		{method: "GET", path: segments + "/crc", summary: "Get the checksums of the sealed segments of a table", out: map[string]string{}, handle: c.segmentChecksums},
 		{method: "POST", path: segments + "/delete", summary: "Delete sealed segments", in: []string{}, out: change{}, handle: c.deleteSegments},
 		{method: "DELETE", path: segments, summary: "Delete all sealed segments of a table", params: typ, out: change{}, handle: c.deleteAllSegments},
-		{method: "GET", path: "/schemas/info", summary: "List schemas with their column counts", out: schemasInfo{}, handle: c.schemasInfo},
-		{method: "POST", path: "/tableConfigs/tune", summary: "Validate a schema and table config and return them unchanged; tuners are not supported", in: combined{}, out: combined{}, asks: true, handle: c.tuneTableConfigs},
-		{method: "GET", path: "/liveinstances", summary: "List the ids of live instances", out: instanceIDs{}, handle: c.liveInstances},
+		{method: "GET", path: table + "/badLLCSegmentsPerPartition", summary: "List segments that no server is serving, by partition", out: map[string][]string{}, handle: c.unservedByPartition},
 	}
 }
 

@@ -36,7 +36,7 @@ func (c *Controller) tenantClasses(r *http.Request) (name string, out []tenantCl
 		return "", nil, err
 	}
 	kind := r.URL.Query().Get("instancePartitionType")
-	for _, tab := range c.tablesOfTenant(tenant, "server") {
+	for _, tab := range tablesOfTenant(c.State(), tenant, "server") {
 		rules, err := assign.RulesOf(tab)
 		if err != nil {
 			return "", nil, err

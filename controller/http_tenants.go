@@ -139,9 +139,9 @@ func (c *Controller) recruit(role pb.Role, wanted map[string]int, most int, take
 }
 
 // membersOf returns the IDs of the instances of a role that have any of the tags.
-func (c *Controller) membersOf(role pb.Role, tags ...string) []string {
+func membersOf(st *state.State, role pb.Role, tags ...string) []string {
 	out := []string{}
-	for in := range c.State().Instances() {
+	for in := range st.Instances() {
 		if in.Role == role && slices.ContainsFunc(tags, func(tag string) bool { return assign.Carries(in, tag) }) {
 			out = append(out, in.Id)
 		}
@@ -152,8 +152,8 @@ func (c *Controller) membersOf(role pb.Role, tags ...string) []string {
 // knownTenant returns the tenant of a request, which must have an instance or a table.
 func (c *Controller) knownTenant(r *http.Request) (string, error) {
 	name := r.PathValue("tenant")
-	known := append(c.tenants(pb.Role_ROLE_SERVER), c.tenants(pb.Role_ROLE_BROKER)...)
-	if !slices.Contains(known, name) && len(c.tablesOfTenant(name, "")) == 0 {
+	known := append(tenants(c.State(), pb.Role_ROLE_SERVER), tenants(c.State(), pb.Role_ROLE_BROKER)...)
+	if !slices.Contains(known, name) && len(tablesOfTenant(c.State(), name, "")) == 0 {
 		return "", notFound("tenant %q does not exist%s", name, didYouMean(name, known))
 	}
 	return name, nil
@@ -172,10 +172,10 @@ func (c *Controller) tenantInstances(r *http.Request) (any, error) {
 	}
 	out := tenantMembers{Name: name, Servers: []string{}, Brokers: []string{}}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "broker" {
-		out.Servers = c.membersOf(pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
+		out.Servers = membersOf(c.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
 	}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "server" {
-		out.Brokers = c.membersOf(pb.Role_ROLE_BROKER, assign.BrokerTag(name))
+		out.Brokers = membersOf(c.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
 	}
 	return out, nil
 }
@@ -186,16 +186,16 @@ func (c *Controller) tenantMetadata(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return map[string]any{
-		"tenantName": name, "BrokerInstances": c.membersOf(pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
-		"OfflineServerInstances":  c.membersOf(pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
-		"RealtimeServerInstances": c.membersOf(pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
+		"tenantName": name, "BrokerInstances": membersOf(c.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
+		"OfflineServerInstances":  membersOf(c.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
+		"RealtimeServerInstances": membersOf(c.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
 	}, nil
 }
 
 // tablesOfTenant returns a tenant's tables. kind is "server", "broker", or "" for either.
-func (c *Controller) tablesOfTenant(name, kind string) []*pb.Table {
+func tablesOfTenant(st *state.State, name, kind string) []*pb.Table {
 	var out []*pb.Table
-	for tab := range c.State().Tables() {
+	for tab := range st.Tables() {
 		cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson)
 		if err != nil {
 			continue
@@ -215,7 +215,7 @@ func (c *Controller) tenantTables(r *http.Request) (any, error) {
 		return nil, err
 	}
 	tables := []string{}
-	for _, tab := range c.tablesOfTenant(name, strings.ToLower(r.URL.Query().Get("type"))) {
+	for _, tab := range tablesOfTenant(c.State(), name, strings.ToLower(r.URL.Query().Get("type"))) {
 		tables = append(tables, typedName(tab))
 	}
 	return tableList{tables}, nil
@@ -230,7 +230,7 @@ func (c *Controller) deleteTenant(r *http.Request) (any, error) {
 	if kind != "server" && kind != "broker" {
 		return nil, invalid("parameter type must be server or broker, not %q", kind)
 	}
-	if used := c.tablesOfTenant(name, kind); len(used) > 0 {
+	if used := tablesOfTenant(c.State(), name, kind); len(used) > 0 {
 		return nil, conflict("tenant %q has %d tables, including %s: move them to another tenant first", name, len(used), typedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
@@ -270,7 +270,7 @@ func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
 		}
 	}
 	results := map[string]any{}
-	for _, tab := range c.tablesOfTenant(name, "server") {
+	for _, tab := range tablesOfTenant(c.State(), name, "server") {
 		p.Tables = append(p.Tables, tab.Id)
 		one, err := c.previewOf(r.Context(), tab, p.Each.KeepConsuming)
 		if err != nil {

@@ -60,7 +60,7 @@ func (c *Controller) makeToken(r *http.Request) (any, error) {
 		return nil, invalid("%v", err)
 	}
 	for _, role := range doc.Roles { // checked after Mint, so that only administrators can probe role names
-		if !c.rights(r).Model().Exists(role) {
+		if !c.rights(r.Context()).Model().Exists(role) {
 			return nil, invalid("role %q does not exist", role)
 		}
 	}

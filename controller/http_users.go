@@ -157,7 +157,7 @@ func userInfo(u *pb.User) shownUser {
 }
 
 func (c *Controller) listUsers(r *http.Request) (any, error) {
-	out, rights := map[string]shownUser{}, c.rights(r)
+	out, rights := map[string]shownUser{}, c.rights(r.Context())
 	for u := range c.State().Users() {
 		if !u.NoLogin && rights.SeesRole(u.Name) {
 			out[u.Name] = userInfo(u)
@@ -169,7 +169,7 @@ func (c *Controller) listUsers(r *http.Request) (any, error) {
 func (c *Controller) userOf(r *http.Request) (*pb.User, error) {
 	name := r.PathValue("user")
 	u := c.State().User(name)
-	if u == nil || !c.rights(r).SeesRole(name) {
+	if u == nil || !c.rights(r.Context()).SeesRole(name) {
 		return nil, notFound("user %q does not exist", name)
 	}
 	return u, nil
@@ -217,7 +217,7 @@ func (c *Controller) putUser(r *http.Request) (any, error) {
 	if !admin && auth.PrincipalOf(r.Context()).Token {
 		return nil, api.Errorf(http.StatusForbidden, "cannot change a password when authenticated with a token")
 	}
-	if !admin && (c.rights(r).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
+	if !admin && (c.rights(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
 		return nil, api.Errorf(http.StatusForbidden, "permission denied: user %q can change only their own password", auth.User(r.Context()))
 	}
 	old, err := c.userOf(r)
@@ -255,7 +255,7 @@ func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, s
 	case u.Limited:
 		_, err = c.propose(r.Context(), access.PutRole(old, u))
 	default: // the form that all controller versions support
-		if level, _ := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); old == nil && level >= state.WithPrivileges {
+		if level, _ := c.votersVersion(c.State()); old == nil && level >= state.WithPrivileges {
 			access.AssignID(u)
 		}
 		_, err = c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: u}}})

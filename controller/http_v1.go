@@ -15,19 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) v1Routes() []route {
-	const table = "/v1/tables/{table}"
-	return []route{
-		{method: "GET", path: "/v1/overview", summary: "Get cluster-wide counters and lists", out: overview{}, handle: c.overview},
-		{method: "GET", path: table + "/segments", summary: "List the segments of a table with their desired and observed state", out: segmentList{}, handle: c.v1Segments,
-			params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
-				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
-		{method: "GET", path: table + "/consuming", summary: "List consuming partitions with their offsets, lag and freshness", out: consumingList{}, handle: c.v1Consuming},
-		{method: "GET", path: table + "/audit", summary: "Get the offset ledger of every partition", out: auditDoc{}, handle: c.v1Audit},
-		{method: "GET", path: "/v1/gaps", summary: "List records lost to stream retention", out: gapList{}, handle: c.v1Gaps},
-	}
-}
-
 // instanceInfo is an instance with its last heartbeat.
 type instanceInfo struct {
 	ID            string            `json:"id"`
@@ -130,7 +117,7 @@ func (c *Controller) overview(r *http.Request) (any, error) {
 	o.Tables = c.summed(r.Context()).tables
 	o.Counts = map[string]int{
 		"controllers": len(o.Controllers), "brokers": len(o.Brokers), "servers": len(o.Servers),
-		"minions": len(o.Minions), "tenants": len(o.Tenants), "tables": len(c.tableNames("")),
+		"minions": len(o.Minions), "tenants": len(o.Tenants), "tables": len(tableNames(c.State(), "")),
 	}
 	return o, nil
 }
@@ -158,7 +145,7 @@ func (c *Controller) tenantInfos() []tenantInfo {
 	for _, t := range byName {
 		out = append(out, *t)
 	}
-	slices.SortFunc(out, func(a, b tenantInfo) int { return compare(a.Name, b.Name) })
+	slices.SortFunc(out, func(a, b tenantInfo) int { return cmp.Compare(a.Name, b.Name) })
 	return out
 }
 

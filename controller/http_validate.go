@@ -53,7 +53,7 @@ func (c *Controller) validateQueries(r *http.Request) (any, error) {
 
 func (c *Controller) validateQuery(r *http.Request, sql string) (validation, error) {
 	out := validation{Valid: true, SQL: &sql}
-	brokers := c.brokersOfQuery(r, sql)
+	brokers := c.brokersOfQuery(r.Context(), sql)
 	if len(brokers) == 0 {
 		return out, api.Errorf(http.StatusServiceUnavailable, "no broker is available")
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 // clusterViewRoutes emulates Pinot concepts without a direct equivalent, such as lead controllers
@@ -12,7 +13,7 @@ import (
 func (c *Controller) clusterViewRoutes() []route {
 	return []route{
 		{method: "GET", path: "/leader/tables", summary: "Get the lead controller of each table; one controller leads all tables", out: tableLeaders{}, handle: func(*http.Request) (any, error) {
-			return c.leaderOf(c.typedNames()...), nil
+			return c.leaderOf(typedNames(c.State())...), nil
 		}},
 		{method: "GET", path: "/leader/tables/{table}", summary: "Get the lead controller of a table", out: tableLeaders{},
 			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) { return c.leaderOf(typedName(tab)), nil })},
@@ -27,9 +28,9 @@ func (c *Controller) clusterViewRoutes() []route {
 // noNames returns an empty list. Pinot's console shows no tables if such a request fails.
 func noNames(*http.Request) (any, error) { return []string{}, nil }
 
-func (c *Controller) typedNames() []string {
+func typedNames(st *state.State) []string {
 	out := []string{}
-	for tab := range c.State().Tables() {
+	for tab := range st.Tables() {
 		out = append(out, typedName(tab))
 	}
 	return out
@@ -82,7 +83,7 @@ func (c *Controller) dropDatabase(r *http.Request) (any, error) {
 	if err = cmp.Or(checkDatabase(r), err); err != nil {
 		return nil, err
 	}
-	out := droppedTables{c.typedNames(), []keptTable{}, dryRun}
+	out := droppedTables{typedNames(c.State()), []keptTable{}, dryRun}
 	if dryRun {
 		return out, nil
 	}

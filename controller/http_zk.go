@@ -149,7 +149,7 @@ func (c *Controller) zkCluster(r *http.Request) *zkNode {
 
 // zkTables has a node for each table.
 func (c *Controller) zkTables(of func(*pb.Table) *zkNode) *zkNode {
-	return &zkNode{list: c.typedNames, open: func(name string) *zkNode {
+	return &zkNode{list: func() []string { return typedNames(c.State()) }, open: func(name string) *zkNode {
 		for tab := range c.State().Tables() {
 			if typedName(tab) == name {
 				return of(tab)

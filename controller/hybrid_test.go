@@ -67,7 +67,7 @@ func testHybridOverHTTP(t *testing.T) {
 			t.Errorf("%s is not what the other half is: %v", typedName(tab), tab)
 		}
 	}
-	f("PUT", "/tables/events", strings.Replace(strings.Replace(offlineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
+	f("PUT", "/tables/events", strings.Replace(strings.Replace(testOfflineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
 	if s := string(l.State().TableOfType("events", "OFFLINE").ConfigJson); !strings.Contains(s, "900") {
 		t.Errorf("the config of the OFFLINE half is %s", s)
 	}
@@ -76,7 +76,7 @@ func testHybridOverHTTP(t *testing.T) {
 	f("GET", "/tables/events", "", 200, `{"REALTIME":{`)
 	f("POST", "/tables/events/timeBoundary", "", 404, "isn't a hybrid table")
 	f("DELETE", "/tableConfigs/events", "", 200)
-	both := fmt.Sprintf(`{"tableName":"events","schema":%s,"realtime":%s,"offline":%s}`, testSchema, testTable, offlineTable)
+	both := fmt.Sprintf(`{"tableName":"events","schema":%s,"realtime":%s,"offline":%s}`, testSchema, testTable, testOfflineTable)
 	f("POST", "/tableConfigs/validate", both, 200)
 	f("POST", "/tableConfigs", both, 200)
 	daily := strings.ReplaceAll(both, `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"30"`)
@@ -112,15 +112,15 @@ func testApplyHybrid(t *testing.T) {
 	n := one(t, nil)
 	f := func(want string, query string, docs ...string) {
 		t.Helper()
-		if res := n.apply(t, query, 200, docs...); res.actions() != want {
-			t.Errorf("apply: %s, want %s", res.actions(), want)
+		if res := n.apply(t, query, 200, docs...); actionsOf(res) != want {
+			t.Errorf("apply: %s, want %s", actionsOf(res), want)
 		}
 	}
-	f("create events_OFFLINE", "", testSchema, offlineTable)
+	f("create events_OFFLINE", "", testSchema, testOfflineTable)
 	wide := strings.Replace(testSchema, `"INT"`, `"LONG"`, 1)
-	f("change events_OFFLINE, create events_REALTIME", "", wide, testTable, offlineTable)
-	f("none events_REALTIME, none events_OFFLINE", "", testTable, offlineTable, wide)
-	f("none events_REALTIME, change events_OFFLINE", "", testTable, strings.Replace(offlineTable, `["user"]`, `[]`, 1))
+	f("change events_OFFLINE, create events_REALTIME", "", wide, testTable, testOfflineTable)
+	f("none events_REALTIME, none events_OFFLINE", "", testTable, testOfflineTable, wide)
+	f("none events_REALTIME, change events_OFFLINE", "", testTable, strings.Replace(testOfflineTable, `["user"]`, `[]`, 1))
 	f("none events_REALTIME, delete events_OFFLINE", "prune=true", wide, testTable)
 }
 

@@ -35,7 +35,7 @@ func (c *Controller) introduce() {
 				c.log.Warn("no contact with a leader", "reason", why)
 			}
 		}
-		if !sleep(c.ctx, c.ctx, min(introducePeriod, c.cfg.Lease/4)) {
+		if !c.sleep(c.ctx, min(introducePeriod, c.cfg.Lease/4)) {
 			return
 		}
 	}
@@ -183,3 +183,6 @@ func (c *Controller) admit(ctx context.Context, r *pb.JoinRequest) (index uint64
 	}
 	return index, strings.TrimSpace(note), err
 }
+
+// leaderlessReason returns why this controller has no leader, or nil if it has one or has not asked.
+func (c *Controller) leaderlessReason() *string { return c.outside.Load() }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"sync"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -106,3 +107,9 @@ func (c *Controller) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, 
 
 // requester returns the name of the authenticated user.
 func requester(r *http.Request) string { return auth.User(r.Context()) }
+
+// jobPeriod is the interval between two steps of a job.
+const jobPeriod = time.Second
+
+// registerStep sets the step that advances jobs of a kind.
+func (c *Controller) registerStep(kind string, step jobStep) { c.jobs.put(kind, step) }

@@ -59,7 +59,7 @@ func (c *Controller) keepArchive(ctx context.Context) {
 	}
 	a := c.newArchiver()
 	c.recovery.reset(c.cfg.Now())
-	for sleep(ctx, ctx, archivePeriod) {
+	for c.sleep(ctx, archivePeriod) {
 		err := a.runRound(ctx)
 		if ctx.Err() != nil {
 			return
@@ -73,7 +73,7 @@ func (c *Controller) keepArchive(ctx context.Context) {
 func (a *archiver) runRound(ctx context.Context) error {
 	c := a.c
 	wipe := api.WantedWipe(c.State().Jobs()).GetNumber()
-	wiping := wipe > c.wiped.archive.Load()
+	wiping := wipe > c.wipedArchive.Load()
 	if wiping {
 		a.blocks = nil
 	}
@@ -94,7 +94,7 @@ func (a *archiver) runRound(ctx context.Context) error {
 		if err := a.deleteUnused(ctx, a.blocks.Unused()); err != nil {
 			return err
 		}
-		c.wiped.archive.Store(wipe)
+		c.wipedArchive.Store(wipe)
 	} else if err := a.deleteUnused(ctx, packDeletesPerRound); err != nil && ctx.Err() == nil {
 		c.log.Warn("could not delete unused write packs from the deep store", "err", err)
 	}
@@ -167,8 +167,12 @@ func (c *Controller) archiveOnClose() {
 	a := c.newArchiver()
 	st, err := a.uploadBlocks(ctx)
 	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
-	for errors.Is(err, errBlockUnavailable) && sleep(ctx, ctx, finalArchiveBackoff) {
-		st, err = a.uploadBlocks(ctx)
+	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
+		select {
+		case <-time.After(finalArchiveBackoff):
+			st, err = a.uploadBlocks(ctx)
+		case <-ctx.Done():
+		}
 	}
 	if err == nil {
 		err = a.states.Write(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
@@ -204,3 +208,6 @@ func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) err
 	}
 	return err
 }
+
+// lastArchiveWipe returns the number of the last wipe job that the archive has completed.
+func (c *Controller) lastArchiveWipe() uint64 { return c.wipedArchive.Load() }

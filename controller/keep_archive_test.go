@@ -54,7 +54,7 @@ func (n *testNode) setGrace(t *testing.T, value string) {
 func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 	t.Helper()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(recoveryPointCollector{n.Controller})
+	registry.MustRegister(n.recoveryCollector())
 	families, err := registry.Gather()
 	if err != nil || len(families) != 1 {
 		t.Fatalf("got metrics %v, %v", families, err)

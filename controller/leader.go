@@ -13,7 +13,6 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
-	"github.com/alluviumdb/alluvium/controller/balance"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
@@ -22,9 +21,6 @@ import (
 const (
 	repairPeriod    = time.Second
 	retentionPeriod = time.Minute
-	jobPeriod       = time.Second
-	// maxAssignments limits the number of segments in one command.
-	maxAssignments = 1000
 )
 
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
@@ -77,7 +73,7 @@ func (c *Controller) lead(ctx context.Context) {
 			return
 		}
 		c.log.Warn("could not take over as leader; retrying", "err", err)
-		if !sleep(ctx, c.ctx, backoff) {
+		if !c.sleep(ctx, backoff) {
 			return
 		}
 	}
@@ -175,8 +171,8 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	defer loads.Stop()
 	jobs := time.NewTicker(min(jobPeriod, c.cfg.Lease/4))
 	defer jobs.Stop()
-	c.keeper = balance.NewKeeper()
-	c.bounds = boundaryKeeper{}
+	c.resetPlacement()
+	c.resetBoundaries()
 	var lastLook *state.State
 	for {
 		var err error
@@ -242,7 +238,7 @@ func (c *Controller) reportSelf() {
 		if !c.versionRegistered() {
 			period /= 10 // readiness depends on the registration
 		}
-		if !sleep(c.ctx, c.ctx, period) {
+		if !c.sleep(c.ctx, period) {
 			return
 		}
 	}
@@ -257,7 +253,7 @@ func (c *Controller) reportOnce() error {
 	defer cancel()
 	health, _ := c.Health()
 	res, err := c.Heartbeat(ctx, &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.wiped.log.Load(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.lastLogWipe(),
 	})
 	if err != nil {
 		return err
@@ -273,4 +269,30 @@ func (c *Controller) registered() bool {
 	self, known := c.self(), c.State().Instance(c.cfg.ID)
 	self.JoinedMicros, self.Tags, self.TagsSet = known.GetJoinedMicros(), known.GetTags(), known.GetTagsSet()
 	return proto.Equal(self, known)
+}
+
+// beforeAppend rejects or completes a command on the leader.
+func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
+	if res := c.tooEarly(cmd); res != nil {
+		return res
+	}
+	c.decide(cmd)
+	return nil
+}
+
+// afterApply records a command's metrics on the leader, and starts the lease of a new instance.
+func (c *Controller) afterApply(cmd *pb.Command, code uint32, took time.Duration) {
+	c.metrics.applied(state.Kind(cmd), code, took)
+	if in := cmd.GetPutInstance().GetInstance(); in != nil && code == 0 {
+		c.leases.touch(in.Id)
+		c.wakeReconciler()
+	}
+}
+
+// wakeReconciler requests an immediate placement pass. It does not block.
+func (c *Controller) wakeReconciler() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
 }

@@ -50,7 +50,7 @@ func (c *Controller) keepLenience(ctx context.Context) (err error) {
 		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !lenient(cfg) {
 			continue
 		}
-		if level, _ := commandLevel(c.node.Voters(), c.cfg.ID, st); level < state.CommandVersion || c.allKnowLenience() != nil {
+		if level, _ := c.votersVersion(st); level < state.CommandVersion || c.allKnowLenience() != nil {
 			return nil
 		}
 		d, failed := c.readTableWith(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)

@@ -27,8 +27,10 @@ import (
 )
 
 const (
-	maxUploads     = 4
-	maxUploadPause = time.Minute
+	// maxUploads limits the concurrent uploads to one controller.
+	maxUploads = 4
+	// maxSegmentBytes limits an uploaded segment to what the deep store accepts in one request.
+	maxSegmentBytes = 5 << 30
 )
 
 // moving is a request body whose reads fail after an idle period.
@@ -223,7 +225,7 @@ func (c *Controller) spool(body io.Reader) (*upload, error) {
 		return nil, err
 	}
 	u := &upload{file: f, path: path}
-	h := crc32.New(castagnoli)
+	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	u.size, err = io.Copy(io.MultiWriter(f, h), body)
 	u.crc = h.Sum32()
 	if err == nil {

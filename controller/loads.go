@@ -102,7 +102,7 @@ func (c *Controller) awaitStaged(ctx context.Context, l *pb.Load, wait time.Dura
 			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
-		if !sleep(ctx, c.ctx, pause) {
+		if !c.sleep(ctx, pause) {
 			return api.ErrUnavailable
 		}
 	}
@@ -220,7 +220,7 @@ func (c *Controller) dropRetired(ctx context.Context) error {
 		}
 	}
 	for id, names := range byTable {
-		for part := range slices.Chunk(names, maxAssignments) {
+		for part := range slices.Chunk(names, maxSegmentsPerCommand) {
 			cmd := &pb.DeleteSegments{TableId: id, Segments: part, Reason: "replaced"}
 			if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
 				return err

@@ -27,7 +27,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment/build"
 )
 
-const offlineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
+const testOfflineTable = `{"tableName":"events","tableType":"OFFLINE","segmentsConfig":{"timeColumnName":"ts","replication":"1"},
  "tableIndexConfig":{"invertedIndexColumns":["user"]}}`
 
 // loader is a controller with a deep store, a scripted server and an OFFLINE table.
@@ -86,7 +86,7 @@ func newLoader(t *testing.T) *loader {
 		c.DeepStore, c.DataDir = l.store, t.TempDir()
 		c.Now = func() time.Time { return time.UnixMicro(l.now.Load()) }
 	})
-	if _, err := l.EnsureTable(t.Context(), []byte(testSchema), []byte(offlineTable)); err != nil {
+	if _, err := l.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
 	register(t, l, serverInstance(loadServer, 1))
@@ -306,7 +306,7 @@ func testBeginRefusals(t *testing.T) {
 		t.Errorf("range %d to %d", *info.From, *info.To)
 	}
 	bare := one(t, nil)
-	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(offlineTable)); err != nil {
+	if _, err := bare.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
 	if status, text := bare.call(t, "POST", "/v1/tables/events/loads", `{"key":"k","mode":"append"}`); status != 503 || !strings.Contains(text, "--deep-store") {
@@ -504,7 +504,7 @@ func testLoadSurvivesTheLeader(t *testing.T) {
 	}
 	nodes := three(t, func(c *Config) { c.DeepStore = deep })
 	first := leader(t, nodes)
-	if _, err := first.EnsureTable(t.Context(), []byte(testSchema), []byte(offlineTable)); err != nil {
+	if _, err := first.EnsureTable(t.Context(), []byte(testSchema), []byte(testOfflineTable)); err != nil {
 		t.Fatal(err)
 	}
 	register(t, first, serverInstance(loadServer, 1))

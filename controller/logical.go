@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -86,7 +85,7 @@ func logicalNamed(st *state.State, name string) *logicalTable {
 // ownsLogical requires the owner or an administrator, because the view reads with its owner's
 // privileges.
 func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
-	rights := c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
+	rights := c.rights(ctx)
 	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.object.Id}) {
 		return nil
 	}

@@ -63,7 +63,7 @@ func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 // loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
 func (c *Controller) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := viewQuery(def.Config)
-	if err := c.inheritKey(ctx, tab, c.sourcesOfQuery(c.State(), tab, text)); err != nil {
+	if err := c.inheritKey(ctx, tab, sourcesOfQuery(c.cfg.TableNames, c.State(), tab, text)); err != nil {
 		return nil, err
 	}
 	if now := c.State().Table(tab.Id); now.GetVersion() > tab.Version {
@@ -147,11 +147,11 @@ func (c *Controller) askView(ctx context.Context, def *schema.Table, text string
 	// Like Pinot's task, override the broker's default limit of ten rows.
 	text = c.cfg.WithDefaultLimit(text, math.MaxInt32)
 	// Streamed results preserve NULLs by default, but the view must match Pinot's results.
-	body, err := json.Marshal(sqlRequest{SQL: text, Options: "enableNullHandling=false"})
+	body, err := json.Marshal(queryRequest{SQL: text, Options: "enableNullHandling=false"})
 	if err != nil {
 		return err
 	}
-	addr := brokers[int(c.nextBroker.Add(1))%len(brokers)].HttpAddr
+	addr := brokers[c.nextBrokerIndex()%len(brokers)].HttpAddr
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/query/sql", bytes.NewReader(body))
 	if err != nil {
 		return err

@@ -77,7 +77,7 @@ func (g *guests) forget(id string) {
 // until ctx is done.
 func (c *Controller) keepMembers(ctx context.Context) {
 	before := c.State().Index
-	for sleep(ctx, ctx, min(time.Second, c.cfg.Lease/8)) {
+	for c.sleep(ctx, min(time.Second, c.cfg.Lease/8)) {
 		now := c.State().Index
 		for _, m := range c.node.Members() {
 			if err := c.keepMember(ctx, m, before); err != nil && ctx.Err() == nil {
@@ -124,7 +124,7 @@ func (c *Controller) Controllers(ctx context.Context, r *pb.ControllersRequest) 
 		if err == nil || !tryAgain(err) {
 			return res, err
 		}
-		if !sleep(ctx, c.ctx, backoff) {
+		if !c.sleep(ctx, backoff) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out changing controller membership; retry the request: %v", err)
 		}
 	}
@@ -253,7 +253,7 @@ func (c *Controller) addController(ctx context.Context, id string) (voter bool, 
 		if m, _ := c.memberOf(id); m.Voter {
 			return true, nil
 		}
-		if !sleep(wait, c.ctx, currentPause) {
+		if !c.sleep(wait, 10*time.Millisecond) {
 			return false, nil
 		}
 		if !c.leads() {

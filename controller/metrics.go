@@ -7,9 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/raft"
-	"github.com/alluviumdb/alluvium/controller/state"
 )
 
 type metrics struct {
@@ -28,8 +26,8 @@ type metrics struct {
 	swapped           *prometheus.CounterVec
 }
 
-func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
-	m := &metrics{
+func newMetrics() *metrics {
+	return &metrics{
 		applies:        counterVec("applies_total", "Total number of commands applied by this controller as leader.", "command", "code"),
 		applySeconds:   histogramVec("apply_seconds", "Time from proposing a command until it is applied, in seconds.", "command"),
 		requests:       counterVec("http_requests_total", "Total number of HTTP requests.", "route", "code"),
@@ -43,9 +41,14 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 		units:             counterVec("task_units_total", "Total number of subtask attempts, by result.", "task", "result"),
 		swapped:           counterVec("task_segments_replaced_total", "Total number of segments replaced by background tasks.", "task"),
 	}
+}
+
+// registerMetrics must run after the services exist, because a scrape may follow immediately.
+func (c *Controller) registerMetrics() {
+	reg, m := c.cfg.Registerer, c.metrics
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
 		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
-	reg.MustRegister(silence{c}, desired{c}, recoveryPointCollector{c})
+	reg.MustRegister(silence{c}, c.scaleCollector(), c.recoveryCollector())
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
 			Name: name, Help: help}, value))
@@ -57,7 +60,7 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 	gauge("segments_moving", "Number of segments that are being moved, are being replicated or have no replica.",
 		func() float64 { return float64(c.State().NumUnsettled()) })
 	gauge("segments_doubtful", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
-		func() float64 { return float64(c.doubts.Load().count()) })
+		func() float64 { return float64(c.numUnexpirable()) })
 	gauge("tables", "Number of tables.",
 		func() float64 { return float64(c.State().NumTables()) })
 	gauge("segments", "Number of segments.",
@@ -70,7 +73,6 @@ func newMetrics(reg prometheus.Registerer, c *Controller) *metrics {
 		m.stat(func(s raft.Stats) uint64 { return s.AppliedIndex }))
 	gauge("raft_snapshot_index", "Index of the last Raft log entry in the latest snapshot of this controller.",
 		m.stat(func(s raft.Stats) uint64 { return s.SnapshotIndex }))
-	return m
 }
 
 // silence exports the time since each instance's last heartbeat, on the leader.
@@ -107,15 +109,6 @@ func (m *metrics) stat(f func(raft.Stats) uint64) func() float64 {
 func (m *metrics) applied(kind string, code uint32, took time.Duration) {
 	m.applies.WithLabelValues(kind, strconv.Itoa(int(code))).Inc()
 	m.applySeconds.WithLabelValues(kind).Observe(took.Seconds())
-}
-
-func (m *metrics) unitFailed(st *state.State, l *pb.Load) {
-	m.units.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
-}
-
-func (m *metrics) unitDone(kind string, l *pb.Load) {
-	m.units.WithLabelValues(kind, "done").Inc()
-	m.swapped.WithLabelValues(kind).Add(float64(l.Replaced))
 }
 
 func boolFloat(b bool) float64 {

@@ -21,10 +21,10 @@ const runCommits = 4096
 
 // keepCommits archives old temporal commits until ctx is done. It runs on the leader.
 func (c *Controller) keepCommits(ctx context.Context) {
-	for sleep(ctx, ctx, min(jobPeriod, c.cfg.Lease/4)) {
+	for c.sleep(ctx, min(jobPeriod, c.cfg.Lease/4)) {
 		if err := c.archiveCommits(ctx, c.cfg.WholeCommits); err != nil && ctx.Err() == nil {
 			c.log.Warn("could not archive old commits", "err", err)
-			sleep(ctx, ctx, loadsPeriod)
+			c.sleep(ctx, loadsPeriod)
 		}
 	}
 }

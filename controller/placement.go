@@ -15,7 +15,6 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/assign"
 	"github.com/alluviumdb/alluvium/controller/balance"
-	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
@@ -35,15 +34,6 @@ const (
 	defaultRebalanceMoves   = 4
 	defaultRebalanceTimeout = time.Hour
 )
-
-func init() {
-	settings[settingRebalance] = checkSwitch
-	settings[raft.SettingLinger] = checkDuration
-	settings[settingRebalanceDelay] = checkDuration
-	settings[settingRebalanceTimeout] = checkDuration
-	settings[settingRebalanceMoves] = checkCount
-	settings[settingRebalanceBytes] = checkCount
-}
 
 func checkSwitch(v string) error {
 	if v != "on" && v != "off" {
@@ -218,3 +208,6 @@ func (c *Controller) checkEncryption(cfg *schema.TableConfig) error {
 func placedOtherwise(a, b *schema.TableConfig) bool {
 	return a.Replication != b.Replication || a.ServerTenant != b.ServerTenant || !reflect.DeepEqual(a.Placement, b.Placement)
 }
+
+// resetPlacement discards the state of the previous term. Only the leader loop may call it.
+func (c *Controller) resetPlacement() { c.keeper = balance.NewKeeper() }

@@ -65,7 +65,7 @@ func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 		if !tryAgain(err) {
 			return nil, err
 		}
-		if !sleep(ctx, c.ctx, backoff) {
+		if !c.sleep(ctx, backoff) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out waiting for a leader to accept the change: %v", err)
 		}
 	}
@@ -94,18 +94,6 @@ func refused(res *pb.ApplyResponse) error {
 func tryAgain(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrUncertain) || errors.Is(err, api.ErrUnavailable) ||
 		errors.Is(err, context.DeadlineExceeded)
-}
-
-func sleep(a, b context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-a.Done():
-	case <-b.Done():
-	}
-	return false
 }
 
 func (c *Controller) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
@@ -138,22 +126,14 @@ func (c *Controller) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyR
 	if res := c.tooNew(cmd); res != nil {
 		return res, nil
 	}
-	if res := c.tooEarly(cmd); res != nil {
+	if res := c.beforeAppend(cmd); res != nil {
 		return res, nil
 	}
-	c.decide(cmd)
 	res, err := c.applyAfterClosedTime(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
-	c.metrics.applied(state.Kind(cmd), res.Code, time.Since(start))
-	if in := cmd.GetPutInstance().GetInstance(); in != nil && res.Code == 0 {
-		c.leases.touch(in.Id)
-		select {
-		case c.wake <- struct{}{}:
-		default:
-		}
-	}
+	c.afterApply(cmd, res.Code, time.Since(start))
 	return &pb.ApplyResponse{Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer}, nil
 }
 
@@ -185,7 +165,7 @@ func (c *Controller) catchUp(ctx context.Context) error {
 		if err == nil {
 			err = c.node.WaitIndex(ctx, index)
 		}
-		if err == nil || !sleep(ctx, c.ctx, backoff) {
+		if err == nil || !c.sleep(ctx, backoff) {
 			return stale(err)
 		}
 	}
@@ -240,4 +220,17 @@ func (c *Controller) leaderClient() (pb.ControllerClient, error) {
 		return nil, fmt.Errorf("%w, and the leader (%q) or its address is not known yet", raft.ErrNotLeader, id)
 	}
 	return c.peers.client(in.GrpcAddr)
+}
+
+// sleep waits for d. It returns false if ctx is done or the controller shuts down first.
+func (c *Controller) sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+	case <-c.ctx.Done():
+	}
+	return false
 }

@@ -26,7 +26,7 @@ func (c *Controller) purge(ctx context.Context, before *state.State) (*state.Sta
 		names = append(names, seg.Name)
 	}
 	for len(names) > 0 {
-		n := min(len(names), maxAssignments)
+		n := min(len(names), maxSegmentsPerCommand)
 		if _, err := c.PurgeSegments(ctx, &pb.PurgeSegmentsRequest{Segments: names[:n]}); err != nil {
 			return before, err
 		}
@@ -73,3 +73,6 @@ func (c *Controller) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	}
 	return c.cfg.DeepStore.Delete(ctx, key)
 }
+
+// maxSegmentsPerCommand keeps deletion commands small.
+const maxSegmentsPerCommand = 1000

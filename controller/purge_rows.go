@@ -92,8 +92,8 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	}
 	if req.DryRun {
 		// The count would answer any question about the table's values.
-		if table, _ := c.protected(tab.Name); !auth.IsAdmin(r.Context()) && !c.rights(r).ReadsWholly(table) {
-			return nil, forbidden(r, "the SELECT privilege on all rows and columns of table %q", table.Name)
+		if table, _ := protected(c.State(), tab.Name); !auth.IsAdmin(r.Context()) && !c.rights(r.Context()).ReadsWholly(table) {
+			return nil, forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 		}
 		return c.countMatches(r, tab, req.Where)
 	}
@@ -162,7 +162,7 @@ func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) 
 	if err != nil {
 		return nil, err
 	}
-	for _, in := range c.brokersOfQuery(r, text) {
+	for _, in := range c.brokersOfQuery(r.Context(), text) {
 		res, err := c.askBroker(r, in.HttpAddr, body)
 		if err != nil {
 			continue

@@ -37,7 +37,7 @@ func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[u
 		if err != nil {
 			continue // reported by the health check
 		}
-		t := metering.StoredOf(def, c.models.of(st), storedBytes(st, tab.Id))
+		t := metering.StoredOf(def, c.model(st), storedBytes(st, tab.Id))
 		if tab.Id == growing {
 			t.Bytes += more
 		}

@@ -45,7 +45,7 @@ func TestRecoverQuorumComparesTerms(t *testing.T) {
 		dir, ctx := t.TempDir(), t.Context()
 		n := one(t, func(cfg *Config) { cfg.DataDir = dir })
 		archived := n.State()
-		term := archiveLog{n.node}.Term(archived.Index)
+		term := n.node.Term(archived.Index)
 		put := &pb.PutSetting{Key: "alluvium.tasks", Value: "off"}
 		if _, err := n.propose(ctx, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)

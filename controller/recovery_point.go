@@ -97,3 +97,12 @@ func (r recoveryPointCollector) Collect(out chan<- prometheus.Metric) {
 	}
 	out <- prometheus.MustNewConstMetric(recoveryPointDesc, prometheus.GaugeValue, seconds)
 }
+
+// archiveProblem returns why the recovery point has stalled, or "".
+func (c *Controller) archiveProblem() string {
+	_, _, problem := c.recovery.load()
+	return problem
+}
+
+// recoveryCollector returns the collector of the recovery point metric.
+func (c *Controller) recoveryCollector() prometheus.Collector { return recoveryPointCollector{c} }

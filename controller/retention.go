@@ -170,3 +170,9 @@ func oldestFirst(st *state.State, tab *pb.Table, names []string) error {
 	}
 	return nil
 }
+
+// retentionHealth describes the segments that cannot expire, or returns "ok".
+func (c *Controller) retentionHealth() string { return c.doubts.Load().health() }
+
+// numUnexpirable returns the number of segments that the last retention pass could not expire.
+func (c *Controller) numUnexpirable() int { return c.doubts.Load().count() }

@@ -78,7 +78,7 @@ func (c *Controller) retentionStep(ctx context.Context, st *state.State, job *pb
 		return nil, err
 	}
 	for len(names) > 0 {
-		n := min(len(names), maxAssignments)
+		n := min(len(names), maxSegmentsPerCommand)
 		cmd := &pb.DeleteSegments{TableId: tab.Id, Segments: names[:n], Reason: state.ReasonRetention, Keep: true}
 		if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
 			return nil, err

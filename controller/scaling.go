@@ -102,7 +102,7 @@ func (c *Controller) keepScaling(ctx context.Context) {
 	c.scaling.history, c.scaling.advice = &scale.History{}, scaleAdvice{}
 	c.scaling.mu.Unlock()
 	// Wait one lease first. Before all instances have reported, the cluster looks too small.
-	for wait := c.cfg.Lease; sleep(ctx, c.ctx, wait); wait = scalingPeriod {
+	for wait := c.cfg.Lease; c.sleep(ctx, wait); wait = scalingPeriod {
 		c.lookAtLoad(c.State(), c.leases.all())
 	}
 }
@@ -178,7 +178,7 @@ func scaleGroups(st *state.State, observed map[string]observation) []scale.Group
 			g.Consuming++
 			// More servers do not reduce the lag of a partition that is paused or stopped.
 			if consumer.State == "CONSUMING" || consumer.State == "CATCHING_UP" {
-				g.Lag = max(g.Lag, millis(consumer.LagMillis))
+				g.Lag = max(g.Lag, time.Duration(consumer.LagMillis)*time.Millisecond)
 			}
 		}
 	}
@@ -218,3 +218,6 @@ func (d desired) Collect(out chan<- prometheus.Metric) {
 		out <- prometheus.MustNewConstMetric(desiredDesc, prometheus.GaugeValue, float64(a.Desired), strings.ToLower(a.Role), a.Tenant)
 	}
 }
+
+// scaleCollector returns the collector of the recommended replica counts.
+func (c *Controller) scaleCollector() prometheus.Collector { return desired{c} }

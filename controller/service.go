@@ -228,3 +228,8 @@ func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Comma
 func (c *Controller) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
 	return c.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
 }
+
+var (
+	_ api.Controller = (*Controller)(nil)
+	_ api.Tasks      = (*Controller)(nil)
+)

@@ -8,10 +8,13 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/raft"
 	"github.com/alluviumdb/alluvium/controller/scale"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
 // Names of cluster settings. The durations override the defaults in controller.Config.
@@ -25,11 +28,29 @@ const (
 
 // settings maps each cluster setting to its validator.
 var settings = map[string]func(value string) error{
-	settingGrace:       checkDuration,
-	settingLoadExpiry:  checkDuration,
-	settingRetiredKeep: checkDuration,
-	settingSnapshots:   checkDuration,
-	settingDoubtful:    checkDoubtful,
+	settingGrace:            checkDuration,
+	settingLoadExpiry:       checkDuration,
+	settingRetiredKeep:      checkDuration,
+	settingSnapshots:        checkDuration,
+	settingDoubtful:         checkDoubtful,
+	settingRebalance:        checkSwitch,
+	settingRebalanceDelay:   checkDuration,
+	settingRebalanceTimeout: checkDuration,
+	settingRebalanceMoves:   checkCount,
+	settingRebalanceBytes:   checkCount,
+	raft.SettingLinger:      checkDuration,
+	tasks.SettingTasks:      checkSwitch,
+	tasks.SettingMergeAge:   checkDuration,
+}
+
+func init() {
+	for _, name := range audit.Settings() {
+		settings[name] = func(v string) error { return audit.Check(name, v) }
+	}
+	// Package gc registers the retention task after this package is initialized.
+	for _, kind := range append(tasks.Names(), schema.TaskRetention) {
+		settings[stoppedTasks(kind)] = checkSwitch
+	}
 }
 
 // SettingNames returns the sorted names of the cluster settings. NAME stands for a name that the

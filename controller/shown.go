@@ -15,7 +15,7 @@ func (c *Controller) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
 	for _, a := range moves {
 		a.ShownRows = shownRows(reports, a)
 	}
-	level, _ := commandLevel(c.node.Voters(), c.cfg.ID, c.State())
+	level, _ := c.votersVersion(c.State())
 	if state.SetVersion(cmd, level) {
 		return
 	}

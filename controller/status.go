@@ -48,7 +48,7 @@ const maxProblems = 50
 func (c *Controller) getStatus(r *http.Request) (any, error) {
 	st, sum, observed := c.State(), c.summed(r.Context()), c.observed(r.Context())
 	out := clusterStatus{AsOf: sum.at.UnixMilli(), ClusterID: st.ClusterID, Version: c.cfg.Version, Leader: c.leader(),
-		Tenants: len(c.tenantInfos()), Tables: len(c.tableNames("")), Sums: sum.sum, Problems: []problemInfo{}}
+		Tenants: len(c.tenantInfos()), Tables: len(tableNames(c.State(), "")), Sums: sum.sum, Problems: []problemInfo{}}
 	roles := map[pb.Role]*roleStatus{}
 	for _, role := range []pb.Role{pb.Role_ROLE_CONTROLLER, pb.Role_ROLE_BROKER, pb.Role_ROLE_SERVER, pb.Role_ROLE_MINION} {
 		roles[role] = &roleStatus{Role: roleName(role)}

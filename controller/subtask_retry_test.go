@@ -35,7 +35,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
 		c.Lease, c.TasksPeriod = 24*time.Hour, time.Hour
 	})
-	f.node.jobs.put(schema.TaskMerge, nil) // only expectAfter runs the task's steps
+	f.node.registerStep(schema.TaskMerge, nil) // only expectAfter runs the task's steps
 	table := f.node.createTable(t)
 	register(t, f.node, serverInstance(subtaskServer, 1))
 	register(t, f.node, &pb.Instance{Id: subtaskMinion, Role: pb.Role_ROLE_MINION})

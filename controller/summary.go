@@ -24,6 +24,7 @@ func (c *Controller) summaryRoutes() []route {
 			params: [][2]string{{"name", "filter by exact table name"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
 				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default 100"}}},
 		{method: "GET", path: "/v1/instances", summary: "List all instances with their state, health and load", out: instanceInfos{}, handle: c.instanceInfos},
+		{method: "GET", path: "/v1/overview", summary: "Get cluster-wide counters and lists", out: overview{}, handle: c.overview},
 	}
 }
 

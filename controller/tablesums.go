@@ -33,7 +33,7 @@ type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 const followPeriod = 10 * time.Second
 
 func (c *Controller) keepSums() {
-	for wait := time.Second; sleep(c.ctx, c.ctx, wait); wait = followPeriod {
+	for wait := time.Second; c.sleep(c.ctx, wait); wait = followPeriod {
 		c.sums.table(c.State(), 0)
 	}
 }
@@ -143,4 +143,9 @@ func (l *lostSegments) problem(observed map[string]observation) string {
 // unserved describes a table's segments without a responsive replica, or returns "".
 func unserved(st *state.State, tab *pb.Table, observed map[string]observation) string {
 	return lostByTable(st, observed)[tab.Id].problem(observed)
+}
+
+// sealedBytes returns the size of one replica of a table's visible, sealed segments.
+func (c *Controller) sealedBytes(st *state.State, id uint32) uint64 {
+	return c.sums.table(st, id).sealed.bytes
 }

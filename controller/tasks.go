@@ -13,8 +13,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 )
 
-var _ api.Tasks = (*Controller)(nil)
-
 // LeaseUnits leases subtasks to a minion. A follower forwards the call.
 func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
@@ -85,7 +83,7 @@ func isRejection(err error) bool {
 // tasks.MaxAttempts times.
 func (c *Controller) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
 	st := c.State()
-	c.metrics.unitFailed(st, l)
+	c.metrics.units.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
 	c.log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
 	_, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
 	return err
@@ -243,7 +241,8 @@ func (c *Controller) swap(ctx context.Context, st *state.State, job *pb.Job, l *
 		return c.failAttempt(ctx, l, err.Error())
 	}
 	if err == nil {
-		c.metrics.unitDone(job.Kind, done)
+		c.metrics.units.WithLabelValues(job.Kind, "done").Inc()
+		c.metrics.swapped.WithLabelValues(job.Kind).Add(float64(done.Replaced))
 		c.log.Info("task replaced segments", "task", job.Id, "subtask", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
 	}
 	return err
@@ -298,17 +297,9 @@ func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (
 // tasksPeriod is the default of Config.TasksPeriod.
 const tasksPeriod = 20 * time.Second
 
-func init() {
-	settings[tasks.SettingTasks] = checkSwitch
-	for _, kind := range tasks.Names() {
-		settings[stoppedTasks(kind)] = checkSwitch
-	}
-	settings[tasks.SettingMergeAge] = checkDuration
-}
-
 // keepTasks starts tasks as they become due, until ctx is done. It runs on the leader.
 func (c *Controller) keepTasks(ctx context.Context) {
-	for sleep(ctx, c.ctx, c.cfg.TasksPeriod) {
+	for c.sleep(ctx, c.cfg.TasksPeriod) {
 		st := c.State()
 		if !c.hasMinion(ctx, st) {
 			continue // jobs would lock tables without making progress

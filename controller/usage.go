@@ -19,7 +19,7 @@ const storagePerTable = 60 * time.Millisecond
 
 // keepUsage records storage usage until ctx is done. It runs on the leader.
 func (c *Controller) keepUsage(ctx context.Context) {
-	for wait := metering.Period; sleep(ctx, ctx, wait); {
+	for wait := metering.Period; c.sleep(ctx, wait); {
 		tables, err := c.chargeStorage(ctx, c.cfg.Now())
 		if err != nil && ctx.Err() == nil {
 			c.log.Debug("could not record storage usage; retrying", "err", err)
@@ -39,7 +39,7 @@ func (c *Controller) chargeStorage(ctx context.Context, now time.Time) (tables i
 	}
 	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
 	for tab := range st.Tables() {
-		bytes := float64(c.sums.table(st, tab.Id).sealed.bytes)
+		bytes := float64(c.sealedBytes(st, tab.Id))
 		if bytes == 0 {
 			continue
 		}

@@ -107,7 +107,7 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 // retention.
 func (c *Controller) allKnowHorizons() error {
 	for in := range c.State().Instances() {
-		if !api.KnowsHorizons(in) && c.leases.silent(in.Id) <= c.leases.lease {
+		if !api.KnowsHorizons(in) && c.leases.silent(in.Id) <= c.cfg.Lease {
 			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
 		}
 	}
@@ -136,4 +136,9 @@ func knowsAncestors(in *pb.Instance) bool { return in.CommandVersion >= state.Wi
 
 func knowsPrivileges(in *pb.Instance) bool {
 	return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithPrivileges
+}
+
+// votersVersion returns the highest command version that all voters support, and the voters at it.
+func (c *Controller) votersVersion(st *state.State) (uint32, []string) {
+	return commandLevel(c.node.Voters(), c.cfg.ID, st)
 }

@@ -34,7 +34,7 @@ func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
 			continue
 		}
 		if def := loadsFiles(tab); def != nil && viewQuery(def.Config) != "" {
-			out[tab.Id] = c.sourcesOfQuery(st, tab, viewQuery(def.Config))
+			out[tab.Id] = sourcesOfQuery(c.cfg.TableNames, st, tab, viewQuery(def.Config))
 		}
 	}
 	return out
@@ -42,11 +42,11 @@ func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
 
 // sourcesOfQuery returns the source tables of a Pinot materialized view. Names are unqualified, so
 // they match in every schema.
-func (c *Controller) sourcesOfQuery(st *state.State, view *pb.Table, text string) []*pb.Table {
-	if c.cfg.TableNames == nil {
+func sourcesOfQuery(parseNames func(sql string) ([]string, error), st *state.State, view *pb.Table, text string) []*pb.Table {
+	if parseNames == nil {
 		return nil
 	}
-	names, _ := c.cfg.TableNames(text) // invalid SQL has no tables
+	names, _ := parseNames(text) // invalid SQL has no tables
 	var ids []uint32
 	add := func(id uint32, raw string) {
 		if _, own := schema.SplitSchema(raw); schema.Mentioned(names, own) {

@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -24,8 +23,6 @@ import (
 
 // wipeSilence is how long a wipe waits for an unresponsive instance.
 const wipeSilence = 2 * time.Minute
-
-type wipes struct{ log, archive atomic.Uint64 }
 
 // wipeProgress lists what a wipe is waiting for.
 type wipeProgress struct {
@@ -45,7 +42,7 @@ func (c *Controller) postWipe(r *http.Request) (any, error) {
 
 // allKnowErasure returns a 503 error unless all instances support state.WithErasure.
 func (c *Controller) allKnowErasure(what string) error {
-	if level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State()); level < state.WithErasure {
+	if level, behind := c.votersVersion(c.State()); level < state.WithErasure {
 		return api.Errorf(http.StatusServiceUnavailable, "some controllers do not support %s: upgrade %s and retry", what, strings.Join(behind, ", "))
 	}
 	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
@@ -70,7 +67,7 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 		}
 	}
 	if c.cfg.DeepStore != nil {
-		if next.Total++; c.wiped.archive.Load() < job.Number {
+		if next.Total++; c.lastArchiveWipe() < job.Number {
 			waiting = append(waiting, "the state in the deep store")
 		}
 	}
@@ -134,17 +131,17 @@ func erases(st *state.State) bool {
 // sealing and deleting, so that followers can fetch the entries.
 func (c *Controller) keepWiped() {
 	var sealed struct{ job, index uint64 }
-	for sleep(c.ctx, c.ctx, jobPeriod) {
+	for c.sleep(c.ctx, jobPeriod) {
 		var err error
 		switch job := api.WantedWipe(c.State().Jobs()).GetNumber(); {
-		case job <= c.wiped.log.Load():
+		case job <= c.wipedLog.Load():
 		case job > sealed.job:
 			if sealed.index, err = c.node.Seal(); err == nil {
 				sealed.job = job
 			}
 		default:
 			if err = c.node.Wipe(sealed.index); err == nil {
-				c.wiped.log.Store(sealed.job)
+				c.wipedLog.Store(sealed.job)
 			}
 		}
 		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.ctx.Err() == nil {
@@ -152,3 +149,6 @@ func (c *Controller) keepWiped() {
 		}
 	}
 }
+
+// lastLogWipe returns the number of the last wipe job that the local log has completed.
+func (c *Controller) lastLogWipe() uint64 { return c.wipedLog.Load() }

@@ -22,8 +22,8 @@ const (
 	activitySamples = 720 // an hour
 )
 
-func (c *Controller) activityRoutes() []route {
-	return []route{{method: "GET", path: "/v1/activity", summary: "Get cluster activity for the last hour, or since the current leader was elected", out: activityList{}, handle: c.getActivity}}
+func (h *clusterapiService) activityRoutes() []route {
+	return []route{{method: "GET", path: "/v1/activity", summary: "Get cluster activity for the last hour, or since the current leader was elected", out: activityList{}, handle: h.getActivity}}
 }
 
 // activitySample is the cluster's load at one time. Rates cover the interval since the previous
@@ -67,52 +67,52 @@ func (h *activityHistory) add(s activitySample) {
 	h.samples = append(h.samples, s)
 }
 
-func (c *Controller) getActivity(r *http.Request) (any, error) {
-	if !c.leads() {
-		leader := c.State().Instance(c.leader())
+func (h *clusterapiService) getActivity(r *http.Request) (any, error) {
+	if !h.Cluster.leads() {
+		leader := h.Cluster.State().Instance(h.Cluster.leader())
 		if leader.GetHttpAddr() == "" {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "no controller is the leader")
 		}
 		var out activityList
-		err := c.callInstance(r, http.MethodGet, leader, "/v1/activity", &out)
+		err := h.Proxy.callInstance(r, http.MethodGet, leader, "/v1/activity", &out)
 		return out, err
 	}
-	return activityList{c.recentActivity()}, nil
+	return activityList{h.Reporter.recentActivity()}, nil
 }
 
 // recentActivity returns the samples that this controller took as leader, oldest first.
-func (c *Controller) recentActivity() []activitySample {
-	c.activity.mu.Lock()
-	defer c.activity.mu.Unlock()
-	return append([]activitySample{}, c.activity.samples...)
+func (rp *reporterService) recentActivity() []activitySample {
+	rp.activity.mu.Lock()
+	defer rp.activity.mu.Unlock()
+	return append([]activitySample{}, rp.activity.samples...)
 }
 
 // keepActivity samples the cluster's load until ctx is done. It runs on the leader.
-func (c *Controller) keepActivity(ctx context.Context) {
-	c.activity.brokers, c.activity.read = nil, nil
-	for wait := time.Second; c.sleep(ctx, wait); wait = activityPeriod {
-		c.activity.add(c.sampleActivity(ctx))
+func (rp *reporterService) keepActivity(ctx context.Context) {
+	rp.activity.brokers, rp.activity.read = nil, nil
+	for wait := time.Second; rp.Cluster.sleep(ctx, wait); wait = activityPeriod {
+		rp.activity.add(rp.sampleActivity(ctx))
 	}
 }
 
-func (c *Controller) sampleActivity(ctx context.Context) activitySample {
-	now, observed := c.cfg.Now(), c.leases.all()
+func (rp *reporterService) sampleActivity(ctx context.Context) activitySample {
+	now, observed := rp.Now(), rp.Liveness.leases.all()
 	s := activitySample{Time: now.UnixMilli(), Lag: -1, Freshness: -1, Queries: -1, Failed: -1, P50: -1, P99: -1}
-	seconds, read := now.Sub(c.activity.at).Seconds(), map[partitionID]uint64{}
+	seconds, read := now.Sub(rp.activity.at).Seconds(), map[partitionID]uint64{}
 	for table, of := range consumptionOf(observed) {
 		_, lag, freshness := of.sums()
 		s.Lag, s.Freshness = max(s.Lag, lag), max(s.Freshness, freshness)
 		for part, r := range of {
 			id := partitionID{table, part}
-			read[id] = c.State().Segment(r.Segment).GetFirstSeq() + r.Rows
-			if before, known := c.activity.read[id]; known && read[id] > before {
+			read[id] = rp.Cluster.State().Segment(r.Segment).GetFirstSeq() + r.Rows
+			if before, known := rp.activity.read[id]; known && read[id] > before {
 				s.RowsPerSecond += float64(read[id]-before) / seconds
 			}
 		}
 	}
 	busy := map[pb.Role][]float64{}
 	totals := map[string]queryTotals{}
-	for in := range c.State().Instances() {
+	for in := range rp.Cluster.State().Instances() {
 		o := observed[in.Id]
 		if !o.alive {
 			continue
@@ -122,14 +122,14 @@ func (c *Controller) sampleActivity(ctx context.Context) activitySample {
 			busy[in.Role] = append(busy[in.Role], cpu)
 		}
 		if in.Role == pb.Role_ROLE_BROKER && in.HttpAddr != "" {
-			if t, err := c.askTotals(ctx, in.HttpAddr); err == nil {
+			if t, err := rp.askTotals(ctx, in.HttpAddr); err == nil {
 				totals[in.Id] = t
 			}
 		}
 	}
 	s.ServerCPU, s.BrokerCPU = mean(busy[pb.Role_ROLE_SERVER]), mean(busy[pb.Role_ROLE_BROKER])
-	s.rates(c.activity.brokers, totals, seconds)
-	c.activity.brokers, c.activity.read, c.activity.at = totals, read, now
+	s.rates(rp.activity.brokers, totals, seconds)
+	rp.activity.brokers, rp.activity.read, rp.activity.at = totals, read, now
 	return s
 }
 
@@ -155,15 +155,15 @@ type queryTotals struct {
 type timeBucket struct{ le, count float64 }
 
 // askTotals scrapes a broker's metrics endpoint.
-func (c *Controller) askTotals(ctx context.Context, addr string) (queryTotals, error) {
+func (rp *reporterService) askTotals(ctx context.Context, addr string) (queryTotals, error) {
 	ctx, cancel := context.WithTimeout(ctx, activityPeriod/2)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics?role=broker", nil)
 	if err != nil {
 		return queryTotals{}, err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.cfg.Secret)
-	res, err := c.brokers.Do(req)
+	req.Header.Set("Authorization", "Bearer "+rp.Secret)
+	res, err := rp.Proxy.brokers.Do(req)
 	if err != nil {
 		return queryTotals{}, err
 	}

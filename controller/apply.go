@@ -148,7 +148,7 @@ func once(m map[string]applyDocument, name string, doc applyDocument) error {
 
 // applyPlan holds the commands that bring the cluster to the submitted state.
 type applyPlan struct {
-	c      *Controller
+	h      *tableapiService
 	drop   bool // allow dropping columns
 	things []appliedThing
 	cmds   []*pb.Command
@@ -208,17 +208,17 @@ func (p *applyPlan) table(r *http.Request, name string, docs *described) {
 		if !ok {
 			continue
 		}
-		d, err := p.c.readTable(doc.Document, docs.schemas[name].Document)
+		d, err := p.h.Tables.readTable(doc.Document, docs.schemas[name].Document)
 		if err != nil {
 			p.fail(doc, err)
 			return
 		}
-		t := describedTable{d, doc, p.c.State().TableOfType(name, string(d.typ))}
+		t := describedTable{d, doc, p.h.Cluster.State().TableOfType(name, string(d.typ))}
 		if t.tab != nil {
-			err = p.c.checkNewStream(r, t.tab, d)
+			err = p.h.checkNewStream(r, t.tab, d)
 			there = append(there, t)
 		} else {
-			err = cmp.Or(p.c.checkStream(r, d), p.c.checkNew(r.Context(), d))
+			err = cmp.Or(p.h.checkStream(r, d), p.h.Tables.checkNew(r.Context(), d))
 			fresh = append(fresh, t)
 		}
 		if err != nil {
@@ -231,7 +231,7 @@ func (p *applyPlan) table(r *http.Request, name string, docs *described) {
 	for _, t := range list {
 		defs = append(defs, t.definition)
 	}
-	if err := p.c.checkTogether(defs); err != nil {
+	if err := p.h.Tables.checkTogether(defs); err != nil {
 		p.fail(list[0].doc, err)
 		return
 	}
@@ -250,7 +250,7 @@ func (p *applyPlan) table(r *http.Request, name string, docs *described) {
 // redefine plans a change to an existing table. done means that the command for the other table of
 // a hybrid pair already covers it.
 func (p *applyPlan) redefine(ctx context.Context, thing appliedThing, doc applyDocument, tab *pb.Table, d *definition, l liveChange, done bool) {
-	cmd, err := p.c.redefine(ctx, tab, d, l)
+	cmd, err := p.h.Tables.redefine(ctx, tab, d, l)
 	if err == nil {
 		thing.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.schemaJSON, d.configJSON)
 	}
@@ -274,10 +274,10 @@ func (p *applyPlan) schema(r *http.Request, name string, doc applyDocument) {
 		p.fail(doc, err)
 		return
 	}
-	st := p.c.State()
+	st := p.h.Cluster.State()
 	thing := appliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.warnings}
 	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either table of a hybrid pair
-		if d, err = p.c.readTable(tab.ConfigJson, doc.Document); err != nil {
+		if d, err = p.h.Tables.readTable(tab.ConfigJson, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
 		}
@@ -307,7 +307,7 @@ func (p *applyPlan) tenants(d *described) {
 	var taken []string
 	for _, name := range slices.Sorted(maps.Keys(d.tenants)) {
 		doc := d.tenants[name]
-		_, tunes, err := p.c.planTenant(doc.Document, taken)
+		_, tunes, err := p.h.Placement.planTenant(doc.Document, taken)
 		if err != nil {
 			p.fail(doc, err)
 			continue
@@ -338,7 +338,7 @@ func (p *applyPlan) setting(name string, doc applyDocument) {
 		p.fail(doc, err)
 		return
 	}
-	old := p.c.State().Setting(name)
+	old := p.h.Cluster.State().Setting(name)
 	thing := appliedThing{Kind: "setting", Name: name, Source: doc.Source, Action: applyChange}
 	switch old {
 	case value:
@@ -357,7 +357,7 @@ func (p *applyPlan) setting(name string, doc applyDocument) {
 // prune plans the deletion of objects that no document defines. Only the kinds that appear in the
 // documents are pruned, so a directory of settings deletes no tables.
 func (p *applyPlan) prune(d *described) {
-	st := p.c.State()
+	st := p.h.Cluster.State()
 	if d.any.tables {
 		for tab := range st.Tables() {
 			if _, kept := d.tables[typedName(tab)]; kept {
@@ -367,7 +367,7 @@ func (p *applyPlan) prune(d *described) {
 			if st.OtherHalf(tab) != nil {
 				drop.Type = tab.Type
 			}
-			info := p.c.tableInfo(tab, nil)
+			info := p.h.Reporter.tableInfo(tab, nil)
 			p.add(appliedThing{Kind: "table", Name: typedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %d segments, %d sealed rows", info.Segments, info.Rows)},
 				&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: drop}})
 		}
@@ -395,17 +395,17 @@ func (p *applyPlan) prune(d *described) {
 
 // commit applies the plan atomically, and then the role changes in a second log entry.
 func (p *applyPlan) commit(ctx context.Context) error {
-	if err := p.c.proposeTogether(ctx, p.cmds); err != nil {
+	if err := p.h.Cluster.proposeTogether(ctx, p.cmds); err != nil {
 		return err
 	}
 	if len(p.cmds) > 0 {
-		p.c.log.Info("documents applied", "changes", len(p.cmds))
+		p.h.Log.Info("documents applied", "changes", len(p.cmds))
 	}
 	return p.commitRoles(ctx)
 }
 
 // postApply reconciles the cluster with the submitted documents. It is idempotent.
-func (c *Controller) postApply(r *http.Request) (any, error) {
+func (h *tableapiService) postApply(r *http.Request) (any, error) {
 	var flags [3]bool
 	for i, name := range []string{"dryRun", "prune", "force"} {
 		var err error
@@ -418,7 +418,7 @@ func (c *Controller) postApply(r *http.Request) (any, error) {
 		return nil, err
 	}
 	d := describe(req.Documents)
-	p := &applyPlan{c: c, drop: flags[2], errs: d.errs, things: []appliedThing{}}
+	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, things: []appliedThing{}}
 	p.plan(r, d)
 	if err := errors.Join(p.errs...); err != nil {
 		return nil, api.Errorf(http.StatusBadRequest, "nothing was changed: %s", oneLine(err))
@@ -434,9 +434,9 @@ func (c *Controller) postApply(r *http.Request) (any, error) {
 	return applyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Things: p.things}, nil
 }
 
-func (c *Controller) applyRoutes() []route {
+func (h *tableapiService) applyRoutes() []route {
 	return []route{{method: "POST", path: "/v1/apply", summary: "Apply schemas, table configs, roles and clusterConfigs atomically",
-		in: applyRequest{}, out: applyResult{}, handle: c.postApply, params: [][2]string{
+		in: applyRequest{}, out: applyResult{}, handle: h.postApply, params: [][2]string{
 			{"dryRun", "if true, show the differences without applying them"},
 			{"prune", "if true, delete objects that no document defines, for the kinds of object that appear in the documents"},
 			{"force", "if true, allow dropping columns from live tables"},

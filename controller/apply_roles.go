@@ -28,14 +28,14 @@ func (p *applyPlan) roles(d *described) {
 		}
 		p.roleDocs = append(p.roleDocs, doc)
 	}
-	before, err := p.c.supposing(p.c.State(), p.cmds)
+	before, err := p.h.Tables.supposing(p.h.Cluster.State(), p.cmds)
 	var cmds []*pb.Command
 	if err == nil {
 		cmds, err = before.commands(p.roleDocs...)
 	}
 	after := before
 	if err == nil {
-		after, err = p.c.supposing(before.State, cmds)
+		after, err = p.h.Tables.supposing(before.State, cmds)
 	}
 	if err != nil {
 		p.fail(d.roles[names[0]], err)
@@ -60,22 +60,22 @@ func (p *applyPlan) roles(d *described) {
 }
 
 // supposing returns the roles as they would be after cmds, without proposing anything.
-func (c *Controller) supposing(st *state.State, cmds []*pb.Command) (roleState, error) {
-	d := &definer{c: c, st: st}
+func (mgr *tablesService) supposing(st *state.State, cmds []*pb.Command) (roleState, error) {
+	d := &definer{mgr: mgr, st: st}
 	for _, cmd := range cmds {
 		if err := d.apply(cmd, ""); err != nil {
 			return roleState{}, err
 		}
 	}
-	return c.roleState(d.st), nil
+	return mgr.Authz.roleState(d.st), nil
 }
 
 // commitRoles needs its own log entry, because grants refer to table IDs that the first entry
 // assigns.
 func (p *applyPlan) commitRoles(ctx context.Context) error {
-	cmds, err := p.c.roleState(p.c.State()).commands(p.roleDocs...)
+	cmds, err := p.h.Authz.roleState(p.h.Cluster.State()).commands(p.roleDocs...)
 	if err != nil {
 		return err
 	}
-	return p.c.proposeTogether(ctx, cmds)
+	return p.h.Cluster.proposeTogether(ctx, cmds)
 }

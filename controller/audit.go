@@ -41,20 +41,20 @@ func auditPolicy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setti
 
 // mayAudit rejects a command that enables auditing if there is no deep store or a live broker does
 // not support it.
-func (c *Controller) mayAudit(cmd *pb.Command) error {
+func (mgr *auditlogService) mayAudit(cmd *pb.Command) error {
 	for _, part := range cmd.GetBatch().GetCommands() {
-		if err := c.mayAudit(part); err != nil {
+		if err := mgr.mayAudit(part); err != nil {
 			return err
 		}
 	}
 	if s := cmd.GetPutSetting(); s.GetKey() != audit.SettingEvents || s.Deleted || s.Value == "none" {
 		return nil
 	}
-	if c.cfg.DeepStore == nil {
+	if mgr.DeepStore == nil {
 		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
 	}
-	for in := range c.State().Instances() {
-		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && c.leases.silent(in.Id) <= c.cfg.Lease {
+	for in := range mgr.Cluster.State().Instances() {
+		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && mgr.Liveness.leases.silent(in.Id) <= mgr.Lease {
 			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
 		}
 	}
@@ -68,11 +68,11 @@ const auditStore = "audit trail"
 
 func receiverComponent(name string) string { return "audit receiver " + name }
 
-func (c *Controller) noteAuditFault(component string, err error) {
+func (mgr *auditlogService) noteAuditFault(component string, err error) {
 	if err == nil {
-		c.auditFaults.Delete(component)
-	} else if _, known := c.auditFaults.Swap(component, oneLine(err)); !known {
-		c.log.Warn(component+" failed; retrying", "err", err)
+		mgr.auditFaults.Delete(component)
+	} else if _, known := mgr.auditFaults.Swap(component, oneLine(err)); !known {
+		mgr.Log.Warn(component+" failed; retrying", "err", err)
 	}
 }
 
@@ -84,24 +84,24 @@ func (f *auditFaults) addTo(health map[string]string) {
 }
 
 // keepAudit archives, expires and forwards the audit log until ctx is done. It runs on the leader.
-func (c *Controller) keepAudit(ctx context.Context) {
-	defer c.auditFaults.Clear()
+func (mgr *auditlogService) keepAudit(ctx context.Context) {
+	defer mgr.auditFaults.Clear()
 	senders := auditSenders{}
 	defer senders.stop()
-	for c.sleep(ctx, min(jobPeriod, c.cfg.Lease/4)) {
-		if c.State().AuditHead() == nil {
+	for mgr.Cluster.sleep(ctx, min(jobPeriod, mgr.Lease/4)) {
+		if mgr.Cluster.State().AuditHead() == nil {
 			continue
 		}
-		c.matchSenders(ctx, senders)
-		err := errors.Join(c.archiveAudit(ctx, auditRunBytes), c.expireAudit(ctx, c.cfg.Now()))
+		mgr.matchSenders(ctx, senders)
+		err := errors.Join(mgr.archiveAudit(ctx, auditRunBytes), mgr.expireAudit(ctx, mgr.Now()))
 		if ctx.Err() == nil {
-			c.noteAuditFault(auditStore, err)
+			mgr.noteAuditFault(auditStore, err)
 		}
 	}
 }
 
-func (c *Controller) tendAudit(ctx context.Context, t *pb.TendAudit) error {
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_TendAudit{TendAudit: t}})
+func (mgr *auditlogService) tendAudit(ctx context.Context, t *pb.TendAudit) error {
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_TendAudit{TendAudit: t}})
 	return err
 }
 
@@ -109,14 +109,14 @@ func auditPrefix(cluster string) string { return "audit/" + cluster + "/" }
 
 // archiveAudit moves the blocks that are due to the deep store. Each object is uploaded before the
 // state refers to it.
-func (c *Controller) archiveAudit(ctx context.Context, runBytes uint64) error {
+func (mgr *auditlogService) archiveAudit(ctx context.Context, runBytes uint64) error {
 	for {
-		st := c.State()
-		blocks := dueAudit(st, runBytes, c.cfg.Now())
+		st := mgr.Cluster.State()
+		blocks := dueAudit(st, runBytes, mgr.Now())
 		if len(blocks) == 0 {
 			return nil
 		}
-		if c.cfg.DeepStore == nil {
+		if mgr.DeepStore == nil {
 			return errNoAuditStore
 		}
 		run, data, err := joinAudit(blocks)
@@ -124,10 +124,10 @@ func (c *Controller) archiveAudit(ctx context.Context, runBytes uint64) error {
 			return err
 		}
 		run.Object = fmt.Sprintf("%s%020d-%020d.zst", auditPrefix(st.ClusterID), run.First, run.Last)
-		if err := c.cfg.DeepStore.Put(ctx, run.Object, bytes.NewReader(data), int64(len(data))); err != nil {
+		if err := mgr.DeepStore.Put(ctx, run.Object, bytes.NewReader(data), int64(len(data))); err != nil {
 			return fmt.Errorf("%s: %w", run.Object, err)
 		}
-		if err := c.tendAudit(ctx, &pb.TendAudit{Archived: run}); err != nil {
+		if err := mgr.tendAudit(ctx, &pb.TendAudit{Archived: run}); err != nil {
 			return err
 		}
 	}
@@ -169,8 +169,8 @@ func joinAudit(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err er
 
 // expireAudit deletes archived objects that exceed the age or size limit. It first records the
 // deletion in the audit log.
-func (c *Controller) expireAudit(ctx context.Context, now time.Time) error {
-	st := c.State()
+func (mgr *auditlogService) expireAudit(ctx context.Context, now time.Time) error {
+	st := mgr.Cluster.State()
 	p, stored := audit.Read(st.Setting), int64(st.AuditHead().GetStoredBytes())
 	var gone []*pb.AuditBlock
 	why := audit.SettingRetention
@@ -187,48 +187,48 @@ func (c *Controller) expireAudit(ctx context.Context, now time.Time) error {
 	if len(gone) == 0 {
 		return nil
 	}
-	if c.cfg.DeepStore == nil {
+	if mgr.DeepStore == nil {
 		return errNoAuditStore
 	}
 	last := gone[len(gone)-1]
-	if err := c.recorder.Require(audit.Entry{Kind: audit.Trail, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
+	if err := mgr.Recorder.Require(audit.Entry{Kind: audit.Trail, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
 		Detail: fmt.Sprintf("entries up to %s were removed because of %s", audit.Link{Seq: last.Last, Hash: last.Hash}, why)}); err != nil {
 		return err
 	}
-	if err := c.tendAudit(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
+	if err := mgr.tendAudit(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
 		return err
 	}
-	return c.sweepAudit(ctx, path.Dir(last.Object)+"/", last.Last)
+	return mgr.sweepAudit(ctx, path.Dir(last.Object)+"/", last.Last)
 }
 
 // sweepAudit deletes the objects under prefix whose first entry is at most upTo, including
 // leftovers of an interrupted leader.
-func (c *Controller) sweepAudit(ctx context.Context, prefix string, upTo uint64) error {
+func (mgr *auditlogService) sweepAudit(ctx context.Context, prefix string, upTo uint64) error {
 	var keys []string
 	end := fmt.Sprintf("%s%020d", prefix, upTo+1)
-	err := c.cfg.DeepStore.List(ctx, prefix, func(o objstore.Info) error {
+	err := mgr.DeepStore.List(ctx, prefix, func(o objstore.Info) error {
 		if o.Key < end && strings.HasSuffix(o.Key, ".zst") {
 			keys = append(keys, o.Key)
 		}
 		return nil
 	})
 	for _, key := range keys {
-		err = errors.Join(err, c.cfg.DeepStore.Delete(ctx, key))
+		err = errors.Join(err, mgr.DeepStore.Delete(ctx, key))
 	}
 	return err
 }
 
 // ReadAudit returns a page of audit blocks after catching up with the leader.
-func (c *Controller) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+func (mgr *auditlogService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.catchUp(ctx); err != nil {
+	if err := mgr.Cluster.catchUp(ctx); err != nil {
 		return nil, err
 	}
 	page, size := &pb.AuditPage{}, uint64(0)
-	for _, b := range auditWithin(c.State(), r) {
-		b, err := c.auditData(ctx, b)
+	for _, b := range auditWithin(mgr.Cluster.State(), r) {
+		b, err := mgr.auditData(ctx, b)
 		if err != nil {
 			return nil, err
 		}
@@ -263,15 +263,15 @@ func auditWithin(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
 }
 
 // auditData returns b with its data, which it reads from the deep store if necessary.
-func (c *Controller) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
+func (mgr *auditlogService) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
 	if b.Object == "" {
 		return b, nil
 	}
-	if c.cfg.DeepStore == nil {
+	if mgr.DeepStore == nil {
 		return nil, errNoAuditStore
 	}
 	b = proto.CloneOf(b)
-	in, err := c.cfg.DeepStore.Get(ctx, b.Object)
+	in, err := mgr.DeepStore.Get(ctx, b.Object)
 	if err == nil {
 		defer in.Close()
 		b.Data, err = io.ReadAll(io.LimitReader(in, int64(b.Bytes)))
@@ -287,10 +287,10 @@ func (c *Controller) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.Audit
 
 // auditLines returns a page of entries, starting at from or at the oldest retained entry, and the
 // number of the first one. It verifies them against the hashes in the state.
-func (c *Controller) auditLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
+func (mgr *auditlogService) auditLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
 	size := uint64(0)
-	for b := range c.State().AuditBlocks(from) {
-		if b, err = c.auditData(ctx, b); err != nil {
+	for b := range mgr.Cluster.State().AuditBlocks(from) {
+		if b, err = mgr.auditData(ctx, b); err != nil {
 			return 0, nil, err
 		}
 		some, err := audit.Lines(b)
@@ -310,4 +310,4 @@ func (c *Controller) auditLines(ctx context.Context, from uint64) (first uint64,
 }
 
 // auditHealth adds archiving and forwarding errors to a health report.
-func (c *Controller) auditHealth(h map[string]string) { c.auditFaults.addTo(h) }
+func (mgr *auditlogService) auditHealth(h map[string]string) { mgr.auditFaults.addTo(h) }

@@ -44,19 +44,19 @@ func auditReceivers(st *state.State) map[string]string {
 }
 
 // matchSenders starts and stops senders to match the settings.
-func (c *Controller) matchSenders(ctx context.Context, senders auditSenders) {
-	st := c.State()
+func (mgr *auditlogService) matchSenders(ctx context.Context, senders auditSenders) {
+	st := mgr.Cluster.State()
 	wanted := auditReceivers(st)
 	for name, s := range senders {
 		if wanted[name] != s.address {
 			s.stop()
 			delete(senders, name)
-			c.noteAuditFault(receiverComponent(name), nil)
+			mgr.noteAuditFault(receiverComponent(name), nil)
 		}
 	}
 	for name := range st.AuditHead().GetSent() {
 		if wanted[name] == "" {
-			_ = c.tendAudit(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
+			_ = mgr.tendAudit(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
 		}
 	}
 	for name, address := range wanted {
@@ -68,53 +68,53 @@ func (c *Controller) matchSenders(ctx context.Context, senders auditSenders) {
 		senders[name] = &auditSender{address, func() { cancel(); <-done }}
 		go func() {
 			defer close(done)
-			c.keepSending(own, name, address)
+			mgr.keepSending(own, name, address)
 		}()
 	}
 }
 
 // keepSending forwards the audit log to one receiver until ctx is done. Its position is stored in
 // the cluster state, so delivery is at least once across leader changes.
-func (c *Controller) keepSending(ctx context.Context, name, address string) {
+func (mgr *auditlogService) keepSending(ctx context.Context, name, address string) {
 	for {
-		err := c.sendTo(ctx, name, address)
+		err := mgr.sendTo(ctx, name, address)
 		if ctx.Err() != nil {
 			return
 		}
-		c.noteAuditFault(receiverComponent(name), err)
-		c.sleep(ctx, sendPause)
+		mgr.noteAuditFault(receiverComponent(name), err)
+		mgr.Cluster.sleep(ctx, sendPause)
 	}
 }
 
 // sendTo sends until something fails.
-func (c *Controller) sendTo(ctx context.Context, name, address string) error {
+func (mgr *auditlogService) sendTo(ctx context.Context, name, address string) error {
 	target, err := sink.Parse(address)
 	if err != nil {
 		return fmt.Errorf("the destination address %w", err)
 	}
-	to, err := target.Open(ctx, c.State().ClusterID, c.cfg.AuditSinks)
+	to, err := target.Open(ctx, mgr.Cluster.State().ClusterID, mgr.AuditSinks)
 	if err != nil {
 		return err
 	}
 	defer to.Close()
 	for {
-		goal := c.State().AuditHead().GetLast()
-		for c.State().AuditHead().GetSent()[name] < goal {
-			if err := c.sendPage(ctx, name, to); err != nil {
+		goal := mgr.Cluster.State().AuditHead().GetLast()
+		for mgr.Cluster.State().AuditHead().GetSent()[name] < goal {
+			if err := mgr.sendPage(ctx, name, to); err != nil {
 				return err
 			}
-			c.noteAuditFault(receiverComponent(name), nil)
+			mgr.noteAuditFault(receiverComponent(name), nil)
 		}
-		if !c.sleep(ctx, target.Pause()) {
+		if !mgr.Cluster.sleep(ctx, target.Pause()) {
 			return ctx.Err()
 		}
 	}
 }
 
-func (c *Controller) sendPage(ctx context.Context, name string, to sink.Sink) error {
+func (mgr *auditlogService) sendPage(ctx context.Context, name string, to sink.Sink) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	first, lines, err := c.auditLines(ctx, c.State().AuditHead().GetSent()[name]+1)
+	first, lines, err := mgr.auditLines(ctx, mgr.Cluster.State().AuditHead().GetSent()[name]+1)
 	if err != nil {
 		return err
 	}
@@ -124,5 +124,5 @@ func (c *Controller) sendPage(ctx context.Context, name string, to sink.Sink) er
 	if err := to.Send(ctx, first, lines); err != nil {
 		return err
 	}
-	return c.tendAudit(ctx, &pb.TendAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
+	return mgr.tendAudit(ctx, &pb.TendAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
 }

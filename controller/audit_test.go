@@ -104,7 +104,7 @@ func testAuditInTheDeepStore(t *testing.T) {
 		n.call(t, "POST", "/cluster/configs", `{"alluvium.audit.retention": "2d"}`)
 	}
 	before := n.trail(t)
-	if err := n.archiveAudit(t.Context(), 1); err != nil {
+	if err := n.auditLog.archiveAudit(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	keys := objects()
@@ -112,7 +112,7 @@ func testAuditInTheDeepStore(t *testing.T) {
 		t.Fatalf("%d entries became %d in %d objects", len(before), len(after), len(keys))
 	}
 
-	_, lines, err := n.auditLines(t.Context(), 2)
+	_, lines, err := n.auditLog.auditLines(t.Context(), 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -124,10 +124,10 @@ func testAuditInTheDeepStore(t *testing.T) {
 		t.Errorf("after %s was forged: %d %s", lines[0], status, text)
 	}
 
-	if err := n.expireAudit(t.Context(), time.Now().Add(47*time.Hour)); err != nil || len(objects()) != len(keys) {
+	if err := n.auditLog.expireAudit(t.Context(), time.Now().Add(47*time.Hour)); err != nil || len(objects()) != len(keys) {
 		t.Fatalf("%d of %d objects are left: %v", len(objects()), len(keys), err)
 	}
-	if err := n.expireAudit(t.Context(), time.Now().Add(49*time.Hour)); err != nil || len(objects()) != 0 {
+	if err := n.auditLog.expireAudit(t.Context(), time.Now().Add(49*time.Hour)); err != nil || len(objects()) != 0 {
 		t.Fatalf("%v are left: %v", objects(), err)
 	}
 	left := n.trail(t)

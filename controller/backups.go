@@ -40,13 +40,13 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // manifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.
-func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
-	if tab.Temporal || c.State().OtherHalf(tab) != nil {
-		if err := c.allKnow("backups, clones and branches of temporal and hybrid tables", knowsAncestors); err != nil {
+func (mgr *backupsService) manifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
+	if tab.Temporal || mgr.Cluster.State().OtherHalf(tab) != nil {
+		if err := mgr.Cluster.allKnow("backups, clones and branches of temporal and hybrid tables", knowsAncestors); err != nil {
 			return nil, err
 		}
 	}
-	res, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, LeaveStream: sealedOnly}}})
+	res, err := mgr.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, LeaveStream: sealedOnly}}})
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +54,7 @@ func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly boo
 	if err := proto.Unmarshal(res.Result, seal); err != nil {
 		return nil, err
 	}
-	st, ok := c.awaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })
+	st, ok := mgr.awaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })
 	if !ok {
 		seg, hint := st.Awaited(seal), "see system.segments for the cause"
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
@@ -72,11 +72,11 @@ func (c *Controller) manifest(ctx context.Context, tab *pb.Table, sealedOnly boo
 
 // awaitState polls until wanted is true or limit has passed. It returns the last state and whether
 // wanted was true.
-func (c *Controller) awaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
+func (mgr *backupsService) awaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		st := c.State()
+		st := mgr.Cluster.State()
 		if ok := wanted(st); ok || ctx.Err() != nil {
 			return st, ok
 		}
@@ -101,7 +101,7 @@ func filesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 
 // backUp uploads a manifest and registers a backup that pins its files. The manifest contains
 // column minimums and maximums, so it is encrypted like the segments.
-func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
+func (mgr *backupsService) backUp(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
 	for _, half := range state.Halves(m) {
 		def, err := api.DecodeTable(half.Table)
@@ -114,34 +114,34 @@ func (c *Controller) backUp(ctx context.Context, name string, m *pb.Manifest) (*
 	if err != nil {
 		return nil, err
 	}
-	key := fmt.Sprintf("backups/%s-%d.manifest", name, c.cfg.Now().UnixNano())
-	if _, err := objstore.PutEncrypted(ctx, c.cfg.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
+	key := fmt.Sprintf("backups/%s-%d.manifest", name, mgr.Now().UnixNano())
+	if _, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not write the manifest to the deep store: %v", err)
 	}
 	files, rows, size := filesOf(m)
-	b := &pb.Backup{Name: name, Table: typedName(m.Table), Lineage: m.Table.Lineage, Uri: c.cfg.DeepStore.URI(key),
+	b := &pb.Backup{Name: name, Table: typedName(m.Table), Lineage: m.Table.Lineage, Uri: mgr.DeepStore.URI(key),
 		Crc: crc32.Checksum(raw, castagnoli), Rows: rows, Bytes: size}
 	if m.Offline != nil {
 		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
 	}
 	// If the command is rejected, orphan deletion removes the manifest.
-	if err := c.proposeLarge(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
+	if err := mgr.Cluster.proposeLarge(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
 		return nil, err
 	}
-	c.log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
-	return c.State().Backup(name), nil
+	mgr.Log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
+	return mgr.Cluster.State().Backup(name), nil
 }
 
 // errManifestLost marks a permanent failure to read a manifest.
 var errManifestLost = errors.New("backup manifest is missing or corrupt")
 
 // readManifest reads the manifest of a backup.
-func (c *Controller) readManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
-	key, err := c.cfg.DeepStore.Key(b.Uri)
+func (mgr *backupsService) readManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
+	key, err := mgr.DeepStore.Key(b.Uri)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errManifestLost, err)
 	}
-	r, err := c.cfg.DeepStore.Get(ctx, key)
+	r, err := mgr.DeepStore.Get(ctx, key)
 	if errors.Is(err, objstore.ErrNotFound) {
 		return nil, fmt.Errorf("%w: %w", errManifestLost, err)
 	} else if err != nil {
@@ -161,20 +161,20 @@ func (c *Controller) readManifest(ctx context.Context, b *pb.Backup) (*pb.Manife
 
 // definitionsOf returns the definitions of a manifest's one or two tables under a new name. configs
 // is nil, one replacement config, or an object with configs by table type.
-func (c *Controller) definitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*definition, error) {
+func (mgr *backupsService) definitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*definition, error) {
 	byType, err := configsByType(m, configs)
 	if err != nil {
 		return nil, err
 	}
 	var list []*definition
 	for _, half := range state.Halves(m) {
-		d, err := c.definitionOf(ctx, half, name, byType[half.Table.Type])
+		d, err := mgr.definitionOf(ctx, half, name, byType[half.Table.Type])
 		if err != nil {
 			return nil, err
 		}
 		list = append(list, d)
 	}
-	return list, c.checkTogether(list)
+	return list, mgr.Tables.checkTogether(list)
 }
 
 func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
@@ -198,7 +198,7 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
 // replaces the original. Stream secrets come from a table of the same lineage.
-func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*definition, error) {
+func (mgr *backupsService) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*definition, error) {
 	was, err := api.DecodeTable(m.Table)
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 		return nil, err
 	}
 	var secrets schema.Secrets
-	for tab := range c.State().Tables() {
+	for tab := range mgr.Cluster.State().Tables() {
 		if api.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
 			secrets = api.TableSecrets(tab)
 		}
@@ -222,7 +222,7 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
 		return nil, invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", oneLine(err))
 	}
-	d, err := c.readTableWith(secrets, config, schemaJSON)
+	d, err := mgr.Tables.readTableWith(secrets, config, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -232,15 +232,15 @@ func (c *Controller) definitionOf(ctx context.Context, m *pb.Manifest, name stri
 	if (d.config.Temporal != nil) != m.Table.Temporal {
 		return nil, invalid("table config: temporalConfig must be set if and only if the source table is temporal")
 	}
-	return d, errors.Join(c.checkConfig(ctx, was, d.config), c.checkPlacement(ctx, d.typ, d.config), c.checkAdded(ctx, &schema.TableConfig{}, d.config))
+	return d, errors.Join(mgr.Tables.checkConfig(ctx, was, d.config), mgr.Tables.checkPlacement(ctx, d.typ, d.config), mgr.Tables.checkAdded(ctx, &schema.TableConfig{}, d.config))
 }
 
 // adopt atomically creates the tables in list with the segments of a manifest. words describes the
 // change in the version history.
-func (c *Controller) adopt(ctx context.Context, list []*definition, m *pb.Manifest, words string, consume bool) error {
-	err := c.allKnow("tables that share files", knowsSharedFiles)
+func (mgr *backupsService) adopt(ctx context.Context, list []*definition, m *pb.Manifest, words string, consume bool) error {
+	err := mgr.Cluster.allKnow("tables that share files", knowsSharedFiles)
 	if err == nil && m.Table.Temporal {
-		err = c.allKnow("temporal tables that share history", knowsAncestors)
+		err = mgr.Cluster.allKnow("temporal tables that share history", knowsAncestors)
 	}
 	if err != nil {
 		return err
@@ -253,10 +253,10 @@ func (c *Controller) adopt(ctx context.Context, list []*definition, m *pb.Manife
 		all.Commands = append(all.Commands, createCommand(d, true))
 	}
 	all.Commands = append(all.Commands, &pb.Command{Body: &pb.Command_AdoptManifest{AdoptManifest: adopt}})
-	if err := c.proposeLarge(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: all}}); err != nil {
+	if err := mgr.Cluster.proposeLarge(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: all}}); err != nil {
 		return err
 	}
-	c.log.Info("table created", "table", adopt.Table, "as", words)
+	mgr.Log.Info("table created", "table", adopt.Table, "as", words)
 	return nil
 }
 

@@ -47,12 +47,12 @@ type batchTable struct {
 // keepBatches loads tables that have a SegmentGenerationAndPushTask or are materialized views,
 // immediately and then on their schedules. It runs on the leader. The cluster state records the
 // loaded files, so a new leader needs no handoff.
-func (c *Controller) keepBatches(ctx context.Context) {
+func (mgr *loadsService) keepBatches(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	seats, known := make(chan struct{}, batchesAtOnce), map[uint32]*batchTable{}
-	for c.cfg.FindFiles != nil && c.sleep(ctx, time.Second) {
-		st, now := c.State(), c.cfg.Now()
+	for mgr.FindFiles != nil && mgr.Cluster.sleep(ctx, time.Second) {
+		st, now := mgr.Cluster.State(), mgr.Now()
 		for id := range known {
 			if st.Table(id) == nil {
 				delete(known, id)
@@ -69,7 +69,7 @@ func (c *Controller) keepBatches(ctx context.Context) {
 			b.running.Store(true)
 			running.Go(func() {
 				seats <- struct{}{}
-				c.lookAtBatch(ctx, b)
+				mgr.lookAtBatch(ctx, b)
 				<-seats
 				b.running.Store(false)
 			})
@@ -114,34 +114,34 @@ func loadTask(def *schema.Table) string {
 
 // lookAtBatch loads a table once. An error that occurs before a load begins is recorded as an
 // aborted load, so that users can see it, unless it repeats the previous error.
-func (c *Controller) lookAtBatch(ctx context.Context, b *batchTable) {
+func (mgr *loadsService) lookAtBatch(ctx context.Context, b *batchTable) {
 	before := b.fault
 	b.fault = ""
-	l, err := c.loadBatch(ctx, b.msg, b.def)
+	l, err := mgr.loadBatch(ctx, b.msg, b.def)
 	if err == nil || ctx.Err() != nil {
 		return
 	}
 	if b.fault = err.Error(); b.fault == before {
 		return
 	}
-	c.log.Warn("could not load table", "table", b.def.Name, "err", err)
+	mgr.Log.Warn("could not load table", "table", b.def.Name, "err", err)
 	if l == nil {
-		if l, err = c.beginLoad(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + newKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
-			c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // on failure, the load expires
+		if l, err = mgr.beginLoad(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + newKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
+			mgr.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // on failure, the load expires
 		}
 	}
 }
 
 // loadBatch appends new files or, in refresh mode, replaces all rows if the set of files has
 // changed. It returns nil if it began no load.
-func (c *Controller) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
+func (mgr *loadsService) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	if loadTask(def) == schema.TaskMaterializedView {
-		return c.loadView(ctx, tab, def)
+		return mgr.loadView(ctx, tab, def)
 	}
 	var files []BatchFile
 	listed := map[uint64]bool{} // sources may overlap
 	for _, s := range def.Config.Batch.Sources {
-		found, err := c.cfg.FindFiles(ctx, s)
+		found, err := mgr.FindFiles(ctx, s)
 		if err == nil && len(found) == 0 && def.Config.Batch.Refresh {
 			err = errors.New("no files found; the table's rows are unchanged") // an upload may be in progress
 		}
@@ -155,7 +155,7 @@ func (c *Controller) loadBatch(ctx context.Context, tab *pb.Table, def *schema.T
 		}
 	}
 	begin := &pb.BeginLoad{TableId: tab.Id, Key: "files-" + newKey(), Mode: pb.LoadMode_LOAD_APPEND}
-	st := c.State()
+	st := mgr.Cluster.State()
 	loaded := st.LoadedFiles(tab.Id, marksOf(files))
 	if def.Config.Batch.Refresh {
 		if hasJust(st, loaded) {
@@ -166,17 +166,17 @@ func (c *Controller) loadBatch(ctx context.Context, tab *pb.Table, def *schema.T
 		return nil, nil
 	}
 	begin.Files = marksOf(files)
-	l, err := c.beginLoad(ctx, begin)
+	l, err := mgr.beginLoad(ctx, begin)
 	if err != nil {
 		return nil, err
 	}
-	return l, c.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Files: files})
+	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Files: files})
 }
 
-func (c *Controller) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
-	_, _, _, err := c.buildLoad(ctx, tab, l, what)
+func (mgr *loadsService) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
+	_, _, _, err := mgr.buildLoad(ctx, tab, l, what)
 	if err != nil {
-		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+		mgr.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
 	}
 	return err
 }
@@ -215,10 +215,10 @@ func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
 
 // loadBatchesNow synchronously runs a loadTask for one table, or for all if table is "". It returns
 // Pinot-style task names.
-func (c *Controller) loadBatchesNow(ctx context.Context, kind, table string) (names []string, err error) {
-	tables := slices.Collect(c.State().Tables())
+func (mgr *loadsService) loadBatchesNow(ctx context.Context, kind, table string) (names []string, err error) {
+	tables := slices.Collect(mgr.Cluster.State().Tables())
 	if table != "" {
-		tab, err := offlineTable(c.State(), table)
+		tab, err := offlineTable(mgr.Cluster.State(), table)
 		if err != nil {
 			return nil, err
 		}
@@ -226,10 +226,10 @@ func (c *Controller) loadBatchesNow(ctx context.Context, kind, table string) (na
 	}
 	for _, tab := range tables {
 		def := loadsFiles(tab)
-		if def == nil || loadTask(def) != kind || c.cfg.FindFiles == nil {
+		if def == nil || loadTask(def) != kind || mgr.FindFiles == nil {
 			continue
 		}
-		l, err := c.loadBatch(ctx, tab, def)
+		l, err := mgr.loadBatch(ctx, tab, def)
 		if err != nil {
 			return names, invalid("table %s: %v", tab.Name, err)
 		}

@@ -30,7 +30,7 @@ var errBlockUnavailable = errors.New("could not fetch committed rows")
 
 // blockFetcher gets the data of committed blocks for the archiver.
 type blockFetcher struct {
-	c *Controller
+	arc *archiveService
 	// failing holds the IDs of the servers whose last request failed. They are tried last, so that a
 	// frozen server costs one timeout instead of one per block.
 	failing sync.Map
@@ -68,7 +68,7 @@ func (f *blockFetcher) readInlineBlocks(after, to uint64) map[string][]byte {
 		}
 	}
 	// An error only ends the scan: the remaining blocks are fetched from the servers.
-	_ = f.c.node.Commands(after, to, func(_ uint64, raw []byte) error {
+	_ = f.arc.Cluster.node.Commands(after, to, func(_ uint64, raw []byte) error {
 		cmd := &pb.Command{}
 		if proto.Unmarshal(raw, cmd) == nil {
 			collect(cmd)
@@ -108,7 +108,7 @@ func (f *blockFetcher) fetch(ctx context.Context, st *state.State, b *pb.WriteBl
 }
 
 func (f *blockFetcher) fetchFrom(ctx context.Context, server *pb.Instance, b *pb.WriteBlock) ([]byte, error) {
-	conn, err := f.c.peers.conn(server.GrpcAddr)
+	conn, err := f.arc.Cluster.peers.conn(server.GrpcAddr)
 	if err != nil {
 		return nil, err
 	}

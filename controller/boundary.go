@@ -30,16 +30,16 @@ type boundaryKeeper struct {
 // keepBoundaries updates the time boundaries that no operator has pinned. Loaded segments are
 // served before they become visible, so a boundary never passes the queryable data. Only the leader
 // loop may call it.
-func (c *Controller) keepBoundaries(ctx context.Context) error {
-	st, now := c.State(), c.cfg.Now()
+func (mgr *boundariesService) keepBoundaries(ctx context.Context) error {
+	st, now := mgr.Cluster.State(), mgr.Now()
 	var changed []uint32
-	all := c.bounds.seen == nil || now.Sub(c.bounds.all) >= boundaryPeriod
+	all := mgr.bounds.seen == nil || now.Sub(mgr.bounds.all) >= boundaryPeriod
 	if all {
-		c.bounds.all = now
+		mgr.bounds.all = now
 	} else {
-		changed = st.ChangedTables(c.bounds.seen)
+		changed = st.ChangedTables(mgr.bounds.seen)
 	}
-	c.bounds.seen = st
+	mgr.bounds.seen = st
 	var errs []error
 	var observed map[string]observation
 	for tab := range st.Tables() {
@@ -48,14 +48,14 @@ func (c *Controller) keepBoundaries(ctx context.Context) error {
 			continue
 		}
 		if observed == nil {
-			observed = c.observed(ctx)
+			observed = mgr.Liveness.observed(ctx)
 		}
-		errs = append(errs, c.keepBoundary(ctx, st, tab, other, observed))
+		errs = append(errs, mgr.keepBoundary(ctx, st, tab, other, observed))
 	}
 	return errors.Join(errs...)
 }
 
-func (c *Controller) keepBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]observation) error {
+func (mgr *boundariesService) keepBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]observation) error {
 	def, err := api.DecodeTable(offline)
 	if err != nil {
 		return err
@@ -64,10 +64,10 @@ func (c *Controller) keepBoundary(ctx context.Context, st *state.State, offline,
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
 	facts := boundaryFacts{
 		exact: exact && field.CountsTime(), moved: field.FromMicros(until) - 1,
-		newest: newestRow(st, def, c.cfg.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
+		newest: newestRow(st, def, mgr.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
 	}
 	to, ok := boundaryOf(def, facts)
-	if offline.Boundary != nil && liesAhead(def, offline.Boundary.Time, c.cfg.Now()) {
+	if offline.Boundary != nil && liesAhead(def, offline.Boundary.Time, mgr.Now()) {
 		// A bad timestamp in a file put the boundary in the future, where it hides all streamed
 		// rows.
 		if !ok && facts.oldest.known && !facts.oldest.none {
@@ -76,12 +76,12 @@ func (c *Controller) keepBoundary(ctx context.Context, st *state.State, offline,
 		if !ok || to >= offline.Boundary.Time {
 			return nil
 		}
-		return c.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+		return mgr.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
 	}
-	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !stillThere(def, realtime, to, c.cfg.Now())) {
+	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !stillThere(def, realtime, to, mgr.Now())) {
 		return nil
 	}
-	return c.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+	return mgr.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
 }
 
 // liesAhead reports whether at, in the time column's unit, is more than a day after now.
@@ -102,11 +102,11 @@ func stillThere(def *schema.Table, realtime *pb.Table, from int64, now time.Time
 }
 
 // moveBoundary sets a boundary by compare-and-swap against offline.Boundary.
-func (c *Controller) moveBoundary(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
+func (mgr *boundariesService) moveBoundary(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
 		TableId: offline.Id, Boundary: to, Expected: offline.Boundary}}})
 	if err == nil {
-		c.log.Info("time boundary moved", "table", offline.Name, "to", to, "from", offline.Boundary)
+		mgr.Log.Info("time boundary moved", "table", offline.Name, "to", to, "from", offline.Boundary)
 	}
 	return err
 }
@@ -160,8 +160,8 @@ func boundaryStep(def *schema.Table) time.Duration {
 
 // reachOfImport extends the time range of a segment imported from Pinot to the end of its rounding
 // bucket. Otherwise the REALTIME table would return the rows of the last bucket again.
-func (c *Controller) reachOfImport(offline *pb.Table, seg *pb.Segment) error {
-	realtime := c.State().OtherHalf(offline)
+func (mgr *boundariesService) reachOfImport(offline *pb.Table, seg *pb.Segment) error {
+	realtime := mgr.Cluster.State().OtherHalf(offline)
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
 		return nil
 	}
@@ -240,20 +240,20 @@ func toldOf(tab *pb.Table, observed map[string]observation) map[string]*pb.Consu
 // have caught up. Once a partition has sealed a row at or after late, its older unsealed rows are
 // ignored; otherwise a few late rows in each segment would block it forever. Times are in
 // microseconds.
-func (c *Controller) sealedBefore(tab *pb.Table, before, late int64) bool {
+func (mgr *boundariesService) sealedBefore(tab *pb.Table, before, late int64) bool {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return false
 	}
-	told := toldOf(tab, c.observed(c.ctx))
+	told := toldOf(tab, mgr.Liveness.observed(mgr.Ctx))
 	passed := map[uint32]bool{} // by partition; segments are iterated in order
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) {
 			continue
 		}
 		if hasFile(seg) {
 			_, newest, ok := api.SegmentTimes(def, seg)
-			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !liesAhead(def, seg.MaxTime, c.cfg.Now())
+			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !liesAhead(def, seg.MaxTime, mgr.Now())
 			continue
 		}
 		r := told[seg.Name]
@@ -270,7 +270,7 @@ func (c *Controller) sealedBefore(tab *pb.Table, before, late int64) bool {
 
 // movesFirst drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
 // unless they are older than twice the retention period.
-func (c *Controller) movesFirst(tab *pb.Table, names []string) ([]string, error) {
+func (mgr *boundariesService) movesFirst(tab *pb.Table, names []string) ([]string, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -279,27 +279,27 @@ func (c *Controller) movesFirst(tab *pb.Table, names []string) ([]string, error)
 		return names, nil
 	}
 	until, _ := tasks.MovedUntil(tab)
-	st, last := c.State(), c.cfg.Now().Add(-2*def.Config.Retention).UnixMicro()
+	st, last := mgr.Cluster.State(), mgr.Now().Add(-2*def.Config.Retention).UnixMicro()
 	kept := len(names)
 	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
 		_, newest, ok := api.SegmentTimes(def, st.Segment(name))
 		return ok && newest >= until && newest > last
 	})
 	if kept -= len(names); kept > 0 {
-		c.log.Warn("retention is deferred until the segments' rows are moved to the OFFLINE table", "table", tab.Name, "segments", kept)
+		mgr.Log.Warn("retention is deferred until the segments' rows are moved to the OFFLINE table", "table", tab.Name, "segments", kept)
 	}
 	return names, nil
 }
 
 // coverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
 // reaches, so that queries see no gap. It returns the segments that may be deleted.
-func (c *Controller) coverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
-	st := c.State()
+func (mgr *boundariesService) coverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
+	st := mgr.Cluster.State()
 	offline := st.OtherHalf(tab)
 	if len(names) == 0 || offline == nil || tab.Type != string(schema.Realtime) {
 		return names, nil
 	}
-	names, err := c.movesFirst(tab, names)
+	names, err := mgr.movesFirst(tab, names)
 	if err != nil {
 		return nil, err
 	}
@@ -310,7 +310,7 @@ func (c *Controller) coverExpired(ctx context.Context, tab *pb.Table, names []st
 	if offline.Boundary == nil || offline.Boundary.Fixed {
 		return names, nil
 	}
-	newest := newestRow(st, def, c.cfg.Now())
+	newest := newestRow(st, def, mgr.Now())
 	to := offline.Boundary.Time
 	for _, name := range names {
 		if seg := st.Segment(name); seg.GetHasTime() && newest.known {
@@ -318,16 +318,16 @@ func (c *Controller) coverExpired(ctx context.Context, tab *pb.Table, names []st
 		}
 	}
 	if to > offline.Boundary.Time {
-		return names, c.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+		return names, mgr.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
 	}
 	return names, nil
 }
 
 // fixBoundary fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
 // OFFLINE segments must be served.
-func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
-	st := c.State()
-	observed := c.observed(ctx)
+func (mgr *boundariesService) fixBoundary(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
+	st := mgr.Cluster.State()
+	observed := mgr.Liveness.observed(ctx)
 	to := &pb.TimeBoundary{Fixed: true, Time: math.MinInt64}
 	rows := false
 	for seg := range st.TableSegments(offline.Id) {
@@ -352,31 +352,31 @@ func (c *Controller) fixBoundary(ctx context.Context, offline *pb.Table, at *int
 	if proto.Equal(offline.Boundary, to) {
 		return to, nil
 	}
-	return to, c.moveBoundary(ctx, offline, to)
+	return to, mgr.moveBoundary(ctx, offline, to)
 }
 
 // freeBoundary makes a boundary automatic again and recomputes it.
-func (c *Controller) freeBoundary(ctx context.Context, offline *pb.Table) error {
+func (mgr *boundariesService) freeBoundary(ctx context.Context, offline *pb.Table) error {
 	if offline.Boundary.GetFixed() {
-		if err := c.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
+		if err := mgr.moveBoundary(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
 			return err
 		}
 	}
-	return c.keepBoundaryNow(ctx, offline.Id)
+	return mgr.keepBoundaryNow(ctx, offline.Id)
 }
 
 // keepBoundaryNow recomputes the boundary of the OFFLINE table with the given ID.
-func (c *Controller) keepBoundaryNow(ctx context.Context, id uint32) error {
-	st := c.State()
+func (mgr *boundariesService) keepBoundaryNow(ctx context.Context, id uint32) error {
+	st := mgr.Cluster.State()
 	offline := st.Table(id)
 	if offline == nil || offline.Boundary.GetFixed() {
 		return nil
 	}
 	if other := st.OtherHalf(offline); other != nil {
-		return c.keepBoundary(ctx, st, offline, other, c.observed(ctx))
+		return mgr.keepBoundary(ctx, st, offline, other, mgr.Liveness.observed(ctx))
 	}
 	return nil
 }
 
 // resetBoundaries discards the state of the previous term. Only the leader loop may call it.
-func (c *Controller) resetBoundaries() { c.bounds = boundaryKeeper{} }
+func (mgr *boundariesService) resetBoundaries() { mgr.bounds = boundaryKeeper{} }

@@ -176,7 +176,7 @@ func testBrokerTenants(t *testing.T) {
 
 	// Brokers of the same tenant share quotas.
 	register(t, n, &pb.Instance{Id: "Broker_c", Role: pb.Role_ROLE_BROKER, Tags: []string{"c"}})
-	if a, c := n.brokersFor("Broker_a"), n.brokersFor("Broker_c"); a != 2 || c != 1 {
+	if a, c := n.liveness.brokersFor("Broker_a"), n.liveness.brokersFor("Broker_c"); a != 2 || c != 1 {
 		t.Errorf("%d and %d brokers share quotas", a, c)
 	}
 	// Clients are not sent to a broker that is about to stop.

@@ -32,31 +32,31 @@ type closedTime struct {
 }
 
 // applyAfterClosedTime applies a command on the leader, with a timestamp after the closed time.
-func (c *Controller) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
-	c.closedTime.mu.RLock()
-	if closed := c.closedTime.micros; closed > 0 {
+func (p *clusterService) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
+	p.closedTime.mu.RLock()
+	if closed := p.closedTime.micros; closed > 0 {
 		cmd.TimeMicros = max(cmd.TimeMicros, closed+1)
 	}
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
-		c.closedTime.mu.RUnlock()
+		p.closedTime.mu.RUnlock()
 		return nil, fmt.Errorf("could not encode command: %w", err)
 	}
-	wait := c.node.Enqueue(ctx, raw)
-	c.closedTime.mu.RUnlock()
+	wait := p.node.Enqueue(ctx, raw)
+	p.closedTime.mu.RUnlock()
 	return wait()
 }
 
 // closeTime executes an api.TimeBarrier on the leader.
-func (c *Controller) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
-	if lead := time.UnixMicro(micros).Sub(c.cfg.Now()); lead > maxClockLead {
+func (p *clusterService) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
+	if lead := time.UnixMicro(micros).Sub(p.Now()); lead > maxClockLead {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second))}, nil
 	}
-	c.closedTime.mu.Lock()
-	c.closedTime.micros = max(c.closedTime.micros, micros)
-	c.closedTime.mu.Unlock()
-	if err := c.node.Barrier(ctx); err != nil {
+	p.closedTime.mu.Lock()
+	p.closedTime.micros = max(p.closedTime.micros, micros)
+	p.closedTime.mu.Unlock()
+	if err := p.node.Barrier(ctx); err != nil {
 		return nil, err
 	}
-	return &pb.ApplyResponse{Index: c.State().Index}, nil
+	return &pb.ApplyResponse{Index: p.State().Index}, nil
 }

@@ -15,7 +15,6 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/alluviumdb/alluvium/api"
@@ -37,45 +36,37 @@ var ErrNoPassword = errors.New("a password for user admin is required to initial
 
 // Controller is one controller instance. It is safe for concurrent use.
 type Controller struct {
-	models                 models
-	cfg                    Config
-	log                    *slog.Logger
-	metrics                *metrics
-	node                   *raft.Node
-	leases                 *leases
-	peers                  *peerConns
-	gate                   *auth.Gate
-	handler                http.Handler
-	brokers                *http.Client
-	nextBroker             atomic.Uint32
-	jobs                   jobSteps
-	keeper                 *balance.Keeper
-	units                  tasks.Leases
-	planner                *tasks.Planner
-	wake                   chan struct{}
-	uploads                chan struct{}
-	caughtUp               atomic.Bool
-	closedTime             closedTime
-	stuck                  stuckMoves
-	bounds                 boundaryKeeper
-	doubts                 atomic.Pointer[doubts]
-	scaling                scaling
-	activity               activityHistory
-	summaries              summaries
-	sums                   tableSums
-	linked                 chan struct{}
-	folders                folders
-	guests                 guests
-	removing               sync.Mutex
-	outside                atomic.Pointer[string]
-	recovery               recoveryPoint
-	finalArchive           sync.Once
-	wipedLog, wipedArchive atomic.Uint64 //        wipes
-	keys                   keySurvey
-	recorder               *audit.Recorder
-	auditFaults            auditFaults
+	cfg      Config
+	log      *slog.Logger
+	metrics  *metrics
+	gate     *auth.Gate
+	recorder *audit.Recorder
+	handler  http.Handler
 
-	begun time.Time
+	cluster    *clusterService
+	liveness   *livenessService
+	members    *membersService
+	authz      *authzService
+	proxy      *proxyService
+	jobs       *jobsService
+	placement  *placementService
+	advisor    *advisorService
+	reporter   *reporterService
+	usage      *usageService
+	boundaries *boundariesService
+	tables     *tablesService
+	encryption *encryptionService
+	archive    *archiveService
+	backups    *backupsService
+	loads      *loadsService
+	offsets    *offsetsService
+	gc         *gcService
+	subtasks   *subtasksService
+	auditLog   *auditlogService
+
+	wake         chan struct{} // requests an immediate placement pass
+	finalArchive sync.Once
+	begun        time.Time
 
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -96,27 +87,22 @@ func New(cfg Config) (*Controller, error) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	c := &Controller{
-		cfg: cfg, log: cfg.Logger.With("instance", cfg.ID), leases: newLeases(cfg.Lease, cfg.Now),
-		peers: newPeerConns(api.DialOptions(cfg.Secret, api.Over(cfg.Dial))), brokers: newBrokerClient(cfg.Dial), wake: make(chan struct{}, 1),
-		uploads: make(chan struct{}, maxUploads), linked: make(chan struct{}, linkQueries), ctx: ctx, cancel: cancel, begun: time.Now(), planner: tasks.NewPlanner(),
+		cfg: cfg, log: cfg.Logger.With("instance", cfg.ID), metrics: newMetrics(),
+		wake: make(chan struct{}, 1), ctx: ctx, cancel: cancel, begun: time.Now(),
 	}
-	c.planner.Sealed = c.sealedBefore
-	c.metrics = newMetrics()
+	c.wireServices()
 	c.registerMetrics()
-	c.gate = auth.NewGate(c, cfg.Secret, c.open)
-	c.recorder = audit.NewRecorder(audit.Config{Instance: cfg.ID, Policy: func() *audit.Policy { return auditPolicy(c.State()) }, Propose: c.propose, Reserved: true, Logger: c.log})
-	c.gate.Observe(c.witness)
 	for _, kind := range []string{balance.KindRebalance, balance.KindDrain} {
-		c.registerStep(kind, c.moveSegments)
+		c.jobs.registerStep(kind, c.placement.moveSegments)
 	}
-	c.registerStep(balance.KindTenant, c.tenantStep)
+	c.jobs.registerStep(balance.KindTenant, c.placement.tenantStep)
 	for _, kind := range tasks.Names() {
-		c.registerStep(kind, c.taskStep)
+		c.jobs.registerStep(kind, c.subtasks.taskStep)
 	}
-	c.registerStep(kindPurge, c.purgeStep)
-	c.registerStep(api.JobWipe, c.wipeStep)
-	c.registerStep(schema.TaskRetention, c.retentionStep)
-	c.handler = c.mount(c.routes())
+	c.jobs.registerStep(kindPurge, c.gc.purgeStep)
+	c.jobs.registerStep(api.JobWipe, c.gc.wipeStep)
+	c.jobs.registerStep(schema.TaskRetention, c.gc.retentionStep)
+	c.handler = c.newHandler()
 	return c, nil
 }
 
@@ -156,13 +142,13 @@ func (c *Controller) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.node = node
-	c.wg.Go(c.introduce)
+	c.cluster.node = node
+	c.wg.Go(c.members.introduce)
 	c.metrics.attach(node)
 	c.wg.Go(c.leadership)
 	c.wg.Go(c.reportSelf)
-	c.wg.Go(c.keepSums)
-	c.wg.Go(c.keepWiped)
+	c.wg.Go(c.reporter.keepSums)
+	c.wg.Go(c.gc.keepWiped)
 	c.recorder.Start()
 	return nil
 }
@@ -173,59 +159,59 @@ func (c *Controller) Close() error {
 	c.cancel()
 	c.wg.Wait()
 	var err error
-	if c.node != nil {
-		c.finalArchive.Do(c.archiveOnClose)
-		err = c.node.Close()
+	if c.cluster.node != nil {
+		c.finalArchive.Do(c.archive.archiveOnClose)
+		err = c.cluster.node.Close()
 	}
-	c.brokers.CloseIdleConnections()
-	return errors.Join(err, c.peers.close())
+	c.proxy.brokers.CloseIdleConnections()
+	return errors.Join(err, c.cluster.peers.close())
 }
 
 // Handler serves the admin HTTP API and the UI.
 func (c *Controller) Handler() http.Handler { return c.handler }
 
 // State returns the latest state that this controller knows. It is immutable.
-func (c *Controller) State() *state.State {
-	if c.node == nil {
+func (p *clusterService) State() *state.State {
+	if p.node == nil {
 		return state.New()
 	}
-	return c.node.State()
+	return p.node.State()
 }
 
 // Health returns the state of the controller's components. The controller is ready when the
 // cluster has a leader, has been bootstrapped, and knows this controller's command version.
 func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
-	if c.node == nil || c.node.Leader() == "" {
+	if c.cluster.node == nil || c.cluster.node.Leader() == "" {
 		h["raft"] = "no leader"
-		if why := c.leaderlessReason(); why != nil {
+		if why := c.members.leaderlessReason(); why != nil {
 			h["raft"] += ": " + *why
 		}
-	} else if err := c.node.Halted(); err != nil {
+	} else if err := c.cluster.node.Halted(); err != nil {
 		h["raft"] = err.Error()
-	} else if c.node.Refilling() {
+	} else if c.cluster.node.Refilling() {
 		h["raft"] = "this controller has no Raft log and is replicating it from its peers"
 	}
 	if err := c.diskError(); err != nil {
 		h["disk"] = err.Error()
 	}
-	if !c.synced() {
+	if !c.cluster.synced() {
 		h["cluster"] = "not initialized, or still replaying the log"
-	} else if !c.versionRegistered() {
+	} else if !c.cluster.versionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}
-	if problem := c.archiveProblem(); problem != "" && c.leads() {
+	if problem := c.archive.archiveProblem(); problem != "" && c.cluster.leads() {
 		h["state archive"] = problem
 	}
-	c.auditHealth(h)
-	if text := c.retentionHealth(); text != "ok" {
+	c.auditLog.auditHealth(h)
+	if text := c.gc.retentionHealth(); text != "ok" {
 		h["retention"] = text
 	}
-	c.keyHealth(h)
+	c.encryption.keyHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
 	var observed map[string]observation // leader only; a health check must not wait for an RPC
-	if c.leads() {
-		observed = c.observed(c.ctx)
+	if c.cluster.leads() {
+		observed = c.liveness.observed(c.ctx)
 	}
 	for id, o := range observed {
 		if s := o.silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
@@ -234,7 +220,7 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	}
 	st, faults := c.State(), streamFaultsOf(observed)
 	for tab := range st.Tables() {
-		if s := c.problemOf(st, tab, faults); s != "" {
+		if s := c.reporter.problemOf(st, tab, faults); s != "" {
 			h["table "+tab.Name] = strings.TrimPrefix(s, "table "+tab.Name+" ")
 		}
 	}
@@ -248,28 +234,28 @@ func (c *Controller) diskError() error {
 			return err
 		}
 	}
-	if c.node == nil {
+	if c.cluster.node == nil {
 		return nil
 	}
-	return c.node.DiskError()
+	return c.cluster.node.DiskError()
 }
 
 // synced reports whether the local state has caught up with the cluster at least once since
 // startup, and can therefore serve reads.
-func (c *Controller) synced() bool {
-	if c.node != nil && c.node.Halted() != nil && len(c.node.Voters()) > 1 {
+func (p *clusterService) synced() bool {
+	if p.node != nil && p.node.Halted() != nil && len(p.node.Voters()) > 1 {
 		return false // other controllers have a newer state
 	}
-	if c.caughtUp.Load() {
+	if p.caughtUp.Load() {
 		return true
 	}
-	if c.node == nil || c.node.IsLeader() || c.node.Leader() == "" || c.State().ClusterID == "" {
+	if p.node == nil || p.node.IsLeader() || p.node.Leader() == "" || p.State().ClusterID == "" {
 		return false // a leader sets caughtUp when it takes over
 	}
-	if s := c.node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
-		c.caughtUp.Store(true)
+	if s := p.node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
+		p.caughtUp.Store(true)
 	}
-	return c.caughtUp.Load()
+	return p.caughtUp.Load()
 }
 
 // WaitReady waits until the controller is ready or ctx ends.
@@ -301,12 +287,14 @@ func (c *Controller) self() *pb.Instance {
 }
 
 // Account implements auth.Accounts.
-func (c *Controller) Account(user string) (auth.Account, bool) {
-	return access.Account(c.State().User(user), time.Now())
+func (az *authzService) Account(user string) (auth.Account, bool) {
+	return access.Account(az.Cluster.State().User(user), time.Now())
 }
 
 // open reports whether loopback requests need no password.
-func (c *Controller) open() bool { return c.cfg.Demo && c.synced() && !hasUsers(c.State()) }
+func (az *authzService) open() bool {
+	return az.Demo && az.Cluster.synced() && !hasUsers(az.Cluster.State())
+}
 
 func hasUsers(st *state.State) bool {
 	for u := range st.Users() {

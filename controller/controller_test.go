@@ -106,7 +106,7 @@ func testRestart(t *testing.T) {
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
 	seg, id := consuming(n, tab.Id, 0), n.State().ClusterID
-	if err := n.node.Snapshot(); err != nil {
+	if err := n.cluster.node.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
 	propose(t, n, tab.Id, 1)
@@ -117,7 +117,7 @@ func testRestart(t *testing.T) {
 	if got := consuming(n, tab.Id, 0); got == nil || got.Name != seg.Name || n.State().ClusterID != id {
 		t.Errorf("after the restart: %v, cluster %s, want %s of %s", got, n.State().ClusterID, seg.Name, id)
 	}
-	if _, ok := n.Account("admin"); !ok {
+	if _, ok := n.authz.Account("admin"); !ok {
 		t.Error("the user admin is gone")
 	}
 }

@@ -18,18 +18,18 @@ const (
 // current waits until the local state has caught up with the leader, if there is one. Log replay at
 // startup passes through old states; a server that saw one would consume segments that ended long
 // ago, and a broker would miss rows.
-func (c *Controller) current(ctx context.Context) error {
+func (t *livenessService) current(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, currentWithin)
 	defer cancel()
-	for !c.synced() {
-		if !c.sleep(ctx, currentPause) {
+	for !t.Cluster.synced() {
+		if !t.Cluster.sleep(ctx, currentPause) {
 			return api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with the cluster yet")
 		}
 	}
-	if c.leads() {
+	if t.Cluster.leads() {
 		return nil
 	}
-	if leader, err := c.Status(ctx); err == nil && c.node.WaitIndex(ctx, leader.Index) != nil {
+	if leader, err := t.Status(ctx); err == nil && t.Cluster.node.WaitIndex(ctx, leader.Index) != nil {
 		return api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with index %d yet", leader.Index)
 	}
 	return nil

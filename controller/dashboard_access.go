@@ -48,17 +48,17 @@ func storedAuthor(o *pb.SQLObject) docAuthor {
 }
 
 // ownsDoc reports whether a user owns a document.
-func (c *Controller) ownsDoc(user string, o *pb.SQLObject) bool {
-	return user != "" && user == o.Owner && storedAuthor(o).RoleID == access.ID(c.State().User(user))
+func (h *dashboardapiService) ownsDoc(user string, o *pb.SQLObject) bool {
+	return user != "" && user == o.Owner && storedAuthor(o).RoleID == access.ID(h.Cluster.State().User(user))
 }
 
 // authorOf returns the user whose privileges limit the queries of a document. If the owner has been
 // dropped, that is a principal without any privileges.
-func (c *Controller) authorOf(o *pb.SQLObject) *auth.Principal {
+func (h *dashboardapiService) authorOf(o *pb.SQLObject) *auth.Principal {
 	switch author := storedAuthor(o).Author; {
 	case author != nil:
 		return author
-	case c.ownsDoc(o.Owner, o):
+	case h.ownsDoc(o.Owner, o):
 		return &auth.Principal{User: o.Owner}
 	}
 	return &auth.Principal{}
@@ -66,12 +66,12 @@ func (c *Controller) authorOf(o *pb.SQLObject) *auth.Principal {
 
 // nextAuthor returns the author to store when the caller replaces old, which may be nil. An edit by
 // an administrator keeps the author, because the document still contains the owner's SQL.
-func (c *Controller) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
+func (h *dashboardapiService) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
 	p := auth.PrincipalOf(r.Context())
-	if old != nil && !c.ownsDoc(p.User, old) {
+	if old != nil && !h.ownsDoc(p.User, old) {
 		return storedAuthor(old)
 	}
-	next := docAuthor{RoleID: access.ID(c.State().User(p.User))}
+	next := docAuthor{RoleID: access.ID(h.Cluster.State().User(p.User))}
 	if p.Trusted || p.External {
 		next.Author = &auth.Principal{User: p.User, Trusted: p.Trusted, External: p.External, Roles: p.Roles}
 	}
@@ -79,22 +79,22 @@ func (c *Controller) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
 }
 
 // readsOnlyHeader returns the value of api.ReadsOnlyHeader for the panels that a user runs.
-func (c *Controller) readsOnlyHeader(user string, o *pb.SQLObject) string {
-	if c.ownsDoc(user, o) {
+func (h *dashboardapiService) readsOnlyHeader(user string, o *pb.SQLObject) string {
+	if h.ownsDoc(user, o) {
 		return "1"
 	}
-	return strings.TrimSpace(string(encodeJSON(c.authorOf(o))))
+	return strings.TrimSpace(string(encodeJSON(h.authorOf(o))))
 }
 
 // maySee reports whether the caller may list and open a document with the given panels. Its owner
 // and users who monitor the cluster may. Other users may if an administrator wrote the document and
 // they can read every table that it names.
-func (c *Controller) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
-	rights := c.rights(r.Context())
-	if c.mayChange(r, o) || rights.Can(access.Monitor) {
+func (h *dashboardapiService) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
+	rights := h.Authz.rights(r.Context())
+	if h.mayChange(r, o) || rights.Can(access.Monitor) {
 		return true
 	}
-	if c.cfg.TableNames == nil || !rights.Model().Of(c.authorOf(o)).Superuser() {
+	if h.TableNames == nil || !rights.Model().Of(h.authorOf(o)).Superuser() {
 		return false
 	}
 	namesTable := false
@@ -103,8 +103,8 @@ func (c *Controller) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboar
 		if err != nil {
 			return false
 		}
-		names, err := c.cfg.TableNames(text)
-		if err != nil || slices.ContainsFunc(names, func(name string) bool { return !readsNamed(c.State(), rights, name) }) {
+		names, err := h.TableNames(text)
+		if err != nil || slices.ContainsFunc(names, func(name string) bool { return !readsNamed(h.Cluster.State(), rights, name) }) {
 			return false
 		}
 		namesTable = namesTable || len(names) > 0
@@ -136,8 +136,8 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 }
 
 // shownOwner names the owner of a document in an error message.
-func (c *Controller) shownOwner(r *http.Request, o *pb.SQLObject) string {
-	if c.rights(r.Context()).SeesRole(o.Owner) {
+func (h *dashboardapiService) shownOwner(r *http.Request, o *pb.SQLObject) string {
+	if h.Authz.rights(r.Context()).SeesRole(o.Owner) {
 		return o.Owner
 	}
 	return "another user"

@@ -16,7 +16,7 @@ import (
 
 // definer validates DDL commands in sequence, applying each to a private copy of the state.
 type definer struct {
-	c       *Controller
+	mgr     *tablesService
 	st      *state.State
 	changes []*pb.Change
 	out     *pb.DefineResponse
@@ -28,44 +28,44 @@ func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.catchUp(ctx); err != nil {
+	if err := c.cluster.catchUp(ctx); err != nil {
 		return nil, err
 	}
 	if len(r.Commands) == 1 && r.Commands[0].GetBeginJob() != nil {
-		return c.erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
+		return c.gc.erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
 	}
-	return c.applyDDL(ctx, r)
+	return c.tables.applyDDL(ctx, r)
 }
 
 // applyDDL validates a broker's DDL commands and, unless r.Check is set, applies them atomically.
 // It is idempotent by r.Key. The caller must have caught up with the leader.
-func (c *Controller) applyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	res, err := c.define(ctx, r)
-	if index, done := c.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
+func (mgr *tablesService) applyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	res, err := mgr.define(ctx, r)
+	if index, done := mgr.Cluster.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
 		// The broker retried a request whose response was lost. The retry was checked against the
 		// state that the first attempt had already changed.
-		return c.repeatResponse(r, index)
+		return mgr.repeatResponse(r, index)
 	}
 	return res, err
 }
 
 // repeatResponse rebuilds the response to a request that was applied at index.
-func (c *Controller) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
+func (mgr *tablesService) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
 	var created []*pb.Command
 	for _, cmd := range r.Commands {
 		if t := cmd.GetCreateTable().GetTable(); t != nil {
-			def, err := c.readTable(t.ConfigJson, t.SchemaJson)
+			def, err := mgr.readTable(t.ConfigJson, t.SchemaJson)
 			if err != nil {
 				return nil, err
 			}
 			created = append(created, createCommand(def, true))
 		}
 	}
-	return &pb.DefineResponse{Index: index, Changes: c.createdTables(created)}, nil
+	return &pb.DefineResponse{Index: index, Changes: mgr.createdTables(created)}, nil
 }
 
-func (c *Controller) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	d := &definer{c: c, st: c.State(), out: &pb.DefineResponse{}}
+func (mgr *tablesService) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	d := &definer{mgr: mgr, st: mgr.Cluster.State(), out: &pb.DefineResponse{}}
 	for _, w := range r.Uncommitted {
 		if err := d.st.CheckUncommitted(w); err != nil {
 			return nil, err
@@ -97,22 +97,22 @@ func (c *Controller) define(ctx context.Context, r *pb.DefineRequest) (*pb.Defin
 	if r.Check || len(d.out.Commands) == 0 {
 		return d.out, nil
 	}
-	res, err := c.propose(ctx, batchOf(d.out.Commands, r.User, r.Key))
+	res, err := mgr.Cluster.propose(ctx, batchOf(d.out.Commands, r.User, r.Key))
 	if err != nil {
 		return nil, err
 	}
 	d.out.Index = res.Index
-	d.out.Changes = c.createdTables(d.out.Commands) // the log assigned other ids than the check did
-	c.log.Info("definitions changed by SQL", "user", r.User, "commands", len(d.out.Commands))
+	d.out.Changes = mgr.createdTables(d.out.Commands) // the log assigned other ids than the check did
+	mgr.Log.Info("definitions changed by SQL", "user", r.User, "commands", len(d.out.Commands))
 	return d.out, nil
 }
 
 // createdTables returns the current definitions of the tables that cmds have created.
-func (c *Controller) createdTables(cmds []*pb.Command) []*pb.Change {
+func (mgr *tablesService) createdTables(cmds []*pb.Command) []*pb.Change {
 	var out []*pb.Change
 	for _, cmd := range cmds {
 		if t := cmd.GetCreateTable().GetTable(); t != nil {
-			if made := c.State().TableOfType(t.Name, t.Type); made != nil {
+			if made := mgr.Cluster.State().TableOfType(t.Name, t.Type); made != nil {
 				out = append(out, shownChange(&pb.Change{Entity: &pb.Change_Table{Table: made}}))
 			}
 		}
@@ -128,7 +128,7 @@ func batchOf(cmds []*pb.Command, user, key string) *pb.Command {
 // apply applies a command to the private state.
 func (d *definer) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
-	cmd.User, cmd.TimeMicros = user, d.c.cfg.Now().UnixMicro()
+	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
 	state.SetVersion(cmd, state.CommandVersion)
 	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
 	d.st, d.changes = next, append(d.changes, res.Changes...)
@@ -149,17 +149,17 @@ func (d *definer) check(ctx context.Context, cmd *pb.Command) (*pb.Command, erro
 }
 
 func (d *definer) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
-	def, err := d.c.readTable(c.Table.GetConfigJson(), c.Table.GetSchemaJson())
+	def, err := d.mgr.readTable(c.Table.GetConfigJson(), c.Table.GetSchemaJson())
 	if err != nil {
 		return nil, err
 	}
-	if err := d.c.checkTogether([]*definition{def}); err != nil {
+	if err := d.mgr.checkTogether([]*definition{def}); err != nil {
 		return nil, err
 	}
-	if err := d.c.checkNew(ctx, def); err != nil {
+	if err := d.mgr.checkNew(ctx, def); err != nil {
 		return nil, err
 	}
-	if err := d.c.checkStreamOf(ctx, def); err != nil {
+	if err := d.mgr.checkStreamOf(ctx, def); err != nil {
 		return nil, err
 	}
 	d.out.Warnings = append(d.out.Warnings, def.warnings...)
@@ -187,14 +187,14 @@ func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, e
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.c.readTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.readTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
 	if same, err := sameStream(tab, def); err != nil {
 		return nil, err
 	} else if !same {
-		if err := d.c.checkStreamOf(ctx, def); err != nil {
+		if err := d.mgr.checkStreamOf(ctx, def); err != nil {
 			return nil, err
 		}
 	}
@@ -207,7 +207,7 @@ func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, e
 // conflict as a serialization failure, which clients retry. A change that fails this validation
 // would fail again, so it is reported as unsupported instead.
 func (d *definer) redefine(ctx context.Context, tab *pb.Table, def *definition, l liveChange) (*pb.Command, error) {
-	cmd, err := d.c.redefine(ctx, tab, def, l)
+	cmd, err := d.mgr.redefine(ctx, tab, def, l)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)
 	}
@@ -224,7 +224,7 @@ func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) 
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.c.readTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.readTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
@@ -237,18 +237,18 @@ const pendingGrace = time.Minute
 
 // dropPending drops the tables created by open transactions whose broker has died. A broker that
 // restarts drops its own.
-func (c *Controller) dropPending(ctx context.Context) error {
-	if c.leases.leading() < pendingGrace {
+func (mgr *tablesService) dropPending(ctx context.Context) error {
+	if mgr.Liveness.leases.leading() < pendingGrace {
 		return nil
 	}
 	var cmds []*pb.Command
-	for tab := range c.State().Tables() {
+	for tab := range mgr.Cluster.State().Tables() {
 		p := tab.Pending
-		if p == nil || c.leases.alive(p.Broker) || c.cfg.Now().Sub(time.UnixMicro(p.TimeMicros)) < pendingGrace {
+		if p == nil || mgr.Liveness.leases.alive(p.Broker) || mgr.Now().Sub(time.UnixMicro(p.TimeMicros)) < pendingGrace {
 			continue
 		}
 		cmds = append(cmds, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: tab.Name}}},
 			&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: tab.Name}}})
 	}
-	return c.proposeAll(ctx, cmds)
+	return mgr.Cluster.proposeAll(ctx, cmds)
 }

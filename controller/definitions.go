@@ -48,12 +48,12 @@ func oneLine(err error) string { return strings.ReplaceAll(err.Error(), "\n", ";
 
 // readTable parses and validates a table config against schemaJSON, or against the stored schema if
 // that is nil. It removes secrets from the config, errors and warnings.
-func (c *Controller) readTable(configJSON, schemaJSON []byte) (*definition, error) {
-	return c.readTableWith(c.keptSecrets(configJSON), configJSON, schemaJSON)
+func (mgr *tablesService) readTable(configJSON, schemaJSON []byte) (*definition, error) {
+	return mgr.readTableWith(mgr.keptSecrets(configJSON), configJSON, schemaJSON)
 }
 
 // readTableWith is like readTable, but fills masked secrets from kept.
-func (c *Controller) readTableWith(kept schema.Secrets, configJSON, schemaJSON []byte) (*definition, error) {
+func (mgr *tablesService) readTableWith(kept schema.Secrets, configJSON, schemaJSON []byte) (*definition, error) {
 	full, err := schema.RestoreSecrets(configJSON, kept)
 	if err != nil {
 		return nil, invalid("table config: %v", oneLine(err))
@@ -62,9 +62,9 @@ func (c *Controller) readTableWith(kept schema.Secrets, configJSON, schemaJSON [
 	if err != nil {
 		return nil, invalid("table config: %v", oneLine(err))
 	}
-	d, err := c.readWhole(full, schemaJSON)
+	d, err := mgr.readWhole(full, schemaJSON)
 	if err == nil {
-		err = c.checkKeyName(d.config.Encryption.Key)
+		err = mgr.checkKeyName(d.config.Encryption.Key)
 	}
 	if err != nil {
 		return nil, redacted(err, secrets)
@@ -78,20 +78,20 @@ func (c *Controller) readTableWith(kept schema.Secrets, configJSON, schemaJSON [
 
 // checkExpressions validates a table's SQL expressions and checks that all instances support its
 // privacy rules.
-func (c *Controller) checkExpressions(t *schema.Table) error {
+func (mgr *tablesService) checkExpressions(t *schema.Table) error {
 	if len(t.Config.Ingestion.Privacy) > 0 {
-		if err := c.allKnow("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
+		if err := mgr.Cluster.allKnow("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
 			return err
 		}
 	}
-	if c.cfg.CheckTable == nil {
+	if mgr.CheckTable == nil {
 		return nil
 	}
-	return errors.Join(c.cfg.CheckTable(t), c.checkViewQuery(t))
+	return errors.Join(mgr.CheckTable(t), mgr.checkViewQuery(t))
 }
 
 // keptSecrets returns the secrets of the existing table that a config names.
-func (c *Controller) keptSecrets(configJSON []byte) schema.Secrets {
+func (mgr *tablesService) keptSecrets(configJSON []byte) schema.Secrets {
 	var doc struct {
 		TableName string `json:"tableName"`
 		TableType string `json:"tableType"`
@@ -100,7 +100,7 @@ func (c *Controller) keptSecrets(configJSON []byte) schema.Secrets {
 		return nil
 	}
 	name, typ := schema.SplitTableName(doc.TableName)
-	return api.TableSecrets(c.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
+	return api.TableSecrets(mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
 }
 
 func redacted(err error, secrets schema.Secrets) error {
@@ -113,9 +113,9 @@ func redacted(err error, secrets schema.Secrets) error {
 
 // readWhole parses and validates a config that includes its secrets. It continues after errors, so
 // that all are reported together.
-func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, error) {
+func (mgr *tablesService) readWhole(configJSON, schemaJSON []byte) (*definition, error) {
 	cfg, name, typ, warnings, faults := schema.ParseFaultyPinotTable(configJSON)
-	d, err := schemaFor(c.State(), name, schemaJSON)
+	d, err := schemaFor(mgr.Cluster.State(), name, schemaJSON)
 	switch {
 	case faults != nil && err != nil && schemaJSON != nil && name != "":
 		return nil, invalid("%v; table config: %v", err, oneLine(faults))
@@ -124,12 +124,12 @@ func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, erro
 	case err != nil:
 		return nil, err
 	}
-	faults = errors.Join(faults, schema.Validate(cfg, d.schema), c.checkExpressions(schema.NewTable(0, 0, name, typ, d.schema, cfg)))
-	if cfg.Encryption.SSE != "" && c.cfg.DeepStore != nil && !strings.HasPrefix(c.cfg.DeepStore.URI(""), "s3:") {
+	faults = errors.Join(faults, schema.Validate(cfg, d.schema), mgr.checkExpressions(schema.NewTable(0, 0, name, typ, d.schema, cfg)))
+	if cfg.Encryption.SSE != "" && mgr.DeepStore != nil && !strings.HasPrefix(mgr.DeepStore.URI(""), "s3:") {
 		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but the deep store is a directory"))
 	}
 	if faults != nil {
-		return nil, invalid("table config: %v", oneLine(errors.Join(faults, c.placementFault(name, typ, cfg))))
+		return nil, invalid("table config: %v", oneLine(errors.Join(faults, mgr.placementFault(name, typ, cfg))))
 	}
 	d.config, d.typ, d.configJSON = cfg, typ, configJSON
 	d.warnings = append(warnings, d.warnings...)
@@ -137,12 +137,12 @@ func (c *Controller) readWhole(configJSON, schemaJSON []byte) (*definition, erro
 }
 
 // placementFault returns the placement error of a new table, to be reported with its other errors.
-func (c *Controller) placementFault(name string, typ schema.TableType, cfg *schema.TableConfig) error {
-	st := c.State()
+func (mgr *tablesService) placementFault(name string, typ schema.TableType, cfg *schema.TableConfig) error {
+	st := mgr.Cluster.State()
 	if st.TableOfType(name, string(typ)) != nil {
 		return nil
 	}
-	if why := assign.RulesFor(typ, cfg).Check(c.survey(c.ctx, st)); why != "" {
+	if why := assign.RulesFor(typ, cfg).Check(mgr.Placement.survey(mgr.Ctx, st)); why != "" {
 		return errors.New(why)
 	}
 	return nil
@@ -216,22 +216,22 @@ func createCommand(d *definition, withSchema bool) *pb.Command {
 
 // checkNew checks a new table against the cluster: its encryption key, the available servers and
 // their versions.
-func (c *Controller) checkNew(ctx context.Context, d *definition) error {
-	if err := c.checkKeyChange(ctx, schema.Encryption{}, d.config.Encryption); err != nil {
+func (mgr *tablesService) checkNew(ctx context.Context, d *definition) error {
+	if err := mgr.checkKeyChange(ctx, schema.Encryption{}, d.config.Encryption); err != nil {
 		return err
 	}
-	return cmp.Or(c.checkPlacement(ctx, d.typ, d.config), c.checkAdded(ctx, &schema.TableConfig{}, d.config))
+	return cmp.Or(mgr.checkPlacement(ctx, d.typ, d.config), mgr.checkAdded(ctx, &schema.TableConfig{}, d.config))
 }
 
 // createTable validates and creates a table.
-func (c *Controller) createTable(ctx context.Context, d *definition, withSchema bool) (*pb.Table, error) {
-	if err := c.checkTogether([]*definition{d}); err != nil {
+func (mgr *tablesService) createTable(ctx context.Context, d *definition, withSchema bool) (*pb.Table, error) {
+	if err := mgr.checkTogether([]*definition{d}); err != nil {
 		return nil, err
 	}
-	if err := c.checkNew(ctx, d); err != nil {
+	if err := mgr.checkNew(ctx, d); err != nil {
 		return nil, err
 	}
-	res, err := c.propose(ctx, createCommand(d, withSchema))
+	res, err := mgr.Cluster.propose(ctx, createCommand(d, withSchema))
 	if err != nil {
 		return nil, err
 	}
@@ -239,29 +239,29 @@ func (c *Controller) createTable(ctx context.Context, d *definition, withSchema 
 	if err := proto.Unmarshal(res.Result, tab); err != nil {
 		return nil, err
 	}
-	c.log.Info("table created", "table", d.table(), "id", tab.Id)
+	mgr.Log.Info("table created", "table", d.table(), "id", tab.Id)
 	return tab, nil
 }
 
 // createTables atomically creates one table or a hybrid pair, with the schema.
-func (c *Controller) createTables(ctx context.Context, list []*definition) error {
+func (mgr *tablesService) createTables(ctx context.Context, list []*definition) error {
 	if len(list) == 1 {
-		_, err := c.createTable(ctx, list[0], true)
+		_, err := mgr.createTable(ctx, list[0], true)
 		return err
 	}
 	all := &pb.Batch{}
 	for _, d := range list {
-		if err := c.checkNew(ctx, d); err != nil {
+		if err := mgr.checkNew(ctx, d); err != nil {
 			return err
 		}
 		all.Commands = append(all.Commands, createCommand(d, true))
 	}
-	if err := c.checkTogether(list); err != nil {
+	if err := mgr.checkTogether(list); err != nil {
 		return err
 	}
-	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: all}})
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: all}})
 	if err == nil {
-		c.log.Info("hybrid table created", "table", list[0].name)
+		mgr.Log.Info("hybrid table created", "table", list[0].name)
 	}
 	return err
 }
@@ -272,14 +272,14 @@ func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []by
 	if err := c.WaitReady(ctx); err != nil {
 		return false, err
 	}
-	d, err := c.readTable(tableJSON, schemaJSON)
+	d, err := c.tables.readTable(tableJSON, schemaJSON)
 	if err != nil {
 		return false, err
 	}
 	if c.State().TableOfType(d.name, string(d.typ)) != nil {
 		return false, nil
 	}
-	_, err = c.createTable(ctx, d, true)
+	_, err = c.tables.createTable(ctx, d, true)
 	if errors.Is(err, api.ErrConflict) && c.State().TableOfType(d.name, string(d.typ)) != nil {
 		return false, nil
 	}
@@ -287,24 +287,24 @@ func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []by
 }
 
 // deleteTable drops a table and its data. A non-empty typ selects one table of a hybrid pair.
-func (c *Controller) deleteTable(ctx context.Context, name, typ string) error {
-	if err := inLogicalTable(c.State(), name, typ); err != nil {
+func (mgr *tablesService) deleteTable(ctx context.Context, name, typ string) error {
+	if err := inLogicalTable(mgr.Cluster.State(), name, typ); err != nil {
 		return err
 	}
-	if typ != "" && len(c.State().TablesNamed(name)) == 1 {
+	if typ != "" && len(mgr.Cluster.State().TablesNamed(name)) == 1 {
 		typ = "" // older controllers do not support the field
 	}
-	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Type: typ}}})
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Type: typ}}})
 	if err == nil {
-		c.log.Info("table deleted", "table", name, "type", typ)
+		mgr.Log.Info("table deleted", "table", name, "type", typ)
 	}
 	return err
 }
 
-func (c *Controller) deleteSchema(ctx context.Context, name string) error {
-	if logicalNamed(c.State(), name) != nil {
+func (mgr *tablesService) deleteSchema(ctx context.Context, name string) error {
+	if logicalNamed(mgr.Cluster.State(), name) != nil {
 		return conflict("the schema is used by logical table %q: delete the logical table first", name)
 	}
-	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})
 	return err
 }

@@ -103,13 +103,13 @@ func (s *keySurvey) status(key string) keyring.Status {
 
 // surveyKeys rechecks the keys whose status is older than fresh. It returns the keys by table ID,
 // and the state that they reflect.
-func (c *Controller) surveyKeys(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*keysOfTable) {
-	s := &c.keys
+func (mon *encryptionService) surveyKeys(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*keysOfTable) {
+	s := &mon.keys
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.follow(c.State(), c.cfg.Keys.ClusterKey())
+	s.follow(mon.Cluster.State(), mon.Keys.ClusterKey())
 	wanted := map[string]*pb.Segment{} // by key, a segment that uses it, or nil
-	if key := c.cfg.Keys.ClusterKey(); key != "" {
+	if key := mon.Keys.ClusterKey(); key != "" {
 		wanted[key] = nil
 	}
 	for _, t := range s.tables {
@@ -129,7 +129,7 @@ func (c *Controller) surveyKeys(ctx context.Context, fresh time.Duration) (*stat
 	for key, seg := range wanted {
 		if time.Since(s.status(key).Checked) >= fresh {
 			g.Go(func() error {
-				if status := c.askKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
+				if status := mon.askKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
 					s.heard.Store(key, status)
 				}
 				return nil
@@ -141,21 +141,21 @@ func (c *Controller) surveyKeys(ctx context.Context, fresh time.Duration) (*stat
 }
 
 // askKey returns the status of a key, or the zero value if it cannot be checked.
-func (c *Controller) askKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
+func (mon *encryptionService) askKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
 	switch ofS3 := strings.HasPrefix(key, api.S3Key); {
-	case !ofS3 && c.cfg.Keys != nil:
-		return c.cfg.Keys.Check(ctx, key)
-	case !ofS3 || seg == nil || c.cfg.DeepStore == nil:
+	case !ofS3 && mon.Keys != nil:
+		return mon.Keys.Check(ctx, key)
+	case !ofS3 || seg == nil || mon.DeepStore == nil:
 		return keyring.Status{}
 	}
 	// Only S3 may have access to the key, so read one byte of a segment.
 	ctx, cancel := context.WithTimeout(ctx, keyProbeTime)
 	defer cancel()
-	object, err := c.cfg.DeepStore.Key(seg.Uri)
+	object, err := mon.DeepStore.Key(seg.Uri)
 	if err == nil {
-		err = c.cfg.DeepStore.GetRange(ctx, object, 0, make([]byte, 1))
+		err = mon.DeepStore.GetRange(ctx, object, 0, make([]byte, 1))
 	}
-	was, now := c.keys.status(key), time.Now()
+	was, now := mon.keys.status(key), time.Now()
 	status := keyring.Status{Key: key, State: keyring.Usable, Since: now, Checked: now}
 	if err != nil {
 		status.State = keyring.Unreachable
@@ -172,68 +172,68 @@ func (c *Controller) askKey(ctx context.Context, key string, seg *pb.Segment) ke
 
 // lacksKey reports whether the cluster is encrypted but this controller has no cluster key, as
 // happens during a rollout. It then cannot check keys and must not archive the state.
-func (c *Controller) lacksKey() bool {
-	encrypts, _ := api.Encrypts(c.State().Instances())
-	return encrypts && c.cfg.Keys == nil
+func (mon *encryptionService) lacksKey() bool {
+	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
+	return encrypts && mon.Keys == nil
 }
 
 // keepKeys calls followKeys periodically until ctx is done. It runs on the leader.
-func (c *Controller) keepKeys(ctx context.Context) {
-	for pause := min(c.cfg.KeyCheck, jobPeriod); c.sleep(ctx, pause); pause = c.cfg.KeyCheck {
-		if err := c.followKeys(ctx); err != nil && ctx.Err() == nil {
-			c.log.Warn("could not apply key status to tables; retrying", "err", err)
+func (mon *encryptionService) keepKeys(ctx context.Context) {
+	for pause := min(mon.KeyCheck, jobPeriod); mon.Cluster.sleep(ctx, pause); pause = mon.KeyCheck {
+		if err := mon.followKeys(ctx); err != nil && ctx.Err() == nil {
+			mon.Log.Warn("could not apply key status to tables; retrying", "err", err)
 		}
 	}
 }
 
 // followKeys checks all keys, locks or unlocks tables accordingly, and propagates keys to
 // materialized views.
-func (c *Controller) followKeys(ctx context.Context) (err error) {
-	if c.lacksKey() {
-		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", c.cfg.ID)
+func (mon *encryptionService) followKeys(ctx context.Context) (err error) {
+	if mon.lacksKey() {
+		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", mon.ID)
 	}
-	st, tables := c.surveyKeys(ctx, 0)
+	st, tables := mon.surveyKeys(ctx, 0)
 	if len(tables) == 0 {
 		return nil
 	}
-	views := c.viewSources(st)
+	views := mon.viewSources(st)
 	for _, id := range slices.Sorted(maps.Keys(tables)) {
-		tab, needed := st.Table(id), tables[id].needs(c.cfg.Keys.ClusterKey())
+		tab, needed := st.Table(id), tables[id].needs(mon.Keys.ClusterKey())
 		for _, source := range views[id] {
 			if keys := tables[source.Id]; keys != nil {
 				needed = append(needed, keys.needs("")...)
 			}
 		}
-		if lock := c.lockOf(tab, needed); lock != nil {
-			_, failed := c.propose(ctx, &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}})
+		if lock := mon.lockOf(tab, needed); lock != nil {
+			_, failed := mon.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}})
 			if err = errors.Join(err, failed); failed == nil && lock.Disabled {
-				c.log.Error("table locked: encryption key is unavailable", "table", tab.Name, "reason", lock.Reason)
+				mon.Log.Error("table locked: encryption key is unavailable", "table", tab.Name, "reason", lock.Reason)
 			} else if failed == nil {
-				c.log.Info("table unlocked: encryption keys are available", "table", tab.Name)
+				mon.Log.Info("table unlocked: encryption keys are available", "table", tab.Name)
 			}
 		} else if end := endsForKey(st, tab, tables[id].changed); end != nil {
-			_, failed := c.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: end}})
+			_, failed := mon.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: end}})
 			err = errors.Join(err, failed)
 		}
 	}
-	return errors.Join(err, c.followSources(ctx, views))
+	return errors.Join(err, mon.followSources(ctx, views))
 }
 
 // lockOf returns the command that locks or unlocks a table, or nil if no change is needed.
-func (c *Controller) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
+func (mon *encryptionService) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
 	was := tab.Disabled
 	if was != nil && was.Code != api.TableLocked {
 		return nil
 	}
 	for _, key := range needed {
-		switch s := c.keys.status(key); {
+		switch s := mon.keys.status(key); {
 		case s.State.Locks() && key == was.GetKey() && string(s.State) == was.KeyState:
 			return nil
 		case s.State.Locks():
 			return &pb.DisableTable{TableId: tab.Id, Disabled: true, Reason: s.Err.Error(), Key: key, KeyState: string(s.State)}
 		}
 	}
-	if was == nil || slices.Contains(needed, was.Key) && c.keys.status(was.Key).State == keyring.Unreachable {
+	if was == nil || slices.Contains(needed, was.Key) && mon.keys.status(was.Key).State == keyring.Unreachable {
 		return nil
 	}
 	return &pb.DisableTable{TableId: tab.Id, Key: was.Key}
@@ -258,40 +258,40 @@ func endsForKey(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegment
 }
 
 // keyHealth adds key errors to a health report.
-func (c *Controller) keyHealth(h map[string]string) {
-	c.cfg.Keys.Health(h)
-	for key, heard := range c.keys.heard.Range {
-		if s := heard.(keyring.Status); s.Err != nil && c.leads() && strings.HasPrefix(s.Key, api.S3Key) {
+func (mon *encryptionService) keyHealth(h map[string]string) {
+	mon.Keys.Health(h)
+	for key, heard := range mon.keys.heard.Range {
+		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.leads() && strings.HasPrefix(s.Key, api.S3Key) {
 			h["key "+key.(string)] = s.Err.Error()
 		}
 	}
-	if _, err := api.ClusterKey(c.State().Instances()); err != nil {
+	if _, err := api.ClusterKey(mon.Cluster.State().Instances()); err != nil {
 		h["cluster key"] = err.Error()
 	}
 }
 
 // checkEncrypts rejects an instance whose encryption setting differs from the cluster's.
 // Controllers are exempt, so that a key can be rolled out one controller at a time.
-func (c *Controller) checkEncrypts(in *pb.Instance) error {
+func (mon *encryptionService) checkEncrypts(in *pb.Instance) error {
 	if in.GetRole() == pb.Role_ROLE_CONTROLLER {
 		return nil
 	}
-	encrypts, _ := api.Encrypts(c.State().Instances())
-	if err := api.CheckEncrypts(encrypts || c.cfg.Keys != nil, in.GetId(), in.GetClusterKey() != ""); err != nil {
+	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
+	if err := api.CheckEncrypts(encrypts || mon.Keys != nil, in.GetId(), in.GetClusterKey() != ""); err != nil {
 		return api.Errorf(http.StatusPreconditionFailed, "%v", err)
 	}
 	return nil
 }
 
 // checkKeyName rejects a key name that this cluster cannot use. An empty name is valid.
-func (c *Controller) checkKeyName(key string) error {
+func (mgr *tablesService) checkKeyName(key string) error {
 	switch {
 	case key == "":
 		return nil
-	case c.cfg.Keys == nil:
+	case mgr.Keys == nil:
 		return invalid("table config: encryptionConfig.key requires a cluster started with --cluster-key, because rows and min/max values are written to the controller log")
 	}
-	if err := c.cfg.Keys.CheckName(key); err != nil {
+	if err := mgr.Keys.CheckName(key); err != nil {
 		return invalid("table config: encryptionConfig.key: %v", err)
 	}
 	return nil
@@ -299,17 +299,17 @@ func (c *Controller) checkKeyName(key string) error {
 
 // checkKeyChange rejects a new key that is unusable, or a change by a caller without access.Keys.
 // For SQL, the broker has checked the privilege. was is the zero value for a new table.
-func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryption) error {
+func (mgr *tablesService) checkKeyChange(ctx context.Context, was, next schema.Encryption) error {
 	if was == next {
 		return nil
 	}
-	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !c.model(c.State()).Of(who).Can(access.Keys) {
+	if who := auth.PrincipalOf(ctx); who != nil && !auth.IsAdmin(ctx) && !mgr.Authz.model(mgr.Cluster.State()).Of(who).Can(access.Keys) {
 		return api.Errorf(http.StatusForbidden, "table config: encryptionConfig requires the %s privilege, which user %q does not have", access.Keys, auth.User(ctx))
 	}
-	if next.Key == was.Key || c.cfg.Keys == nil {
+	if next.Key == was.Key || mgr.Keys == nil {
 		return nil
 	}
-	switch s := c.cfg.Keys.Check(ctx, cmp.Or(next.Key, c.cfg.Keys.ClusterKey())); {
+	switch s := mgr.Keys.Check(ctx, cmp.Or(next.Key, mgr.Keys.ClusterKey())); {
 	case s.State.Locks():
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: encryptionConfig.key: %v", s.Err)
 	case s.Err != nil:
@@ -319,4 +319,4 @@ func (c *Controller) checkKeyChange(ctx context.Context, was, next schema.Encryp
 }
 
 // keyStatus returns the cached status of a key, or the zero value.
-func (c *Controller) keyStatus(key string) keyring.Status { return c.keys.status(key) }
+func (mon *encryptionService) keyStatus(key string) keyring.Status { return mon.keys.status(key) }

@@ -12,8 +12,8 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-func (c *Controller) eventRoutes() []route {
-	return []route{{method: "GET", path: "/v1/events", summary: "List cluster events and who initiated them, newest first", out: eventList{}, handle: c.listEvents,
+func (h *clusterapiService) eventRoutes() []route {
+	return []route{{method: "GET", path: "/v1/events", summary: "List cluster events and who initiated them, newest first", out: eventList{}, handle: h.listEvents,
 		params: [][2]string{{"table", "filter by table"}, {"limit", "maximum number of results; default 100"}}}}
 }
 
@@ -31,16 +31,16 @@ type eventList struct {
 	Events []eventInfo `json:"events"`
 }
 
-func (c *Controller) listEvents(r *http.Request) (any, error) {
+func (h *clusterapiService) listEvents(r *http.Request) (any, error) {
 	var only *pb.Table
 	if name := r.URL.Query().Get("table"); name != "" {
 		r.SetPathValue("table", name)
 		var err error
-		if only, err = c.table(r); err != nil {
+		if only, err = h.Resolve.table(r); err != nil {
 			return nil, err
 		}
 	}
-	st := c.State()
+	st := h.Cluster.State()
 	all := jobEvents(st, only)
 	for tab := range st.Tables() {
 		if only == nil || only.Id == tab.Id {

@@ -20,18 +20,18 @@ const moveTries = 10
 
 // fedPartitions returns the stream partitions of a table with transactional ingestion, by number.
 // It is empty for other tables.
-func (c *Controller) fedPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
+func (mgr *offsetsService) fedPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
 	out := map[uint32]*pb.FedPartition{}
-	for _, p := range c.State().Partition(tab.Id, api.WritePartition).GetFed() {
+	for _, p := range mgr.Cluster.State().Partition(tab.Id, api.WritePartition).GetFed() {
 		out[p.Partition] = p
 	}
 	return out
 }
 
 // moveFed is moveOffsets for tables with transactional ingestion.
-func (c *Controller) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*movePlan, error) {
+func (mgr *offsetsService) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*movePlan, error) {
 	for try := 1; ; try++ {
-		plan, ranges, err := c.planFed(ctx, tab, wanted)
+		plan, ranges, err := mgr.planFed(ctx, tab, wanted)
 		if err != nil {
 			return nil, err
 		}
@@ -42,20 +42,20 @@ func (c *Controller) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint
 			return nil, conflict("offsets were not changed: %s", p)
 		}
 		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Fed: ranges}}}
-		_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
+		_, err = mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
 		if errors.Is(err, api.ErrConflict) && try < moveTries {
 			continue
 		}
 		if err == nil {
-			c.log.Info("offsets moved", "table", tab.Name, "partitions", len(ranges))
+			mgr.Log.Info("offsets moved", "table", tab.Name, "partitions", len(ranges))
 		}
 		return plan, err
 	}
 }
 
 // planFed plans moving partitions to the wanted positions.
-func (c *Controller) planFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*movePlan, []*pb.FedRange, error) {
-	fed := c.fedPartitions(tab)
+func (mgr *offsetsService) planFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*movePlan, []*pb.FedRange, error) {
+	fed := mgr.fedPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
 		if fed[id] == nil {
@@ -63,7 +63,7 @@ func (c *Controller) planFed(ctx context.Context, tab *pb.Table, wanted map[uint
 		}
 		r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: id, At: at, Position: fed[id].OffsetText})
 	}
-	res, err := c.streamOffsets(ctx, r)
+	res, err := mgr.streamOffsets(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}

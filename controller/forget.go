@@ -12,40 +12,40 @@ import (
 // forgetSilent unregisters instances that hold no segments and have sent no heartbeat for
 // ForgetAfter. Ephemeral hosts would otherwise accumulate and keep alerts firing. Instances with
 // operator-assigned tags or pools stay, because they would come back without them.
-func (c *Controller) forgetSilent(ctx context.Context) error {
-	if c.cfg.ForgetAfter <= 0 {
+func (t *livenessService) forgetSilent(ctx context.Context) error {
+	if t.ForgetAfter <= 0 {
 		return nil
 	}
-	st := c.State()
+	st := t.Cluster.State()
 	for in := range st.Instances() {
 		tuned := in.TagsSet && len(in.Tags) > 0 || in.PoolSet
 		if in.Role == pb.Role_ROLE_CONTROLLER || tuned || st.Held(0, in.Id) != (state.Held{}) ||
-			c.leases.silent(in.Id) <= max(c.cfg.ForgetAfter, c.cfg.Lease) {
+			t.leases.silent(in.Id) <= max(t.ForgetAfter, t.Lease) {
 			continue
 		}
-		if err := c.forgetInstance(ctx, in.Id); err != nil {
+		if err := t.forgetInstance(ctx, in.Id); err != nil {
 			return err
 		}
-		c.log.Info("removing unresponsive instance", "instance", in.Id)
+		t.Log.Info("removing unresponsive instance", "instance", in.Id)
 	}
 	return nil
 }
 
 // forgetDropped unregisters an instance that was dropped while running, once a new process reports
 // under its ID. The new process then registers again, instead of inheriting the dropped status.
-func (c *Controller) forgetDropped(ctx context.Context, r *pb.HeartbeatRequest) error {
-	if !c.State().Instance(r.InstanceId).GetRemoved() {
+func (t *livenessService) forgetDropped(ctx context.Context, r *pb.HeartbeatRequest) error {
+	if !t.Cluster.State().Instance(r.InstanceId).GetRemoved() {
 		return nil
 	}
-	if last := c.leases.all()[r.InstanceId].beat; last == nil || last.Incarnation == r.Incarnation {
+	if last := t.leases.all()[r.InstanceId].beat; last == nil || last.Incarnation == r.Incarnation {
 		return nil
 	}
-	return c.forgetInstance(ctx, r.InstanceId)
+	return t.forgetInstance(ctx, r.InstanceId)
 }
 
 // forgetInstance unregisters an instance, unless it no longer exists or has received segments.
-func (c *Controller) forgetInstance(ctx context.Context, id string) error {
-	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
+func (t *livenessService) forgetInstance(ctx context.Context, id string) error {
+	_, err := t.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
 	if errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrConflict) {
 		return nil
 	}

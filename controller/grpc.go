@@ -45,7 +45,7 @@ func (g *grpcService) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.
 
 // Heartbeat implements pb.ControllerServer.
 func (g *grpcService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	if wasForwarded(ctx) && !g.c.leads() {
+	if wasForwarded(ctx) && !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
 	res, err := g.c.Heartbeat(ctx, r)
@@ -137,18 +137,18 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.leads() {
+	if !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
-	res, err := g.c.applyHere(ctx, cmd)
+	res, err := g.c.cluster.applyHere(ctx, cmd)
 	if err != nil && tryAgain(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
-	g.c.node.Spread(res.GetIndex()) // the forwarding controller waits for this index
+	g.c.cluster.node.Spread(res.GetIndex()) // the forwarding controller waits for this index
 	return res, api.ToStatus(err)
 }
 
@@ -157,7 +157,7 @@ func (g *grpcService) Join(ctx context.Context, r *pb.JoinRequest) (*pb.JoinResp
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	res, err := g.c.join(ctx, r, wasForwarded(ctx))
+	res, err := g.c.members.join(ctx, r, wasForwarded(ctx))
 	return res, api.ToStatus(err)
 }
 
@@ -166,10 +166,10 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.leads() {
+	if !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
-	res, err := g.c.changeControllers(ctx, r)
+	res, err := g.c.members.changeControllers(ctx, r)
 	if err != nil && tryAgain(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
@@ -178,7 +178,7 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 
 // Status implements pb.ControllerServer.
 func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if wasForwarded(ctx) && !g.c.leads() {
+	if wasForwarded(ctx) && !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
 	if r.GetLatest() {
@@ -187,7 +187,7 @@ func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.Stat
 			return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable, "%v", err))
 		}
 		if wasForwarded(ctx) {
-			g.c.node.Spread(index)
+			g.c.cluster.node.Spread(index)
 		}
 		return &pb.StatusResponse{Index: index}, nil
 	}
@@ -199,21 +199,21 @@ func errNotLeader() error {
 	return api.Errorf(http.StatusServiceUnavailable, "this controller is not the leader")
 }
 
-func (c *Controller) leads() bool { return c.node != nil && c.node.IsLeader() }
+func (p *clusterService) leads() bool { return p.node != nil && p.node.IsLeader() }
 
 // Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
-func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	if !c.leads() {
-		leader, err := c.leaderClient()
+func (t *livenessService) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	if !t.Cluster.leads() {
+		leader, err := t.Cluster.leaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
 		res, err := leader.Status(forwarded(ctx), &pb.StatusRequest{})
 		return res, api.FromStatus(err)
 	}
-	res := &pb.StatusResponse{LeaderId: c.cfg.ID, LeaderGrpc: c.cfg.AdvertiseGRPC, Index: c.State().Index,
-		LeaseMillis: c.cfg.Lease.Milliseconds(), LeadingMillis: c.leases.leading().Milliseconds()}
-	for id, o := range c.leases.all() {
+	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
+		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.leases.leading().Milliseconds()}
+	for id, o := range t.leases.all() {
 		beat := o.beat
 		if beat == nil {
 			beat = &pb.HeartbeatRequest{InstanceId: id}
@@ -226,13 +226,13 @@ func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
 
 // observed returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
 // that fails, no instance is alive.
-func (c *Controller) observed(ctx context.Context) map[string]observation {
+func (t *livenessService) observed(ctx context.Context) map[string]observation {
 	var out map[string]observation
 	var leading time.Duration
-	lease := c.cfg.Lease
-	if c.leads() {
-		out, leading = c.leases.all(), c.leases.leading()
-	} else if res, err := c.Status(ctx); err == nil {
+	lease := t.Lease
+	if t.Cluster.leads() {
+		out, leading = t.leases.all(), t.leases.leading()
+	} else if res, err := t.Status(ctx); err == nil {
 		leading, lease = millis(res.LeadingMillis), millis(res.LeaseMillis)
 		out = make(map[string]observation, len(res.Heartbeats))
 		for i, h := range res.Heartbeats {
@@ -241,7 +241,7 @@ func (c *Controller) observed(ctx context.Context) map[string]observation {
 	} else {
 		out = map[string]observation{}
 	}
-	for in := range c.State().Instances() {
+	for in := range t.Cluster.State().Instances() {
 		if _, heard := out[in.Id]; !heard {
 			out[in.Id] = observe(nil, false, leading, lease)
 		}

@@ -21,8 +21,8 @@ import (
 const horizonStep = 24 * time.Hour
 
 // keepHorizons moves the history horizons of temporal tables according to RETAIN.
-func (c *Controller) keepHorizons(ctx context.Context) error {
-	st := c.State()
+func (c *gcService) keepHorizons(ctx context.Context) error {
+	st := c.Cluster.State()
 	if tasks.Stopped(st, schema.TaskForget) {
 		return nil
 	}
@@ -31,10 +31,10 @@ func (c *Controller) keepHorizons(ctx context.Context) error {
 		if !tab.Temporal || tab.Pending != nil || tab.Disabled != nil {
 			continue
 		}
-		to, err := dueHorizon(st, tab, c.cfg.Now())
+		to, err := dueHorizon(st, tab, c.Now())
 		if err == nil && to != nil {
 			w := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Horizon: to}}, Info: &pb.CommitInfo{Message: "RETAIN"}}
-			_, err = c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_CommitWrites{CommitWrites: w}})
+			_, err = c.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_CommitWrites{CommitWrites: w}})
 		}
 		errs = append(errs, err)
 	}
@@ -86,7 +86,7 @@ func retainedLeast(t *schema.Temporal) time.Duration {
 
 // endForgotten seals consuming segments that contain expired history, because tasks read only
 // sealed segments.
-func (c *Controller) endForgotten(ctx context.Context, st *state.State) error {
+func (c *gcService) endForgotten(ctx context.Context, st *state.State) error {
 	var errs []error
 	for tab := range st.Tables() {
 		h := tab.Horizon
@@ -96,7 +96,7 @@ func (c *Controller) endForgotten(ctx context.Context, st *state.State) error {
 		_, seg := tasks.Past(st, tab.Id, h.Written)
 		set := st.PastCommit(h.Number).Index
 		if seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set }) {
-			_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})
+			_, err := c.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})
 			errs = append(errs, err)
 		}
 	}

@@ -64,37 +64,37 @@ func (rt *route) changes() bool { return rt.method != http.MethodGet && !rt.own 
 
 // httpAPI dispatches requests to routes.
 type httpAPI struct {
-	c          *Controller
+	srv        *serverService
 	mux, words *http.ServeMux // the second mux has the Literal routes
 }
 
-func (c *Controller) mount(routes []route) http.Handler {
-	a := &httpAPI{c: c, mux: http.NewServeMux(), words: http.NewServeMux()}
+func (srv *serverService) mount(routes []route) http.Handler {
+	a := &httpAPI{srv: srv, mux: http.NewServeMux(), words: http.NewServeMux()}
 	for i := range routes {
 		a.add(&routes[i])
 	}
 	page := ui.Handler()
 	a.mux.Handle("GET /{$}", page)
 	a.mux.Handle("GET /ui/", page)
-	return secureHeaders(auth.SameSite(c.gate.Cookies(a)))
+	return secureHeaders(auth.SameSite(srv.Gate.Cookies(a)))
 }
 
 // add mounts a route behind authentication and metrics.
 func (a *httpAPI) add(rt *route) {
-	a.c.onHalves(rt)
-	h := a.c.announced(rt, rt.handler(a.c.log))
+	a.srv.onHalves(rt)
+	h := a.srv.announced(rt, rt.handler(a.srv.Log))
 	switch {
 	case rt.public:
 	case rt.changes():
-		h = a.syncedOnly(a.c.gate.Users(a.informed(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.informed(a.permitted(rt, h))))
 	default:
-		h = a.syncedOnly(a.c.gate.Users(a.latest(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.latest(a.permitted(rt, h))))
 	}
 	mux := a.mux
 	if rt.word {
 		mux = a.words
 	}
-	mux.Handle(rt.method+" "+rt.path, a.measured(rt.method+" "+rt.path, a.c.audited(rt, h)))
+	mux.Handle(rt.method+" "+rt.path, a.measured(rt.method+" "+rt.path, a.srv.audited(rt, h)))
 }
 
 // find returns the mux that matches a request, or nil. A pattern that ends in a literal wins over
@@ -149,8 +149,8 @@ func (rt *route) handler(log *slog.Logger) http.HandlerFunc {
 // report existing users and tables as missing.
 func (a *httpAPI) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !a.c.synced() {
-			if err := a.c.halted(); err != nil {
+		if !a.srv.Cluster.synced() {
+			if err := a.srv.Cluster.halted(); err != nil {
 				writeError(w, err)
 				return
 			}
@@ -167,8 +167,8 @@ func (a *httpAPI) measured(name string, next http.Handler) http.Handler {
 		start := time.Now()
 		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
 		next.ServeHTTP(rec, r)
-		a.c.metrics.requests.WithLabelValues(name, strconv.Itoa(rec.status)).Inc()
-		a.c.metrics.requestSeconds.WithLabelValues(name).Observe(time.Since(start).Seconds())
+		a.srv.Requests.WithLabelValues(name, strconv.Itoa(rec.status)).Inc()
+		a.srv.RequestSeconds.WithLabelValues(name).Observe(time.Since(start).Seconds())
 	})
 }
 

@@ -62,7 +62,7 @@ func (a *httpAPI) permitted(rt *route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.needs, actions[rt.method+" "+rt.path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !auth.IsAdmin(r.Context()) {
-			if err := a.c.refusal(r, rt, need); err != nil {
+			if err := a.srv.Resolve.refusal(r, rt, need); err != nil {
 				writeError(w, err)
 				return
 			}
@@ -73,9 +73,9 @@ func (a *httpAPI) permitted(rt *route, next http.Handler) http.Handler {
 
 // refusal returns an error if a non-administrator may not call a route. A nonzero need overrides
 // the default privilege.
-func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) error {
-	rights := c.rights(r.Context())
-	table, ofTable := protected(c.State(), r.PathValue("table"))
+func (rs *resolveService) refusal(r *http.Request, rt *route, need access.Action) error {
+	rights := rs.Authz.rights(r.Context())
+	table, ofTable := protected(rs.Cluster.State(), r.PathValue("table"))
 	switch reads := !rt.changes(); {
 	case need != 0:
 	case rt.own && len(rights.Filters()) > 0:
@@ -83,13 +83,13 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 	case rt.own, rt.asks, reads && forEverybody[rt.path]:
 		return nil
 	case reads && withValues[rt.path]:
-		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(c.madeOf(table.ID), rights.Restricted) {
+		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(rs.Authz.madeOf(table.ID), rights.Restricted) {
 			return nil
 		}
 		return forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
-		if rights.SeesFigures(table) && !slices.ContainsFunc(c.madeOf(table.ID), hidden) {
+		if rights.SeesFigures(table) && !slices.ContainsFunc(rs.Authz.madeOf(table.ID), hidden) {
 			return nil
 		}
 		return forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
@@ -100,13 +100,13 @@ func (c *Controller) refusal(r *http.Request, rt *route, need access.Action) err
 	default:
 		need = access.Operate
 	}
-	return c.require(r.Context(), need)
+	return rs.Authz.require(r.Context(), need)
 }
 
 // require returns a 403 error unless the caller has a cluster privilege.
-func (c *Controller) require(ctx context.Context, a access.Action) error {
+func (az *authzService) require(ctx context.Context, a access.Action) error {
 	switch {
-	case auth.IsAdmin(ctx) || c.rights(ctx).Can(a):
+	case auth.IsAdmin(ctx) || az.rights(ctx).Can(a):
 		return nil
 	case a == access.Administer:
 		return api.Errorf(http.StatusForbidden, "permission denied: user %q is not an administrator", auth.User(ctx))
@@ -120,16 +120,16 @@ func forbidden(ctx context.Context, format string, args ...any) error {
 
 // mayChangeRole returns an error unless the caller may replace old with next. old is nil to create
 // a role, and next is nil to drop one.
-func (c *Controller) mayChangeRole(ctx context.Context, old, next *pb.User) error {
-	if err := c.rights(ctx).MayChangeRole(old, next); err != nil && !auth.IsAdmin(ctx) {
+func (az *authzService) mayChangeRole(ctx context.Context, old, next *pb.User) error {
+	if err := az.rights(ctx).MayChangeRole(old, next); err != nil && !auth.IsAdmin(ctx) {
 		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(ctx), err)
 	}
 	return nil
 }
 
 // rights returns the caller's privileges.
-func (c *Controller) rights(ctx context.Context) *access.Rights {
-	return c.models.of(c.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
+func (az *authzService) rights(ctx context.Context) *access.Rights {
+	return az.models.of(az.Cluster.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
 }
 
 // models caches the access model of the most recently used state.
@@ -170,8 +170,8 @@ func protectedTable(halves []*pb.Table) (o access.Object, ok bool) {
 
 // madeOf returns the transitive source tables of the materialized view in table store. Their
 // policies also apply to it.
-func (c *Controller) madeOf(store uint32) (from []access.Object) {
-	st, ids := c.State(), []uint32{store}
+func (az *authzService) madeOf(store uint32) (from []access.Object) {
+	st, ids := az.Cluster.State(), []uint32{store}
 	for o := range st.Objects() {
 		var view struct{ Store uint32 }
 		if state.GrantedKind(o) == access.Table && slices.Contains(o.Uses, store) && json.Unmarshal(o.Definition, &view) == nil && view.Store == store {
@@ -184,7 +184,7 @@ func (c *Controller) madeOf(store uint32) (from []access.Object) {
 			from = append(from, o)
 		}
 		if def, err := api.DecodeTable(tables[i]); err == nil && viewQuery(def.Config) != "" {
-			sources := sourcesOfQuery(c.cfg.TableNames, st, tables[i], viewQuery(def.Config))
+			sources := sourcesOfQuery(az.TableNames, st, tables[i], viewQuery(def.Config))
 			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)
 		}
 	}
@@ -192,7 +192,9 @@ func (c *Controller) madeOf(store uint32) (from []access.Object) {
 }
 
 // Superuser implements auth.Accounts.
-func (c *Controller) Superuser(p *auth.Principal) bool { return access.Superuser(c.State().User, p) }
+func (az *authzService) Superuser(p *auth.Principal) bool {
+	return access.Superuser(az.Cluster.State().User, p)
+}
 
 // model returns the access model of st.
-func (c *Controller) model(st *state.State) *access.Model { return c.models.of(st) }
+func (az *authzService) model(st *state.State) *access.Model { return az.models.of(st) }

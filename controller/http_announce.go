@@ -11,9 +11,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/assign"
 )
 
-func (c *Controller) announceRoutes() []route {
+func (h *placementapiService) announceRoutes() []route {
 	return []route{{method: "POST", path: "/instances", summary: "Register an instance before it starts; its tags and pool override its startup flags",
-		in: announced{}, out: change{}, handle: c.announceInstance}}
+		in: announced{}, out: change{}, handle: h.announceInstance}}
 }
 
 // announced is Pinot's request to register an instance before it starts.
@@ -70,7 +70,7 @@ func neverStarted(in *pb.Instance) bool {
 	return in.Build == "" && in.CommandVersion == 0 && in.SegmentFormat == 0
 }
 
-func (c *Controller) announceInstance(r *http.Request) (any, error) {
+func (h *placementapiService) announceInstance(r *http.Request) (any, error) {
 	var doc announced
 	if err := readJSON(r, &doc); err != nil {
 		return nil, err
@@ -79,10 +79,10 @@ func (c *Controller) announceInstance(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if c.State().Instance(in.Id) != nil {
+	if h.Cluster.State().Instance(in.Id) != nil {
 		return nil, conflict("instance %s already exists", in.Id)
 	}
-	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}}); err != nil {
+	if _, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: in}}}); err != nil {
 		return nil, err
 	}
 	return changed("Added instance: "+in.Id, nil), nil

@@ -24,12 +24,12 @@ import (
 
 const auditEntriesPath = "/v1/audit/entries"
 
-func (c *Controller) auditRoutes() []route {
+func (h *clusterapiService) auditRoutes() []route {
 	return []route{
 		{method: "GET", path: "/v1/audit", summary: "Get the audit log status: policy, first and last entry, and receivers",
-			needs: access.Audit, out: auditStatus{}, handle: c.getAudit},
+			needs: access.Audit, out: auditStatus{}, handle: h.getAudit},
 		{method: "GET", path: auditEntriesPath, summary: "Read a page of the audit log, one hash-chained entry per line; empty after the last entry",
-			params: [][2]string{{"from", "number of the first entry; default: the oldest retained entry"}}, needs: access.Audit, records: true, raw: c.getAuditEntries},
+			params: [][2]string{{"from", "number of the first entry; default: the oldest retained entry"}}, needs: access.Audit, records: true, raw: h.getAuditEntries},
 	}
 }
 
@@ -56,12 +56,12 @@ type auditReceiver struct {
 	Fault   string `json:"fault,omitempty"`
 }
 
-func (c *Controller) getAudit(r *http.Request) (any, error) {
-	if err := c.catchUp(r.Context()); err != nil {
+func (h *clusterapiService) getAudit(r *http.Request) (any, error) {
+	if err := h.Cluster.catchUp(r.Context()); err != nil {
 		return nil, err
 	}
-	st := c.State()
-	p, head, faults := audit.Read(st.Setting), st.AuditHead(), c.leaderHealth(r.Context())
+	st := h.Cluster.State()
+	p, head, faults := audit.Read(st.Setting), st.AuditHead(), h.leaderHealth(r.Context())
 	out := auditStatus{
 		Events: []string{}, Mode: cmp.Or(st.Setting(audit.SettingMode), "strict"), Last: head.GetLast(), Hash: head.GetHash(),
 		HeldBytes: head.GetHeldBytes(), StoredBytes: head.GetStoredBytes(), MaxBytes: p.MaxBytes, RetentionDays: p.Retention.Hours() / 24,
@@ -82,19 +82,19 @@ func (c *Controller) getAudit(r *http.Request) (any, error) {
 }
 
 // leaderHealth returns the leader's last health report, or nil if the leader is unreachable.
-func (c *Controller) leaderHealth(ctx context.Context) map[string]string {
-	return c.observed(ctx)[c.node.Leader()].beat.GetHealth()
+func (h *clusterapiService) leaderHealth(ctx context.Context) map[string]string {
+	return h.Liveness.observed(ctx)[h.Cluster.node.Leader()].beat.GetHealth()
 }
 
-func (c *Controller) getAuditEntries(w http.ResponseWriter, r *http.Request) {
+func (h *clusterapiService) getAuditEntries(w http.ResponseWriter, r *http.Request) {
 	from, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("from"), "0"), 10, 64)
 	if err != nil {
 		writeError(w, invalid(`parameter "from" must be an entry number`))
 		return
 	}
 	var lines [][]byte
-	if err = c.catchUp(r.Context()); err == nil {
-		_, lines, err = c.auditLines(r.Context(), from)
+	if err = h.Cluster.catchUp(r.Context()); err == nil {
+		_, lines, err = h.AuditLog.auditLines(r.Context(), from)
 	}
 	if err != nil {
 		writeError(w, err)
@@ -148,16 +148,16 @@ type callKey struct{}
 // witness audits an authentication attempt. Without a leader it queues the entry instead of
 // blocking, so that operators can log in to diagnose the outage.
 func (c *Controller) witness(a auth.Attempt) error {
-	_ = c.recorder.Attempt(a, c.node != nil && c.node.Leader() != "")
+	_ = c.recorder.Attempt(a, c.cluster.node != nil && c.cluster.node.Leader() != "")
 	return nil
 }
 
 // audited records the outcome of a call before the response is sent. It wraps authentication, so
 // that it sees rejections.
-func (c *Controller) audited(rt *route, next http.Handler) http.Handler {
+func (srv *serverService) audited(rt *route, next http.Handler) http.Handler {
 	kind, _ := rt.kind()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if auditPolicy(c.State()) == nil && !rt.steers() {
+		if auditPolicy(srv.Cluster.State()) == nil && !rt.steers() {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -165,14 +165,14 @@ func (c *Controller) audited(rt *route, next http.Handler) http.Handler {
 		if name := r.PathValue("table"); name != "" {
 			at.entry.Tables = []string{name}
 		}
-		answer := &answerHook{ResponseWriter: w, before: func(status int) { c.conclude(at, r, status) }}
+		answer := &answerHook{ResponseWriter: w, before: func(status int) { srv.conclude(at, r, status) }}
 		next.ServeHTTP(answer, r.WithContext(context.WithValue(auth.Expect(r.Context(), &at.entry.User), callKey{}, at)))
 		answer.once(http.StatusOK)
 	})
 }
 
 // conclude records the outcome of a call.
-func (c *Controller) conclude(at *call, r *http.Request, status int) {
+func (srv *serverService) conclude(at *call, r *http.Request, status int) {
 	e := at.entry
 	e.Code, e.Outcome, e.At, e.Micros = strconv.Itoa(status), audit.OK, time.Now(), time.Since(e.At).Microseconds()
 	switch {
@@ -182,11 +182,11 @@ func (c *Controller) conclude(at *call, r *http.Request, status int) {
 		e.Outcome = audit.Failed
 	}
 	switch {
-	case at.begun && (e.ID != "" || auditPolicy(c.State()) != nil): // the call may have turned the audit on, or off
-		_ = c.recorder.Keep(e) // the call has already run; the entry stays queued
+	case at.begun && (e.ID != "" || auditPolicy(srv.Cluster.State()) != nil): // the call may have turned the audit on, or off
+		_ = srv.Recorder.Keep(e) // the call has already run; the entry stays queued
 	case !at.begun && status == http.StatusForbidden && e.User != "":
 		e.Statement = audit.Clip(shownAddress(r.URL), maxRefusedAddress)
-		c.recorder.Turned(e)
+		srv.Recorder.Turned(e)
 	}
 }
 
@@ -194,13 +194,13 @@ const maxRefusedAddress = 512
 
 // announced makes an audit entry durable before the handler runs, so that no change goes
 // unrecorded.
-func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
+func (srv *serverService) announced(rt *route, next http.Handler) http.Handler {
 	if _, recorded := rt.kind(); !recorded {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		at, ok := r.Context().Value(callKey{}).(*call)
-		p := auditPolicy(c.State())
+		p := auditPolicy(srv.Cluster.State())
 		if !ok || !rt.steers() && !p.Records(at.entry.Kind, at.entry.User) {
 			next.ServeHTTP(w, r)
 			return
@@ -210,8 +210,8 @@ func (c *Controller) announced(rt *route, next http.Handler) http.Handler {
 			at.entry.Statement += shownBody(r)
 		}
 		if p != nil && at.entry.Kind != audit.Trail {
-			at.entry.ID, at.entry.Outcome = c.recorder.NewID(), audit.Begun
-			if err := c.recorder.Require(at.entry); err != nil {
+			at.entry.ID, at.entry.Outcome = srv.Recorder.NewID(), audit.Begun
+			if err := srv.Recorder.Require(at.entry); err != nil {
 				writeError(w, api.Errorf(http.StatusServiceUnavailable, "request was not executed: %v", err))
 				return
 			}

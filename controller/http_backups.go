@@ -19,17 +19,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) backupRoutes() []route {
+func (h *tableapiService) backupRoutes() []route {
 	const one = "/v1/backups/{backup}"
 	return []route{
-		{method: "GET", path: "/v1/backups", summary: "List table backups", out: backupList{}, handle: c.listBackups},
-		{method: "POST", path: "/v1/tables/{table}/backup", summary: "Back up a table", in: backupRequest{}, out: backupInfo{}, handle: c.forTable(c.postBackup)},
-		{method: "DELETE", path: one, summary: "Delete a backup and the files that only it references", out: change{}, handle: c.deleteBackup},
-		{method: "POST", path: one + "/restore", summary: "Restore a backup to a new table", in: restoreRequest{}, out: copyInfo{}, handle: c.restoreBackup},
+		{method: "GET", path: "/v1/backups", summary: "List table backups", out: backupList{}, handle: h.listBackups},
+		{method: "POST", path: "/v1/tables/{table}/backup", summary: "Back up a table", in: backupRequest{}, out: backupInfo{}, handle: h.Resolve.forTable(h.postBackup)},
+		{method: "DELETE", path: one, summary: "Delete a backup and the files that only it references", out: change{}, handle: h.deleteBackup},
+		{method: "POST", path: one + "/restore", summary: "Restore a backup to a new table", in: restoreRequest{}, out: copyInfo{}, handle: h.restoreBackup},
 		{method: "POST", path: "/v1/tables/{table}/clone", summary: "Clone a table's current rows; the clone does not consume the stream",
-			in: cloneRequest{}, out: copyInfo{}, handle: c.forTable(c.cloning("clone", false))},
+			in: cloneRequest{}, out: copyInfo{}, handle: h.Resolve.forTable(h.cloning("clone", false))},
 		{method: "POST", path: "/v1/tables/{table}/branch", summary: "Branch a table from its current rows; the branch continues to consume the stream",
-			in: cloneRequest{}, out: copyInfo{}, handle: c.forTable(c.cloning("branch", true))},
+			in: cloneRequest{}, out: copyInfo{}, handle: h.Resolve.forTable(h.cloning("branch", true))},
 	}
 }
 
@@ -88,8 +88,8 @@ func backupInfoOf(b *pb.Backup) backupInfo {
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
 
 // readManifestRequest reads a body that may be empty, for an operation that needs the deep store.
-func (c *Controller) readManifestRequest(r *http.Request, into any) error {
-	if c.cfg.DeepStore == nil {
+func (h *tableapiService) readManifestRequest(r *http.Request, into any) error {
+	if h.DeepStore == nil {
 		return errNoDeepStore()
 	}
 	raw, err := io.ReadAll(r.Body)
@@ -104,36 +104,36 @@ func (c *Controller) readManifestRequest(r *http.Request, into any) error {
 	return nil
 }
 
-func (c *Controller) listBackups(*http.Request) (any, error) {
+func (h *tableapiService) listBackups(*http.Request) (any, error) {
 	out := backupList{Backups: []backupInfo{}}
-	for b := range c.State().Backups() {
+	for b := range h.Cluster.State().Backups() {
 		out.Backups = append(out.Backups, backupInfoOf(b))
 	}
 	return out, nil
 }
 
-func (c *Controller) postBackup(r *http.Request, tab *pb.Table) (any, error) {
+func (h *tableapiService) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	var req backupRequest
-	if err := c.readManifestRequest(r, &req); err != nil {
+	if err := h.readManifestRequest(r, &req); err != nil {
 		return nil, err
 	}
-	name := cmp.Or(req.Name, notInBackupName.ReplaceAllString(tab.Name, "_")+"-"+c.cfg.Now().UTC().Format("20060102T150405Z"))
+	name := cmp.Or(req.Name, notInBackupName.ReplaceAllString(tab.Name, "_")+"-"+h.Now().UTC().Format("20060102T150405Z"))
 	switch {
 	case notInBackupName.MatchString(name) || strings.HasPrefix(name, ".") || len(name) > maxBackupName:
 		return nil, invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period", name, maxBackupName)
-	case c.State().Backup(name) != nil:
+	case h.Cluster.State().Backup(name) != nil:
 		return nil, conflict("backup %q already exists", name)
 	}
-	m, err := c.manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
+	m, err := h.Backups.manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
 	if err != nil {
 		return nil, err
 	}
-	b, err := c.backUp(r.Context(), name, m)
+	b, err := h.Backups.backUp(r.Context(), name, m)
 	return backupInfoOf(b), err
 }
 
-func (c *Controller) backupOf(r *http.Request) (*pb.Backup, error) {
-	st, name := c.State(), r.PathValue("backup")
+func (h *tableapiService) backupOf(r *http.Request) (*pb.Backup, error) {
+	st, name := h.Cluster.State(), r.PathValue("backup")
 	if b := st.Backup(name); b != nil {
 		return b, nil
 	}
@@ -144,16 +144,16 @@ func (c *Controller) backupOf(r *http.Request) (*pb.Backup, error) {
 	return nil, notFound("backup %q does not exist%s", name, didYouMean(name, names))
 }
 
-func (c *Controller) deleteBackup(r *http.Request) (any, error) {
-	b, err := c.backupOf(r)
+func (h *tableapiService) deleteBackup(r *http.Request) (any, error) {
+	b, err := h.backupOf(r)
 	if err != nil {
 		return nil, err
 	}
-	if c.cfg.DeepStore == nil {
+	if h.DeepStore == nil {
 		return nil, errNoDeepStore()
 	}
 	var warnings []string
-	m, err := c.readManifest(r.Context(), b)
+	m, err := h.Backups.readManifest(r.Context(), b)
 	if errors.Is(err, errManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be permanently lost
 		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
 	} else if err != nil {
@@ -161,70 +161,70 @@ func (c *Controller) deleteBackup(r *http.Request) (any, error) {
 	}
 	files, _, _ := filesOf(m)
 	cmd := &pb.Command{Key: newKey(), Body: &pb.Command_DeleteBackup{DeleteBackup: &pb.DeleteBackup{Name: b.Name, Uri: b.Uri, Files: files}}}
-	if err := c.proposeLarge(r.Context(), cmd); err != nil {
+	if err := h.Cluster.proposeLarge(r.Context(), cmd); err != nil {
 		return nil, err
 	}
-	c.log.Info("backup deleted", "backup", b.Name, "by", requester(r))
+	h.Log.Info("backup deleted", "backup", b.Name, "by", requester(r))
 	return changed("Backup "+b.Name+" deleted", warnings), nil
 }
 
-func (c *Controller) restoreBackup(r *http.Request) (any, error) {
-	b, err := c.backupOf(r)
+func (h *tableapiService) restoreBackup(r *http.Request) (any, error) {
+	b, err := h.backupOf(r)
 	if err != nil {
 		return nil, err
 	}
 	var req restoreRequest
-	if err := c.readManifestRequest(r, &req); err != nil {
+	if err := h.readManifestRequest(r, &req); err != nil {
 		return nil, err
 	}
 	then, _ := schema.SplitTableName(b.Table)
 	req.Name = cmp.Or(req.Name, then)
-	if err := c.checkFreeName(req.Name); err != nil {
+	if err := h.checkFreeName(req.Name); err != nil {
 		return nil, err
 	}
-	m, err := c.readManifest(r.Context(), b)
+	m, err := h.Backups.readManifest(r.Context(), b)
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
 	}
-	return c.copyTable(r, m, req, "restored from backup "+b.Name)
+	return h.copyTable(r, m, req, "restored from backup "+b.Name)
 }
 
 // cloning returns the operation that makes a clone or a branch.
-func (c *Controller) cloning(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
+func (h *tableapiService) cloning(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
 	return func(r *http.Request, tab *pb.Table) (any, error) {
 		var req cloneRequest
-		if err := c.readManifestRequest(r, &req); err != nil {
+		if err := h.readManifestRequest(r, &req); err != nil {
 			return nil, err
 		}
-		if err := c.checkFreeName(req.Name); err != nil {
+		if err := h.checkFreeName(req.Name); err != nil {
 			return nil, err
 		}
-		m, err := c.manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
+		m, err := h.Backups.manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
 		if err != nil {
 			return nil, err
 		}
-		return c.copyTable(r, m, restoreRequest{req.Name, req.TableConfig, !consume, req.WaitSeconds}, "a "+kind+" of "+tab.Name)
+		return h.copyTable(r, m, restoreRequest{req.Name, req.TableConfig, !consume, req.WaitSeconds}, "a "+kind+" of "+tab.Name)
 	}
 }
 
 // checkFreeName validates the target name before the source is sealed.
-func (c *Controller) checkFreeName(name string) error {
+func (h *tableapiService) checkFreeName(name string) error {
 	if err := schema.CheckTableName(name); err != nil {
 		return invalid("invalid name for the new table: %v", err)
 	}
-	if taken := c.State().TablesNamed(name); len(taken) > 0 {
+	if taken := h.Cluster.State().TablesNamed(name); len(taken) > 0 {
 		return conflict("table %q already exists: drop or rename it, or choose another name", taken[0].Name)
 	}
 	return nil
 }
 
 // copyTable creates a table from a manifest and waits until it is served.
-func (c *Controller) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
-	list, err := c.definitionsOf(r.Context(), m, req.Name, req.TableConfig)
+func (h *tableapiService) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
+	list, err := h.Backups.definitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.adopt(r.Context(), list, m, words, !req.Paused); err != nil {
+	if err := h.Backups.adopt(r.Context(), list, m, words, !req.Paused); err != nil {
 		return nil, err
 	}
 	files, rows, size := filesOf(m)
@@ -237,6 +237,6 @@ func (c *Controller) copyTable(r *http.Request, m *pb.Manifest, req restoreReque
 			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.config.Retention, d.table()))
 		}
 	}
-	_, out.Served = c.awaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return served(st, req.Name) })
+	_, out.Served = h.Backups.awaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return served(st, req.Name) })
 	return out, nil
 }

@@ -12,13 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) boundaryRoutes() []route {
+func (h *tableapiService) boundaryRoutes() []route {
 	const path = "/tables/{table}/timeBoundary"
 	return []route{
-		{method: "GET", path: path, summary: "Get the time boundary of a hybrid table", out: boundaryInfo{}, handle: c.getBoundary},
-		{method: "POST", path: path, summary: "Set the time boundary of a hybrid table to the newest row of its OFFLINE table", out: change{}, handle: c.postBoundary,
+		{method: "GET", path: path, summary: "Get the time boundary of a hybrid table", out: boundaryInfo{}, handle: h.getBoundary},
+		{method: "POST", path: path, summary: "Set the time boundary of a hybrid table to the newest row of its OFFLINE table", out: change{}, handle: h.postBoundary,
 			params: [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}}},
-		{method: "DELETE", path: path, summary: "Reset the time boundary of a hybrid table so that it advances with loaded files", out: change{}, handle: c.deleteBoundary},
+		{method: "DELETE", path: path, summary: "Reset the time boundary of a hybrid table so that it advances with loaded files", out: change{}, handle: h.deleteBoundary},
 	}
 }
 
@@ -30,12 +30,12 @@ type boundaryInfo struct {
 }
 
 // hybrid returns the OFFLINE table of the hybrid table in the request path.
-func (c *Controller) hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
-	if _, err := c.tables(r); err != nil {
+func (rs *resolveService) hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
+	if _, err := rs.tables(r); err != nil {
 		return nil, nil, err
 	}
 	raw, _ := schema.SplitTableName(r.PathValue("table"))
-	list := c.State().TablesNamed(raw)
+	list := rs.Cluster.State().TablesNamed(raw)
 	if len(list) < 2 {
 		return nil, nil, notFound("table %s isn't a hybrid table: it has no %s table", raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
 	}
@@ -43,13 +43,13 @@ func (c *Controller) hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
 	return list[1], def, err
 }
 
-func (c *Controller) getBoundary(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) getBoundary(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	if tab.Type == string(schema.Realtime) && c.State().OtherHalf(tab) != nil {
-		tab = c.State().OtherHalf(tab)
+	if tab.Type == string(schema.Realtime) && h.Cluster.State().OtherHalf(tab) != nil {
+		tab = h.Cluster.State().OtherHalf(tab)
 	}
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -62,8 +62,8 @@ func (c *Controller) getBoundary(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) postBoundary(r *http.Request) (any, error) {
-	tab, def, err := c.hybrid(r)
+func (h *tableapiService) postBoundary(r *http.Request) (any, error) {
+	tab, def, err := h.Resolve.hybrid(r)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (c *Controller) postBoundary(r *http.Request) (any, error) {
 		}
 		at = &n
 	}
-	b, err := c.fixBoundary(r.Context(), tab, at)
+	b, err := h.Boundaries.fixBoundary(r.Context(), tab, at)
 	if err != nil {
 		return nil, err
 	}
@@ -91,12 +91,12 @@ func boundaryTime(f *schema.Field, text string) (int64, error) {
 	return timeOf(f, text)
 }
 
-func (c *Controller) deleteBoundary(r *http.Request) (any, error) {
-	tab, _, err := c.hybrid(r)
+func (h *tableapiService) deleteBoundary(r *http.Request) (any, error) {
+	tab, _, err := h.Resolve.hybrid(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.freeBoundary(r.Context(), tab); err != nil {
+	if err := h.Boundaries.freeBoundary(r.Context(), tab); err != nil {
 		return nil, err
 	}
 	return changed("Time boundary successfully deleted: it now advances with loaded files", nil), nil
@@ -104,11 +104,11 @@ func (c *Controller) deleteBoundary(r *http.Request) (any, error) {
 
 // putMoveMark sets the RealtimeToOfflineSegmentsTask watermark after a migration from another
 // cluster.
-func (c *Controller) putMoveMark(r *http.Request) (any, error) {
+func (h *taskapiService) putMoveMark(r *http.Request) (any, error) {
 	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
 		return nil, invalid("a watermark can be set only for %s, not for %s", schema.TaskRealtimeToOffline, kind)
 	}
-	offline, _, err := c.hybrid(r)
+	offline, _, err := h.Resolve.hybrid(r)
 	if err != nil {
 		return nil, err
 	}
@@ -117,16 +117,16 @@ func (c *Controller) putMoveMark(r *http.Request) (any, error) {
 		return nil, err
 	}
 	var mark tasks.MoveMark
-	if json.Unmarshal(body, &mark) != nil || mark.Watermark <= 0 || mark.Watermark > c.cfg.Now().UnixMilli() {
+	if json.Unmarshal(body, &mark) != nil || mark.Watermark <= 0 || mark.Watermark > h.Now().UnixMilli() {
 		return nil, invalid("watermarkMs must be a time in the past, in milliseconds since 1970")
 	}
-	tab := c.State().OtherHalf(offline)
+	tab := h.Cluster.State().OtherHalf(offline)
 	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
 		return nil, conflict("cannot change the watermark: rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows", typedName(tab), until/1000)
 	}
 	set := &pb.TaskMark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
-	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
+	if _, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
 		return nil, err
 	}
-	return changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), c.keepBoundaryNow(r.Context(), offline.Id)
+	return changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), h.Boundaries.keepBoundaryNow(r.Context(), offline.Id)
 }

@@ -16,21 +16,21 @@ import (
 )
 
 // careRoutes returns the routes that inspect and repair replicas.
-func (c *Controller) careRoutes() []route {
+func (h *segmentapiService) careRoutes() []route {
 	const segments = "/segments/{table}"
 	target := [2]string{"targetInstance", "server to target; default: all"}
 	return []route{
-		{method: "GET", path: segments + "/isStale", summary: "List, by server, the segments whose files do not match the current table config", out: map[string]staleSegments{}, handle: c.forTable(c.staleSegments)},
+		{method: "GET", path: segments + "/isStale", summary: "List, by server, the segments whose files do not match the current table config", out: map[string]staleSegments{}, handle: h.Resolve.forTable(h.staleSegments)},
 		{method: "POST", path: segments + "/reset", summary: "Reset a table's segments: verify and refetch files, reopen streams and clear retry backoff",
-			params: [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}}, out: change{}, handle: c.forTable(c.resetSegments)},
-		{method: "POST", path: segments + "/{segment}/reset", summary: "Reset the replicas of a segment", params: [][2]string{target}, out: change{}, handle: c.resetSegment},
+			params: [][2]string{target, {"errorSegmentsOnly", "if true, reset only replicas that report an error"}}, out: change{}, handle: h.Resolve.forTable(h.resetSegments)},
+		{method: "POST", path: segments + "/{segment}/reset", summary: "Reset the replicas of a segment", params: [][2]string{target}, out: change{}, handle: h.resetSegment},
 		{method: "POST", path: segments + "/uploadFromServerToDeepstore", summary: "Retry uploading segments that are missing from the deep store",
-			params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, out: change{}, handle: c.forTable(c.uploadMissing)},
+			params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, out: change{}, handle: h.Resolve.forTable(h.uploadMissing)},
 		{method: "GET", path: segments + "/invalidPartitionMetadata", summary: "List segments that span several partitions of a column (segmentPartitionConfig)",
-			params: [][2]string{{"partitionColumn", "column name; default: all"}}, out: map[string]string{}, handle: c.forTable(c.mixedPartitions)},
-		{method: "POST", path: segments + "/updateZKTimeInterval", summary: "No-op: a segment's time range always matches its rows", out: change{}, handle: c.forTable(timesAreRight)},
+			params: [][2]string{{"partitionColumn", "column name; default: all"}}, out: map[string]string{}, handle: h.Resolve.forTable(h.mixedPartitions)},
+		{method: "POST", path: segments + "/updateZKTimeInterval", summary: "No-op: a segment's time range always matches its rows", out: change{}, handle: h.Resolve.forTable(timesAreRight)},
 		{method: "DELETE", path: "/deleteSegmentsFromSequenceNum/{table}", summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",
-			params: [][2]string{{"segments", "first segment to re-ingest in a partition; can be repeated"}, {"dryRun", "set to false to apply the change; default true"}}, out: rewound{}, handle: c.rewindTo},
+			params: [][2]string{{"segments", "first segment to re-ingest in a partition; can be repeated"}, {"dryRun", "set to false to apply the change; default true"}}, out: rewound{}, handle: h.rewindTo},
 	}
 }
 
@@ -46,11 +46,11 @@ type staleSegment struct {
 	Reason string `json:"reason"`
 }
 
-func (c *Controller) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
-	observed := c.observed(r.Context())
+func (h *segmentapiService) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
+	observed := h.Liveness.observed(r.Context())
 	reports, layouts := reportsByServer(observed), layoutsOf(tab)
 	out := map[string]staleSegments{}
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) || !hasFile(seg) {
 			continue
 		}
@@ -69,40 +69,40 @@ func (c *Controller) staleSegments(r *http.Request, tab *pb.Table) (any, error) 
 	return out, nil
 }
 
-func (c *Controller) resetSegment(r *http.Request) (any, error) {
-	tab, seg, err := c.segment(r)
+func (h *segmentapiService) resetSegment(r *http.Request) (any, error) {
+	tab, seg, err := h.Resolve.segment(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.reset(r, tab, []*pb.Segment{seg}); err != nil {
+	if err := h.reset(r, tab, []*pb.Segment{seg}); err != nil {
 		return nil, err
 	}
 	return changed("Successfully reset segment: "+seg.Name+" of table: "+typedName(tab), nil), nil
 }
 
-func (c *Controller) resetSegments(r *http.Request, tab *pb.Table) (any, error) {
+func (h *segmentapiService) resetSegments(r *http.Request, tab *pb.Table) (any, error) {
 	failed, err := boolParam(r, "errorSegmentsOnly", false)
 	if err != nil {
 		return nil, err
 	}
-	reported := reportsOf(c.observed(r.Context()))
+	reported := reportsOf(h.Liveness.observed(r.Context()))
 	var list []*pb.Segment
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		inError := func(o observedReport) bool { return o.report.State == "ERROR" || o.report.Error != "" }
 		if !failed || slices.ContainsFunc(reported[seg.Name], inError) {
 			list = append(list, seg)
 		}
 	}
-	if err := c.reset(r, tab, list); err != nil {
+	if err := h.reset(r, tab, list); err != nil {
 		return nil, err
 	}
 	return changed(fmt.Sprintf("Successfully reset %d segments of table: %s", len(list), typedName(tab)), nil), nil
 }
 
-func (c *Controller) uploadMissing(r *http.Request, tab *pb.Table) (any, error) {
+func (h *segmentapiService) uploadMissing(r *http.Request, tab *pb.Table) (any, error) {
 	wanted := r.URL.Query()["segmentNames"]
 	var list []*pb.Segment
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_COMMITTED && (len(wanted) == 0 || slices.Contains(wanted, seg.Name)) {
 			list = append(list, seg)
 		}
@@ -110,7 +110,7 @@ func (c *Controller) uploadMissing(r *http.Request, tab *pb.Table) (any, error) 
 	if len(list) == 0 {
 		return changed("No segments to upload for table: "+typedName(tab), nil), nil
 	}
-	if err := c.reset(r, tab, list); err != nil {
+	if err := h.reset(r, tab, list); err != nil {
 		return nil, err
 	}
 	return changed(fmt.Sprintf("Uploading %d segments of table: %s", len(list), typedName(tab)), nil), nil
@@ -118,7 +118,7 @@ func (c *Controller) uploadMissing(r *http.Request, tab *pb.Table) (any, error) 
 
 // reset asks the servers of segments to verify their replicas. It calls all servers even if one
 // fails.
-func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) error {
+func (h *segmentapiService) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) error {
 	target := r.URL.Query().Get("targetInstance")
 	byServer := map[string][]string{}
 	for _, seg := range list {
@@ -133,7 +133,7 @@ func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) e
 	}
 	var silent error
 	for id, names := range byServer {
-		res, err := c.askServer(r.Context(), http.MethodPost, id, fmt.Sprintf("/segments/%d/reset", tab.Id), encodeJSON(names))
+		res, err := h.Proxy.askServer(r.Context(), http.MethodPost, id, fmt.Sprintf("/segments/%d/reset", tab.Id), encodeJSON(names))
 		if err == nil {
 			res.Body.Close()
 			continue
@@ -145,8 +145,8 @@ func (c *Controller) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) e
 
 // askServer sends a request with the cluster secret. Any status but 200 is an error. The caller
 // closes the body.
-func (c *Controller) askServer(ctx context.Context, method, id, path string, body []byte) (*http.Response, error) {
-	addr := c.State().Instance(id).GetHttpAddr()
+func (c *proxyService) askServer(ctx context.Context, method, id, path string, body []byte) (*http.Response, error) {
+	addr := c.Cluster.State().Instance(id).GetHttpAddr()
 	if addr == "" {
 		return nil, api.Errorf(http.StatusBadGateway, "server %s has no HTTP address", id)
 	}
@@ -154,7 +154,7 @@ func (c *Controller) askServer(ctx context.Context, method, id, path string, bod
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.cfg.Secret)
+	req.Header.Set("Authorization", "Bearer "+c.Secret)
 	res, err := c.brokers.Do(req)
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not reach server %s: %v", id, err)
@@ -174,7 +174,7 @@ func timesAreRight(_ *http.Request, tab *pb.Table) (any, error) {
 
 // mixedPartitions lists the segments that partition pruning cannot skip, with their metadata in
 // Pinot's format.
-func (c *Controller) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
+func (h *segmentapiService) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -184,7 +184,7 @@ func (c *Controller) mixedPartitions(r *http.Request, tab *pb.Table) (any, error
 		return nil, invalid("parameter partitionColumn: %q is not in segmentPartitionConfig of table %q", wanted, tab.Name)
 	}
 	out := map[string]string{}
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) || !hasFile(seg) || len(def.Config.Indexing.Partition) == 0 {
 			continue
 		}
@@ -232,8 +232,8 @@ type rewoundPartition struct {
 
 // rewindTo re-ingests partitions from the given segments. Unlike in Pinot, the old segments serve
 // queries until their replacements are ready.
-func (c *Controller) rewindTo(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *segmentapiService) rewindTo(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
@@ -243,7 +243,7 @@ func (c *Controller) rewindTo(r *http.Request) (any, error) {
 	}
 	first := map[uint32]*pb.Segment{} // by partition
 	for _, name := range r.URL.Query()["segments"] {
-		seg := c.State().Segment(name)
+		seg := h.Cluster.State().Segment(name)
 		if seg == nil || seg.TableId != tab.Id {
 			return nil, notFound("table %q has no segment %q", tab.Name, name)
 		}
@@ -258,7 +258,7 @@ func (c *Controller) rewindTo(r *http.Request) (any, error) {
 	for p, seg := range first {
 		wanted[p] = "offset:" + seg.StartOffsetText
 	}
-	plan, err := c.moveOffsets(r.Context(), tab, wanted, dryRun)
+	plan, err := h.Offsets.moveOffsets(r.Context(), tab, wanted, dryRun)
 	if err != nil {
 		return nil, err
 	}

@@ -14,52 +14,50 @@ import (
 
 // routes lists the whole HTTP API.
 func (c *Controller) routes() []route {
+	cfg, resolve := &c.cfg, c.newResolver()
+	sqlProxy := &sqlService{Proxy: c.proxy, ReadsOnly: cfg.ReadsOnly}
 	rs := slices.Concat(
-		c.schemaRoutes(),
-		c.tableRoutes(),
-		c.segmentRoutes(),
-		c.instanceRoutes(),
-		c.clusterRoutes(),
-		c.loadRoutes(),
-		c.reloadRoutes(),
-		c.jobRoutes(),
-		c.taskRoutes(),
-		c.backupRoutes(),
-		c.rebalanceRoutes(),
-		c.tuneRoutes(),
-		c.tenantRoutes(),
-		c.partsRoutes(),
-		c.userRoutes(),
-		c.roleRoutes(),
-		c.sessionRoutes(),
-		c.summaryRoutes(),
-		c.eventRoutes(),
-		c.auditRoutes(),
-		c.activityRoutes(),
-		c.suggestRoutes(),
-		c.consumptionRoutes(),
-		c.versionRoutes(),
-		c.applyRoutes(),
-		c.adminRoutes(),
-		c.statusRoutes(),
-		c.boundaryRoutes(),
-		c.queryRoutes(),
-		c.dashboardRoutes(),
-		c.scaleRoutes(),
-		c.controllerRoutes(),
-		c.disableRoutes(),
-		c.keyRoutes(),
-		c.careRoutes(),
-		c.fileRoutes(),
-		c.replaceRoutes(),
-		c.ingestRoutes(),
-		c.consumerRoutes(),
-		c.indexRoutes(),
-		c.clusterViewRoutes(),
-		c.logicalRoutes(),
-		c.announceRoutes(),
-		c.tenantPartsRoutes(),
-		c.zkRoutes(),
+		(&tableapiService{
+			Cluster: c.cluster, Authz: c.authz, Jobs: c.jobs, Placement: c.placement, Reporter: c.reporter,
+			Boundaries: c.boundaries, Tables: c.tables, Encryption: c.encryption, Backups: c.backups,
+			Resolve: resolve, Log: c.log, UploadDir: c.uploadDir(), DeepStore: cfg.DeepStore, Keys: cfg.Keys,
+			KeyCheck: cfg.KeyCheck, TempFS: cfg.TempFS, Now: cfg.Now, PreviewRecord: cfg.PreviewRecord,
+			RenameColumns: cfg.RenameColumns, Suggest: cfg.Suggest,
+		}).Routes(),
+		(&segmentapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
+			Resolve: resolve, Log: c.log, Now: cfg.Now,
+		}).Routes(),
+		(&streamapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Reporter: c.reporter, Offsets: c.offsets, Resolve: resolve,
+			Log: c.log, Now: cfg.Now,
+		}).Routes(),
+		(&loadapiService{
+			Cluster: c.cluster, Proxy: c.proxy, Loads: c.loads, Resolve: resolve, DeepStore: cfg.DeepStore,
+		}).Routes(),
+		(&placementapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Advisor: c.advisor,
+			Resolve: resolve, Now: cfg.Now,
+		}).Routes(),
+		(&taskapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Jobs: c.jobs,
+			Boundaries: c.boundaries, Loads: c.loads, GC: c.gc, Subtasks: c.subtasks, Resolve: resolve, Now: cfg.Now,
+			CheckCondition: cfg.CheckCondition,
+		}).Routes(),
+		(&authapiService{Cluster: c.cluster, Authz: c.authz, Log: c.log, Gate: c.gate}).Routes(),
+		newdashboardapiService(dashboardapiServiceConfig{
+			Cluster: c.cluster, Authz: c.authz, SQL: sqlProxy, Log: c.log, Gate: c.gate, Secret: cfg.Secret,
+			Now: cfg.Now, TableNames: cfg.TableNames, ReadsOnly: cfg.ReadsOnly,
+		}).Routes(),
+		(&clusterapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Members: c.members, Authz: c.authz, Proxy: c.proxy,
+			Placement: c.placement, Reporter: c.reporter, Tables: c.tables, AuditLog: c.auditLog, Resolve: resolve,
+			SQL: sqlProxy, Log: c.log, Started: c.begun, Health: c.Health, PeriodicTasks: c.periodicTasks, ID: cfg.ID,
+			DataDir: cfg.DataDir, AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC,
+			AdvertiseRaft: cfg.AdvertiseRaft, Demo: cfg.Demo, Version: cfg.Version, Lease: cfg.Lease,
+			LoadExpiry: cfg.LoadExpiry, RetiredKeep: cfg.RetiredKeep, Now: cfg.Now, TableNames: cfg.TableNames,
+			QueryOffset: cfg.QueryOffset,
+		}).Routes(),
 		lackingRoutes(),
 	)
 	document := encodeJSON(openAPI(rs, c.cfg.Version))
@@ -71,19 +69,19 @@ func (c *Controller) routes() []route {
 	return rs
 }
 
-func (c *Controller) clusterRoutes() []route {
+func (h *clusterapiService) clusterRoutes() []route {
 	return []route{
-		{method: "GET", path: "/health", summary: "Readiness check; returns OK", text: true, public: true, raw: obs.Readiness(c.Health)},
-		{method: "GET", path: "/health/readiness", summary: "Readiness check; returns OK", text: true, public: true, raw: obs.Readiness(c.Health)},
-		{method: "GET", path: "/health/liveness", summary: "Liveness check; returns OK", text: true, public: true, raw: liveness},
-		{method: "GET", path: "/version", summary: "Get the version", out: map[string]string{}, handle: c.version},
-		{method: "GET", path: "/cluster/info", summary: "Get the cluster name", out: clusterInfo{}, handle: c.clusterInfo},
-		{method: "GET", path: "/cluster/configs", summary: "List cluster settings", out: map[string]string{}, handle: c.getSettings},
-		{method: "POST", path: "/cluster/configs", summary: "Change cluster settings", in: map[string]string{}, out: change{}, handle: c.postSettings},
-		{method: "DELETE", path: "/cluster/configs/{name}", summary: "Reset a cluster setting to its default", out: change{}, handle: c.removeSetting},
+		{method: "GET", path: "/health", summary: "Readiness check; returns OK", text: true, public: true, raw: obs.Readiness(h.Health)},
+		{method: "GET", path: "/health/readiness", summary: "Readiness check; returns OK", text: true, public: true, raw: obs.Readiness(h.Health)},
+		{method: "GET", path: "/health/liveness", summary: "Liveness check; returns OK", text: true, public: true, raw: serveLiveness},
+		{method: "GET", path: "/version", summary: "Get the version", out: map[string]string{}, handle: h.version},
+		{method: "GET", path: "/cluster/info", summary: "Get the cluster name", out: clusterInfo{}, handle: h.clusterInfo},
+		{method: "GET", path: "/cluster/configs", summary: "List cluster settings", out: map[string]string{}, handle: h.getSettings},
+		{method: "POST", path: "/cluster/configs", summary: "Change cluster settings", in: map[string]string{}, out: change{}, handle: h.postSettings},
+		{method: "DELETE", path: "/cluster/configs/{name}", summary: "Reset a cluster setting to its default", out: change{}, handle: h.removeSetting},
 		{method: "GET", path: "/sql", summary: "Run a query on a broker",
-			params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, out: json.RawMessage{}, raw: c.proxySQL},
-		{method: "POST", path: "/sql", summary: "Run a query on a broker", in: sqlRequest{}, out: json.RawMessage{}, asks: true, raw: c.proxySQL},
+			params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, out: json.RawMessage{}, raw: h.SQL.proxySQL},
+		{method: "POST", path: "/sql", summary: "Run a query on a broker", in: sqlRequest{}, out: json.RawMessage{}, asks: true, raw: h.SQL.proxySQL},
 		{method: "GET", path: "/openapi.json", summary: "Get this OpenAPI description", out: json.RawMessage{}, handle: func(*http.Request) (any, error) { return nil, nil }},
 	}
 }
@@ -98,13 +96,13 @@ type queryRequest struct {
 	Trace   bool   `json:"trace,omitempty"`
 }
 
-func liveness(w http.ResponseWriter, _ *http.Request) {
+func serveLiveness(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	w.Write([]byte("OK")) // an error means that the client is gone
 }
 
-func (c *Controller) version(*http.Request) (any, error) {
-	return map[string]string{"alluvium": c.cfg.Version}, nil
+func (h *clusterapiService) version(*http.Request) (any, error) {
+	return map[string]string{"alluvium": h.Version}, nil
 }
 
 // clusterName is what Pinot's clients see as the name of the cluster.
@@ -117,24 +115,24 @@ type clusterInfo struct {
 	Index  uint64 `json:"index"`
 }
 
-func (c *Controller) clusterInfo(*http.Request) (any, error) {
-	st := c.State()
-	return clusterInfo{clusterName, st.ClusterID, c.leader(), st.Index}, nil
+func (h *clusterapiService) clusterInfo(*http.Request) (any, error) {
+	st := h.Cluster.State()
+	return clusterInfo{clusterName, st.ClusterID, h.Cluster.leader(), st.Index}, nil
 }
 
-func (c *Controller) getSettings(*http.Request) (any, error) {
+func (h *clusterapiService) getSettings(*http.Request) (any, error) {
 	out := map[string]string{
-		settingGrace: c.grace(c.State()).String(), settingLoadExpiry: c.cfg.LoadExpiry.String(),
-		settingSnapshots: c.cfg.RetiredKeep.String(),
+		settingGrace: h.Placement.grace(h.Cluster.State()).String(), settingLoadExpiry: h.LoadExpiry.String(),
+		settingSnapshots: h.RetiredKeep.String(),
 	}
-	for k, v := range c.State().Settings() {
+	for k, v := range h.Cluster.State().Settings() {
 		out[k] = v
 	}
 	maps.DeleteFunc(out, func(name, _ string) bool { return api.InternalSetting(name) }) // clients post this document back
 	return out, nil
 }
 
-func (c *Controller) postSettings(r *http.Request) (any, error) {
+func (h *clusterapiService) postSettings(r *http.Request) (any, error) {
 	b, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -152,7 +150,7 @@ func (c *Controller) postSettings(r *http.Request) (any, error) {
 	for name, v := range values {
 		cmds = append(cmds, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: v}}})
 	}
-	if err := c.proposeAll(r.Context(), cmds); err != nil {
+	if err := h.Cluster.proposeAll(r.Context(), cmds); err != nil {
 		return nil, err
 	}
 	return changed("Updated cluster config", nil), nil
@@ -173,17 +171,17 @@ func checkSetting(name, value string) error {
 	return nil
 }
 
-func (c *Controller) putSetting(r *http.Request, p *pb.PutSetting) error {
-	_, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: p}})
+func (h *clusterapiService) putSetting(r *http.Request, p *pb.PutSetting) error {
+	_, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: p}})
 	return err
 }
 
-func (c *Controller) removeSetting(r *http.Request) (any, error) {
+func (h *clusterapiService) removeSetting(r *http.Request) (any, error) {
 	name := r.PathValue("name")
 	if settingCheck(name) == nil {
 		return nil, notFound("unrecognized cluster setting %q", name)
 	}
-	if err := c.putSetting(r, &pb.PutSetting{Key: name, Deleted: true}); err != nil {
+	if err := h.putSetting(r, &pb.PutSetting{Key: name, Deleted: true}); err != nil {
 		return nil, err
 	}
 	return changed("Successfully deleted cluster config: "+name, nil), nil

@@ -9,18 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-func (c *Controller) consumerRoutes() []route {
+func (h *streamapiService) consumerRoutes() []route {
 	const one = "/tables/{table}"
 	return []route{
-		{method: "GET", path: one + "/consumerWatermarks", summary: "Get the offset at which each partition would resume if its unsealed rows were lost", out: watermarks{}, handle: c.consumerWatermarks},
-		{method: "GET", path: one + "/pauselessDebugInfo", summary: "List segments with errors by server, and completed segments that are not committed", out: unfinished{}, handle: c.unfinishedSegments},
+		{method: "GET", path: one + "/consumerWatermarks", summary: "Get the offset at which each partition would resume if its unsealed rows were lost", out: watermarks{}, handle: h.consumerWatermarks},
+		{method: "GET", path: one + "/pauselessDebugInfo", summary: "List segments with errors by server, and completed segments that are not committed", out: unfinished{}, handle: h.unfinishedSegments},
 		{method: "DELETE", path: one + "/{instance}/ingestionMetrics", summary: "No-op: partition metrics are removed with their consumer", out: change{},
-			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) {
+			handle: h.Resolve.forTable(func(_ *http.Request, tab *pb.Table) (any, error) {
 				return changed("Partition metrics are removed with their consumers; nothing to remove for "+typedName(tab), nil), nil
 			})},
-		{method: "GET", path: "/v1/tables/{table}/consuming", summary: "List consuming partitions with their offsets, lag and freshness", out: consumingList{}, handle: c.v1Consuming},
-		{method: "GET", path: "/v1/tables/{table}/audit", summary: "Get the offset ledger of every partition", out: auditDoc{}, handle: c.v1Audit},
-		{method: "GET", path: "/v1/gaps", summary: "List records lost to stream retention", out: gapList{}, handle: c.v1Gaps},
+		{method: "GET", path: "/v1/tables/{table}/consuming", summary: "List consuming partitions with their offsets, lag and freshness", out: consumingList{}, handle: h.v1Consuming},
+		{method: "GET", path: "/v1/tables/{table}/audit", summary: "Get the offset ledger of every partition", out: auditDoc{}, handle: h.v1Audit},
+		{method: "GET", path: "/v1/gaps", summary: "List records lost to stream retention", out: gapList{}, handle: h.v1Gaps},
 	}
 }
 
@@ -34,14 +34,14 @@ type watermark struct {
 	Offset    any    `json:"offset"` // a number, or a string for non-numeric offsets
 }
 
-func (c *Controller) consumerWatermarks(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *streamapiService) consumerWatermarks(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
 	out := watermarks{[]watermark{}}
-	for p := range c.State().TablePartitions(tab.Id) {
-		for seg := range c.State().PartitionSegments(tab.Id, p.Id) {
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
+		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {
 			if seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 				continue
 			}
@@ -55,16 +55,16 @@ func (c *Controller) consumerWatermarks(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) unservedByPartition(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *segmentapiService) unservedByPartition(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	reported := reportsOf(observed)
 	out := map[string][]string{}
-	for p := range c.State().TablePartitions(tab.Id) {
-		for seg := range c.State().PartitionSegments(tab.Id, p.Id) {
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
+		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {
 			if _, status := statesOf(seg, reported[seg.Name], observed); status == "BAD" && api.Visible(seg) {
 				id := strconv.Itoa(int(p.Id))
 				out[id] = append(out[id], seg.Name)
@@ -79,14 +79,14 @@ type unfinished struct {
 	Committing []string            `json:"committingSegments"`
 }
 
-func (c *Controller) unfinishedSegments(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *streamapiService) unfinishedSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
-	reported := reportsOf(c.observed(r.Context()))
+	reported := reportsOf(h.Liveness.observed(r.Context()))
 	out := unfinished{map[string][]string{}, []string{}}
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
 			out.Committing = append(out.Committing, seg.Name)
 		}

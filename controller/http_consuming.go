@@ -34,12 +34,12 @@ type consumerInfoV1 struct {
 }
 
 // v1Consuming lists every partition of a table, with its live consumers if it has any.
-func (c *Controller) v1Consuming(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *streamapiService) v1Consuming(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	st, observed := c.State(), c.observed(r.Context())
+	st, observed := h.Cluster.State(), h.Liveness.observed(r.Context())
 	consumers := map[uint32][]consumerOf{}
 	for _, con := range consumersOf(observed, tab.Id) {
 		consumers[con.report.Partition] = append(consumers[con.report.Partition], con)
@@ -53,7 +53,7 @@ func (c *Controller) v1Consuming(r *http.Request) (any, error) {
 			out = append(out, idlePartition(st, p, observed))
 		}
 	}
-	return consumingList{tab.Name, out, cmp.Or(c.problemOf(st, tab, streamFaultsOf(observed)), unserved(st, tab, observed))}, nil
+	return consumingList{tab.Name, out, cmp.Or(h.Reporter.problemOf(st, tab, streamFaultsOf(observed)), unserved(st, tab, observed))}, nil
 }
 
 func consumerInfoOf(p *pb.Partition, con consumerOf) consumerInfoV1 {

@@ -20,7 +20,7 @@ import (
 
 // consumptionRoutes returns the routes that control ingestion. They store the desired state, which
 // the consumers of all replicas watch.
-func (c *Controller) consumptionRoutes() []route {
+func (h *streamapiService) consumptionRoutes() []route {
 	const one = "/tables/{table}"
 	comment := [2]string{"comment", "reason, shown by pauseStatus"}
 	topics := [2]string{"topicIndices", "accepted for Pinot compatibility; must be 0"}
@@ -28,20 +28,20 @@ func (c *Controller) consumptionRoutes() []route {
 	parts := [2]string{"partitions", "comma-separated list, such as 0,3; default: all"}
 	return []route{
 		{method: "POST", path: one + "/pauseConsumption", summary: "Seal the consuming segments and pause ingestion", out: pauseStatus{},
-			params: [][2]string{comment}, handle: c.pauseConsumption},
+			params: [][2]string{comment}, handle: h.pauseConsumption},
 		{method: "POST", path: one + "/resumeConsumption", summary: "Resume a paused table or stopped partitions", out: pauseStatus{},
-			params: [][2]string{from, parts}, handle: c.resumeConsumption},
+			params: [][2]string{from, parts}, handle: h.resumeConsumption},
 		{method: "POST", path: one + "/pauseTopicConsumption", summary: "Pause ingestion from the table's topic; same as pauseConsumption", out: pauseStatus{},
-			params: [][2]string{topics, comment}, handle: c.ofTopic(c.pauseConsumption)},
+			params: [][2]string{topics, comment}, handle: h.ofTopic(h.pauseConsumption)},
 		{method: "POST", path: one + "/resumeTopicConsumption", summary: "Resume ingestion from the table's topic; same as resumeConsumption", out: pauseStatus{},
-			params: [][2]string{topics, from}, handle: c.ofTopic(c.resumeConsumption)},
-		{method: "GET", path: one + "/pauseStatus", summary: "Get the pause status of a table and its consuming segments", out: pauseStatus{}, handle: c.getPauseStatus},
-		{method: "POST", path: one + "/forceCommit", summary: "Seal consuming segments now", out: forceCommit{}, handle: c.forceCommit,
+			params: [][2]string{topics, from}, handle: h.ofTopic(h.resumeConsumption)},
+		{method: "GET", path: one + "/pauseStatus", summary: "Get the pause status of a table and its consuming segments", out: pauseStatus{}, handle: h.getPauseStatus},
+		{method: "POST", path: one + "/forceCommit", summary: "Seal consuming segments now", out: forceCommit{}, handle: h.forceCommit,
 			params: [][2]string{parts, {"segments", "consuming segment names, as an alternative to partitions"},
 				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
-		{method: "GET", path: "/tables/forceCommitStatus/{jobId}", word: true, summary: "Get the progress of a forceCommit", out: commitStatus{}, handle: c.forceCommitStatus},
+		{method: "GET", path: "/tables/forceCommitStatus/{jobId}", word: true, summary: "Get the progress of a forceCommit", out: commitStatus{}, handle: h.forceCommitStatus},
 		{method: "POST", path: "/v1" + one + "/offsets", summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
-			in: moveRequest{}, out: movePlan{}, params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, handle: c.postOffsets},
+			in: moveRequest{}, out: movePlan{}, params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, handle: h.postOffsets},
 	}
 }
 
@@ -58,8 +58,8 @@ type pauseStatus struct {
 
 // streamed returns the REALTIME table in the request path. For a disabled table, only GET is
 // allowed.
-func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
-	tab, err := c.table(r)
+func (rs *resolveService) streamed(r *http.Request) (*pb.Table, error) {
+	tab, err := rs.table(r)
 	switch {
 	case err != nil:
 	case tab.Type != string(schema.Realtime):
@@ -71,7 +71,7 @@ func (c *Controller) streamed(r *http.Request) (*pb.Table, error) {
 }
 
 // ofTopic adapts a table handler to Pinot's per-topic endpoint.
-func (c *Controller) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
+func (h *streamapiService) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if v := r.URL.Query().Get("topicIndices"); strings.Trim(v, " 0,") != "" {
 			return nil, invalid("parameter topicIndices must be 0, not %q", v)
@@ -80,35 +80,35 @@ func (c *Controller) ofTopic(f func(*http.Request) (any, error)) func(*http.Requ
 	}
 }
 
-func (c *Controller) pauseConsumption(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *streamapiService) pauseConsumption(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
 	cmd := &pb.PauseTable{TableId: tab.Id, Paused: true, Reason: r.URL.Query().Get("comment"), Code: state.PauseByHand}
-	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
+	if _, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
 		return nil, err
 	}
-	c.log.Info("consumption paused", "table", tab.Name, "reason", cmd.Reason)
-	return c.pauseStatusOf(r.Context(), tab.Id), nil
+	h.Log.Info("consumption paused", "table", tab.Name, "reason", cmd.Reason)
+	return h.pauseStatusOf(r.Context(), tab.Id), nil
 }
 
-func (c *Controller) getPauseStatus(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *streamapiService) getPauseStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.pauseStatusOf(r.Context(), tab.Id), nil
+	return h.pauseStatusOf(r.Context(), tab.Id), nil
 }
 
 // pauseStatusOf returns a table's pause status. A segment stops counting as consuming once all its
 // live replicas have paused.
-func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
-	st := c.State()
+func (h *streamapiService) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
+	st := h.Cluster.State()
 	tab := st.Table(tableID)
 	rests := api.Resting(tab)
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
-	observed := c.observed(ctx)
+	observed := h.Liveness.observed(ctx)
 	resting := map[string]bool{} // by segment and server
 	feeding := false             // whether a server commits stream records to the write partition
 	for _, con := range consumersOf(observed, tableID) {
@@ -138,8 +138,8 @@ func (c *Controller) pauseStatusOf(ctx context.Context, tableID uint32) pauseSta
 
 // resumeConsumption resumes a paused table or stopped partitions. With consumeFrom, a paused
 // table's offsets are moved first.
-func (c *Controller) resumeConsumption(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *streamapiService) resumeConsumption(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
@@ -152,13 +152,13 @@ func (c *Controller) resumeConsumption(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if tab.Pause != nil {
-		return c.endPause(r.Context(), tab, from, wanted)
+		return h.endPause(r.Context(), tab, from, wanted)
 	}
-	stopped, err := c.resumeStopped(r.Context(), tab, from, wanted)
+	stopped, err := h.resumeStopped(r.Context(), tab, from, wanted)
 	if err != nil {
 		return nil, err
 	}
-	out := c.pauseStatusOf(r.Context(), tab.Id)
+	out := h.pauseStatusOf(r.Context(), tab.Id)
 	out.Description = "table " + tab.Name + " has no stopped partitions; nothing was changed"
 	if len(stopped) > 0 {
 		out.Description = fmt.Sprintf("partitions %s resume from %s; skipped records are listed in system.ingestion_gaps", strings.Join(stopped, ", "), from)
@@ -167,9 +167,9 @@ func (c *Controller) resumeConsumption(r *http.Request) (any, error) {
 }
 
 // resumeStopped requests that stopped partitions resume, and returns their names.
-func (c *Controller) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
+func (h *streamapiService) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
-	for p := range c.State().TablePartitions(tab.Id) {
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
 		if p.Stop != nil && p.Id != api.WritePartition && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
 			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
@@ -178,39 +178,39 @@ func (c *Controller) resumeStopped(ctx context.Context, tab *pb.Table, from stri
 	if len(names) == 0 {
 		return nil, nil
 	}
-	_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}})
+	_, err = h.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}})
 	return names, err
 }
 
-func (c *Controller) endPause(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
+func (h *streamapiService) endPause(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
 	if len(wanted) > 0 {
 		return nil, invalid("parameter partitions: table %q is paused, and its partitions cannot be resumed individually", tab.Name)
 	}
 	note := ""
 	if from != schema.ResumeLast {
-		plan, err := c.moveOffsets(ctx, tab, c.running(tab, from), false)
+		plan, err := h.Offsets.moveOffsets(ctx, tab, h.running(tab, from), false)
 		if err != nil {
 			return nil, err
 		}
 		note = fmt.Sprintf(", %d partitions from %s", len(plan.Moves), from)
 	}
-	if _, err := c.resumeStopped(ctx, tab, from, nil); err != nil {
+	if _, err := h.resumeStopped(ctx, tab, from, nil); err != nil {
 		return nil, err
 	}
 	cmd := &pb.PauseTable{TableId: tab.Id}
-	if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
+	if _, err := h.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
 		return nil, err
 	}
-	c.log.Info("consumption resumed", "table", tab.Name, "from", from)
-	out := c.pauseStatusOf(ctx, tab.Id)
+	h.Log.Info("consumption resumed", "table", tab.Name, "from", from)
+	out := h.pauseStatusOf(ctx, tab.Id)
 	out.Description = "resumed ingestion of table " + tab.Name + note
 	return out, nil
 }
 
 // running maps each active partition to the position at.
-func (c *Controller) running(tab *pb.Table, at string) map[uint32]string {
+func (h *streamapiService) running(tab *pb.Table, at string) map[uint32]string {
 	out := map[uint32]string{}
-	if fed := c.fedPartitions(tab); len(fed) > 0 {
+	if fed := h.Offsets.fedPartitions(tab); len(fed) > 0 {
 		for id, p := range fed {
 			if !p.Done {
 				out[id] = at
@@ -218,7 +218,7 @@ func (c *Controller) running(tab *pb.Table, at string) map[uint32]string {
 		}
 		return out
 	}
-	for p := range c.State().TablePartitions(tab.Id) {
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		if p.Stop == nil && p.Opened && !p.Done {
 			out[p.Id] = at
 		}
@@ -252,8 +252,8 @@ type moveRequest struct {
 	Offsets map[string]string `json:"offsets,omitempty"`
 }
 
-func (c *Controller) postOffsets(r *http.Request) (any, error) {
-	tab, err := c.streamed(r)
+func (h *streamapiService) postOffsets(r *http.Request) (any, error) {
+	tab, err := h.Resolve.streamed(r)
 	if err != nil {
 		return nil, err
 	}
@@ -265,11 +265,11 @@ func (c *Controller) postOffsets(r *http.Request) (any, error) {
 	if err := readJSON(r, &req); err != nil {
 		return nil, err
 	}
-	wanted, err := c.positions(tab, &req)
+	wanted, err := h.positions(tab, &req)
 	if err != nil {
 		return nil, err
 	}
-	plan, err := c.moveOffsets(r.Context(), tab, wanted, dryRun)
+	plan, err := h.Offsets.moveOffsets(r.Context(), tab, wanted, dryRun)
 	if err != nil {
 		return nil, err
 	}
@@ -277,7 +277,7 @@ func (c *Controller) postOffsets(r *http.Request) (any, error) {
 }
 
 // positions returns the requested position of each partition.
-func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
+func (h *streamapiService) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
 	out := map[uint32]string{}
 	put := func(id uint32, at string) error {
 		at, err := schema.ParseResume(at)
@@ -286,14 +286,14 @@ func (c *Controller) positions(tab *pb.Table, req *moveRequest) (map[uint32]stri
 			return invalid("partition %d: %v", id, err)
 		case at == schema.ResumeLast:
 			return invalid("partition %d: specify a position other than lastConsumed", id)
-		case c.fedPartitions(tab)[id] == nil && c.State().Partition(tab.Id, id) == nil:
+		case h.Offsets.fedPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
 			return notFound("table %q has no partition %d", tab.Name, id)
 		}
 		out[id] = at
 		return nil
 	}
 	if req.To != "" && len(req.Partitions) == 0 {
-		for id := range c.running(tab, req.To) {
+		for id := range h.running(tab, req.To) {
 			if err := put(id, req.To); err != nil {
 				return nil, err
 			}
@@ -340,10 +340,10 @@ type forceCommit struct {
 	Warnings []string `json:"warnings"`
 }
 
-func (c *Controller) forceCommit(r *http.Request) (any, error) {
-	tab, err := c.table(r)
-	if err == nil && c.State().Partition(tab.Id, api.WritePartition) == nil {
-		tab, err = c.streamed(r)
+func (h *streamapiService) forceCommit(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
+	if err == nil && h.Cluster.State().Partition(tab.Id, api.WritePartition) == nil {
+		tab, err = h.Resolve.streamed(r)
 	}
 	if err != nil {
 		return nil, err
@@ -354,7 +354,7 @@ func (c *Controller) forceCommit(r *http.Request) (any, error) {
 		return nil, err
 	}
 	for _, name := range splitList(q.Get("segments")) {
-		seg := c.State().Segment(name)
+		seg := h.Cluster.State().Segment(name)
 		if seg == nil || seg.TableId != tab.Id || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			return nil, notFound("table %q has no consuming segment %q", tab.Name, name)
 		}
@@ -364,8 +364,8 @@ func (c *Controller) forceCommit(r *http.Request) (any, error) {
 	if q.Get("batchSize") != "" {
 		out.Warnings = append(out.Warnings, "batchSize: has no effect: servers build segments one at a time")
 	}
-	now := c.cfg.Now()
-	res, err := c.propose(r.Context(), &pb.Command{Key: newKey(), TimeMicros: now.UnixMicro(),
+	now := h.Now()
+	res, err := h.Cluster.propose(r.Context(), &pb.Command{Key: newKey(), TimeMicros: now.UnixMicro(),
 		Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id, Partitions: parts}}})
 	if err != nil {
 		return nil, err
@@ -387,7 +387,7 @@ type commitStatus struct {
 
 // forceCommitStatus needs no stored job: the job ID contains the log index, which the affected
 // segments record.
-func (c *Controller) forceCommitStatus(r *http.Request) (any, error) {
+func (h *streamapiService) forceCommitStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	var table uint32
 	var index uint64
@@ -395,13 +395,13 @@ func (c *Controller) forceCommitStatus(r *http.Request) (any, error) {
 	if n, err := fmt.Sscanf(id, "forceCommit.%d.%d.%d", &table, &index, &millis); n != 3 || err != nil {
 		return nil, notFound("forceCommit job %q does not exist", id)
 	}
-	tab := c.State().Table(table)
+	tab := h.Cluster.State().Table(table)
 	if tab == nil {
 		return nil, notFound("forceCommit job %q does not exist: its table was deleted", id)
 	}
 	out := commitStatus{Job: id, Type: "FORCE_COMMIT", Table: typedName(tab), Submitted: strconv.FormatInt(millis, 10),
 		Segments: []string{}, Waiting: []string{}}
-	for _, seg := range c.State().CommitJob(table, index) {
+	for _, seg := range h.Cluster.State().CommitJob(table, index) {
 		out.Segments = append(out.Segments, seg.Name)
 		if !hasFile(seg) {
 			out.Waiting = append(out.Waiting, seg.Name)

@@ -6,22 +6,22 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-func (c *Controller) controllerRoutes() []route {
+func (h *clusterapiService) controllerRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/controllers", out: controllerList{}, summary: "List controllers and their status: leader, voter, catching up or waiting to be added", handle: c.getControllers},
+		{method: "GET", path: "/v1/controllers", out: controllerList{}, summary: "List controllers and their status: leader, voter, catching up or waiting to be added", handle: h.getControllers},
 		{method: "POST", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Add a waiting controller as a voter, optionally replacing another controller",
-			params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, handle: c.postController},
-		{method: "DELETE", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Remove a controller; rejected if the remaining controllers would have no quorum", handle: c.deleteController},
+			params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, handle: h.postController},
+		{method: "DELETE", path: "/v1/controllers/{id}", out: controllerList{}, summary: "Remove a controller; rejected if the remaining controllers would have no quorum", handle: h.deleteController},
 		{method: "POST", path: "/v1/state/export", summary: "Export the cluster state as JSON Lines", records: true,
-			params: [][2]string{{"secrets", "if true, include stream secrets and password verifiers"}}, raw: c.exportState},
+			params: [][2]string{{"secrets", "if true, include stream secrets and password verifiers"}}, raw: h.exportState},
 	}
 }
 
 // exportState writes the state as text.
-func (c *Controller) exportState(w http.ResponseWriter, r *http.Request) {
+func (h *clusterapiService) exportState(w http.ResponseWriter, r *http.Request) {
 	secrets, err := boolParam(r, "secrets", false)
 	if err == nil {
-		err = c.catchUp(r.Context())
+		err = h.Cluster.catchUp(r.Context())
 	}
 	if err != nil {
 		writeError(w, err)
@@ -29,8 +29,8 @@ func (c *Controller) exportState(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/x-ndjson")
 	w.Header().Set("Cache-Control", "no-store")
-	if err := c.State().Export(w, secrets); err != nil {
-		c.log.Warn("state export was incomplete", "err", err)
+	if err := h.Cluster.State().Export(w, secrets); err != nil {
+		h.Log.Warn("state export was incomplete", "err", err)
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 }
@@ -51,20 +51,20 @@ type controllerInfo struct {
 	Build string `json:"version"`
 }
 
-func (c *Controller) getControllers(r *http.Request) (any, error) {
-	return c.controllerList(r, &pb.ControllersRequest{})
+func (h *clusterapiService) getControllers(r *http.Request) (any, error) {
+	return h.controllerList(r, &pb.ControllersRequest{})
 }
 
-func (c *Controller) postController(r *http.Request) (any, error) {
-	return c.controllerList(r, &pb.ControllersRequest{Add: r.PathValue("id"), Remove: r.URL.Query().Get("replaces")})
+func (h *clusterapiService) postController(r *http.Request) (any, error) {
+	return h.controllerList(r, &pb.ControllersRequest{Add: r.PathValue("id"), Remove: r.URL.Query().Get("replaces")})
 }
 
-func (c *Controller) deleteController(r *http.Request) (any, error) {
-	return c.controllerList(r, &pb.ControllersRequest{Remove: r.PathValue("id")})
+func (h *clusterapiService) deleteController(r *http.Request) (any, error) {
+	return h.controllerList(r, &pb.ControllersRequest{Remove: r.PathValue("id")})
 }
 
-func (c *Controller) controllerList(r *http.Request, ask *pb.ControllersRequest) (any, error) {
-	res, err := c.Controllers(r.Context(), ask)
+func (h *clusterapiService) controllerList(r *http.Request, ask *pb.ControllersRequest) (any, error) {
+	res, err := h.Members.Controllers(r.Context(), ask)
 	if err != nil {
 		return nil, err
 	}

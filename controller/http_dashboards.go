@@ -27,30 +27,30 @@ const (
 // maxKept limits the documents of one kind, which are all held in memory.
 const maxKept = 1000
 
-func (c *Controller) dashboardRoutes() []route {
+func (h *dashboardapiService) dashboardRoutes() []route {
 	const (
 		one     = "/v1/dashboards/{dashboard}"
 		queries = "/v1/savedQueries"
 	)
 	version := [][2]string{{"version", "expected current version; 0 means that the object must not exist; default: overwrite any version"}}
 	return []route{
-		{method: "GET", path: "/v1/dashboards", summary: "List dashboards, without their queries", out: dashboardList{}, handle: c.listDashboards},
-		{method: "GET", path: one, summary: "Get a dashboard", out: keptDashboard{}, handle: c.getDashboard},
+		{method: "GET", path: "/v1/dashboards", summary: "List dashboards, without their queries", out: dashboardList{}, handle: h.listDashboards},
+		{method: "GET", path: one, summary: "Get a dashboard", out: keptDashboard{}, handle: h.getDashboard},
 		{method: "PUT", path: one, summary: "Create a dashboard, or update one that you own", own: true, params: version,
-			in: dashboard.Dashboard{}, out: keptDashboard{}, handle: c.putDashboard},
-		{method: "DELETE", path: one, summary: "Delete a dashboard that you own", own: true, out: change{}, handle: c.deleteDoc(kindDashboard, "dashboard")},
+			in: dashboard.Dashboard{}, out: keptDashboard{}, handle: h.putDashboard},
+		{method: "DELETE", path: one, summary: "Delete a dashboard that you own", own: true, out: change{}, handle: h.deleteDoc(kindDashboard, "dashboard")},
 		{method: "POST", path: one + "/panels/{panel}", summary: "Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept",
-			asks: true, in: dashboard.Selection{}, records: true, raw: c.runPanel},
+			asks: true, in: dashboard.Selection{}, records: true, raw: h.runPanel},
 		{method: "POST", path: one + "/links", summary: "Create an expiring link that gives read-only access to a dashboard without a login", own: true,
-			in: linkRequest{}, out: dashboardLink{}, handle: c.linkDashboard},
-		{method: "GET", path: "/v1/shared/{token}", summary: "Get a shared dashboard", public: true, out: sharedDashboard{}, handle: c.getShared},
-		{method: "POST", path: "/v1/shared/{token}/panels/{panel}", summary: "Run a panel's query on a shared dashboard", public: true, in: dashboard.Selection{}, records: true, raw: c.runShared},
-		{method: "GET", path: queries, summary: "List saved queries", out: queryList{}, handle: c.listQueries},
+			in: linkRequest{}, out: dashboardLink{}, handle: h.linkDashboard},
+		{method: "GET", path: "/v1/shared/{token}", summary: "Get a shared dashboard", public: true, out: sharedDashboard{}, handle: h.getShared},
+		{method: "POST", path: "/v1/shared/{token}/panels/{panel}", summary: "Run a panel's query on a shared dashboard", public: true, in: dashboard.Selection{}, records: true, raw: h.runShared},
+		{method: "GET", path: queries, summary: "List saved queries", out: queryList{}, handle: h.listQueries},
 		{method: "PUT", path: queries + "/{name}", summary: "Save a query, or update one that you own", own: true, params: version,
-			in: dashboard.Panel{}, out: savedQuery{}, handle: c.putQuery},
-		{method: "DELETE", path: queries + "/{name}", summary: "Delete a saved query that you own", own: true, out: change{}, handle: c.deleteDoc(kindQuery, "name")},
+			in: dashboard.Panel{}, out: savedQuery{}, handle: h.putQuery},
+		{method: "DELETE", path: queries + "/{name}", summary: "Delete a saved query that you own", own: true, out: change{}, handle: h.deleteDoc(kindQuery, "name")},
 		{method: "POST", path: "/v1/tokens", summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", own: true,
-			in: tokenRequest{}, out: madeToken{}, handle: c.makeToken},
+			in: tokenRequest{}, out: madeToken{}, handle: h.makeToken},
 	}
 }
 
@@ -63,12 +63,12 @@ type keptInfo struct {
 	Mine bool `json:"mine"`
 }
 
-func (c *Controller) infoOfDoc(r *http.Request, o *pb.SQLObject) keptInfo {
-	return keptInfo{o.Name, o.Owner, o.Version, c.mayChange(r, o)}
+func (h *dashboardapiService) infoOfDoc(r *http.Request, o *pb.SQLObject) keptInfo {
+	return keptInfo{o.Name, o.Owner, o.Version, h.mayChange(r, o)}
 }
 
-func (c *Controller) mayChange(r *http.Request, o *pb.SQLObject) bool {
-	return auth.IsAdmin(r.Context()) || c.ownsDoc(auth.User(r.Context()), o)
+func (h *dashboardapiService) mayChange(r *http.Request, o *pb.SQLObject) bool {
+	return auth.IsAdmin(r.Context()) || h.ownsDoc(auth.User(r.Context()), o)
 }
 
 type keptDashboard struct {
@@ -96,8 +96,8 @@ type queryList struct {
 }
 
 // docs returns the documents of a kind by name.
-func (c *Controller) docs(kind string) (out []*pb.SQLObject) {
-	for o := range c.State().Objects() {
+func (h *dashboardapiService) docs(kind string) (out []*pb.SQLObject) {
+	for o := range h.Cluster.State().Objects() {
 		if o.Kind == kind {
 			out = append(out, o)
 		}
@@ -107,8 +107,8 @@ func (c *Controller) docs(kind string) (out []*pb.SQLObject) {
 }
 
 // doc returns a document, nil if there is none.
-func (c *Controller) doc(kind, name string) *pb.SQLObject {
-	for o := range c.State().Objects() {
+func (h *dashboardapiService) doc(kind, name string) *pb.SQLObject {
+	for o := range h.Cluster.State().Objects() {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
 			return o
 		}
@@ -120,20 +120,20 @@ func (c *Controller) doc(kind, name string) *pb.SQLObject {
 var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 
 // putDoc creates or replaces a document.
-func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
+func (h *dashboardapiService) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
 		return nil, invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)
 	}
-	old := c.doc(kind, name)
-	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: encodeJSON(doc(c.nextAuthor(r, old)))}
+	old := h.doc(kind, name)
+	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: encodeJSON(doc(h.nextAuthor(r, old)))}
 	put := &pb.PutObject{Object: next}
 	switch {
-	case old != nil && !c.mayChange(r, old):
-		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, c.shownOwner(r, old))
+	case old != nil && !h.mayChange(r, old):
+		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, h.shownOwner(r, old))
 	case old != nil:
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
-	case len(c.docs(kind)) >= maxKept:
+	case len(h.docs(kind)) >= maxKept:
 		return nil, conflict("cannot save more than %d objects of this type (%s): delete some first", maxKept, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
@@ -145,7 +145,7 @@ func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuth
 			return nil, conflict("%s %q was modified concurrently (version %d, expected %d)", kind, name, old.GetVersion(), version)
 		}
 	}
-	res, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutObject{PutObject: put}})
+	res, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_PutObject{PutObject: put}})
 	if err != nil {
 		return nil, err
 	}
@@ -154,55 +154,55 @@ func (c *Controller) putDoc(r *http.Request, kind, name string, doc func(docAuth
 }
 
 // deleteDoc returns a handler that deletes the document named by the path parameter part.
-func (c *Controller) deleteDoc(kind, part string) func(*http.Request) (any, error) {
+func (h *dashboardapiService) deleteDoc(kind, part string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		o := c.doc(kind, r.PathValue(part))
+		o := h.doc(kind, r.PathValue(part))
 		switch {
 		case o == nil:
 			return nil, notFound("%s %q does not exist", kind, r.PathValue(part))
-		case !c.mayChange(r, o):
-			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, c.shownOwner(r, o))
+		case !h.mayChange(r, o):
+			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, h.shownOwner(r, o))
 		}
-		if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
+		if _, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
 			return nil, err
 		}
 		return changed("Deleted "+kind+" "+o.Name, nil), nil
 	}
 }
 
-func (c *Controller) listDashboards(r *http.Request) (any, error) {
+func (h *dashboardapiService) listDashboards(r *http.Request) (any, error) {
 	out := dashboardList{[]listedDashboard{}}
-	for _, o := range c.docs(kindDashboard) {
+	for _, o := range h.docs(kindDashboard) {
 		d, err := readDashboard(o)
 		if err != nil {
 			return nil, err
 		}
-		if c.maySee(r, o, d.Panels...) {
-			out.Dashboards = append(out.Dashboards, listedDashboard{c.infoOfDoc(r, o), d.Title, len(d.Panels)})
+		if h.maySee(r, o, d.Panels...) {
+			out.Dashboards = append(out.Dashboards, listedDashboard{h.infoOfDoc(r, o), d.Title, len(d.Panels)})
 		}
 	}
 	return out, nil
 }
 
 // dashboardOf returns the dashboard that a path names, if the caller may see it.
-func (c *Controller) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
-	if o := c.doc(kindDashboard, r.PathValue("dashboard")); o != nil {
-		if d, err := readDashboard(o); err != nil || c.maySee(r, o, d.Panels...) {
+func (h *dashboardapiService) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
+	if o := h.doc(kindDashboard, r.PathValue("dashboard")); o != nil {
+		if d, err := readDashboard(o); err != nil || h.maySee(r, o, d.Panels...) {
 			return o, d, err
 		}
 	}
 	return nil, nil, notFound("dashboard %q does not exist", r.PathValue("dashboard"))
 }
 
-func (c *Controller) getDashboard(r *http.Request) (any, error) {
-	o, d, err := c.dashboardOf(r)
+func (h *dashboardapiService) getDashboard(r *http.Request) (any, error) {
+	o, d, err := h.dashboardOf(r)
 	if err != nil {
 		return nil, err
 	}
-	return keptDashboard{c.infoOfDoc(r, o), *d}, nil
+	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
 }
 
-func (c *Controller) putDashboard(r *http.Request) (any, error) {
+func (h *dashboardapiService) putDashboard(r *http.Request) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -212,38 +212,38 @@ func (c *Controller) putDashboard(r *http.Request) (any, error) {
 		return nil, invalid("%v", err)
 	}
 	for i, p := range d.Panels {
-		if !c.readsOnly(p.SQL) {
+		if !h.readsOnly(p.SQL) {
 			return nil, invalid("panel %d (%s): dashboard queries must be read-only", i+1, p.Title)
 		}
 	}
-	o, err := c.putDoc(r, kindDashboard, r.PathValue("dashboard"), func(a docAuthor) any { return storedDashboard{*d, a} })
+	o, err := h.putDoc(r, kindDashboard, r.PathValue("dashboard"), func(a docAuthor) any { return storedDashboard{*d, a} })
 	if err != nil {
 		return nil, err
 	}
-	return keptDashboard{c.infoOfDoc(r, o), *d}, nil
+	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
 }
 
 // readsOnly reports whether a panel's query is known to be read-only.
-func (c *Controller) readsOnly(sql string) bool {
+func (h *dashboardapiService) readsOnly(sql string) bool {
 	text, _, err := dashboard.Bind(sql)
-	return err == nil && c.cfg.ReadsOnly != nil && c.cfg.ReadsOnly(text)
+	return err == nil && h.ReadsOnly != nil && h.ReadsOnly(text)
 }
 
-func (c *Controller) listQueries(r *http.Request) (any, error) {
+func (h *dashboardapiService) listQueries(r *http.Request) (any, error) {
 	out := queryList{[]savedQuery{}}
-	for _, o := range c.docs(kindQuery) {
-		q := savedQuery{keptInfo: c.infoOfDoc(r, o)}
+	for _, o := range h.docs(kindQuery) {
+		q := savedQuery{keptInfo: h.infoOfDoc(r, o)}
 		if err := json.Unmarshal(o.Definition, &q.Panel); err != nil {
 			return nil, err
 		}
-		if c.maySee(r, o, q.Panel) {
+		if h.maySee(r, o, q.Panel) {
 			out.Queries = append(out.Queries, q)
 		}
 	}
 	return out, nil
 }
 
-func (c *Controller) putQuery(r *http.Request) (any, error) {
+func (h *dashboardapiService) putQuery(r *http.Request) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -255,9 +255,9 @@ func (c *Controller) putQuery(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
-	o, err := c.putDoc(r, kindQuery, r.PathValue("name"), func(a docAuthor) any { return storedQuery{p, a} })
+	o, err := h.putDoc(r, kindQuery, r.PathValue("name"), func(a docAuthor) any { return storedQuery{p, a} })
 	if err != nil {
 		return nil, err
 	}
-	return savedQuery{c.infoOfDoc(r, o), p}, nil
+	return savedQuery{h.infoOfDoc(r, o), p}, nil
 }

@@ -25,13 +25,13 @@ type drainPreview struct {
 	Obstacles []string `json:"obstacles"`
 }
 
-func (c *Controller) previewDrain(r *http.Request) (any, error) {
-	in, err := c.server(r)
+func (h *placementapiService) previewDrain(r *http.Request) (any, error) {
+	in, err := h.server(r)
 	if err != nil {
 		return nil, err
 	}
-	st, observed := c.State(), c.observed(r.Context())
-	out := drainPreview{AloneIn: []string{}, Obstacles: append([]string{}, c.homeless(r.Context(), in.Id)...)}
+	st, observed := h.Cluster.State(), h.Liveness.observed(r.Context())
+	out := drainPreview{AloneIn: []string{}, Obstacles: append([]string{}, h.homeless(r.Context(), in.Id)...)}
 	elsewhere := func(id string) bool { return id != in.Id && observed[id].alive }
 	for seg := range st.SegmentsOf(in.Id) {
 		out.Segments, out.Bytes = out.Segments+1, out.Bytes+seg.Bytes

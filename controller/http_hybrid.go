@@ -67,15 +67,15 @@ var halfRules = map[string]halfRule{
 }
 
 // tables returns the table in the request path, or both tables of a hybrid pair, REALTIME first.
-func (c *Controller) tables(r *http.Request) ([]*pb.Table, error) {
+func (rs *resolveService) tables(r *http.Request) ([]*pb.Table, error) {
 	name := r.PathValue("table")
 	raw, typ := schema.SplitTableName(name)
-	list := c.State().TablesNamed(raw)
+	list := rs.Cluster.State().TablesNamed(raw)
 	if typ != "" {
 		list = ofType(list, string(typ))
 	}
 	if len(list) == 0 {
-		return nil, notFound("table %q does not exist%s", name, didYouMean(raw, tableNames(c.State(), "")))
+		return nil, notFound("table %q does not exist%s", name, didYouMean(raw, tableNames(rs.Cluster.State(), "")))
 	}
 	if want := r.URL.Query().Get("type"); want != "" {
 		if list = ofType(list, want); len(list) == 0 {
@@ -96,8 +96,8 @@ func ofType(list []*pb.Table, typ string) (out []*pb.Table) {
 
 // table returns the table in the request path. For a hybrid pair it is the REALTIME table, unless
 // halfRules selects the other.
-func (c *Controller) table(r *http.Request) (*pb.Table, error) {
-	list, err := c.tables(r)
+func (rs *resolveService) table(r *http.Request) (*pb.Table, error) {
+	list, err := rs.tables(r)
 	if err != nil {
 		return nil, err
 	}
@@ -105,13 +105,13 @@ func (c *Controller) table(r *http.Request) (*pb.Table, error) {
 }
 
 // onHalves wraps a route's handler according to halfRules.
-func (c *Controller) onHalves(rt *route) {
+func (srv *serverService) onHalves(rt *route) {
 	rule := halfRules[rt.method+" "+rt.path]
 	if rule == realtimeHalf {
 		return
 	}
 	hybrid := func(r *http.Request) []*pb.Table {
-		if list, err := c.tables(r); err == nil && len(list) > 1 {
+		if list, err := srv.Resolve.tables(r); err == nil && len(list) > 1 {
 			return list
 		}
 		return nil

@@ -12,12 +12,12 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-func (c *Controller) indexRoutes() []route {
+func (h *segmentapiService) indexRoutes() []route {
 	columns := [][2]string{{"type", "realtime or offline"}, {"columns", "comma-separated columns for which to return the cardinality; * for all"}}
 	return []route{
-		{method: "GET", path: "/tables/{table}/metadata", summary: "Get the row count, segment count and size of a table", params: columns, out: tableMetadata{}, handle: c.forTable(c.tableMetadata)},
-		{method: "GET", path: "/tables/{table}/aggregateMetadata", summary: "Get the row count, segment count and size of a table", params: columns, out: tableMetadata{}, handle: c.forTable(c.tableMetadata)},
-		{method: "GET", path: "/tables/{table}/indexes", summary: "Count the sealed segments that have each index, by column", params: columns[:1], out: indexCounts{}, handle: c.forTable(c.indexCounts)},
+		{method: "GET", path: "/tables/{table}/metadata", summary: "Get the row count, segment count and size of a table", params: columns, out: tableMetadata{}, handle: h.Resolve.forTable(h.tableMetadata)},
+		{method: "GET", path: "/tables/{table}/aggregateMetadata", summary: "Get the row count, segment count and size of a table", params: columns, out: tableMetadata{}, handle: h.Resolve.forTable(h.tableMetadata)},
+		{method: "GET", path: "/tables/{table}/indexes", summary: "Count the sealed segments that have each index, by column", params: columns[:1], out: indexCounts{}, handle: h.Resolve.forTable(h.indexCounts)},
 		{method: "GET", path: "/schemas/fieldSpec", summary: "List the supported column data types", out: fieldSpecs{}, handle: func(*http.Request) (any, error) { return knownFieldSpecs(), nil }},
 	}
 }
@@ -32,20 +32,20 @@ type tableMetadata struct {
 	Cardinality map[string]float64 `json:"columnCardinalityMap,omitempty"`
 }
 
-func (c *Controller) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
-	info := c.tableInfo(tab, reportsOf(c.observed(r.Context())))
+func (h *segmentapiService) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
+	info := h.Reporter.tableInfo(tab, reportsOf(h.Liveness.observed(r.Context())))
 	out := tableMetadata{Table: typedName(tab), Bytes: info.Bytes, Segments: info.Segments, Rows: info.Rows}
 	wanted := splitList(r.URL.Query().Get("columns"))
 	if len(wanted) == 0 {
 		return out, nil
 	}
 	var err error
-	out.Cardinality, err = c.cardinalities(tab, wanted)
+	out.Cardinality, err = h.cardinalities(tab, wanted)
 	return out, err
 }
 
 // cardinalities returns the mean cardinality of each column over the segments that record it.
-func (c *Controller) cardinalities(tab *pb.Table, wanted []string) (map[string]float64, error) {
+func (h *segmentapiService) cardinalities(tab *pb.Table, wanted []string) (map[string]float64, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (c *Controller) cardinalities(tab *pb.Table, wanted []string) (map[string]f
 		}
 	}
 	sum, count := map[string]float64{}, map[string]float64{}
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) || !hasFile(seg) || len(seg.ColumnStats) == 0 {
 			continue
 		}
@@ -90,11 +90,11 @@ type indexCounts struct {
 
 // indexCounts counts indexes only in segments with the current layout, because the contents of the
 // others are unknown.
-func (c *Controller) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
-	reported, layouts := reportsOf(c.observed(r.Context())), layoutsOf(tab)
+func (h *segmentapiService) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
+	reported, layouts := reportsOf(h.Liveness.observed(r.Context())), layoutsOf(tab)
 	byVersion := map[uint32]int{} // by schema version
 	out := indexCounts{Columns: map[string]map[string]int{}}
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		online, current := false, false
 		for _, o := range reported[seg.Name] {
 			if o.report.State == "ONLINE" && hasFile(seg) && api.Visible(seg) {

@@ -45,22 +45,22 @@ type FileLoad struct {
 
 // ingestRoutes returns the routes that build segments on the controller. Large loads should use
 // alluvium ingest.
-func (c *Controller) ingestRoutes() []route {
+func (h *loadapiService) ingestRoutes() []route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
 	return []route{
-		{method: "POST", path: "/ingestFromFile", summary: "Load a file, sent as a single form part, into an OFFLINE table", params: common, file: true, out: change{}, handle: c.ingestFromFile},
-		{method: "POST", path: "/ingestFromURI", summary: "Load a file from S3 into an OFFLINE table", params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), out: change{}, handle: c.ingestFromURI},
+		{method: "POST", path: "/ingestFromFile", summary: "Load a file, sent as a single form part, into an OFFLINE table", params: common, file: true, out: change{}, handle: h.ingestFromFile},
+		{method: "POST", path: "/ingestFromURI", summary: "Load a file from S3 into an OFFLINE table", params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), out: change{}, handle: h.ingestFromURI},
 	}
 }
 
 // fileLoadOf reads table and options of a request.
-func (c *Controller) fileLoadOf(r *http.Request) (*pb.Table, *FileLoad, error) {
-	if c.cfg.BuildFile == nil {
+func (h *loadapiService) fileLoadOf(r *http.Request) (*pb.Table, *FileLoad, error) {
+	if h.Loads.BuildFile == nil {
 		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
 	q := r.URL.Query()
-	tab, err := offlineTable(c.State(), q.Get("tableNameWithType"))
+	tab, err := offlineTable(h.Cluster.State(), q.Get("tableNameWithType"))
 	if err != nil {
 		return nil, nil, err
 	}
@@ -105,9 +105,9 @@ func (l *FileLoad) options(values map[string]string) error {
 	return nil
 }
 
-func (c *Controller) ingestFromFile(r *http.Request) (any, error) {
+func (h *loadapiService) ingestFromFile(r *http.Request) (any, error) {
 	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
-	tab, load, err := c.fileLoadOf(r)
+	tab, load, err := h.fileLoadOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -122,7 +122,7 @@ func (c *Controller) ingestFromFile(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, invalid("the form has no file part: %v", err)
 	}
-	f, done, err := c.takeIn(r.Context(), part)
+	f, done, err := h.Loads.takeIn(r.Context(), part)
 	if err != nil {
 		return nil, err
 	}
@@ -135,24 +135,24 @@ func (c *Controller) ingestFromFile(r *http.Request) (any, error) {
 		}
 		defer os.Remove(load.Path)
 	}
-	return c.ingest(r, tab, load, fmt.Sprintf("file-%08x-%d", f.crc, f.size))
+	return h.ingest(r, tab, load, fmt.Sprintf("file-%08x-%d", f.crc, f.size))
 }
 
-func (c *Controller) ingestFromURI(r *http.Request) (any, error) {
-	tab, load, err := c.fileLoadOf(r)
+func (h *loadapiService) ingestFromURI(r *http.Request) (any, error) {
+	tab, load, err := h.fileLoadOf(r)
 	if err != nil {
 		return nil, err
 	}
 	if load.Path = r.URL.Query().Get("sourceURIStr"); !strings.HasPrefix(load.Path, "s3://") {
 		return nil, invalid("parameter sourceURIStr must be an s3:// URI, not %q: local files cannot be read through the API", load.Path)
 	}
-	return c.ingest(r, tab, load, "uri-"+newKey())
+	return h.ingest(r, tab, load, "uri-"+newKey())
 }
 
 // ingest builds a file's segments and commits them atomically. key makes retries idempotent.
-func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key string) (any, error) {
+func (h *loadapiService) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key string) (any, error) {
 	ctx := r.Context()
-	l, err := c.beginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
+	l, err := h.Loads.beginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
 	if err != nil {
 		return nil, err
 	}
@@ -161,10 +161,10 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 	}
 	if l.TableVersion > tab.Version { // The segments would lack a column that ALTER TABLE has just filled.
 		const reason = "the table was changed while the file was being received"
-		c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
+		h.Loads.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
 		return nil, conflict("%s: send the file again", reason)
 	}
-	l, names, unused, err := c.buildLoad(ctx, tab, l, load)
+	l, names, unused, err := h.Loads.buildLoad(ctx, tab, l, load)
 	if err != nil {
 		return nil, err
 	}
@@ -177,28 +177,28 @@ func (c *Controller) ingest(r *http.Request, tab *pb.Table, load *FileLoad, key 
 }
 
 // buildLoad builds the segments of an open load and commits it.
-func (c *Controller) buildLoad(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
-	if names, unused, err = c.stageBuilt(ctx, tab, l, load); err != nil {
-		c.abortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
+func (mgr *loadsService) buildLoad(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
+	if names, unused, err = mgr.stageBuilt(ctx, tab, l, load); err != nil {
+		mgr.abortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
 		return nil, nil, nil, err
 	}
-	if l, err = c.staged(l); err != nil {
+	if l, err = mgr.staged(l); err != nil {
 		return nil, nil, nil, err
 	}
-	l, err = c.commitLoad(ctx, l, uint64(len(names)), defaultCommitWait)
+	l, err = mgr.commitLoad(ctx, l, uint64(len(names)), defaultCommitWait)
 	return l, names, unused, err
 }
 
 // stageBuilt builds segments and stages them in an open load.
-func (c *Controller) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
-	if load.Dir, err = os.MkdirTemp(c.uploadDir(), "build-*"); err != nil {
+func (mgr *loadsService) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
+	if load.Dir, err = os.MkdirTemp(mgr.UploadDir, "build-*"); err != nil {
 		return nil, nil, err
 	}
 	defer os.RemoveAll(load.Dir)
-	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), api.SegmentFormat(c.State().Instances())
+	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), api.SegmentFormat(mgr.Cluster.State().Instances())
 	load.Emit = func(ctx context.Context, name, path string, crc uint32) error {
 		defer os.Remove(path)
-		f, err := c.cfg.TempFS.Open(path)
+		f, err := mgr.TempFS.Open(path)
 		if err != nil {
 			return err
 		}
@@ -207,10 +207,10 @@ func (c *Controller) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, 
 		if err != nil {
 			return err
 		}
-		_, err = c.stageFile(ctx, tab, l, name, &upload{file: f, path: path, size: size, crc: crc})
+		_, err = mgr.stageFile(ctx, tab, l, name, &upload{file: f, path: path, size: size, crc: crc})
 		return err
 	}
-	names, unused, err = c.cfg.BuildFile(ctx, load)
+	names, unused, err = mgr.BuildFile(ctx, load)
 	var ours *api.Error
 	switch {
 	case errors.As(err, &ours): // not caused by the file, so keep the status code

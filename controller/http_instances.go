@@ -11,28 +11,28 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-func (c *Controller) instanceRoutes() []route {
+func (h *placementapiService) instanceRoutes() []route {
 	state := [][2]string{{"state", "ONLINE or OFFLINE"}}
 	const one = "/instances/{instance}"
 	return []route{
-		{method: "GET", path: "/instances", summary: "List instance ids", out: instanceList{}, handle: c.listInstances},
-		{method: "GET", path: one, summary: "Get an instance", out: instanceDoc{}, handle: c.getInstance},
-		{method: "DELETE", path: one, summary: "Remove an instance that is down and holds no segments", out: change{}, handle: c.removeInstance},
-		{method: "GET", path: "/tenants", summary: "List tenants", out: tenantNames{}, handle: c.listTenants},
-		{method: "GET", path: "/brokers", summary: "List brokers by table and by tenant", params: state, out: brokerNamesBy{}, handle: c.allBrokers},
-		{method: "GET", path: "/brokers/tables", summary: "List brokers by table", params: state, out: map[string][]string{}, handle: c.brokersByTable},
-		{method: "GET", path: "/brokers/tables/{table}", summary: "List the brokers of a table", params: state, out: []string{}, handle: c.brokersOfTable},
-		{method: "GET", path: "/brokers/tenants", summary: "List brokers by tenant", params: state, out: map[string][]string{}, handle: c.brokersByTenant},
-		{method: "GET", path: "/brokers/tenants/{tenant}", summary: "List the brokers of a tenant", params: state, out: []string{}, handle: c.brokersOfTenant},
-		{method: "GET", path: "/v2/brokers", summary: "List brokers and their addresses by table and by tenant", params: state, out: brokersBy{}, handle: c.allBrokersV2},
-		{method: "GET", path: "/v2/brokers/tables", summary: "List brokers and their addresses by table", params: state, out: map[string][]broker{}, handle: c.brokersByTableV2},
-		{method: "GET", path: "/v2/brokers/tables/{table}", summary: "List the brokers of a table with their addresses", params: state, out: []broker{}, handle: c.brokersOfTableV2},
-		{method: "GET", path: "/v2/brokers/tenants", summary: "List brokers and their addresses by tenant", params: state, out: map[string][]broker{}, handle: c.brokersByTenantV2},
-		{method: "GET", path: "/v2/brokers/tenants/{tenant}", summary: "List the brokers of a tenant with their addresses", params: state, out: []broker{}, handle: c.brokersOfTenantV2},
+		{method: "GET", path: "/instances", summary: "List instance ids", out: instanceList{}, handle: h.listInstances},
+		{method: "GET", path: one, summary: "Get an instance", out: instanceDoc{}, handle: h.getInstance},
+		{method: "DELETE", path: one, summary: "Remove an instance that is down and holds no segments", out: change{}, handle: h.removeInstance},
+		{method: "GET", path: "/tenants", summary: "List tenants", out: tenantNames{}, handle: h.listTenants},
+		{method: "GET", path: "/brokers", summary: "List brokers by table and by tenant", params: state, out: brokerNamesBy{}, handle: h.allBrokers},
+		{method: "GET", path: "/brokers/tables", summary: "List brokers by table", params: state, out: map[string][]string{}, handle: h.brokersByTable},
+		{method: "GET", path: "/brokers/tables/{table}", summary: "List the brokers of a table", params: state, out: []string{}, handle: h.brokersOfTable},
+		{method: "GET", path: "/brokers/tenants", summary: "List brokers by tenant", params: state, out: map[string][]string{}, handle: h.brokersByTenant},
+		{method: "GET", path: "/brokers/tenants/{tenant}", summary: "List the brokers of a tenant", params: state, out: []string{}, handle: h.brokersOfTenant},
+		{method: "GET", path: "/v2/brokers", summary: "List brokers and their addresses by table and by tenant", params: state, out: brokersBy{}, handle: h.allBrokersV2},
+		{method: "GET", path: "/v2/brokers/tables", summary: "List brokers and their addresses by table", params: state, out: map[string][]broker{}, handle: h.brokersByTableV2},
+		{method: "GET", path: "/v2/brokers/tables/{table}", summary: "List the brokers of a table with their addresses", params: state, out: []broker{}, handle: h.brokersOfTableV2},
+		{method: "GET", path: "/v2/brokers/tenants", summary: "List brokers and their addresses by tenant", params: state, out: map[string][]broker{}, handle: h.brokersByTenantV2},
+		{method: "GET", path: "/v2/brokers/tenants/{tenant}", summary: "List the brokers of a tenant with their addresses", params: state, out: []broker{}, handle: h.brokersOfTenantV2},
 		{method: "GET", path: "/tables/livebrokers", summary: "List live brokers by table, with and without the type suffix", out: map[string][]broker{},
-			params: [][2]string{{"tables", "comma-separated list; default: all"}}, handle: c.liveBrokersByTable},
-		{method: "GET", path: "/tables/{table}/instances", summary: "List the brokers and servers of a table", params: [][2]string{{"type", "realtime or offline"}}, out: tableInstances{}, handle: c.tableInstances},
-		{method: "GET", path: "/liveinstances", summary: "List the ids of live instances", out: instanceIDs{}, handle: c.liveInstances},
+			params: [][2]string{{"tables", "comma-separated list; default: all"}}, handle: h.liveBrokersByTable},
+		{method: "GET", path: "/tables/{table}/instances", summary: "List the brokers and servers of a table", params: [][2]string{{"type", "realtime or offline"}}, out: tableInstances{}, handle: h.tableInstances},
+		{method: "GET", path: "/liveinstances", summary: "List the ids of live instances", out: instanceIDs{}, handle: h.liveInstances},
 	}
 }
 
@@ -40,17 +40,17 @@ type instanceList struct {
 	Instances []string `json:"instances"`
 }
 
-func (c *Controller) listInstances(*http.Request) (any, error) {
+func (h *placementapiService) listInstances(*http.Request) (any, error) {
 	ids := []string{}
-	for in := range c.State().Instances() {
+	for in := range h.Cluster.State().Instances() {
 		ids = append(ids, in.Id)
 	}
 	return instanceList{ids}, nil
 }
 
-func (c *Controller) instance(r *http.Request) (*pb.Instance, error) {
+func (h *placementapiService) instance(r *http.Request) (*pb.Instance, error) {
 	id := r.PathValue("instance")
-	in := c.State().Instance(id)
+	in := h.Cluster.State().Instance(id)
 	if in == nil {
 		return nil, notFound("instance %q does not exist", id)
 	}
@@ -77,12 +77,12 @@ type instanceDoc struct {
 	Draining         bool               `json:"draining"` // its segments are being moved away
 }
 
-func (c *Controller) getInstance(r *http.Request) (any, error) {
-	in, err := c.instance(r)
+func (h *placementapiService) getInstance(r *http.Request) (any, error) {
+	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
-	seen := c.observed(r.Context())[in.Id]
+	seen := h.Liveness.observed(r.Context())[in.Id]
 	_, grpcPort := splitAddr(in.GrpcAddr)
 	_, adminPort := splitAddr(in.HttpAddr)
 	return instanceDoc{
@@ -121,8 +121,8 @@ type tenantNames struct {
 	Brokers []string `json:"BROKER_TENANTS"`
 }
 
-func (c *Controller) listTenants(*http.Request) (any, error) {
-	return tenantNames{tenants(c.State(), pb.Role_ROLE_SERVER), tenants(c.State(), pb.Role_ROLE_BROKER)}, nil
+func (h *placementapiService) listTenants(*http.Request) (any, error) {
+	return tenantNames{tenants(h.Cluster.State(), pb.Role_ROLE_SERVER), tenants(h.Cluster.State(), pb.Role_ROLE_BROKER)}, nil
 }
 
 // broker is a broker's address in Pinot's format.
@@ -134,11 +134,11 @@ type broker struct {
 
 // brokersOf returns the brokers of a tenant in the state that the request asks
 // for: ONLINE, OFFLINE, or any.
-func (c *Controller) brokersOf(r *http.Request, tenant string) []broker {
+func (rs *resolveService) brokersOf(r *http.Request, tenant string) []broker {
 	want := r.URL.Query().Get("state")
-	observed := c.observed(r.Context())
+	observed := rs.Liveness.observed(r.Context())
 	out := []broker{}
-	for in := range c.State().Instances() {
+	for in := range rs.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_BROKER || !assign.Carries(in, assign.BrokerTag(tenant)) {
 			continue
 		}
@@ -158,21 +158,21 @@ func brokerNames(list []broker) []string {
 	return out
 }
 
-func (c *Controller) byTable(r *http.Request) map[string][]broker {
+func (h *placementapiService) byTable(r *http.Request) map[string][]broker {
 	out := map[string][]broker{}
-	for t := range c.State().Tables() {
-		out[t.Name] = c.brokersOf(r, api.BrokerTenant(t))
+	for t := range h.Cluster.State().Tables() {
+		out[t.Name] = h.Resolve.brokersOf(r, api.BrokerTenant(t))
 	}
-	for name, tenant := range c.logicalTenants() {
-		out[name] = c.brokersOf(r, tenant)
+	for name, tenant := range h.logicalTenants() {
+		out[name] = h.Resolve.brokersOf(r, tenant)
 	}
 	return out
 }
 
-func (c *Controller) byTenant(r *http.Request) map[string][]broker {
+func (h *placementapiService) byTenant(r *http.Request) map[string][]broker {
 	out := map[string][]broker{}
-	for _, t := range tenants(c.State(), pb.Role_ROLE_BROKER) {
-		out[t] = c.brokersOf(r, t)
+	for _, t := range tenants(h.Cluster.State(), pb.Role_ROLE_BROKER) {
+		out[t] = h.Resolve.brokersOf(r, t)
 	}
 	return out
 }
@@ -195,56 +195,64 @@ type brokersBy struct {
 	Tenants map[string][]broker `json:"tenants"`
 }
 
-func (c *Controller) allBrokers(r *http.Request) (any, error) {
-	return brokerNamesBy{named(c.byTable(r)), named(c.byTenant(r))}, nil
+func (h *placementapiService) allBrokers(r *http.Request) (any, error) {
+	return brokerNamesBy{named(h.byTable(r)), named(h.byTenant(r))}, nil
 }
 
-func (c *Controller) brokersByTable(r *http.Request) (any, error)  { return named(c.byTable(r)), nil }
-func (c *Controller) brokersByTenant(r *http.Request) (any, error) { return named(c.byTenant(r)), nil }
-
-func (c *Controller) allBrokersV2(r *http.Request) (any, error) {
-	return brokersBy{c.byTable(r), c.byTenant(r)}, nil
+func (h *placementapiService) brokersByTable(r *http.Request) (any, error) {
+	return named(h.byTable(r)), nil
+}
+func (h *placementapiService) brokersByTenant(r *http.Request) (any, error) {
+	return named(h.byTenant(r)), nil
 }
 
-func (c *Controller) brokersByTableV2(r *http.Request) (any, error)  { return c.byTable(r), nil }
-func (c *Controller) brokersByTenantV2(r *http.Request) (any, error) { return c.byTenant(r), nil }
+func (h *placementapiService) allBrokersV2(r *http.Request) (any, error) {
+	return brokersBy{h.byTable(r), h.byTenant(r)}, nil
+}
 
-func (c *Controller) brokersOfTableV2(r *http.Request) (any, error) {
-	t, err := c.table(r)
+func (h *placementapiService) brokersByTableV2(r *http.Request) (any, error) {
+	return h.byTable(r), nil
+}
+func (h *placementapiService) brokersByTenantV2(r *http.Request) (any, error) {
+	return h.byTenant(r), nil
+}
+
+func (h *placementapiService) brokersOfTableV2(r *http.Request) (any, error) {
+	t, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.brokersOf(r, api.BrokerTenant(t)), nil
+	return h.Resolve.brokersOf(r, api.BrokerTenant(t)), nil
 }
 
-func (c *Controller) brokersOfTable(r *http.Request) (any, error) {
-	t, err := c.table(r)
+func (h *placementapiService) brokersOfTable(r *http.Request) (any, error) {
+	t, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	return brokerNames(c.brokersOf(r, api.BrokerTenant(t))), nil
+	return brokerNames(h.Resolve.brokersOf(r, api.BrokerTenant(t))), nil
 }
 
-func (c *Controller) tenant(r *http.Request) (string, error) {
+func (h *placementapiService) tenant(r *http.Request) (string, error) {
 	t := r.PathValue("tenant")
-	if known := tenants(c.State(), pb.Role_ROLE_BROKER); !slices.Contains(known, t) {
+	if known := tenants(h.Cluster.State(), pb.Role_ROLE_BROKER); !slices.Contains(known, t) {
 		return "", notFound("broker tenant %q does not exist%s", t, didYouMean(t, known))
 	}
 	return t, nil
 }
 
-func (c *Controller) brokersOfTenant(r *http.Request) (any, error) {
-	t, err := c.tenant(r)
+func (h *placementapiService) brokersOfTenant(r *http.Request) (any, error) {
+	t, err := h.tenant(r)
 	if err != nil {
 		return nil, err
 	}
-	return brokerNames(c.brokersOf(r, t)), nil
+	return brokerNames(h.Resolve.brokersOf(r, t)), nil
 }
 
-func (c *Controller) brokersOfTenantV2(r *http.Request) (any, error) {
-	t, err := c.tenant(r)
+func (h *placementapiService) brokersOfTenantV2(r *http.Request) (any, error) {
+	t, err := h.tenant(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.brokersOf(r, t), nil
+	return h.Resolve.brokersOf(r, t), nil
 }

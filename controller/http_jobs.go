@@ -12,16 +12,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-func (c *Controller) jobRoutes() []route {
+func (h *taskapiService) jobRoutes() []route {
 	const one = "/v1/jobs/{job}"
 	filter := [][2]string{{"table", "filter by table"}, {"kind", "job type, such as rebalance"}, {"status", "RUNNING, PAUSED, DONE, FAILED or CANCELLED"}}
 	reason := [][2]string{{"reason", "reason, stored with the job"}}
 	return []route{
-		{method: "GET", path: "/v1/jobs", summary: "List long-running jobs and their status, newest first", params: filter, out: jobList{}, handle: c.listJobs},
-		{method: "GET", path: one, summary: "Get a job and its progress", out: jobInfo{}, handle: c.getJob},
-		{method: "POST", path: one + "/pause", summary: "Pause a job after its current step", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_PAUSED)},
-		{method: "POST", path: one + "/resume", summary: "Resume a paused job", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_RUNNING)},
-		{method: "POST", path: one + "/cancel", summary: "Cancel a job", params: reason, out: jobInfo{}, handle: c.steering(pb.JobStatus_JOB_CANCELLED)},
+		{method: "GET", path: "/v1/jobs", summary: "List long-running jobs and their status, newest first", params: filter, out: jobList{}, handle: h.listJobs},
+		{method: "GET", path: one, summary: "Get a job and its progress", out: jobInfo{}, handle: h.getJob},
+		{method: "POST", path: one + "/pause", summary: "Pause a job after its current step", params: reason, out: jobInfo{}, handle: h.steering(pb.JobStatus_JOB_PAUSED)},
+		{method: "POST", path: one + "/resume", summary: "Resume a paused job", params: reason, out: jobInfo{}, handle: h.steering(pb.JobStatus_JOB_RUNNING)},
+		{method: "POST", path: one + "/cancel", summary: "Cancel a job", params: reason, out: jobInfo{}, handle: h.steering(pb.JobStatus_JOB_CANCELLED)},
 	}
 }
 
@@ -56,62 +56,62 @@ func jobInfoOf(j *pb.Job) jobInfo {
 }
 
 // seesJobValues reports whether the caller may see the parameters and errors of a job.
-func (c *Controller) seesJobValues(r *http.Request, j *pb.Job) bool {
+func (h *taskapiService) seesJobValues(r *http.Request, j *pb.Job) bool {
 	if !api.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
 		return true
 	}
-	table, ok := protected(c.State(), c.State().Table(j.TableId).GetName())
-	return ok && c.rights(r.Context()).ReadsWholly(table)
+	table, ok := protected(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())
+	return ok && h.Authz.rights(r.Context()).ReadsWholly(table)
 }
 
 // shownJob is jobInfoOf for a job that the caller may not have started.
-func (c *Controller) shownJob(r *http.Request, j *pb.Job) jobInfo {
+func (h *taskapiService) shownJob(r *http.Request, j *pb.Job) jobInfo {
 	info := jobInfoOf(j)
-	if !c.seesJobValues(r, j) {
+	if !h.seesJobValues(r, j) {
 		info.Parameters, info.Error = nil, ""
 	}
 	return info
 }
 
-func (c *Controller) listJobs(r *http.Request) (any, error) {
+func (h *taskapiService) listJobs(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	var table uint32
 	if name := q.Get("table"); name != "" {
 		r.SetPathValue("table", name)
-		tab, err := c.table(r)
+		tab, err := h.Resolve.table(r)
 		if err != nil {
 			return nil, err
 		}
 		table = tab.Id
 	}
 	out := []jobInfo{}
-	for j := range c.State().Jobs() {
+	for j := range h.Cluster.State().Jobs() {
 		if table != 0 && j.TableId != table || q.Get("kind") != "" && q.Get("kind") != j.Kind ||
 			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), state.JobStatusName(j.Status)) {
 			continue
 		}
-		out = append(out, c.shownJob(r, j))
+		out = append(out, h.shownJob(r, j))
 	}
 	slices.Reverse(out)
 	return jobList{out}, nil
 }
 
-func (c *Controller) getJob(r *http.Request) (any, error) {
+func (h *taskapiService) getJob(r *http.Request) (any, error) {
 	id := r.PathValue("job")
-	j := c.State().Job(id)
+	j := h.Cluster.State().Job(id)
 	if j == nil {
 		return nil, notFound("job %q does not exist", id)
 	}
-	return c.shownJob(r, j), nil
+	return h.shownJob(r, j), nil
 }
 
 // steering returns a handler that pauses, resumes or cancels a job.
-func (c *Controller) steering(to pb.JobStatus) func(*http.Request) (any, error) {
+func (h *taskapiService) steering(to pb.JobStatus) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		j, err := c.steerJob(r.Context(), r.PathValue("job"), to, r.URL.Query().Get("reason"))
+		j, err := h.Jobs.steerJob(r.Context(), r.PathValue("job"), to, r.URL.Query().Get("reason"))
 		if err != nil {
 			return nil, err
 		}
-		return c.shownJob(r, j), nil
+		return h.shownJob(r, j), nil
 	}
 }

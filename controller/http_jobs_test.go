@@ -34,8 +34,8 @@ func testJobsAreCarriedOut(t *testing.T) {
 		}
 		return next, nil
 	}
-	n.registerStep("count", count)
-	job, err := n.beginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
+	n.jobs.registerStep("count", count)
+	job, err := n.jobs.beginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
 	if err != nil {
 		t.Fatal(err)
 	}

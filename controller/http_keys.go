@@ -18,14 +18,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) keyRoutes() []route {
+func (h *tableapiService) keyRoutes() []route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	return []route{
-		{method: "GET", path: "/v1/keys", summary: "List table encryption keys and their status", out: keyList{}, handle: c.getKeys},
+		{method: "GET", path: "/v1/keys", summary: "List table encryption keys and their status", out: keyList{}, handle: h.getKeys},
 		{method: "POST", path: "/v1/keys/check", summary: "Check the encryption keys now, and lock or unlock tables accordingly", needs: access.Keys,
-			out: keyList{}, handle: c.postKeyCheck},
+			out: keyList{}, handle: h.postKeyCheck},
 		{method: "PUT", path: "/v1/tables/{table}/key", summary: "Change a table's encryption key and start re-encrypting its segments", params: typ,
-			needs: access.Keys, in: keyChange{}, out: change{}, handle: c.forTable(c.putTableKey)},
+			needs: access.Keys, in: keyChange{}, out: change{}, handle: h.Resolve.forTable(h.putTableKey)},
 	}
 }
 
@@ -65,15 +65,15 @@ type keyChange struct {
 	KMSKeyID *string `json:"kmsKeyId,omitempty"`
 }
 
-func (c *Controller) getKeys(r *http.Request) (any, error) {
-	st, tables := c.surveyKeys(r.Context(), 2*c.cfg.KeyCheck)
+func (h *tableapiService) getKeys(r *http.Request) (any, error) {
+	st, tables := h.Encryption.surveyKeys(r.Context(), 2*h.KeyCheck)
 	open := map[uint32]string{}
 	for job := range st.Jobs() {
 		if job.Kind == schema.TaskReencrypt && state.JobOpen(job) {
 			open[job.TableId] = job.Id
 		}
 	}
-	out, uses := keyList{ClusterKey: c.cfg.Keys.ClusterKey(), Keys: []keyInfo{}}, map[string][]keyTableInfo{}
+	out, uses := keyList{ClusterKey: h.Keys.ClusterKey(), Keys: []keyInfo{}}, map[string][]keyTableInfo{}
 	if out.ClusterKey != "" {
 		uses[out.ClusterKey] = []keyTableInfo{}
 	}
@@ -85,7 +85,7 @@ func (c *Controller) getKeys(r *http.Request) (any, error) {
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(uses)) {
-		s := c.keyStatus(key)
+		s := h.Encryption.keyStatus(key)
 		info := keyInfo{Key: key, State: cmp.Or(string(s.State), "UNKNOWN"), Since: millisOrZero(s.Since), Checked: millisOrZero(s.Checked), Tables: uses[key]}
 		if s.Err != nil {
 			info.Error = s.Err.Error()
@@ -103,16 +103,16 @@ func millisOrZero(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-func (c *Controller) postKeyCheck(r *http.Request) (any, error) {
-	if err := c.followKeys(r.Context()); err != nil {
+func (h *tableapiService) postKeyCheck(r *http.Request) (any, error) {
+	if err := h.Encryption.followKeys(r.Context()); err != nil {
 		return nil, err
 	}
-	return c.getKeys(r)
+	return h.getKeys(r)
 }
 
 // putTableKey changes only the encryption config, so that key administrators need no other
 // privilege on the table.
-func (c *Controller) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
+func (h *tableapiService) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -121,26 +121,26 @@ func (c *Controller) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	if err := dashboard.Decode(body, &e); err != nil {
 		return nil, invalid("%v", err)
 	}
-	if err := c.changeKey(r.Context(), tab, e, requester(r)); err != nil {
+	if err := h.Tables.changeKey(r.Context(), tab, e, requester(r)); err != nil {
 		return nil, err
 	}
-	return changed("New segments of table "+typedName(tab)+" use the new key; "+c.beginReencrypt(r, tab.Id), nil), nil
+	return changed("New segments of table "+typedName(tab)+" use the new key; "+h.beginReencrypt(r, tab.Id), nil), nil
 }
 
 // changeKey patches a table's encryptionConfig. by names the requester in the log.
-func (c *Controller) changeKey(ctx context.Context, tab *pb.Table, e keyChange, by string) error {
+func (mgr *tablesService) changeKey(ctx context.Context, tab *pb.Table, e keyChange, by string) error {
 	config, err := withEncryption(tab.ConfigJson, e)
 	if err != nil {
 		return err
 	}
-	d, err := c.readTable(config, tab.SchemaJson)
+	d, err := mgr.readTable(config, tab.SchemaJson)
 	if err != nil || d.config.Encryption == api.Encryption(tab.ConfigJson) {
 		return err
 	}
-	if err := c.updateTable(ctx, tab, d); err != nil {
+	if err := mgr.updateTable(ctx, tab, d); err != nil {
 		return err
 	}
-	c.log.Info("table encryption key changed", "table", tab.Name, "by", by)
+	mgr.Log.Info("table encryption key changed", "table", tab.Name, "by", by)
 	return nil
 }
 
@@ -171,19 +171,19 @@ func withEncryption(config []byte, e keyChange) ([]byte, error) {
 }
 
 // beginReencrypt starts re-encryption if it is needed, and describes the outcome.
-func (c *Controller) beginReencrypt(r *http.Request, id uint32) string {
-	st := c.State()
+func (h *tableapiService) beginReencrypt(r *http.Request, id uint32) string {
+	st := h.Cluster.State()
 	def, err := api.DecodeTable(st.Table(id))
 	var job *pb.Job
 	if err == nil {
-		scope := &tasks.Scope{State: st, Now: c.cfg.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], ByHand: true}
+		scope := &tasks.Scope{State: st, Now: h.Now(), Table: st.Table(id), Def: def, Settings: def.Config.Tasks[schema.TaskReencrypt], ByHand: true}
 		job, err = tasks.Make(tasks.ByName(schema.TaskReencrypt), scope, requester(r))
 	}
 	if err == nil && job == nil {
 		return "no existing segments need to be re-encrypted now"
 	}
 	if err == nil {
-		job, err = c.beginJob(r.Context(), job)
+		job, err = h.Jobs.beginJob(r.Context(), job)
 	}
 	if err != nil {
 		return "existing segments have not been re-encrypted: " + oneLine(err)

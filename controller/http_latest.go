@@ -17,7 +17,7 @@ const (
 func (a *httpAPI) latest(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(latestHeader) == latestValue {
-			if err := a.c.catchUp(r.Context()); err != nil {
+			if err := a.srv.Cluster.catchUp(r.Context()); err != nil {
 				writeError(w, err)
 				return
 			}
@@ -33,10 +33,10 @@ const informedTime = time.Second
 // proceeds: it either fails by itself or repairs the cluster.
 func (a *httpAPI) informed(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c := a.c; c.node != nil && !c.leads() {
+		if srv := a.srv; srv.Cluster.node != nil && !srv.Cluster.leads() {
 			ctx, cancel := context.WithTimeout(r.Context(), informedTime)
-			if index, err := c.LatestIndex(ctx); err == nil {
-				c.node.WaitIndex(ctx, index) // best effort
+			if index, err := srv.Cluster.LatestIndex(ctx); err == nil {
+				srv.Cluster.node.WaitIndex(ctx, index) // best effort
 			}
 			cancel()
 		}

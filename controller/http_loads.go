@@ -17,23 +17,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (c *Controller) loadRoutes() []route {
+func (h *loadapiService) loadRoutes() []route {
 	const table = "/v1/tables/{table}"
 	const loads, one = table + "/loads", table + "/loads/{load}"
 	return []route{
-		{method: "GET", path: table + "/definition", summary: "Get a table definition with its versions and column ids", out: json.RawMessage{}, handle: c.tableDefinition},
-		{method: "GET", path: loads, summary: "List the batch loads of a table", out: loadList{}, handle: c.listLoads},
-		{method: "POST", path: loads, summary: "Start a batch load, or return the existing load with the same key", in: beginRequest{}, out: loadInfo{}, handle: c.postLoad},
-		{method: "POST", path: table + "/loadedFiles", summary: "Check which files have already been loaded into a table", in: fileList{}, out: knownFiles{}, handle: c.loadedFiles},
-		{method: "GET", path: one, summary: "Get a batch load and its segments", out: loadInfo{}, handle: c.getLoad},
+		{method: "GET", path: table + "/definition", summary: "Get a table definition with its versions and column ids", out: json.RawMessage{}, handle: h.tableDefinition},
+		{method: "GET", path: loads, summary: "List the batch loads of a table", out: loadList{}, handle: h.listLoads},
+		{method: "POST", path: loads, summary: "Start a batch load, or return the existing load with the same key", in: beginRequest{}, out: loadInfo{}, handle: h.postLoad},
+		{method: "POST", path: table + "/loadedFiles", summary: "Check which files have already been loaded into a table", in: fileList{}, out: knownFiles{}, handle: h.loadedFiles},
+		{method: "GET", path: one, summary: "Get a batch load and its segments", out: loadInfo{}, handle: h.getLoad},
 		{method: "PUT", path: one + "/segments/{segment}", summary: "Stage a segment: servers load it, but it is not yet visible to queries", file: true,
-			params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, out: stagedSegment{}, handle: c.putStaged},
+			params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, out: stagedSegment{}, handle: h.putStaged},
 		{method: "POST", path: one + "/commit", summary: "Commit a batch load, making all staged segments visible atomically",
 			params: [][2]string{
 				{"segments", "expected number of segments; the commit fails if a different number is staged"},
-				{"timeout", "how long to wait for the servers to load them, such as 30s"}}, out: loadInfo{}, handle: c.postCommit},
+				{"timeout", "how long to wait for the servers to load them, such as 30s"}}, out: loadInfo{}, handle: h.postCommit},
 		{method: "DELETE", path: one, summary: "Abort a batch load and discard its segments",
-			params: [][2]string{{"reason", "reason, stored with the load"}}, out: loadInfo{}, handle: c.deleteLoad},
+			params: [][2]string{{"reason", "reason, stored with the load"}}, out: loadInfo{}, handle: h.deleteLoad},
 	}
 }
 
@@ -93,11 +93,11 @@ func stagedOf(s *pb.Segment) stagedSegment {
 }
 
 // tableDefinition returns the pb.Table that a client needs to build segments.
-func (c *Controller) tableDefinition(r *http.Request) (any, error) {
-	if err := c.catchUp(r.Context()); err != nil { // clients must not build from a stale definition
+func (h *loadapiService) tableDefinition(r *http.Request) (any, error) {
+	if err := h.Cluster.catchUp(r.Context()); err != nil { // clients must not build from a stale definition
 		return nil, err
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -110,13 +110,13 @@ type loadList struct {
 	Loads []loadInfo `json:"loads"`
 }
 
-func (c *Controller) listLoads(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *loadapiService) listLoads(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	out := []loadInfo{}
-	for l := range c.State().TableLoads(tab.Id) {
+	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		out = append(out, loadInfoOf(tab, l))
 	}
 	return loadList{tab.Name, out}, nil
@@ -156,11 +156,11 @@ type knownFiles struct {
 	Loads []loadInfo `json:"loads"`
 }
 
-func (c *Controller) loadedFiles(r *http.Request) (any, error) {
-	if err := c.catchUp(r.Context()); err != nil {
+func (h *loadapiService) loadedFiles(r *http.Request) (any, error) {
+	if err := h.Cluster.catchUp(r.Context()); err != nil {
 		return nil, err
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -178,18 +178,18 @@ func (c *Controller) loadedFiles(r *http.Request) (any, error) {
 	}
 	words := [...]string{state.FileNew: "new", state.FileLoaded: "loaded", state.FileChanged: "changed"}
 	states, loads, seen := make([]string, 0, len(req.Files)), []loadInfo{}, map[uint64]bool{}
-	for _, f := range c.State().LoadedFiles(tab.Id, hashes) {
+	for _, f := range h.Cluster.State().LoadedFiles(tab.Id, hashes) {
 		states = append(states, words[f.State])
 		if f.State == state.FileLoaded && !seen[f.Load] {
 			seen[f.Load] = true
-			loads = append(loads, loadInfoOf(tab, c.State().Load(f.Load)))
+			loads = append(loads, loadInfoOf(tab, h.Cluster.State().Load(f.Load)))
 		}
 	}
 	return knownFiles{states, loads}, nil
 }
 
-func (c *Controller) postLoad(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *loadapiService) postLoad(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -205,11 +205,11 @@ func (c *Controller) postLoad(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := c.beginLoad(r.Context(), b)
+	l, err := h.Loads.beginLoad(r.Context(), b)
 	if err != nil {
 		return nil, err
 	}
-	return c.withStaged(tab, l), nil
+	return h.withStaged(tab, l), nil
 }
 
 // command turns a request into the command to begin a load.
@@ -240,8 +240,8 @@ func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
 }
 
 // load returns the load that a request names.
-func (c *Controller) load(r *http.Request) (*pb.Table, *pb.Load, error) {
-	list, err := c.tables(r)
+func (h *loadapiService) load(r *http.Request) (*pb.Table, *pb.Load, error) {
+	list, err := h.Resolve.tables(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -249,12 +249,12 @@ func (c *Controller) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 	if err != nil {
 		return nil, nil, invalid("load id must be a number, not %q", r.PathValue("load"))
 	}
-	l := c.State().Load(id)
+	l := h.Cluster.State().Load(id)
 	if l == nil { // this follower may be stale
-		if err := c.catchUp(r.Context()); err != nil {
+		if err := h.Cluster.catchUp(r.Context()); err != nil {
 			return nil, nil, err
 		}
-		l = c.State().Load(id)
+		l = h.Cluster.State().Load(id)
 	}
 	for _, tab := range list {
 		if l != nil && l.TableId == tab.Id {
@@ -265,31 +265,31 @@ func (c *Controller) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 }
 
 // withStaged shows a load with its segments.
-func (c *Controller) withStaged(tab *pb.Table, l *pb.Load) loadInfo {
+func (h *loadapiService) withStaged(tab *pb.Table, l *pb.Load) loadInfo {
 	info := loadInfoOf(tab, l)
-	info.Format = api.SegmentFormat(c.State().Instances())
-	for seg := range c.State().LoadSegments(l) {
+	info.Format = api.SegmentFormat(h.Cluster.State().Instances())
+	for seg := range h.Cluster.State().LoadSegments(l) {
 		info.Staged = append(info.Staged, stagedOf(seg))
 	}
 	return info
 }
 
-func (c *Controller) getLoad(r *http.Request) (any, error) {
-	tab, l, err := c.load(r)
+func (h *loadapiService) getLoad(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
 	}
-	out := c.withStaged(tab, l)
+	out := h.withStaged(tab, l)
 	if l.Status == pb.LoadStatus_LOAD_OPEN {
-		out.Waiting = c.waitingFor(r.Context(), l)
+		out.Waiting = h.Loads.waitingFor(r.Context(), l)
 	}
 	return out, nil
 }
 
-func (c *Controller) putStaged(r *http.Request) (any, error) {
+func (h *loadapiService) putStaged(r *http.Request) (any, error) {
 	// Drain the body on errors, so that a client that is still sending receives the response.
 	defer io.Copy(io.Discard, r.Body)
-	tab, l, err := c.load(r)
+	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +302,7 @@ func (c *Controller) putStaged(r *http.Request) (any, error) {
 		sum := uint32(n)
 		crc = &sum
 	}
-	seg, err := c.stage(r.Context(), tab, l, r.PathValue("segment"), crc, r.Body)
+	seg, err := h.Loads.stage(r.Context(), tab, l, r.PathValue("segment"), crc, r.Body)
 	if err != nil {
 		return nil, err
 	}
@@ -315,8 +315,8 @@ const (
 	maxCommitWait     = 10 * time.Minute
 )
 
-func (c *Controller) postCommit(r *http.Request) (any, error) {
-	tab, l, err := c.load(r)
+func (h *loadapiService) postCommit(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
 	}
@@ -330,15 +330,15 @@ func (c *Controller) postCommit(r *http.Request) (any, error) {
 			return nil, invalid("parameter timeout must be a duration up to %v, not %q", maxCommitWait, text)
 		}
 	}
-	l, err = c.commitLoad(r.Context(), l, segments, wait)
+	l, err = h.Loads.commitLoad(r.Context(), l, segments, wait)
 	if err != nil {
 		return nil, err
 	}
 	return loadInfoOf(tab, l), nil
 }
 
-func (c *Controller) deleteLoad(r *http.Request) (any, error) {
-	tab, l, err := c.load(r)
+func (h *loadapiService) deleteLoad(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
 	}
@@ -346,7 +346,7 @@ func (c *Controller) deleteLoad(r *http.Request) (any, error) {
 	if reason == "" {
 		reason = "aborted manually"
 	}
-	if l, err = c.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
+	if l, err = h.Loads.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
 		return nil, err
 	}
 	return loadInfoOf(tab, l), nil

@@ -9,21 +9,21 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) logicalRoutes() []route {
+func (h *tableapiService) logicalRoutes() []route {
 	const all, one = "/logicalTables", "/logicalTables/{logicalTable}"
 	doc := schema.LogicalTable{}
 	return []route{
-		{method: "GET", path: all, summary: "List logical tables", out: []string{}, handle: c.listLogical},
-		{method: "POST", path: all, summary: "Create a logical table over several tables, using the schema of the same name", in: doc, out: change{}, handle: c.postLogical},
-		{method: "GET", path: one, summary: "Get the config of a logical table", out: doc, handle: c.getLogical},
-		{method: "PUT", path: one, summary: "Atomically change the physical tables of a logical table", in: doc, out: change{}, handle: c.putLogical},
-		{method: "DELETE", path: one, summary: "Delete a logical table, keeping its physical tables and schema", out: change{}, handle: c.deleteLogical},
+		{method: "GET", path: all, summary: "List logical tables", out: []string{}, handle: h.listLogical},
+		{method: "POST", path: all, summary: "Create a logical table over several tables, using the schema of the same name", in: doc, out: change{}, handle: h.postLogical},
+		{method: "GET", path: one, summary: "Get the config of a logical table", out: doc, handle: h.getLogical},
+		{method: "PUT", path: one, summary: "Atomically change the physical tables of a logical table", in: doc, out: change{}, handle: h.putLogical},
+		{method: "DELETE", path: one, summary: "Delete a logical table, keeping its physical tables and schema", out: change{}, handle: h.deleteLogical},
 	}
 }
 
-func (c *Controller) listLogical(*http.Request) (any, error) {
+func (h *tableapiService) listLogical(*http.Request) (any, error) {
 	names := []string{}
-	for _, t := range logicalTables(c.State()) {
+	for _, t := range logicalTables(h.Cluster.State()) {
 		names = append(names, t.config.Name)
 	}
 	slices.Sort(names)
@@ -31,36 +31,36 @@ func (c *Controller) listLogical(*http.Request) (any, error) {
 }
 
 // logical returns the logical table that a request names.
-func (c *Controller) logical(r *http.Request) (*logicalTable, error) {
+func (h *tableapiService) logical(r *http.Request) (*logicalTable, error) {
 	name := r.PathValue("logicalTable")
-	if t := logicalNamed(c.State(), name); t != nil {
+	if t := logicalNamed(h.Cluster.State(), name); t != nil {
 		return t, nil
 	}
 	return nil, notFound("logical table %q does not exist", name)
 }
 
-func (c *Controller) getLogical(r *http.Request) (any, error) {
-	t, err := c.logical(r)
+func (h *tableapiService) getLogical(r *http.Request) (any, error) {
+	t, err := h.logical(r)
 	if err != nil {
 		return nil, err
 	}
 	return *t.config, nil
 }
 
-func (c *Controller) postLogical(r *http.Request) (any, error) {
-	return c.writeLogical(r, nil, "added")
+func (h *tableapiService) postLogical(r *http.Request) (any, error) {
+	return h.writeLogical(r, nil, "added")
 }
 
-func (c *Controller) putLogical(r *http.Request) (any, error) {
-	old, err := c.logical(r)
+func (h *tableapiService) putLogical(r *http.Request) (any, error) {
+	old, err := h.logical(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.writeLogical(r, old, "updated")
+	return h.writeLogical(r, old, "updated")
 }
 
 // writeLogical creates a logical table, or replaces old if it is not nil.
-func (c *Controller) writeLogical(r *http.Request, old *logicalTable, done string) (any, error) {
+func (h *tableapiService) writeLogical(r *http.Request, old *logicalTable, done string) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (c *Controller) writeLogical(r *http.Request, old *logicalTable, done strin
 	if err != nil {
 		return nil, invalid("logical table: %s", oneLine(err))
 	}
-	stored := c.State().Schema(config.Name)
+	stored := h.Cluster.State().Schema(config.Name)
 	switch {
 	case old != nil && config.Name != old.config.Name:
 		return nil, invalid("tableName %q differs from the name %q in the path", config.Name, old.config.Name)
@@ -80,24 +80,24 @@ func (c *Controller) writeLogical(r *http.Request, old *logicalTable, done strin
 	if err != nil {
 		return nil, err
 	}
-	cmd, err := c.defineLogical(r.Context(), config, d.schema, old)
+	cmd, err := h.Tables.defineLogical(r.Context(), config, d.schema, old)
 	if err != nil {
 		return nil, err
 	}
 	cmd.Key = newKey()
-	if _, err := c.propose(r.Context(), cmd); err != nil {
+	if _, err := h.Cluster.propose(r.Context(), cmd); err != nil {
 		return nil, err
 	}
 	return changed(config.Name+" logical table successfully "+done+".", warnings), nil
 }
 
-func (c *Controller) deleteLogical(r *http.Request) (any, error) {
-	t, err := c.logical(r)
+func (h *tableapiService) deleteLogical(r *http.Request) (any, error) {
+	t, err := h.logical(r)
 	if err == nil {
-		err = c.ownsLogical(r.Context(), t)
+		err = h.Tables.ownsLogical(r.Context(), t)
 	}
 	if err == nil {
-		_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: t.object.Id}}})
+		_, err = h.Cluster.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: t.object.Id}}})
 	}
 	if err != nil {
 		return nil, err
@@ -107,8 +107,8 @@ func (c *Controller) deleteLogical(r *http.Request) (any, error) {
 
 // logicalTenants returns the broker tenant of each logical table. Clients look up brokers by the
 // table names in a query.
-func (c *Controller) logicalTenants() map[string]string {
-	out, st := map[string]string{}, c.State()
+func (h *placementapiService) logicalTenants() map[string]string {
+	out, st := map[string]string{}, h.Cluster.State()
 	for _, t := range logicalTables(st) {
 		for _, id := range t.object.Uses {
 			if tab := st.Table(id); tab != nil {

@@ -15,19 +15,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (c *Controller) partsRoutes() []route {
+func (h *placementapiService) partsRoutes() []route {
 	const one = "/tables/{table}"
 	class := [][2]string{{"type", "CONSUMING, COMPLETED, OFFLINE or the name of a tier"}}
 	return []route{
-		{method: "GET", path: one + "/instancePartitions", summary: "List servers by partition and replica group", params: class, out: map[string]pinotParts{}, handle: c.getParts},
-		{method: "PUT", path: one + "/instancePartitions", summary: "Assign servers to replica groups manually", params: class, body: true, out: map[string]pinotParts{}, handle: c.putParts},
-		{method: "DELETE", path: one + "/instancePartitions", summary: "Return to automatic assignment of servers", params: class, out: change{}, handle: c.deleteParts},
+		{method: "GET", path: one + "/instancePartitions", summary: "List servers by partition and replica group", params: class, out: map[string]pinotParts{}, handle: h.getParts},
+		{method: "PUT", path: one + "/instancePartitions", summary: "Assign servers to replica groups manually", params: class, body: true, out: map[string]pinotParts{}, handle: h.putParts},
+		{method: "DELETE", path: one + "/instancePartitions", summary: "Return to automatic assignment of servers", params: class, out: change{}, handle: h.deleteParts},
 		{method: "POST", path: one + "/assignInstances", summary: "Assign servers according to the table config",
-			params: append(class, [2]string{"dryRun", "if true, do not apply the changes"}), out: map[string]pinotParts{}, handle: c.assignInstances},
+			params: append(class, [2]string{"dryRun", "if true, do not apply the changes"}), out: map[string]pinotParts{}, handle: h.assignInstances},
 		{method: "POST", path: one + "/replaceInstance", summary: "Replace one server with another",
-			params: append(class, [2]string{"oldInstanceId", "server to replace"}, [2]string{"newInstanceId", "replacement server"}), out: map[string]pinotParts{}, handle: c.replaceInstance},
-		{method: "GET", path: "/segments/{table}/tiers", summary: "Get the target tier of each segment of a table", out: segmentTiers{}, handle: c.segmentTiers},
-		{method: "GET", path: "/segments/{table}/{segment}/tiers", summary: "Get the target tier of a segment", out: segmentTiers{}, handle: c.segmentTiers},
+			params: append(class, [2]string{"oldInstanceId", "server to replace"}, [2]string{"newInstanceId", "replacement server"}), out: map[string]pinotParts{}, handle: h.replaceInstance},
+		{method: "GET", path: "/segments/{table}/tiers", summary: "Get the target tier of each segment of a table", out: segmentTiers{}, handle: h.segmentTiers},
+		{method: "GET", path: "/segments/{table}/{segment}/tiers", summary: "Get the target tier of a segment", out: segmentTiers{}, handle: h.segmentTiers},
 	}
 }
 
@@ -42,10 +42,10 @@ func partsKey(p *pb.InstancePartitions, i int) string {
 	return fmt.Sprintf("%d_%d", i/int(p.ReplicaGroups), i%int(p.ReplicaGroups))
 }
 
-func (c *Controller) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.InstancePartitions) pinotParts {
+func (h *placementapiService) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.InstancePartitions) pinotParts {
 	out := pinotParts{Name: tab.Name + "_" + class.Name, Parts: map[string][]string{}}
 	if p == nil {
-		out.Parts["0_0"] = membersOf(c.State(), pb.Role_ROLE_SERVER, class.Tag)
+		out.Parts["0_0"] = membersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, class.Tag)
 		return out
 	}
 	for i, g := range p.Groups {
@@ -55,12 +55,12 @@ func (c *Controller) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.Inst
 }
 
 // classes returns the segment classes that the type parameter selects; by default all.
-func (c *Controller) classes(r *http.Request) (*pb.Table, []assign.Class, error) {
+func (h *placementapiService) classes(r *http.Request) (*pb.Table, []assign.Class, error) {
 	want := r.URL.Query().Get("type")
 	q := r.URL.Query()
 	q.Del("type") // here it names a class, not a table type
 	r.URL.RawQuery = q.Encode()
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -80,14 +80,14 @@ func (c *Controller) classes(r *http.Request) (*pb.Table, []assign.Class, error)
 	return tab, out, nil
 }
 
-func (c *Controller) getParts(r *http.Request) (any, error) {
-	tab, classes, err := c.classes(r)
+func (h *placementapiService) getParts(r *http.Request) (any, error) {
+	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]pinotParts{}
 	for i := range classes {
-		out[classes[i].Name] = c.pinotPartsOf(tab, &classes[i], classes[i].Parts())
+		out[classes[i].Name] = h.pinotPartsOf(tab, &classes[i], classes[i].Parts())
 	}
 	return out, nil
 }
@@ -96,13 +96,13 @@ func divideCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
 }
 
-func (c *Controller) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
-	_, err := c.propose(r.Context(), divideCommand(tab, parts...))
+func (h *placementapiService) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
+	_, err := h.Cluster.propose(r.Context(), divideCommand(tab, parts...))
 	return err
 }
 
-func (c *Controller) putParts(r *http.Request) (any, error) {
-	tab, classes, err := c.classes(r)
+func (h *placementapiService) putParts(r *http.Request) (any, error) {
+	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
 	}
@@ -119,19 +119,19 @@ func (c *Controller) putParts(r *http.Request) (any, error) {
 	if at < 0 {
 		return nil, invalid("instancePartitionsName: %q does not belong to this table", doc.Name)
 	}
-	parts, err := c.partsFrom(&doc, &classes[at])
+	parts, err := h.partsFrom(&doc, &classes[at])
 	if err != nil {
 		return nil, err
 	}
-	if err := c.putPartitions(r, tab, parts); err != nil {
+	if err := h.putPartitions(r, tab, parts); err != nil {
 		return nil, err
 	}
-	return map[string]pinotParts{name: c.pinotPartsOf(tab, &classes[at], parts)}, nil
+	return map[string]pinotParts{name: h.pinotPartsOf(tab, &classes[at], parts)}, nil
 }
 
 // partsFrom reads instance partitions and checks that their servers exist, carry the
 // tag, and lie in one replica group each.
-func (c *Controller) partsFrom(doc *pinotParts, class *assign.Class) (*pb.InstancePartitions, error) {
+func (h *placementapiService) partsFrom(doc *pinotParts, class *assign.Class) (*pb.InstancePartitions, error) {
 	p := &pb.InstancePartitions{Class: class.Name, Fixed: true}
 	for key := range doc.Parts {
 		part, group, ok := strings.Cut(key, "_")
@@ -149,7 +149,7 @@ func (c *Controller) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instan
 	for i := range len(doc.Parts) {
 		key := partsKey(p, i)
 		for _, id := range doc.Parts[key] {
-			in := c.State().Instance(id)
+			in := h.Cluster.State().Instance(id)
 			if in.GetRole() != pb.Role_ROLE_SERVER || !assign.Carries(in, class.Tag) {
 				return nil, invalid("partitionToInstancesMap.%s: %q is not a server with tag %s", key, id, class.Tag)
 			}
@@ -166,8 +166,8 @@ func (c *Controller) partsFrom(doc *pinotParts, class *assign.Class) (*pb.Instan
 	return p, nil
 }
 
-func (c *Controller) deleteParts(r *http.Request) (any, error) {
-	tab, classes, err := c.classes(r)
+func (h *placementapiService) deleteParts(r *http.Request) (any, error) {
+	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
 	}
@@ -175,14 +175,14 @@ func (c *Controller) deleteParts(r *http.Request) (any, error) {
 	for _, class := range classes {
 		gone = append(gone, &pb.InstancePartitions{Class: class.Name})
 	}
-	if err := c.putPartitions(r, tab, gone...); err != nil {
+	if err := h.putPartitions(r, tab, gone...); err != nil {
 		return nil, err
 	}
 	return changed("Instance partitions removed", nil), nil
 }
 
-func (c *Controller) assignInstances(r *http.Request) (any, error) {
-	tab, classes, err := c.classes(r)
+func (h *placementapiService) assignInstances(r *http.Request) (any, error) {
+	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
 	}
@@ -190,7 +190,7 @@ func (c *Controller) assignInstances(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	cluster := c.survey(r.Context(), c.State())
+	cluster := h.Placement.survey(r.Context(), h.Cluster.State())
 	out, parts := map[string]pinotParts{}, []*pb.InstancePartitions{}
 	for i := range classes {
 		class := &classes[i]
@@ -201,17 +201,17 @@ func (c *Controller) assignInstances(r *http.Request) (any, error) {
 			}
 			parts = append(parts, p)
 		}
-		out[class.Name] = c.pinotPartsOf(tab, class, p)
+		out[class.Name] = h.pinotPartsOf(tab, class, p)
 	}
 	if !dry && len(parts) > 0 {
-		err = c.putPartitions(r, tab, parts...)
+		err = h.putPartitions(r, tab, parts...)
 	}
 	return out, err
 }
 
-func (c *Controller) replaceInstance(r *http.Request) (any, error) {
+func (h *placementapiService) replaceInstance(r *http.Request) (any, error) {
 	old, next := r.URL.Query().Get("oldInstanceId"), r.URL.Query().Get("newInstanceId")
-	tab, classes, err := c.classes(r)
+	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
 	}
@@ -228,8 +228,8 @@ func (c *Controller) replaceInstance(r *http.Request) (any, error) {
 		if !found {
 			continue
 		}
-		doc := c.pinotPartsOf(tab, class, p)
-		if p, err = c.partsFrom(&doc, class); err != nil {
+		doc := h.pinotPartsOf(tab, class, p)
+		if p, err = h.partsFrom(&doc, class); err != nil {
 			return nil, err
 		}
 		p.Fixed = class.Parts().Fixed
@@ -238,7 +238,7 @@ func (c *Controller) replaceInstance(r *http.Request) (any, error) {
 	if len(parts) == 0 {
 		return nil, notFound("%q is not in any instance partition of table %q", old, tab.Name)
 	}
-	return out, c.putPartitions(r, tab, parts...)
+	return out, h.putPartitions(r, tab, parts...)
 }
 
 type segmentTiers struct {
@@ -251,8 +251,8 @@ type segmentTier struct {
 	Tag  string `json:"serverTag"`
 }
 
-func (c *Controller) segmentTiers(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *placementapiService) segmentTiers(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -261,9 +261,9 @@ func (c *Controller) segmentTiers(r *http.Request) (any, error) {
 		return nil, err
 	}
 	out := segmentTiers{Table: typedName(tab), Segments: map[string]segmentTier{}}
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if name := r.PathValue("segment"); name == "" || name == seg.Name {
-			now := c.cfg.Now().UnixMicro()
+			now := h.Now().UnixMicro()
 			class := rules.ClassOf(seg, now)
 			place := segmentTier{class.Name, class.Tag}
 			if tier := rules.TierOf(seg, now); tier != nil {

@@ -8,9 +8,9 @@ import (
 )
 
 // forTable adapts a handler that needs the table in the request path.
-func (c *Controller) forTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {
+func (rs *resolveService) forTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		tab, err := c.table(r)
+		tab, err := rs.table(r)
 		if err != nil {
 			return nil, err
 		}

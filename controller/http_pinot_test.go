@@ -199,7 +199,7 @@ func testPinotCluster(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	parts := `{"instancePartitionsName":"DefaultTenant_CONSUMING","partitionToInstancesMap":{"0_0":["Server_a_1"]}}`
 	n.ask(t, []asked{
-		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.leader() + `","tableNames":["events_REALTIME"]}`},
+		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.cluster.leader() + `","tableNames":["events_REALTIME"]}`},
 		{"GET", "/leader/tables/cat", "", 404, "cat"},
 		{"GET", "/invalidconfigs", "", 200, "{}"},
 		{"GET", "/schemas/fieldSpec", "", 200, `"LONG":{"storedType":"LONG","size":8,"numeric":true}`},
@@ -373,7 +373,7 @@ func testIngestFile(t *testing.T) {
 		}
 	}
 	f("", 422, "alluvium ingest")
-	l.Controller.cfg.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
+	l.loads.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
 		raw, err := os.ReadFile(load.Path)
 		if err != nil || string(raw) != "a|b\n1|2\n" {
 			return nil, nil, fmt.Errorf("read %q, %v", raw, err)
@@ -397,8 +397,8 @@ func testIngestFile(t *testing.T) {
 		{"POST", "/ingestFromURI?tableNameWithType=events_OFFLINE&sourceURIStr=file:///etc/passwd", "", 400, "s3://"},
 		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, `OFFLINE table \"none\" does not exist`},
 	})
-	l.Controller.cfg.BuildFile = func(context.Context, *FileLoad) (names, unused []string, err error) {
-		return nil, nil, l.deleteTable(t.Context(), "events", "OFFLINE")
+	l.loads.BuildFile = func(context.Context, *FileLoad) (names, unused []string, err error) {
+		return nil, nil, l.tables.deleteTable(t.Context(), "events", "OFFLINE")
 	}
 	form = strings.ReplaceAll(form, "1|2", "3|4")
 	f("", 409, "its table was deleted")

@@ -21,15 +21,15 @@ type recordPreview struct {
 	Rejection string              `json:"rejection,omitempty"`
 }
 
-func (c *Controller) previewRecord(r *http.Request) (any, error) {
+func (h *tableapiService) previewRecord(r *http.Request) (any, error) {
 	// A preview reveals what the table's transforms compute, so the caller must also be allowed to
 	// read the table's config.
 	if !auth.IsAdmin(r.Context()) {
-		if err := c.refusal(r, &route{method: http.MethodGet, path: "/tables/{table}"}, 0); err != nil {
+		if err := h.Resolve.refusal(r, &route{method: http.MethodGet, path: "/tables/{table}"}, 0); err != nil {
 			return nil, err
 		}
 	}
-	tables, err := c.tables(r)
+	tables, err := h.Resolve.tables(r)
 	if err != nil {
 		return nil, err
 	}
@@ -46,10 +46,10 @@ func (c *Controller) previewRecord(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if !def.Config.Consumes() || c.cfg.PreviewRecord == nil {
+		if !def.Config.Consumes() || h.PreviewRecord == nil {
 			continue
 		}
-		rows, rejection, err := c.cfg.PreviewRecord(def, []byte(req.Record))
+		rows, rejection, err := h.PreviewRecord(def, []byte(req.Record))
 		if err != nil {
 			return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
 		}

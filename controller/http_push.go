@@ -74,7 +74,7 @@ func (p *push) allows(name string, there bool) error {
 	return nil
 }
 
-func (c *Controller) postSegmentFile(r *http.Request) (any, error) {
+func (h *loadapiService) postSegmentFile(r *http.Request) (any, error) {
 	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	p, err := pushOf(r)
 	if err != nil {
@@ -86,10 +86,10 @@ func (c *Controller) postSegmentFile(r *http.Request) (any, error) {
 	case "", "SEGMENT":
 		var body io.Reader
 		if body, err = fileOf(r); err == nil {
-			tab, name, err = c.takePushed(r.Context(), p, body)
+			tab, name, err = h.Loads.takePushed(r.Context(), p, body)
 		}
 	case "URI", "METADATA": // the metadata is in the segment too
-		tab, name, err = c.fetchPushed(r.Context(), p, r.Header.Get("DOWNLOAD_URI"))
+		tab, name, err = h.Loads.fetchPushed(r.Context(), p, r.Header.Get("DOWNLOAD_URI"))
 	default:
 		err = invalid("header UPLOAD_TYPE must be SEGMENT, URI or METADATA, not %q", kind)
 	}
@@ -100,7 +100,7 @@ func (c *Controller) postSegmentFile(r *http.Request) (any, error) {
 }
 
 // postSegmentList accepts an archive that lists segments as alternating name and URI lines.
-func (c *Controller) postSegmentList(r *http.Request) (any, error) {
+func (h *loadapiService) postSegmentList(r *http.Request) (any, error) {
 	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	p, err := pushOf(r)
 	if err != nil {
@@ -122,7 +122,7 @@ func (c *Controller) postSegmentList(r *http.Request) (any, error) {
 	var names []string
 	for pair := range slices.Chunk(lines, 2) {
 		var name string
-		if tab, name, err = c.fetchPushed(r.Context(), p, strings.TrimSpace(pair[1])); err != nil {
+		if tab, name, err = h.Loads.fetchPushed(r.Context(), p, strings.TrimSpace(pair[1])); err != nil {
 			return nil, withContext(err, "could not add segment %s (%d earlier segments were added)", strings.TrimSpace(pair[0]), len(names))
 		}
 		names = append(names, name)
@@ -139,27 +139,27 @@ func withContext(err error, format string, args ...any) error {
 
 // fetchPushed loads a segment from a URI. It requires an administrator, because the controller uses
 // its own credentials.
-func (c *Controller) fetchPushed(ctx context.Context, p *push, uri string) (*pb.Table, string, error) {
-	if err := c.require(ctx, access.Administer); err != nil {
+func (mgr *loadsService) fetchPushed(ctx context.Context, p *push, uri string) (*pb.Table, string, error) {
+	if err := mgr.Authz.require(ctx, access.Administer); err != nil {
 		return nil, "", err
 	}
 	switch {
 	case uri == "":
 		return nil, "", invalid("header DOWNLOAD_URI is missing")
-	case c.cfg.OpenFile == nil:
+	case mgr.OpenFile == nil:
 		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot download segments: upload the file instead")
 	}
-	file, err := c.cfg.OpenFile(ctx, uri)
+	file, err := mgr.OpenFile(ctx, uri)
 	if err != nil {
 		return nil, "", invalid("could not download segment: %s", oneLine(err))
 	}
 	defer file.Close()
-	return c.takePushed(ctx, p, http.MaxBytesReader(nil, file, maxSegmentBytes))
+	return mgr.takePushed(ctx, p, http.MaxBytesReader(nil, file, maxSegmentBytes))
 }
 
 // takePushed loads a Pinot or Alluvium segment, and returns its table and original name.
-func (c *Controller) takePushed(ctx context.Context, p *push, body io.Reader) (*pb.Table, string, error) {
-	f, done, err := c.takeIn(ctx, body)
+func (mgr *loadsService) takePushed(ctx context.Context, p *push, body io.Reader) (*pb.Table, string, error) {
+	f, done, err := mgr.takeIn(ctx, body)
 	if err != nil {
 		return nil, "", err
 	}
@@ -170,28 +170,28 @@ func (c *Controller) takePushed(ctx context.Context, p *push, body io.Reader) (*
 	case n == 0:
 		return nil, "", invalid("the segment is empty")
 	case strings.HasPrefix(magic, "\x1f\x8b"):
-		return c.takeArchive(ctx, p, f)
+		return mgr.takeArchive(ctx, p, f)
 	case magic == "\x28\xb5\x2f\xfd" || magic == "\x04\x22\x4d\x18" || magic == "PK\x03\x04":
 		return nil, "", api.Errorf(http.StatusUnsupportedMediaType, "Zstandard, LZ4 and ZIP archives are not supported: send a tar.gz file")
 	}
-	return c.takeSegment(ctx, p, f)
+	return mgr.takeSegment(ctx, p, f)
 }
 
 // pushedTo returns the target table. It catches up first, because another controller may have
 // handled startReplaceSegments or the previous push.
-func (c *Controller) pushedTo(ctx context.Context, p *push, table, name string) (*pb.Table, error) {
+func (mgr *loadsService) pushedTo(ctx context.Context, p *push, table, name string) (*pb.Table, error) {
 	if err := checkSegmentName(name); err != nil {
 		return nil, err
 	}
-	if err := c.catchUp(ctx); err != nil {
+	if err := mgr.Cluster.catchUp(ctx); err != nil {
 		return nil, err
 	}
-	return offlineTable(c.State(), cmp.Or(p.table, table))
+	return offlineTable(mgr.Cluster.State(), cmp.Or(p.table, table))
 }
 
 // takeArchive converts and loads a Pinot segment.
-func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *pb.Table, name string, err error) {
-	if c.cfg.BuildFile == nil {
+func (mgr *loadsService) takeArchive(ctx context.Context, p *push, f *upload) (tab *pb.Table, name string, err error) {
+	if mgr.BuildFile == nil {
 		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
 	meta, err := archived(io.NewSectionReader(f.file, 0, f.size), "metadata.properties")
@@ -203,7 +203,7 @@ func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *
 		return nil, "", invalid(`segment name %q contains "~", which is reserved for refreshed segments`, name)
 	}
 	table, _ := schema.SplitTableName(property(meta, "segment.table.name")) // a REALTIME segment may be loaded into an OFFLINE table
-	if tab, err = c.pushedTo(ctx, p, table, name); err != nil {
+	if tab, err = mgr.pushedTo(ctx, p, table, name); err != nil {
 		return nil, "", err
 	}
 	// Omit the modification time so that the output is deterministic.
@@ -212,10 +212,10 @@ func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *
 		return nil, "", err
 	}
 	var unused []string
-	if l := c.State().AnnouncedBy(tab.Id, name); l != nil && !isPush(l) { // endReplaceSegments commits it
-		_, unused, err = c.stageBuilt(ctx, tab, l, load)
+	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil && !isPush(l) { // endReplaceSegments commits it
+		_, unused, err = mgr.stageBuilt(ctx, tab, l, load)
 	} else {
-		unused, err = c.loadPushed(ctx, p, tab, load, xxhash.Sum64String(fmt.Sprint(name, f.size, f.crc)))
+		unused, err = mgr.loadPushed(ctx, p, tab, load, xxhash.Sum64String(fmt.Sprint(name, f.size, f.crc)))
 	}
 	p.warnings = append(p.warnings, unused...)
 	return tab, name, err
@@ -223,12 +223,12 @@ func (c *Controller) takeArchive(ctx context.Context, p *push, f *upload) (tab *
 
 // loadPushed replaces the segment previously pushed under the same name, unless the content is
 // identical.
-func (c *Controller) loadPushed(ctx context.Context, p *push, tab *pb.Table, load *FileLoad, content uint64) (unused []string, err error) {
+func (mgr *loadsService) loadPushed(ctx context.Context, p *push, tab *pb.Table, load *FileLoad, content uint64) (unused []string, err error) {
 	name, place := load.Name, placeOfPush(load.Name)
-	if err := c.endPushes(ctx, tab, place); err != nil {
+	if err := mgr.endPushes(ctx, tab, place); err != nil {
 		return nil, err
 	}
-	st := c.State()
+	st := mgr.Cluster.State()
 	old, mixed := pushedAs(st, tab, name)
 	if err := p.allows(name, len(old) > 0); err != nil {
 		return nil, err
@@ -246,24 +246,24 @@ func (c *Controller) loadPushed(ctx context.Context, p *push, tab *pb.Table, loa
 	// Concurrent pushes announce the same name, so the second is rejected.
 	load.Name = freeName(st, name)
 	begin.Announced = []string{load.Name}
-	l, err := c.beginLoad(ctx, begin)
+	l, err := mgr.beginLoad(ctx, begin)
 	if err != nil {
 		return nil, err
 	}
-	if _, _, unused, err = c.buildLoad(ctx, tab, l, load); err != nil {
-		c.abortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+	if _, _, unused, err = mgr.buildLoad(ctx, tab, l, load); err != nil {
+		mgr.abortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
 	}
 	return unused, err
 }
 
 // endPushes aborts open pushes of a name, for example from a crashed controller. The latest push
 // wins.
-func (c *Controller) endPushes(ctx context.Context, tab *pb.Table, place uint64) error {
-	for l := range c.State().TableLoads(tab.Id) {
+func (mgr *loadsService) endPushes(ctx context.Context, tab *pb.Table, place uint64) error {
+	for l := range mgr.Cluster.State().TableLoads(tab.Id) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || !isPush(l) || l.Files[0] != place {
 			continue
 		}
-		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the segment was pushed again"}); err != nil {
+		if _, err := mgr.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the segment was pushed again"}); err != nil {
 			return err
 		}
 	}

@@ -55,13 +55,13 @@ type pusher struct {
 func newPusher(t *testing.T) *pusher {
 	p := &pusher{newLoader(t), map[string]string{}}
 	p.serve("ONLINE", "a", "a~2", "a~3", "a~4", "b", "c")
-	p.Controller.cfg.OpenFile = func(_ context.Context, uri string) (io.ReadCloser, error) {
+	p.loads.OpenFile = func(_ context.Context, uri string) (io.ReadCloser, error) {
 		if p.at[uri] == "" {
 			return nil, errors.New("nothing is there")
 		}
 		return io.NopCloser(strings.NewReader(p.at[uri])), nil
 	}
-	p.Controller.cfg.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
+	p.loads.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
 		archive, _ := os.ReadFile(load.Files[0].Path)
 		text, _ := archived(bytes.NewReader(archive), "rows")
 		rows, err := strconv.Atoi(string(text))
@@ -138,7 +138,7 @@ func TestPushAfterDeath(t *testing.T) { testutil.VirtualTime(t, testPushAfterDea
 
 func testPushAfterDeath(t *testing.T) {
 	p := newPusher(t)
-	left, err := p.beginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
+	left, err := p.loads.beginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
 		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{placeOfPush("a"), 1}, Announced: []string{"a"}})
 	if err != nil {
 		t.Fatal(err)

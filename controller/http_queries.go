@@ -13,13 +13,13 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-func (c *Controller) queryRoutes() []route {
+func (h *clusterapiService) queryRoutes() []route {
 	return []route{
-		{method: "GET", path: "/queries", summary: "List running queries by broker and id", out: map[string]map[string]string{}, handle: c.runningQueries},
-		{method: "DELETE", path: "/query/{broker}/{query}", summary: "Cancel a query; users can always cancel their own queries", own: true, out: cancelled{}, handle: c.cancelQuery},
-		{method: "DELETE", path: "/clientQuery/{broker}/{query}", summary: "Cancel a query by its client query id (option clientQueryId)", own: true, out: cancelled{}, handle: c.cancelQuery},
-		{method: "DELETE", path: "/clientQuery/{query}", summary: "Cancel a query by its client query id, on any broker", own: true, out: cancelled{}, handle: c.cancelAnywhere},
-		{method: "POST", path: "/validateMultiStageQuery", summary: "Validate statements without running them", asks: true, in: statements{}, out: []validation{}, handle: c.validateQueries},
+		{method: "GET", path: "/queries", summary: "List running queries by broker and id", out: map[string]map[string]string{}, handle: h.runningQueries},
+		{method: "DELETE", path: "/query/{broker}/{query}", summary: "Cancel a query; users can always cancel their own queries", own: true, out: cancelled{}, handle: h.cancelQuery},
+		{method: "DELETE", path: "/clientQuery/{broker}/{query}", summary: "Cancel a query by its client query id (option clientQueryId)", own: true, out: cancelled{}, handle: h.cancelQuery},
+		{method: "DELETE", path: "/clientQuery/{query}", summary: "Cancel a query by its client query id, on any broker", own: true, out: cancelled{}, handle: h.cancelAnywhere},
+		{method: "POST", path: "/validateMultiStageQuery", summary: "Validate statements without running them", asks: true, in: statements{}, out: []validation{}, handle: h.validateQueries},
 	}
 }
 
@@ -29,12 +29,12 @@ type cancelled struct {
 
 // callInstance forwards a request to a broker or controller with the caller's credentials, and
 // decodes the response into out.
-func (c *Controller) callInstance(r *http.Request, method string, in *pb.Instance, path string, out any) error {
+func (c *proxyService) callInstance(r *http.Request, method string, in *pb.Instance, path string, out any) error {
 	req, err := http.NewRequestWithContext(r.Context(), method, "http://"+in.HttpAddr+path, nil)
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Authorization", c.gate.Onward(r))
+	req.Header.Set("Authorization", c.Gate.Onward(r))
 	req.Header.Set(api.PassedHeader, "1") // the instance must not forward it again
 	res, err := c.brokers.Do(req)
 	if err != nil {
@@ -55,9 +55,9 @@ func (c *Controller) callInstance(r *http.Request, method string, in *pb.Instanc
 	return json.Unmarshal(raw, out)
 }
 
-func (c *Controller) liveBrokers(ctx context.Context) (out []*pb.Instance) {
-	observed := c.observed(ctx)
-	for in := range c.State().Instances() {
+func (c *proxyService) liveBrokers(ctx context.Context) (out []*pb.Instance) {
+	observed := c.Liveness.observed(ctx)
+	for in := range c.Cluster.State().Instances() {
 		if in.Role == pb.Role_ROLE_BROKER && in.HttpAddr != "" && observed[in.Id].alive {
 			out = append(out, in)
 		}
@@ -65,11 +65,11 @@ func (c *Controller) liveBrokers(ctx context.Context) (out []*pb.Instance) {
 	return out
 }
 
-func (c *Controller) runningQueries(r *http.Request) (any, error) {
+func (h *clusterapiService) runningQueries(r *http.Request) (any, error) {
 	out := map[string]map[string]string{}
-	for _, in := range c.liveBrokers(r.Context()) {
+	for _, in := range h.Proxy.liveBrokers(r.Context()) {
 		running := map[string]string{}
-		if err := c.callInstance(r, http.MethodGet, in, "/queries", &running); err != nil {
+		if err := h.Proxy.callInstance(r, http.MethodGet, in, "/queries", &running); err != nil {
 			return nil, err // a partial list would look complete
 		}
 		out[in.Id] = running
@@ -86,24 +86,24 @@ func cancelPath(r *http.Request) string {
 	return path
 }
 
-func (c *Controller) cancelQuery(r *http.Request) (any, error) {
+func (h *clusterapiService) cancelQuery(r *http.Request) (any, error) {
 	id := r.PathValue("broker")
-	in := c.State().Instance(id)
+	in := h.Cluster.State().Instance(id)
 	if in.GetRole() != pb.Role_ROLE_BROKER {
 		return nil, notFound("broker %q does not exist", id)
 	}
 	var out cancelled
-	err := c.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)
+	err := h.Proxy.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)
 	return out, err
 }
 
 // cancelAnywhere tries all brokers. An unreachable broker is an error, because it may be running
 // the query.
-func (c *Controller) cancelAnywhere(r *http.Request) (any, error) {
+func (h *clusterapiService) cancelAnywhere(r *http.Request) (any, error) {
 	missing := notFound("no running query has client query id %q", r.PathValue("query"))
-	for _, in := range c.liveBrokers(r.Context()) {
+	for _, in := range h.Proxy.liveBrokers(r.Context()) {
 		var out cancelled
-		err := c.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)
+		err := h.Proxy.callInstance(r, http.MethodDelete, in, cancelPath(r), &out)
 		if err == nil {
 			return out, nil
 		}
@@ -117,4 +117,4 @@ func (c *Controller) cancelAnywhere(r *http.Request) (any, error) {
 const maxResponseBytes = 8 << 20
 
 // nextBrokerIndex returns a counter for round-robin broker selection.
-func (c *Controller) nextBrokerIndex() int { return int(c.nextBroker.Add(1)) }
+func (c *proxyService) nextBrokerIndex() int { return int(c.nextBroker.Add(1)) }

@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-func (c *Controller) rebalanceRoutes() []route {
+func (h *placementapiService) rebalanceRoutes() []route {
 	const one = "/tables/{table}/rebalance"
 	params := [][2]string{
 		{"type", "realtime or offline"}, {"dryRun", "if true, only report what would move"},
@@ -28,11 +28,11 @@ func (c *Controller) rebalanceRoutes() []route {
 		{"externalViewStabilizationTimeoutInMs", "how long to wait for a new replica to start serving"},
 	}
 	return []route{
-		{method: "POST", path: one, summary: "Rebalance the segments of a table across its servers", params: params, out: pinotRebalance{}, handle: c.postRebalance},
-		{method: "DELETE", path: one, summary: "Cancel the rebalance of a table", params: params[:1], out: []string{}, handle: c.cancelRebalance},
-		{method: "GET", path: "/rebalanceStatus/{job}", summary: "Get the progress of a rebalance", out: map[string]any{}, handle: c.rebalanceStatus},
-		{method: "GET", path: "/table/{table}/jobs", summary: "List the jobs of a table by id", params: params[:1], out: map[string]pinotJob{}, handle: c.tableJobs},
-		{method: "GET", path: "/v1/tables/{table}/rebalance", summary: "Preview a rebalance and run its pre-checks", out: preview{}, handle: c.previewRebalance},
+		{method: "POST", path: one, summary: "Rebalance the segments of a table across its servers", params: params, out: pinotRebalance{}, handle: h.postRebalance},
+		{method: "DELETE", path: one, summary: "Cancel the rebalance of a table", params: params[:1], out: []string{}, handle: h.cancelRebalance},
+		{method: "GET", path: "/rebalanceStatus/{job}", summary: "Get the progress of a rebalance", out: map[string]any{}, handle: h.rebalanceStatus},
+		{method: "GET", path: "/table/{table}/jobs", summary: "List the jobs of a table by id", params: params[:1], out: map[string]pinotJob{}, handle: h.tableJobs},
+		{method: "GET", path: "/v1/tables/{table}/rebalance", summary: "Preview a rebalance and run its pre-checks", out: preview{}, handle: h.previewRebalance},
 	}
 }
 
@@ -68,15 +68,15 @@ type checkInfo struct {
 }
 
 // previewOf plans a rebalance of a table and changes nothing.
-func (c *Controller) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*preview, error) {
+func (h *placementapiService) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*preview, error) {
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, err
 	}
-	st := c.State()
-	cluster := c.survey(ctx, st)
+	st := h.Cluster.State()
+	cluster := h.Placement.survey(ctx, st)
 	rules = rules.With(rules.Divided(cluster))
-	p := cluster.Table(rules, assign.Scope{Even: true, Consuming: !keepConsuming}, c.cfg.Now().UnixMicro())
+	p := cluster.Table(rules, assign.Scope{Even: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
 	out := &preview{Table: typedName(tab), Moves: []moveInfo{}, Bytes: p.Bytes(), Servers: []serverPreview{}}
 	receives := map[string]*serverPreview{}
 	for in := range st.Instances() {
@@ -116,8 +116,8 @@ func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
 	}
 }
 
-func (c *Controller) previewRebalance(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *placementapiService) previewRebalance(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (c *Controller) previewRebalance(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := c.previewOf(r.Context(), tab, !consuming)
+	p, err := h.previewOf(r.Context(), tab, !consuming)
 	if err != nil {
 		return nil, err
 	}
@@ -203,8 +203,8 @@ func idleWarnings(q url.Values) []string {
 	return out
 }
 
-func (c *Controller) postRebalance(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *placementapiService) postRebalance(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -216,7 +216,7 @@ func (c *Controller) postRebalance(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, err := c.previewOf(r.Context(), tab, req.params.KeepConsuming)
+	p, err := h.previewOf(r.Context(), tab, req.params.KeepConsuming)
 	if err != nil {
 		return nil, err
 	}
@@ -226,7 +226,7 @@ func (c *Controller) postRebalance(r *http.Request) (any, error) {
 		res.Status, res.Description = "DONE", "Dry-run mode"
 		return *res, nil
 	}
-	job, err := c.startRebalance(r.Context(), balance.Rebalance(tab, &req.params, requester(r)))
+	job, err := h.Placement.startRebalance(r.Context(), balance.Rebalance(tab, &req.params, requester(r)))
 	if err != nil {
 		return nil, err
 	}
@@ -237,27 +237,27 @@ func (c *Controller) postRebalance(r *http.Request) (any, error) {
 }
 
 // startRebalance starts a rebalance job, cancelling an automatic one for the same table.
-func (c *Controller) startRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
-	for other := range c.State().Jobs() {
+func (mgr *placementService) startRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+	for other := range mgr.Cluster.State().Jobs() {
 		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
-			if _, err := c.steerJob(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
+			if _, err := mgr.Jobs.steerJob(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
 		}
 	}
 	job.Owner = cmp.Or(job.Owner, "operator")
-	return c.beginJob(ctx, job)
+	return mgr.Jobs.beginJob(ctx, job)
 }
 
-func (c *Controller) cancelRebalance(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *placementapiService) cancelRebalance(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	ids := []string{}
-	for j := range c.State().Jobs() {
+	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && state.JobOpen(j) {
-			if _, err := c.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(requester(r), "an operator")); err != nil {
+			if _, err := h.Jobs.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(requester(r), "an operator")); err != nil {
 				return nil, err
 			}
 			ids = append(ids, j.Id)

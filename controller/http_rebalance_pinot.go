@@ -115,9 +115,9 @@ func pinotStatus(j *pb.Job) string {
 	return state.JobStatusName(j.Status)
 }
 
-func (c *Controller) rebalanceStatus(r *http.Request) (any, error) {
+func (h *placementapiService) rebalanceStatus(r *http.Request) (any, error) {
 	id := r.PathValue("job")
-	j := c.State().Job(id)
+	j := h.Cluster.State().Job(id)
 	if j == nil {
 		return nil, notFound("job %q does not exist", id)
 	}
@@ -127,7 +127,7 @@ func (c *Controller) rebalanceStatus(r *http.Request) (any, error) {
 	if j.Total > 0 {
 		percent = 100 * float64(left) / float64(j.Total)
 	}
-	end := c.cfg.Now().UnixMicro()
+	end := h.Now().UnixMicro()
 	if j.FinishedMicros > 0 {
 		end = j.FinishedMicros
 	}
@@ -156,13 +156,13 @@ type pinotJob struct {
 }
 
 // tableJobs lists the jobs of a table in Pinot's shape.
-func (c *Controller) tableJobs(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *placementapiService) tableJobs(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]pinotJob{}
-	for j := range c.State().Jobs() {
+	for j := range h.Cluster.State().Jobs() {
 		if j.TableId != tab.Id {
 			continue
 		}

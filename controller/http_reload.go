@@ -15,18 +15,18 @@ import (
 // Servers rebuild outdated segments by themselves, so a reload starts nothing and only reports
 // progress. The job ID encodes the whole job, so any controller can report on it.
 
-func (c *Controller) reloadRoutes() []route {
+func (h *segmentapiService) reloadRoutes() []route {
 	const segments = "/segments/{table}"
 	params := [][2]string{
 		{"type", "realtime or offline"},
 		{"forceDownload", "accepted for Pinot compatibility; files are downloaded again when their checksums do not match"},
 	}
 	return []route{
-		{method: "POST", path: segments + "/reload", summary: "Start a job that completes when all segments have the configured indexes", params: params, out: change{}, handle: c.reloadTable},
-		{method: "POST", path: segments + "/{segment}/reload", summary: "Start a job that completes when a segment has the configured indexes", params: params, out: change{}, handle: c.reloadSegment},
-		{method: "GET", path: "/segments/segmentReloadStatus/{jobId}", word: true, summary: "Get the progress of a reload", out: reloadState{}, handle: c.reloadStatus},
+		{method: "POST", path: segments + "/reload", summary: "Start a job that completes when all segments have the configured indexes", params: params, out: change{}, handle: h.reloadTable},
+		{method: "POST", path: segments + "/{segment}/reload", summary: "Start a job that completes when a segment has the configured indexes", params: params, out: change{}, handle: h.reloadSegment},
+		{method: "GET", path: "/segments/segmentReloadStatus/{jobId}", word: true, summary: "Get the progress of a reload", out: reloadState{}, handle: h.reloadStatus},
 		{method: "GET", path: segments + "/needReload", summary: "Check whether servers are still building the configured indexes",
-			params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, out: reloadNeed{}, handle: c.needReload},
+			params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, out: reloadNeed{}, handle: h.needReload},
 	}
 }
 
@@ -78,12 +78,12 @@ const maxReloadErrors = 10
 
 // reloadProgressOf compares the reported layouts with the configured one. An empty segment means
 // the whole table.
-func (c *Controller) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
+func (h *segmentapiService) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
 	p := &reloadProgress{servers: map[string]bool{}}
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	reports := reportsByServer(observed)
 	layouts := layoutsOf(tab)
-	for seg := range c.State().TableSegments(tab.Id) {
+	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if segment != "" && seg.Name != segment || !api.Visible(seg) || !hasFile(seg) {
 			continue
 		}
@@ -159,7 +159,7 @@ func layoutsOf(tab *pb.Table) func(version uint32) string {
 }
 
 // startReload makes the job of a request with its warnings.
-func (c *Controller) startReload(r *http.Request, tab *pb.Table, segment string) (*reloadJob, *reloadProgress, []string, error) {
+func (h *segmentapiService) startReload(r *http.Request, tab *pb.Table, segment string) (*reloadJob, *reloadProgress, []string, error) {
 	force, err := boolParam(r, "forceDownload", false)
 	if err != nil {
 		return nil, nil, nil, err
@@ -168,17 +168,17 @@ func (c *Controller) startReload(r *http.Request, tab *pb.Table, segment string)
 	if force {
 		warnings = append(warnings, "forceDownload: has no effect: segment files are immutable and are downloaded again when their checksums do not match")
 	}
-	p := c.reloadProgressOf(r, tab, segment)
-	j := &reloadJob{table: tab.Id, millis: c.cfg.Now().UnixMilli(), pending: p.total - p.done, segment: segment}
+	p := h.reloadProgressOf(r, tab, segment)
+	j := &reloadJob{table: tab.Id, millis: h.Now().UnixMilli(), pending: p.total - p.done, segment: segment}
 	return j, p, warnings, nil
 }
 
-func (c *Controller) reloadTable(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) reloadTable(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	job, p, warnings, err := c.startReload(r, tab, "")
+	job, p, warnings, err := h.startReload(r, tab, "")
 	if err != nil {
 		return nil, err
 	}
@@ -189,15 +189,15 @@ func (c *Controller) reloadTable(r *http.Request) (any, error) {
 	return changed(string(status), warnings), err
 }
 
-func (c *Controller) reloadSegment(r *http.Request) (any, error) {
-	tab, seg, err := c.segment(r)
+func (h *segmentapiService) reloadSegment(r *http.Request) (any, error) {
+	tab, seg, err := h.Resolve.segment(r)
 	if err != nil {
 		return nil, err
 	}
 	if !hasFile(seg) {
 		return nil, conflict("segment %s is not sealed yet; its indexes are built when it is sealed", seg.Name)
 	}
-	job, p, warnings, err := c.startReload(r, tab, seg.Name)
+	job, p, warnings, err := h.startReload(r, tab, seg.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -217,17 +217,17 @@ type reloadState struct {
 	Metadata      map[string]string `json:"metadata"`
 }
 
-func (c *Controller) reloadStatus(r *http.Request) (any, error) {
+func (h *segmentapiService) reloadStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	job, ok := parseReloadJob(id)
 	if !ok {
 		return nil, notFound("reload job %q does not exist", id)
 	}
-	tab := c.State().Table(job.table)
+	tab := h.Cluster.State().Table(job.table)
 	if tab == nil {
 		return nil, notFound("reload job %q does not exist: its table was deleted", id)
 	}
-	return job.state(tab, c.reloadProgressOf(r, tab, job.segment), c.cfg.Now()), nil
+	return job.state(tab, h.reloadProgressOf(r, tab, job.segment), h.Now()), nil
 }
 
 func (j *reloadJob) state(tab *pb.Table, p *reloadProgress, now time.Time) reloadState {
@@ -263,8 +263,8 @@ type serverNeed struct {
 	Server string `json:"instanceId"`
 }
 
-func (c *Controller) needReload(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) needReload(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +272,7 @@ func (c *Controller) needReload(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := c.reloadProgressOf(r, tab, "")
+	p := h.reloadProgressOf(r, tab, "")
 	out := reloadNeed{Need: p.done < p.total}
 	if verbose {
 		out.Servers = map[string]serverNeed{}

@@ -12,18 +12,18 @@ import (
 // Pinot's segment replacement protocol announces names, uploads the segments and then swaps them.
 // It maps to a load, whose ID is the lineage entry ID.
 
-func (c *Controller) replaceRoutes() []route {
+func (h *loadapiService) replaceRoutes() []route {
 	const segments = "/segments/{table}"
 	entry := [2]string{"segmentLineageEntryId", "id returned by startReplaceSegments"}
 	typ := [2]string{"type", "must be OFFLINE"}
 	return []route{
-		{method: "GET", path: segments + "/lineage", summary: "Get the segment lineage of a table", params: [][2]string{{"type", "realtime or offline"}}, out: lineage{}, handle: c.forTable(c.lineage)},
+		{method: "GET", path: segments + "/lineage", summary: "Get the segment lineage of a table", params: [][2]string{{"type", "realtime or offline"}}, out: lineage{}, handle: h.Resolve.forTable(h.lineage)},
 		{method: "POST", path: segments + "/startReplaceSegments", summary: "Start a segment replacement; upload the new segments with POST /segments",
-			params: [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}}, in: replaceRequest{}, out: replaceEntry{}, handle: c.forTable(c.startReplace)},
+			params: [][2]string{typ, {"forceCleanup", "if true, abort open replacements of the same segments"}}, in: replaceRequest{}, out: replaceEntry{}, handle: h.Resolve.forTable(h.startReplace)},
 		{method: "POST", path: segments + "/endReplaceSegments", summary: "Complete a segment replacement atomically",
-			params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, out: change{}, handle: c.forTable(c.endReplace)},
+			params: [][2]string{typ, entry, {"cleanup", "accepted for Pinot compatibility; replaced segments are retained for alluvium.snapshot.retention"}}, out: change{}, handle: h.Resolve.forTable(h.endReplace)},
 		{method: "POST", path: segments + "/revertReplaceSegments", summary: "Revert a segment replacement while the replaced segments are still retained",
-			params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, out: change{}, handle: c.forTable(c.revertReplace)},
+			params: [][2]string{typ, entry, {"forceRevert", "accepted for Pinot compatibility; an open replacement can always be reverted"}}, out: change{}, handle: h.Resolve.forTable(h.revertReplace)},
 	}
 }
 
@@ -39,7 +39,7 @@ type replaceEntry struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func (c *Controller) startReplace(r *http.Request, tab *pb.Table) (any, error) {
+func (h *loadapiService) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 	force, err := boolParam(r, "forceCleanup", false)
 	if err != nil {
 		return nil, err
@@ -57,11 +57,11 @@ func (c *Controller) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 		}
 	}
 	if force {
-		if err := c.endReplacements(r, tab, &req); err != nil {
+		if err := h.endReplacements(r, tab, &req); err != nil {
 			return nil, err
 		}
 	}
-	l, err := c.beginLoad(r.Context(), &pb.BeginLoad{TableId: tab.Id, Key: "replace-" + newKey(), Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: req.From, Announced: req.To})
+	l, err := h.Loads.beginLoad(r.Context(), &pb.BeginLoad{TableId: tab.Id, Key: "replace-" + newKey(), Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: req.From, Announced: req.To})
 	if err != nil {
 		return nil, err
 	}
@@ -73,13 +73,13 @@ func (c *Controller) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 }
 
 // endReplacements aborts open replacements that have segments in common with a new one.
-func (c *Controller) endReplacements(r *http.Request, tab *pb.Table, req *replaceRequest) error {
-	for l := range c.State().TableLoads(tab.Id) {
+func (h *loadapiService) endReplacements(r *http.Request, tab *pb.Table, req *replaceRequest) error {
+	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		common := func(name string) bool { return slices.Contains(req.From, name) || slices.Contains(req.To, name) }
 		if l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS || l.Status != pb.LoadStatus_LOAD_OPEN || !slices.ContainsFunc(slices.Concat(l.Replaces, l.Announced), common) {
 			continue
 		}
-		if _, err := c.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "superseded by another replacement of the same segments"}); err != nil {
+		if _, err := h.Loads.abortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "superseded by another replacement of the same segments"}); err != nil {
 			return err
 		}
 	}
@@ -88,40 +88,40 @@ func (c *Controller) endReplacements(r *http.Request, tab *pb.Table, req *replac
 
 // replacement returns the requested load. It catches up first, because other controllers may have
 // handled the earlier steps.
-func (c *Controller) replacement(r *http.Request, tab *pb.Table) (*pb.Load, error) {
-	if err := c.catchUp(r.Context()); err != nil {
+func (h *loadapiService) replacement(r *http.Request, tab *pb.Table) (*pb.Load, error) {
+	if err := h.Cluster.catchUp(r.Context()); err != nil {
 		return nil, err
 	}
 	text := r.URL.Query().Get("segmentLineageEntryId")
 	id, err := strconv.ParseUint(text, 10, 64)
-	l := c.State().Load(id)
+	l := h.Cluster.State().Load(id)
 	if err != nil || l == nil || l.TableId != tab.Id {
 		return nil, notFound("table %q has no segment replacement %q", tab.Name, text)
 	}
 	return l, nil
 }
 
-func (c *Controller) endReplace(r *http.Request, tab *pb.Table) (any, error) {
-	l, err := c.replacement(r, tab)
+func (h *loadapiService) endReplace(r *http.Request, tab *pb.Table) (any, error) {
+	l, err := h.replacement(r, tab)
 	if err != nil {
 		return nil, err
 	}
 	if l.Status == pb.LoadStatus_LOAD_OPEN && int(l.Segments) != len(l.Announced) {
-		missing := slices.DeleteFunc(slices.Clone(l.Announced), func(name string) bool { return c.State().Segment(name) != nil })
+		missing := slices.DeleteFunc(slices.Clone(l.Announced), func(name string) bool { return h.Cluster.State().Segment(name) != nil })
 		return nil, conflict("%d segments are not uploaded yet: %s", len(missing), firstOf(missing, 5))
 	}
-	if l, err = c.commitLoad(r.Context(), l, uint64(len(l.Announced)), defaultCommitWait); err != nil {
+	if l, err = h.Loads.commitLoad(r.Context(), l, uint64(len(l.Announced)), defaultCommitWait); err != nil {
 		return nil, err
 	}
 	return changed("Replaced "+strconv.FormatUint(l.Replaced, 10)+" segments of "+typedName(tab), nil), nil
 }
 
-func (c *Controller) revertReplace(r *http.Request, tab *pb.Table) (any, error) {
-	l, err := c.replacement(r, tab)
+func (h *loadapiService) revertReplace(r *http.Request, tab *pb.Table) (any, error) {
+	l, err := h.replacement(r, tab)
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.propose(r.Context(), &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id, Reason: "reverted by " + requester(r)}}})
+	_, err = h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_RevertLoad{RevertLoad: &pb.RevertLoad{Load: l.Id, Reason: "reverted by " + requester(r)}}})
 	if err != nil {
 		return nil, err
 	}
@@ -147,14 +147,14 @@ var lineageStates = map[pb.LoadStatus]string{
 
 // lineage lists the replacing loads. If a load did not name the old segments, they are listed only
 // while they are retained.
-func (c *Controller) lineage(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *loadapiService) lineage(_ *http.Request, tab *pb.Table) (any, error) {
 	out := lineage{typedName(tab), map[string]lineageEntry{}}
-	for l := range c.State().TableLoads(tab.Id) {
+	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		if l.Mode == pb.LoadMode_LOAD_APPEND || isPush(l) {
 			continue
 		}
 		e := lineageEntry{append([]string{}, l.Replaces...), append([]string{}, l.Announced...), lineageStates[l.Status], l.TouchedMicros / 1000}
-		for seg := range c.State().TableSegments(tab.Id) {
+		for seg := range h.Cluster.State().TableSegments(tab.Id) {
 			switch {
 			case seg.Load == l.Id && !slices.Contains(e.To, seg.Name):
 				e.To = append(e.To, seg.Name)

@@ -18,16 +18,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) roleRoutes() []route {
+func (h *authapiService) roleRoutes() []route {
 	const one = "/v1/roles/{role}"
 	return []route{
-		{method: "GET", path: "/v1/roles", summary: "List users and roles with their grants", out: roleList{}, handle: c.listRoles},
-		{method: "GET", path: one, summary: "Get a user or role with its grants", out: roleDoc{}, handle: c.getRole},
+		{method: "GET", path: "/v1/roles", summary: "List users and roles with their grants", out: roleList{}, handle: h.listRoles},
+		{method: "GET", path: one, summary: "Get a user or role with its grants", out: roleDoc{}, handle: h.getRole},
 		{method: "PUT", path: one, summary: "Create or replace a user or role, including its grants", needs: access.Administer,
-			in: roleDoc{}, out: change{}, handle: c.putRole},
+			in: roleDoc{}, out: change{}, handle: h.putRole},
 		{method: "DELETE", path: one, summary: "Drop a user or role and its grants; rejected if it owns objects or a policy refers to it",
-			needs: access.Roles, out: change{}, handle: func(r *http.Request) (any, error) { return c.dropRole(r, r.PathValue("role")) }},
-		{method: "GET", path: "/v1/policies", summary: "List row policies and column masks by table", out: policyList{}, handle: c.listPolicies},
+			needs: access.Roles, out: change{}, handle: func(r *http.Request) (any, error) { return h.dropRole(r, r.PathValue("role")) }},
+		{method: "GET", path: "/v1/policies", summary: "List row policies and column masks by table", out: policyList{}, handle: h.listPolicies},
 	}
 }
 
@@ -69,7 +69,7 @@ type roleState struct {
 	model *access.Model
 }
 
-func (c *Controller) roleState(st *state.State) roleState { return roleState{st, c.model(st)} }
+func (az *authzService) roleState(st *state.State) roleState { return roleState{st, az.model(st)} }
 
 // docs returns all roles by name. attributes selects the roles whose attributes are included.
 func (s roleState) docs(attributes func(role string) bool) map[string]*roleDoc {
@@ -285,39 +285,39 @@ func (s roleState) commands(docs ...*roleDoc) ([]*pb.Command, error) {
 
 // proposeTogether proposes cmds atomically. Unlike proposeAll, it wraps even a single command in a
 // Batch.
-func (c *Controller) proposeTogether(ctx context.Context, cmds []*pb.Command) error {
+func (p *clusterService) proposeTogether(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 0 {
 		return nil
 	}
-	_, err := c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}})
+	_, err := p.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}})
 	return err
 }
 
 // shownRoles returns the roles that the caller may see. Only administrators see other roles'
 // attributes.
-func (c *Controller) shownRoles(r *http.Request) map[string]*roleDoc {
-	rights := c.rights(r.Context())
-	docs := c.roleState(c.State()).docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
+func (h *authapiService) shownRoles(r *http.Request) map[string]*roleDoc {
+	rights := h.Authz.rights(r.Context())
+	docs := h.Authz.roleState(h.Cluster.State()).docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
 	maps.DeleteFunc(docs, func(name string, _ *roleDoc) bool { return !rights.SeesRole(name) })
 	return docs
 }
 
-func (c *Controller) listRoles(r *http.Request) (any, error) {
-	docs, out := c.shownRoles(r), roleList{Roles: []roleDoc{}, Predefined: access.PredefinedRoles()}
+func (h *authapiService) listRoles(r *http.Request) (any, error) {
+	docs, out := h.shownRoles(r), roleList{Roles: []roleDoc{}, Predefined: access.PredefinedRoles()}
 	for _, name := range slices.Sorted(maps.Keys(docs)) {
 		out.Roles = append(out.Roles, *docs[name])
 	}
 	return out, nil
 }
 
-func (c *Controller) getRole(r *http.Request) (any, error) {
-	if d := c.shownRoles(r)[r.PathValue("role")]; d != nil {
+func (h *authapiService) getRole(r *http.Request) (any, error) {
+	if d := h.shownRoles(r)[r.PathValue("role")]; d != nil {
 		return *d, nil
 	}
 	return nil, notFound("role %q does not exist", r.PathValue("role"))
 }
 
-func (c *Controller) putRole(r *http.Request) (any, error) {
+func (h *authapiService) putRole(r *http.Request) (any, error) {
 	d, name := &roleDoc{}, r.PathValue("role")
 	if err := readJSON(r, d); err != nil {
 		return nil, err
@@ -325,38 +325,38 @@ func (c *Controller) putRole(r *http.Request) (any, error) {
 	if d.Name = cmp.Or(d.Name, name); d.Name != name {
 		return nil, invalid("roleName %q differs from the name %q in the path; a role cannot be renamed", d.Name, name)
 	}
-	cmds, err := c.roleState(c.State()).commands(d)
+	cmds, err := h.Authz.roleState(h.Cluster.State()).commands(d)
 	if err == nil {
-		err = c.proposeTogether(r.Context(), cmds)
+		err = h.Cluster.proposeTogether(r.Context(), cmds)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.log.Info("role changed", "name", name, "by", auth.User(r.Context()))
+	h.Log.Info("role changed", "name", name, "by", auth.User(r.Context()))
 	return changed("Role "+name+" has been applied", nil), nil
 }
 
 // dropRole drops a role with its grants.
-func (c *Controller) dropRole(r *http.Request, name string) (any, error) {
-	s := c.roleState(c.State())
+func (h *authapiService) dropRole(r *http.Request, name string) (any, error) {
+	s := h.Authz.roleState(h.Cluster.State())
 	u, edits := s.User(name), s.model.Edit()
 	if u == nil {
 		return nil, notFound("user or role %q does not exist", name)
 	}
-	if err := cmp.Or(c.mayChangeRole(r.Context(), u, nil), s.regrant(edits, name, nil)); err != nil {
+	if err := cmp.Or(h.Authz.mayChangeRole(r.Context(), u, nil), s.regrant(edits, name, nil)); err != nil {
 		return nil, err
 	}
 	drop := &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name}, Deleted: true}}}
 	var err error
 	if cmds := edits.Commands(); len(cmds) > 0 {
-		err = c.proposeTogether(r.Context(), append(cmds, drop))
+		err = h.Cluster.proposeTogether(r.Context(), append(cmds, drop))
 	} else { // the form that all controller versions support
-		_, err = c.propose(r.Context(), drop)
+		_, err = h.Cluster.propose(r.Context(), drop)
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.log.Info("user deleted", "user", name, "by", auth.User(r.Context()))
+	h.Log.Info("user deleted", "user", name, "by", auth.User(r.Context()))
 	return changed("User: "+name+" has been successfully deleted", nil), nil
 }
 
@@ -383,8 +383,8 @@ type policyList struct {
 	RowSecurity []string `json:"rowSecurity"`
 }
 
-func (c *Controller) listPolicies(*http.Request) (any, error) {
-	s, out := c.roleState(c.State()), policyList{Policies: []policyDoc{}, RowSecurity: []string{}}
+func (h *authapiService) listPolicies(*http.Request) (any, error) {
+	s, out := h.Authz.roleState(h.Cluster.State()), policyList{Policies: []policyDoc{}, RowSecurity: []string{}}
 	for o, acl := range s.model.ACLs() {
 		if o, _ = s.describe(o); acl.RowSecurity {
 			out.RowSecurity = append(out.RowSecurity, o.Name)

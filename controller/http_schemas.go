@@ -9,18 +9,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) schemaRoutes() []route {
+func (h *tableapiService) schemaRoutes() []route {
 	const one = "/schemas/{schema}"
 	force := [2]string{"force", "if true, allow dropping columns from a live table"}
 	return []route{
-		{method: "GET", path: "/schemas", summary: "List schemas", out: []string{}, handle: c.listSchemas},
+		{method: "GET", path: "/schemas", summary: "List schemas", out: []string{}, handle: h.listSchemas},
 		{method: "POST", path: "/schemas", summary: "Create or update a schema", body: true,
-			params: [][2]string{{"override", "if false, reject the request if the schema exists; default true"}, force}, in: schemaDoc{}, out: change{}, handle: c.postSchema},
-		{method: "POST", path: "/schemas/validate", summary: "Validate a schema", asks: true, in: schemaDoc{}, out: schemaDoc{}, handle: c.validateSchema},
-		{method: "GET", path: one, summary: "Get a schema as it was submitted", out: schemaDoc{}, handle: c.getSchema},
-		{method: "PUT", path: one, summary: "Update a schema; columns can be added, widened and dropped while a table uses it", params: [][2]string{force}, in: schemaDoc{}, out: change{}, handle: c.replaceSchema},
-		{method: "DELETE", path: one, summary: "Delete a schema that no table uses", out: change{}, handle: c.removeSchema},
-		{method: "GET", path: "/schemas/info", summary: "List schemas with their column counts", out: schemasInfo{}, handle: c.schemasInfo},
+			params: [][2]string{{"override", "if false, reject the request if the schema exists; default true"}, force}, in: schemaDoc{}, out: change{}, handle: h.postSchema},
+		{method: "POST", path: "/schemas/validate", summary: "Validate a schema", asks: true, in: schemaDoc{}, out: schemaDoc{}, handle: h.validateSchema},
+		{method: "GET", path: one, summary: "Get a schema as it was submitted", out: schemaDoc{}, handle: h.getSchema},
+		{method: "PUT", path: one, summary: "Update a schema; columns can be added, widened and dropped while a table uses it", params: [][2]string{force}, in: schemaDoc{}, out: change{}, handle: h.replaceSchema},
+		{method: "DELETE", path: one, summary: "Delete a schema that no table uses", out: change{}, handle: h.removeSchema},
+		{method: "GET", path: "/schemas/info", summary: "List schemas with their column counts", out: schemasInfo{}, handle: h.schemasInfo},
 	}
 }
 
@@ -45,8 +45,8 @@ type fieldDoc struct {
 	Path        string `json:"path,omitempty"`
 }
 
-func (c *Controller) listSchemas(*http.Request) (any, error) {
-	names := schemaNames(c.State())
+func (h *tableapiService) listSchemas(*http.Request) (any, error) {
+	names := schemaNames(h.Cluster.State())
 	slices.Sort(names)
 	return append([]string{}, names...), nil
 }
@@ -65,7 +65,7 @@ func schemaOf(r *http.Request) (*definition, error) {
 	return readSchema(b)
 }
 
-func (c *Controller) postSchema(r *http.Request) (any, error) {
+func (h *tableapiService) postSchema(r *http.Request) (any, error) {
 	override, err := boolParam(r, "override", true)
 	if err != nil {
 		return nil, err
@@ -78,13 +78,13 @@ func (c *Controller) postSchema(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.putSchema(r.Context(), d, !override, force); err != nil {
+	if err := h.Tables.putSchema(r.Context(), d, !override, force); err != nil {
 		return nil, err
 	}
 	return changed(d.name+" successfully added", d.warnings), nil
 }
 
-func (c *Controller) validateSchema(r *http.Request) (any, error) {
+func (h *tableapiService) validateSchema(r *http.Request) (any, error) {
 	d, err := schemaOf(r)
 	if err != nil {
 		return nil, err
@@ -93,16 +93,16 @@ func (c *Controller) validateSchema(r *http.Request) (any, error) {
 	return json.RawMessage(doc), err
 }
 
-func (c *Controller) getSchema(r *http.Request) (any, error) {
+func (h *tableapiService) getSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
-	s := c.State().Schema(name)
+	s := h.Cluster.State().Schema(name)
 	if s == nil {
-		return nil, notFound("schema %q does not exist%s", name, didYouMean(name, schemaNames(c.State())))
+		return nil, notFound("schema %q does not exist%s", name, didYouMean(name, schemaNames(h.Cluster.State())))
 	}
 	return json.RawMessage(s.Json), nil
 }
 
-func (c *Controller) replaceSchema(r *http.Request) (any, error) {
+func (h *tableapiService) replaceSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
 	d, err := schemaOf(r)
 	switch {
@@ -110,22 +110,22 @@ func (c *Controller) replaceSchema(r *http.Request) (any, error) {
 		return nil, err
 	case d.name != name:
 		return nil, invalid("schemaName %q differs from the name %q in the path", d.name, name)
-	case c.State().Schema(name) == nil:
-		return nil, notFound("schema %q does not exist%s", name, didYouMean(name, schemaNames(c.State())))
+	case h.Cluster.State().Schema(name) == nil:
+		return nil, notFound("schema %q does not exist%s", name, didYouMean(name, schemaNames(h.Cluster.State())))
 	}
 	force, err := boolParam(r, "force", false)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.putSchema(r.Context(), d, false, force); err != nil {
+	if err := h.Tables.putSchema(r.Context(), d, false, force); err != nil {
 		return nil, err
 	}
 	return changed(d.name+" successfully added", d.warnings), nil
 }
 
-func (c *Controller) removeSchema(r *http.Request) (any, error) {
+func (h *tableapiService) removeSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
-	if err := c.deleteSchema(r.Context(), name); err != nil {
+	if err := h.Tables.deleteSchema(r.Context(), name); err != nil {
 		return nil, err
 	}
 	return changed("Schema "+name+" deleted", nil), nil

@@ -12,20 +12,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) segmentRoutes() []route {
+func (h *segmentapiService) segmentRoutes() []route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	return []route{
-		{method: "GET", path: table + "/size", summary: "Get the size of a table", out: tableSize{}, handle: c.tableSize},
-		{method: "GET", path: table + "/idealstate", summary: "Get the desired placement of each segment (ideal state)", params: typ, out: statesByType{}, handle: c.idealState},
-		{method: "GET", path: table + "/externalview", summary: "Get the actual placement of each segment (external view)", params: typ, out: statesByType{}, handle: c.externalView},
-		{method: "GET", path: table + "/consumingSegmentsInfo", summary: "Get the offsets and lag of consuming segments", out: consumingSegments{}, handle: c.consumingInfo},
-		{method: "GET", path: segments, summary: "List the segments of a table", params: typ, out: []map[string][]string{}, handle: c.listSegments},
-		{method: "GET", path: segments + "/servers", summary: "List segments by server", params: typ, out: []serverSegments{}, handle: c.segmentServers},
-		{method: "GET", path: segments + "/{segment}/metadata", summary: "Get the metadata of a segment", out: map[string]string{}, handle: c.segmentMetadata},
-		{method: "DELETE", path: segments + "/{segment}", summary: "Delete a sealed segment", out: change{}, handle: c.removeSegment,
+		{method: "GET", path: table + "/size", summary: "Get the size of a table", out: tableSize{}, handle: h.tableSize},
+		{method: "GET", path: table + "/idealstate", summary: "Get the desired placement of each segment (ideal state)", params: typ, out: statesByType{}, handle: h.idealState},
+		{method: "GET", path: table + "/externalview", summary: "Get the actual placement of each segment (external view)", params: typ, out: statesByType{}, handle: h.externalView},
+		{method: "GET", path: table + "/consumingSegmentsInfo", summary: "Get the offsets and lag of consuming segments", out: consumingSegments{}, handle: h.consumingInfo},
+		{method: "GET", path: segments, summary: "List the segments of a table", params: typ, out: []map[string][]string{}, handle: h.listSegments},
+		{method: "GET", path: segments + "/servers", summary: "List segments by server", params: typ, out: []serverSegments{}, handle: h.segmentServers},
+		{method: "GET", path: segments + "/{segment}/metadata", summary: "Get the metadata of a segment", out: map[string]string{}, handle: h.segmentMetadata},
+		{method: "DELETE", path: segments + "/{segment}", summary: "Delete a sealed segment", out: change{}, handle: h.removeSegment,
 			params: [][2]string{{"lost", "if true, abandon a segment whose rows are unrecoverable and record the gap"}}},
-		{method: "GET", path: "/v1/tables/{table}/segments", summary: "List the segments of a table with their desired and observed state", out: segmentList{}, handle: c.v1Segments,
+		{method: "GET", path: "/v1/tables/{table}/segments", summary: "List the segments of a table with their desired and observed state", out: segmentList{}, handle: h.v1Segments,
 			params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
 				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
 	}
@@ -73,15 +73,15 @@ type tableSize struct {
 	Offline   *segmentSizes `json:"offlineSegments"`
 }
 
-func (c *Controller) tableSize(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) tableSize(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	reported := reportsOf(c.observed(r.Context()))
+	reported := reportsOf(h.Liveness.observed(r.Context()))
 	var total uint64
 	segs := map[string]segmentSize{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(s) {
 			continue
 		}
@@ -118,18 +118,18 @@ func byType(tab *pb.Table, v segmentStates) statesByType {
 	return statesByType{Offline: &v}
 }
 
-func (c *Controller) idealState(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) idealState(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	return byType(tab, c.idealStates(tab)), nil
+	return byType(tab, h.idealStates(tab)), nil
 }
 
 // idealStates returns the desired placement of a table's segments.
-func (c *Controller) idealStates(tab *pb.Table) segmentStates {
+func (h *segmentapiService) idealStates(tab *pb.Table) segmentStates {
 	view := segmentStates{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		view[s.Name] = map[string]string{}
 		for _, in := range s.Replicas {
 			view[s.Name][in] = helixState(s)
@@ -188,19 +188,19 @@ func observedState(s string) string {
 	return "OFFLINE"
 }
 
-func (c *Controller) externalView(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) externalView(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	return byType(tab, c.externalStates(r, tab)), nil
+	return byType(tab, h.externalStates(r, tab)), nil
 }
 
 // externalStates returns the placement that servers report.
-func (c *Controller) externalStates(r *http.Request, tab *pb.Table) segmentStates {
-	reported := reportsOf(c.observed(r.Context()))
+func (h *segmentapiService) externalStates(r *http.Request, tab *pb.Table) segmentStates {
+	reported := reportsOf(h.Liveness.observed(r.Context()))
 	view := segmentStates{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		for _, rep := range reported[s.Name] {
 			if view[s.Name] == nil {
 				view[s.Name] = map[string]string{}
@@ -258,14 +258,14 @@ type offsetInfo struct {
 	LagTime map[string]string `json:"availabilityLagMsMap"`
 }
 
-func (c *Controller) consumingInfo(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) consumingInfo(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	info, failing := map[string][]consumerInfo{}, map[string]bool{}
-	observed := c.observed(r.Context())
-	for s := range c.State().TableSegments(tab.Id) {
+	observed := h.Liveness.observed(r.Context())
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			continue
 		}
@@ -291,13 +291,13 @@ func consumerInfoOfPinot(con consumerOf) consumerInfo {
 	}}
 }
 
-func (c *Controller) listSegments(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) listSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	names := []string{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
 			names = append(names, s.Name)
 		}
@@ -310,13 +310,13 @@ type serverSegments struct {
 	Segments map[string][]string `json:"serverToSegmentsMap"`
 }
 
-func (c *Controller) segmentServers(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) segmentServers(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	servers := map[string][]string{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		for _, in := range s.Replicas {
 			servers[in] = append(servers[in], s.Name)
 		}
@@ -325,22 +325,22 @@ func (c *Controller) segmentServers(r *http.Request) (any, error) {
 }
 
 // segment returns the segment that a request names.
-func (c *Controller) segment(r *http.Request) (*pb.Table, *pb.Segment, error) {
-	list, err := c.tables(r)
+func (rs *resolveService) segment(r *http.Request) (*pb.Table, *pb.Segment, error) {
+	list, err := rs.tables(r)
 	if err != nil {
 		return nil, nil, err
 	}
 	name := r.PathValue("segment")
 	for _, tab := range list {
-		if s := segmentCalled(c.State(), tab, name); s != nil {
+		if s := segmentCalled(rs.Cluster.State(), tab, name); s != nil {
 			return tab, s, nil
 		}
 	}
 	return nil, nil, notFound("table %q has no segment %q", list[0].Name, name)
 }
 
-func (c *Controller) segmentMetadata(r *http.Request) (any, error) {
-	tab, s, err := c.segment(r)
+func (h *segmentapiService) segmentMetadata(r *http.Request) (any, error) {
+	tab, s, err := h.Resolve.segment(r)
 	if err != nil {
 		return nil, err
 	}
@@ -373,20 +373,20 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 
 // giveUpWrites resumes a table without the SQL writes that its servers have reported as lost. The
 // segment's other rows remain.
-func (c *Controller) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
-	p := c.State().Partition(tab.Id, api.WritePartition)
+func (h *segmentapiService) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
+	p := h.Cluster.State().Partition(tab.Id, api.WritePartition)
 	if p.GetStop().GetSegment() != s.Name {
 		return nil, conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
 	}
 	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: schema.ResumeLast}
-	if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
+	if _, err := h.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
 		return nil, err
 	}
 	return changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
 }
 
-func (c *Controller) removeSegment(r *http.Request) (any, error) {
-	tab, s, err := c.segment(r)
+func (h *segmentapiService) removeSegment(r *http.Request) (any, error) {
+	tab, s, err := h.Resolve.segment(r)
 	if err != nil {
 		return nil, err
 	}
@@ -395,14 +395,14 @@ func (c *Controller) removeSegment(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if del.Lost && s.Partition == api.WritePartition && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-		return c.giveUpWrites(r.Context(), tab, s)
+		return h.giveUpWrites(r.Context(), tab, s)
 	}
 	if del.Lost {
 		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
-	} else if err := oldestFirst(c.State(), tab, del.Segments); err != nil {
+	} else if err := oldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
 		return nil, err
 	}
-	_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
+	_, err = h.Cluster.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
 	if err != nil {
 		return nil, err
 	}

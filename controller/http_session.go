@@ -8,16 +8,16 @@ import (
 )
 
 // sessionRoutes let a web page log in once instead of keeping a password.
-func (c *Controller) sessionRoutes() []route {
+func (h *authapiService) sessionRoutes() []route {
 	const path = "/v1/session"
 	return []route{
 		{method: "GET", path: path, summary: "Get the current user", out: sessionInfo{}, handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
-		{method: "POST", path: path, summary: "Log in with basic authentication and receive a session cookie", out: sessionInfo{}, asks: true, raw: c.login},
-		{method: "DELETE", path: path, summary: "Log out and clear the session cookie", out: sessionInfo{}, public: true, raw: c.logout},
-		{method: "GET", path: "/v1/login", summary: "List the login methods available to browsers", out: loginWays{}, public: true, handle: c.loginWays},
-		{method: "GET", path: "/v1/login/oidc", summary: "Redirect a browser to the identity provider", public: true, redirects: true, raw: loginStep(c.gate.SendToIssuer),
+		{method: "POST", path: path, summary: "Log in with basic authentication and receive a session cookie", out: sessionInfo{}, asks: true, raw: h.login},
+		{method: "DELETE", path: path, summary: "Log out and clear the session cookie", out: sessionInfo{}, public: true, raw: h.logout},
+		{method: "GET", path: "/v1/login", summary: "List the login methods available to browsers", out: loginWays{}, public: true, handle: h.loginWays},
+		{method: "GET", path: "/v1/login/oidc", summary: "Redirect a browser to the identity provider", public: true, redirects: true, raw: loginStep(h.Gate.SendToIssuer),
 			params: [][2]string{{"next", "console page to return to"}}},
-		{method: "GET", path: auth.CallbackPath, summary: "Handle the callback from the identity provider", public: true, redirects: true, raw: loginStep(c.gate.BackFromIssuer),
+		{method: "GET", path: auth.CallbackPath, summary: "Handle the callback from the identity provider", public: true, redirects: true, raw: loginStep(h.Gate.BackFromIssuer),
 			params: [][2]string{{"code", "authorization code from the provider"}, {"state", "state value that was sent to the provider"}}},
 	}
 }
@@ -34,17 +34,17 @@ func sessionOf(r *http.Request) sessionInfo {
 	return sessionInfo{auth.User(r.Context()), auth.IsAdmin(r.Context()), r.Header.Get("Authorization") != ""}
 }
 
-func (c *Controller) login(w http.ResponseWriter, r *http.Request) {
-	if err := c.gate.Remember(w, r); err != nil {
+func (h *authapiService) login(w http.ResponseWriter, r *http.Request) {
+	if err := h.Gate.Remember(w, r); err != nil {
 		writeError(w, loginError(err))
 		return
 	}
-	writeJSON(w, http.StatusOK, sessionOf(r), c.log)
+	writeJSON(w, http.StatusOK, sessionOf(r), h.Log)
 }
 
-func (c *Controller) logout(w http.ResponseWriter, r *http.Request) {
+func (h *authapiService) logout(w http.ResponseWriter, r *http.Request) {
 	auth.Forget(w, r)
-	writeJSON(w, http.StatusOK, sessionInfo{}, c.log)
+	writeJSON(w, http.StatusOK, sessionInfo{}, h.Log)
 }
 
 // loginWays lists the login methods other than passwords.
@@ -52,7 +52,9 @@ type loginWays struct {
 	OIDC bool `json:"oidc"`
 }
 
-func (c *Controller) loginWays(*http.Request) (any, error) { return loginWays{c.gate.HasIssuer()}, nil }
+func (h *authapiService) loginWays(*http.Request) (any, error) {
+	return loginWays{h.Gate.HasIssuer()}, nil
+}
 
 // loginStep adapts a step of the OIDC flow to a handler.
 func loginStep(step func(http.ResponseWriter, *http.Request) error) http.HandlerFunc {
@@ -67,4 +69,4 @@ func loginStep(step func(http.ResponseWriter, *http.Request) error) http.Handler
 func loginError(err error) error { return api.Errorf(auth.StatusOf(err), "%v", err) }
 
 // Disabled implements auth.Accounts.
-func (c *Controller) Disabled(name string) bool { return c.State().User(name).GetNoLogin() }
+func (az *authzService) Disabled(name string) bool { return az.Cluster.State().User(name).GetNoLogin() }

@@ -16,21 +16,21 @@ import (
 )
 
 // runPanel runs a panel's query with the privileges that both the caller and its author have.
-func (c *Controller) runPanel(w http.ResponseWriter, r *http.Request) {
-	o, d, err := c.dashboardOf(r)
+func (h *dashboardapiService) runPanel(w http.ResponseWriter, r *http.Request) {
+	o, d, err := h.dashboardOf(r)
 	if err == nil {
-		err = c.bindPanel(r, auth.User(r.Context()), o, d)
+		err = h.bindPanel(r, auth.User(r.Context()), o, d)
 	}
 	if err != nil {
 		writeError(w, err)
 		return
 	}
-	c.proxySQL(w, r)
+	h.SQL.proxySQL(w, r)
 }
 
 // bindPanel rewrites a panel request into a SQL request in the PostgreSQL dialect. Filter values
 // are bound as parameters, never interpolated.
-func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
+func (h *dashboardapiService) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
 	n, err := strconv.Atoi(r.PathValue("panel"))
 	if err != nil || n < 0 || n >= len(d.Panels) {
 		return notFound("the dashboard has no panel %q", r.PathValue("panel"))
@@ -45,17 +45,17 @@ func (c *Controller) bindPanel(r *http.Request, user string, o *pb.SQLObject, d 
 	if err != nil {
 		return invalid("%v", err)
 	}
-	values, err := d.Values(names, chosen, c.cfg.Now())
+	values, err := d.Values(names, chosen, h.Now())
 	if err != nil {
 		return invalid("%v", err)
 	}
-	if !c.readsOnly(d.Panels[n].SQL) {
+	if !h.readsOnly(d.Panels[n].SQL) {
 		return invalid("dashboard queries must be read-only")
 	}
 	r.Body = io.NopCloser(bytes.NewReader(encodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
-	r.Header.Set(api.ReadsOnlyHeader, c.readsOnlyHeader(user, o)) // views and functions can hide writes
+	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(user, o)) // views and functions can hide writes
 	return nil
 }
 
@@ -86,8 +86,8 @@ func grantOf(o *pb.SQLObject, d *dashboard.Dashboard) string {
 	return "dashboard " + strconv.FormatUint(uint64(o.Id), 10) + " " + d.Digest()
 }
 
-func (c *Controller) linkDashboard(r *http.Request) (any, error) {
-	o, d, err := c.dashboardOf(r)
+func (h *dashboardapiService) linkDashboard(r *http.Request) (any, error) {
+	o, d, err := h.dashboardOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -100,40 +100,40 @@ func (c *Controller) linkDashboard(r *http.Request) (any, error) {
 		return nil, invalid("%v", err)
 	}
 	user := auth.User(r.Context())
-	_, known := c.Account(user)
+	_, known := h.Authz.Account(user)
 	switch {
-	case !c.mayChange(r, o):
+	case !h.mayChange(r, o):
 		return nil, api.Errorf(http.StatusForbidden, "dashboard %q can be shared only by its owner, %s", o.Name, o.Owner)
 	case req.Hours < 1 || req.Hours > maxLinkHours:
 		return nil, invalid("hours must be between 1 and %d, not %d", maxLinkHours, req.Hours)
 	case auth.PrincipalOf(r.Context()).Token:
 		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
-	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !c.open():
+	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.open():
 		return nil, invalid("only cluster users can create links: log in as a cluster user, or create a token for the dashboard")
 	}
-	until := c.cfg.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
-	token := c.grants().token(grant{user: user, what: grantOf(o, d), until: until})
-	c.log.Info("dashboard shared", "dashboard", o.Name, "until", until, "by", user)
+	until := h.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
+	token := h.grants().token(grant{user: user, what: grantOf(o, d), until: until})
+	h.Log.Info("dashboard shared", "dashboard", o.Name, "until", until, "by", user)
 	return dashboardLink{sharedPages + token, token, until}, nil
 }
 
-func (c *Controller) grants() *grants { return &grants{c, c.cfg.Secret, c.open} }
+func (h *dashboardapiService) grants() *grants { return &grants{h.Authz, h.Secret, h.Authz.open} }
 
 // sharedPages is the path prefix of shared dashboards, the only pages that may be framed.
 const sharedPages = "/ui/shared/"
 
 // shared returns the dashboard of a link. The link is invalid once the queries have changed.
-func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
-	if !c.synced() {
+func (h *dashboardapiService) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
+	if !h.Cluster.synced() {
 		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")
 	}
-	g, err := c.readLink(r)
+	g, err := h.readLink(r)
 	if err != nil {
 		return nil, nil, g, err
 	}
 	id, _, _ := strings.Cut(strings.TrimPrefix(g.what, "dashboard "), " ")
 	n, _ := strconv.ParseUint(id, 10, 32)
-	o := c.State().Object(uint32(n))
+	o := h.Cluster.State().Object(uint32(n))
 	if o.GetKind() == kindDashboard {
 		if d, err := readDashboard(o); err == nil && grantOf(o, d) == g.what {
 			return o, d, g, nil
@@ -143,12 +143,12 @@ func (c *Controller) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboar
 }
 
 // readLink verifies the token in the request path.
-func (c *Controller) readLink(r *http.Request) (grant, error) {
+func (h *dashboardapiService) readLink(r *http.Request) (grant, error) {
 	token := r.PathValue("token")
 	if !auth.IsToken(token) {
-		return c.grants().read(token)
+		return h.grants().read(token)
 	}
-	l, what, err := c.gate.Linked(r, token)
+	l, what, err := h.Gate.Linked(r, token)
 	if err != nil {
 		return grant{}, api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
 	}
@@ -172,8 +172,8 @@ type sharedPanel struct {
 	dashboard.Display
 }
 
-func (c *Controller) getShared(r *http.Request) (any, error) {
-	_, d, g, err := c.shared(r)
+func (h *dashboardapiService) getShared(r *http.Request) (any, error) {
+	_, d, g, err := h.shared(r)
 	if err != nil {
 		return nil, err
 	}
@@ -185,18 +185,18 @@ func (c *Controller) getShared(r *http.Request) (any, error) {
 }
 
 // runShared runs a panel's query as the link's creator.
-func (c *Controller) runShared(w http.ResponseWriter, r *http.Request) {
-	o, d, g, err := c.shared(r)
+func (h *dashboardapiService) runShared(w http.ResponseWriter, r *http.Request) {
+	o, d, g, err := h.shared(r)
 	if err == nil {
-		err = c.bindPanel(r, g.user, o, d)
+		err = h.bindPanel(r, g.user, o, d)
 	}
 	if err != nil {
 		writeError(w, err)
 		return
 	}
 	select {
-	case c.linked <- struct{}{}:
-		defer func() { <-c.linked }()
+	case h.linked <- struct{}{}:
+		defer func() { <-h.linked }()
 	default:
 		writeError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for shared dashboards: try again shortly"))
 		return
@@ -204,19 +204,19 @@ func (c *Controller) runShared(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), linkTime)
 	defer cancel()
 	r = r.WithContext(ctx)
-	r.Header.Set("Authorization", c.credentialsOf(g))
+	r.Header.Set("Authorization", h.credentialsOf(g))
 	r.Header.Set("Accept", linkRows)
-	c.proxySQL(w, r)
+	h.SQL.proxySQL(w, r)
 }
 
 // credentialsOf returns the Authorization header for the queries of a link.
-func (c *Controller) credentialsOf(g grant) string {
+func (h *dashboardapiService) credentialsOf(g grant) string {
 	if g.login != nil {
-		return c.gate.Vouch(g.login)
+		return h.Gate.Vouch(g.login)
 	}
-	token := c.gate.Session(g.user, time.Now().Add(time.Minute))
-	if token == "" && c.open() {
-		token = c.cfg.Secret // authentication is off
+	token := h.Gate.Session(g.user, time.Now().Add(time.Minute))
+	if token == "" && h.Authz.open() {
+		token = h.Secret // authentication is off
 	}
 	return "Bearer " + token
 }

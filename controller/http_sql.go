@@ -31,7 +31,7 @@ var passedHeaders = []string{"Content-Type", "Accept", "User-Agent", api.ReadsOn
 
 // proxySQL forwards a query to a broker that serves its tables, failing over to the next one. If a
 // connection breaks after the request was sent, only read-only statements are retried.
-func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
+func (p *sqlService) proxySQL(w http.ResponseWriter, r *http.Request) {
 	var body []byte
 	if r.Method == http.MethodPost {
 		var err error
@@ -41,15 +41,15 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	text := statementOf(r, body)
-	brokers := c.brokersOfQuery(r.Context(), text)
+	brokers := p.Proxy.brokersOfQuery(r.Context(), text)
 	if len(brokers) == 0 {
 		writeError(w, api.Errorf(http.StatusServiceUnavailable, "no broker is available"))
 		return
 	}
 	var errs []error
-	first := c.nextBrokerIndex()
+	first := p.Proxy.nextBrokerIndex()
 	for i := range brokers {
-		res, err := c.askBroker(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
+		res, err := p.Proxy.askBroker(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
 		if err == nil && res.StatusCode == http.StatusServiceUnavailable && i < len(brokers)-1 {
 			res.Body.Close() // the broker is starting or stopping and ran nothing
 			continue
@@ -62,7 +62,7 @@ func (c *Controller) proxySQL(w http.ResponseWriter, r *http.Request) {
 		if r.Context().Err() != nil {
 			break
 		}
-		if !notSent(err) && (c.cfg.ReadsOnly == nil || !c.cfg.ReadsOnly(text)) {
+		if !notSent(err) && (p.ReadsOnly == nil || !p.ReadsOnly(text)) {
 			writeError(w, api.Errorf(http.StatusBadGateway, "lost the connection to the broker; the statement may have been executed: %s", oneLine(err)))
 			return
 		}
@@ -90,7 +90,7 @@ func statementOf(r *http.Request, body []byte) string {
 
 // brokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
 // returns all live brokers, which can explain the error.
-func (c *Controller) brokersOfQuery(ctx context.Context, text string) []*pb.Instance {
+func (c *proxyService) brokersOfQuery(ctx context.Context, text string) []*pb.Instance {
 	live := c.liveBrokers(ctx)
 	tables := c.tablesOfQuery(text)
 	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !answersAll(in, tables) })
@@ -109,21 +109,21 @@ func answersAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 }
 
 // tablesOfQuery returns the tables that a query reads, grouping hybrid pairs.
-func (c *Controller) tablesOfQuery(text string) (out [][]*pb.Table) {
-	if c.cfg.TableNames == nil {
+func (c *proxyService) tablesOfQuery(text string) (out [][]*pb.Table) {
+	if c.TableNames == nil {
 		return nil
 	}
-	names, _ := c.cfg.TableNames(text) // invalid SQL has no tables
+	names, _ := c.TableNames(text) // invalid SQL has no tables
 	for _, name := range names {
 		raw, _ := schema.SplitTableName(name)
-		if halves := c.State().TablesNamed(raw); len(halves) > 0 {
+		if halves := c.Cluster.State().TablesNamed(raw); len(halves) > 0 {
 			out = append(out, halves)
 		}
 	}
 	return out
 }
 
-func (c *Controller) askBroker(r *http.Request, addr string, body []byte) (*http.Response, error) {
+func (c *proxyService) askBroker(r *http.Request, addr string, body []byte) (*http.Response, error) {
 	url := "http://" + addr + "/query/sql"
 	if r.URL.RawQuery != "" {
 		url += "?" + r.URL.RawQuery
@@ -137,7 +137,7 @@ func (c *Controller) askBroker(r *http.Request, addr string, body []byte) (*http
 			req.Header.Set(h, v)
 		}
 	}
-	if login := c.gate.Onward(r); login != "" {
+	if login := c.Gate.Onward(r); login != "" {
 		req.Header.Set("Authorization", login)
 	}
 	return c.brokers.Do(req)

@@ -37,14 +37,14 @@ type streamToSuggest struct {
 	StreamConfigs map[string]string `json:"streamConfigs"`
 }
 
-func (c *Controller) suggestRoutes() []route {
+func (h *tableapiService) suggestRoutes() []route {
 	return []route{
 		{method: "POST", path: "/v1/tables/{table}/preview", summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
-			asks: true, needs: access.Monitor, in: recordToPreview{}, out: recordPreview{}, handle: c.previewRecord},
-		{method: "POST", path: "/v1/suggest", summary: "Suggest a schema, time column and indexes from a file or the first part of one", file: true, out: Suggestion{}, handle: c.suggest,
+			asks: true, needs: access.Monitor, in: recordToPreview{}, out: recordPreview{}, handle: h.previewRecord},
+		{method: "POST", path: "/v1/suggest", summary: "Suggest a schema, time column and indexes from a file or the first part of one", file: true, out: Suggestion{}, handle: h.suggest,
 			params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
 				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},
-		{method: "POST", path: "/v1/suggest/stream", summary: "Suggest a table definition from the first records of a stream", in: streamToSuggest{}, out: Suggestion{}, handle: c.suggestStream},
+		{method: "POST", path: "/v1/suggest/stream", summary: "Suggest a table definition from the first records of a stream", in: streamToSuggest{}, out: Suggestion{}, handle: h.suggestStream},
 	}
 }
 
@@ -57,21 +57,21 @@ const (
 	shownRecords, shownBytes = 5, 2000
 )
 
-func (c *Controller) suggest(r *http.Request) (any, error) {
+func (h *tableapiService) suggest(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	uri, table := q.Get("uri"), q.Get("table")
 	switch {
 	case table == "":
 		return nil, invalid("parameter table is required")
 	case uri == "":
-		return c.suggestFor(r.Context(), table, q.Get("file"), r.Body, nil)
+		return h.suggestFor(r.Context(), table, q.Get("file"), r.Body, nil)
 	case !strings.HasPrefix(uri, "s3://"):
 		return nil, invalid("parameter uri must be an s3:// URI, not %q: local files cannot be read through the API", uri)
 	}
-	return c.suggestFrom(r.Context(), table, uri, nil)
+	return h.suggestFrom(r.Context(), table, uri, nil)
 }
 
-func (c *Controller) suggestStream(r *http.Request) (any, error) {
+func (h *tableapiService) suggestStream(r *http.Request) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (c *Controller) suggestStream(r *http.Request) (any, error) {
 	if _, _, _, _, err := schema.ParsePinotTable(config); err != nil {
 		return nil, invalid("%v", err)
 	}
-	res, err := c.askStream(r.Context(), config, sampledRecords)
+	res, err := h.Tables.askStream(r.Context(), config, sampledRecords)
 	switch {
 	case err != nil:
 		return nil, err
@@ -97,7 +97,7 @@ func (c *Controller) suggestStream(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, invalid("%v", err)
 	}
-	out, err := c.suggestFor(r.Context(), of.Table, "records.json", bytes.NewReader(lines), of.StreamConfigs)
+	out, err := h.suggestFor(r.Context(), of.Table, "records.json", bytes.NewReader(lines), of.StreamConfigs)
 	out.Notes = append(out.Notes, notes...)
 	for _, record := range res.Sample[:min(len(res.Sample), shownRecords)] {
 		out.Sample = append(out.Sample, string(record[:min(len(record), shownBytes)]))
@@ -124,20 +124,20 @@ func JoinStreamSample(records [][]byte) (contents []byte, notes []string, err er
 	return bytes.Join(kept, []byte("\n")), notes, nil
 }
 
-func (c *Controller) suggestFor(ctx context.Context, table, file string, sample io.Reader, stream map[string]string) (Suggestion, error) {
-	path, done, err := c.sample(file, sample)
+func (h *tableapiService) suggestFor(ctx context.Context, table, file string, sample io.Reader, stream map[string]string) (Suggestion, error) {
+	path, done, err := h.sample(file, sample)
 	if err != nil {
 		return Suggestion{}, err
 	}
 	defer done()
-	return c.suggestFrom(ctx, table, path, stream)
+	return h.suggestFrom(ctx, table, path, stream)
 }
 
-func (c *Controller) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
-	if c.cfg.Suggest == nil {
+func (h *tableapiService) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
+	if h.Suggest == nil {
 		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot read files")
 	}
-	out, err := c.cfg.Suggest(ctx, table, path, stream)
+	out, err := h.Suggest(ctx, table, path, stream)
 	if err != nil {
 		return Suggestion{}, invalid("%s", strings.ReplaceAll(err.Error(), path, sampleName(path)))
 	}
@@ -154,11 +154,11 @@ func sampleName(path string) string {
 
 // sample writes a temporary file, which done removes. It preserves the extension, which determines
 // the format.
-func (c *Controller) sample(name string, from io.Reader) (path string, done func(), err error) {
-	if err := os.MkdirAll(c.uploadDir(), 0o700); err != nil {
+func (h *tableapiService) sample(name string, from io.Reader) (path string, done func(), err error) {
+	if err := os.MkdirAll(h.UploadDir, 0o700); err != nil {
 		return "", nil, err
 	}
-	dir, err := os.MkdirTemp(c.uploadDir(), "sample-*")
+	dir, err := os.MkdirTemp(h.UploadDir, "sample-*")
 	if err != nil {
 		return "", nil, err
 	}
@@ -168,7 +168,7 @@ func (c *Controller) sample(name string, from io.Reader) (path string, done func
 		}
 	}()
 	path = filepath.Join(dir, "sample"+endOfName(name))
-	f, err := c.cfg.TempFS.Create(path)
+	f, err := h.TempFS.Create(path)
 	if err != nil {
 		return "", nil, err
 	}

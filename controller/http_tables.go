@@ -13,25 +13,25 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) tableRoutes() []route {
+func (h *tableapiService) tableRoutes() []route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const one, config = "/tables/{table}", "/tableConfigs/{table}"
 	return []route{
-		{method: "GET", path: "/tables", summary: "List tables", params: typ, out: tableList{}, handle: c.listTables},
-		{method: "POST", path: "/tables", summary: "Create a table from an existing schema", body: true, out: change{}, handle: c.postTable},
-		{method: "POST", path: "/tables/validate", summary: "Validate a table config", body: true, out: tableConfigs{}, handle: c.validateTable},
-		{method: "GET", path: one, summary: "Get the config of a table by type", params: typ, out: tableConfigs{}, handle: c.getTable},
-		{method: "PUT", path: one, summary: "Update a live table's indexes, stream settings, retention or replication", body: true, out: change{}, handle: c.putTable},
-		{method: "DELETE", path: one, summary: "Delete a table with its segments", params: typ, out: change{}, handle: c.removeTable},
-		{method: "GET", path: one + "/schema", summary: "Get the schema of a table, using Pinot types", out: schemaDoc{}, handle: c.tableSchema},
-		{method: "GET", path: "/tableConfigs", summary: "List tables", out: []string{}, handle: c.listTableConfigs},
-		{method: "POST", path: "/tableConfigs", summary: "Create a schema and its table together", in: combined{}, out: change{}, handle: c.postTableConfigs},
-		{method: "POST", path: "/tableConfigs/validate", summary: "Validate a schema and its table config", in: combined{}, out: checkedTable{}, handle: c.validateTableConfigs},
-		{method: "GET", path: config, summary: "Get the schema and config of a table", out: combined{}, handle: c.getTableConfigs},
-		{method: "PUT", path: config, summary: "Atomically update the schema and config of a live table", in: combined{}, out: versionDiff{}, handle: c.putTableConfigs,
+		{method: "GET", path: "/tables", summary: "List tables", params: typ, out: tableList{}, handle: h.listTables},
+		{method: "POST", path: "/tables", summary: "Create a table from an existing schema", body: true, out: change{}, handle: h.postTable},
+		{method: "POST", path: "/tables/validate", summary: "Validate a table config", body: true, out: tableConfigs{}, handle: h.validateTable},
+		{method: "GET", path: one, summary: "Get the config of a table by type", params: typ, out: tableConfigs{}, handle: h.getTable},
+		{method: "PUT", path: one, summary: "Update a live table's indexes, stream settings, retention or replication", body: true, out: change{}, handle: h.putTable},
+		{method: "DELETE", path: one, summary: "Delete a table with its segments", params: typ, out: change{}, handle: h.removeTable},
+		{method: "GET", path: one + "/schema", summary: "Get the schema of a table, using Pinot types", out: schemaDoc{}, handle: h.tableSchema},
+		{method: "GET", path: "/tableConfigs", summary: "List tables", out: []string{}, handle: h.listTableConfigs},
+		{method: "POST", path: "/tableConfigs", summary: "Create a schema and its table together", in: combined{}, out: change{}, handle: h.postTableConfigs},
+		{method: "POST", path: "/tableConfigs/validate", summary: "Validate a schema and its table config", in: combined{}, out: checkedTable{}, handle: h.validateTableConfigs},
+		{method: "GET", path: config, summary: "Get the schema and config of a table", out: combined{}, handle: h.getTableConfigs},
+		{method: "PUT", path: config, summary: "Atomically update the schema and config of a live table", in: combined{}, out: versionDiff{}, handle: h.putTableConfigs,
 			params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
-		{method: "DELETE", path: config, summary: "Delete a table and its schema", out: change{}, handle: c.removeTableConfigs},
-		{method: "POST", path: "/tableConfigs/tune", summary: "Validate a schema and table config and return them unchanged; tuners are not supported", in: combined{}, out: combined{}, asks: true, handle: c.tuneTableConfigs},
+		{method: "DELETE", path: config, summary: "Delete a table and its schema", out: change{}, handle: h.removeTableConfigs},
+		{method: "POST", path: "/tableConfigs/tune", summary: "Validate a schema and table config and return them unchanged; tuners are not supported", in: combined{}, out: combined{}, asks: true, handle: h.tuneTableConfigs},
 	}
 }
 
@@ -50,59 +50,59 @@ type tableList struct {
 	Tables []string `json:"tables"`
 }
 
-func (c *Controller) listTables(r *http.Request) (any, error) {
-	return tableList{tableNames(c.State(), r.URL.Query().Get("type"))}, nil
+func (h *tableapiService) listTables(r *http.Request) (any, error) {
+	return tableList{tableNames(h.Cluster.State(), r.URL.Query().Get("type"))}, nil
 }
 
 func typedName(t *pb.Table) string { return t.Name + "_" + t.Type }
 
-func (c *Controller) tableOf(r *http.Request) (*definition, error) {
+func (h *tableapiService) tableOf(r *http.Request) (*definition, error) {
 	b, err := readBody(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.readTable(b, nil)
+	return h.Tables.readTable(b, nil)
 }
 
-func (c *Controller) postTable(r *http.Request) (any, error) {
-	d, err := c.tableOf(r)
+func (h *tableapiService) postTable(r *http.Request) (any, error) {
+	d, err := h.tableOf(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkStream(r, d); err != nil {
+	if err := h.checkStream(r, d); err != nil {
 		return nil, err
 	}
-	if _, err := c.createTable(r.Context(), d, false); err != nil {
+	if _, err := h.Tables.createTable(r.Context(), d, false); err != nil {
 		return nil, err
 	}
 	return changed("Table "+d.table()+" successfully added", d.warnings), nil
 }
 
-func (c *Controller) putTable(r *http.Request) (any, error) {
-	list, err := c.tables(r)
+func (h *tableapiService) putTable(r *http.Request) (any, error) {
+	list, err := h.Resolve.tables(r)
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.tableOf(r)
+	d, err := h.tableOf(r)
 	if err != nil {
 		return nil, err
 	}
 	tab := halfOf(list, d)
-	if err := c.checkNewStream(r, tab, d); err != nil {
+	if err := h.checkNewStream(r, tab, d); err != nil {
 		return nil, err
 	}
-	if err := c.updateTable(r.Context(), tab, d); err != nil {
+	if err := h.Tables.updateTable(r.Context(), tab, d); err != nil {
 		return nil, err
 	}
 	return changed("Table config updated for "+d.table(), d.warnings), nil
 }
 
-func (c *Controller) validateTable(r *http.Request) (any, error) {
-	d, err := c.tableOf(r)
+func (h *tableapiService) validateTable(r *http.Request) (any, error) {
+	d, err := h.tableOf(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.checkStream(r, d); err != nil {
+	if err := h.checkStream(r, d); err != nil {
 		return nil, err
 	}
 	out := configByType(string(d.typ), d.configJSON)
@@ -124,19 +124,19 @@ func configByType(typ string, config []byte) tableConfigs {
 	return tableConfigs{Offline: config}
 }
 
-func (c *Controller) getTable(r *http.Request) (any, error) {
+func (h *tableapiService) getTable(r *http.Request) (any, error) {
 	if r.URL.Query().Has("state") { // pinot-admin ChangeTableState would treat a 200 as success
 		return nil, invalid("GET cannot change a table: use PUT /tables/{table}/state?state=enable or disable, or DELETE /tables/{table}")
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	return configByType(tab.Type, api.WithoutSecrets(tab).ConfigJson), nil
 }
 
-func (c *Controller) removeTable(r *http.Request) (any, error) {
-	list, err := c.tables(r)
+func (h *tableapiService) removeTable(r *http.Request) (any, error) {
+	list, err := h.Resolve.tables(r)
 	if err != nil {
 		return nil, err
 	}
@@ -147,25 +147,25 @@ func (c *Controller) removeTable(r *http.Request) (any, error) {
 	if len(list) == 1 { // keep the other table of a hybrid pair
 		typ = list[0].Type
 	}
-	if err := c.deleteTable(r.Context(), list[0].Name, typ); err != nil {
+	if err := h.Tables.deleteTable(r.Context(), list[0].Name, typ); err != nil {
 		return nil, err
 	}
 	return changed("Tables: ["+strings.Join(names, ", ")+"] deleted", nil), nil
 }
 
-func (c *Controller) tableSchema(r *http.Request) (any, error) {
-	if st, name := c.State(), r.PathValue("table"); st.TableByName(name) == nil && st.Schema(name) != nil && logicalNamed(st, name) != nil {
+func (h *tableapiService) tableSchema(r *http.Request) (any, error) {
+	if st, name := h.Cluster.State(), r.PathValue("table"); st.TableByName(name) == nil && st.Schema(name) != nil && logicalNamed(st, name) != nil {
 		return clientSchema(st.Schema(name).Json)
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	return clientSchema(tab.SchemaJson)
 }
 
-func (c *Controller) listTableConfigs(*http.Request) (any, error) {
-	return tableNames(c.State(), ""), nil
+func (h *tableapiService) listTableConfigs(*http.Request) (any, error) {
+	return tableNames(h.Cluster.State(), ""), nil
 }
 
 // combined is Pinot's TableConfigs document.
@@ -177,7 +177,7 @@ type combined struct {
 }
 
 // combinedOf parses a TableConfigs body into one or two definitions.
-func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
+func (h *tableapiService) combinedOf(r *http.Request) ([]*definition, error) {
 	b, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -198,7 +198,7 @@ func (c *Controller) combinedOf(r *http.Request) ([]*definition, error) {
 			continue
 		}
 		typ := []schema.TableType{schema.Realtime, schema.Offline}[i]
-		d, err := c.readTable(config, doc.Schema)
+		d, err := h.Tables.readTable(config, doc.Schema)
 		switch {
 		case err != nil:
 			return nil, err
@@ -226,24 +226,24 @@ func present(doc json.RawMessage) json.RawMessage {
 	return doc
 }
 
-func (c *Controller) postTableConfigs(r *http.Request) (any, error) {
-	list, err := c.combinedOf(r)
+func (h *tableapiService) postTableConfigs(r *http.Request) (any, error) {
+	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range list {
-		if err := c.checkStream(r, d); err != nil {
+		if err := h.checkStream(r, d); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.createTables(r.Context(), list); err != nil {
+	if err := h.Tables.createTables(r.Context(), list); err != nil {
 		return nil, err
 	}
 	return changed("TableConfigs "+list[0].name+" successfully added", warningsOf(list)), nil
 }
 
-func (c *Controller) putTableConfigs(r *http.Request) (any, error) {
-	tables, err := c.tables(r)
+func (h *tableapiService) putTableConfigs(r *http.Request) (any, error) {
+	existing, err := h.Resolve.tables(r)
 	if err != nil {
 		return nil, err
 	}
@@ -251,17 +251,17 @@ func (c *Controller) putTableConfigs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, err := c.combinedOf(r)
+	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
 	}
 	l := liveChange{drop: force, words: "schema and config"}
 	if len(list) > 1 {
-		if l.other = list[1]; len(tables) == 1 {
-			return nil, conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; create the missing table with POST /tables", typedName(tables[0]))
+		if l.other = list[1]; len(existing) == 1 {
+			return nil, conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; create the missing table with POST /tables", typedName(existing[0]))
 		}
 	}
-	return c.change(r, halfOf(tables, list[0]), list[0], l)
+	return h.change(r, halfOf(existing, list[0]), list[0], l)
 }
 
 type checkedTable struct {
@@ -269,24 +269,24 @@ type checkedTable struct {
 	Warnings []string `json:"warnings"`
 }
 
-func (c *Controller) validateTableConfigs(r *http.Request) (any, error) {
-	list, err := c.combinedOf(r)
+func (h *tableapiService) validateTableConfigs(r *http.Request) (any, error) {
+	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
 	}
 	for _, d := range list {
-		if err := c.checkStream(r, d); err != nil {
+		if err := h.checkStream(r, d); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.checkTogether(list); err != nil {
+	if err := h.Tables.checkTogether(list); err != nil {
 		return nil, err
 	}
 	return checkedTable{list[0].name, append([]string{}, warningsOf(list)...)}, nil
 }
 
-func (c *Controller) getTableConfigs(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) getTableConfigs(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -300,15 +300,15 @@ func (c *Controller) getTableConfigs(r *http.Request) (any, error) {
 	return doc, nil
 }
 
-func (c *Controller) removeTableConfigs(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) removeTableConfigs(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.deleteTable(r.Context(), tab.Name, ""); err != nil {
+	if err := h.Tables.deleteTable(r.Context(), tab.Name, ""); err != nil {
 		return nil, err
 	}
-	if err := c.deleteSchema(r.Context(), tab.Name); err != nil {
+	if err := h.Tables.deleteSchema(r.Context(), tab.Name); err != nil {
 		return nil, err
 	}
 	return changed("Deleted table configs: "+tab.Name, nil), nil

@@ -16,47 +16,47 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) statusRoutes() []route {
+func (h *segmentapiService) statusRoutes() []route {
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	typ := [][2]string{{"type", "realtime or offline"}}
 	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
 		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"}}
 	return []route{
-		{method: "GET", path: table + "/status", summary: "Get the ingestion status of a table", params: typ, out: tableStatus{}, handle: c.tableStatus},
-		{method: "GET", path: table + "/stats", summary: "Get the creation time of a table", params: typ, out: tableStats{}, handle: c.tableStats},
+		{method: "GET", path: table + "/status", summary: "Get the ingestion status of a table", params: typ, out: tableStatus{}, handle: h.tableStatus},
+		{method: "GET", path: table + "/stats", summary: "Get the creation time of a table", params: typ, out: tableStats{}, handle: h.tableStats},
 		{method: "GET", path: table + "/segmentsStatus", summary: "List segments by whether all, some or none of their replicas are serving", params: typ,
-			out: []segmentStatus{}, handle: c.segmentsStatus},
+			out: []segmentStatus{}, handle: h.segmentsStatus},
 		{method: "GET", path: "/debug/tables/{table}", summary: "List the errors of a table by segment and server", out: []tableDebug{},
-			params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, handle: c.debugTable},
-		{method: "GET", path: "/debug/segments/{table}/{segment}", summary: "Get the status of a segment on each server", out: []serverState{}, handle: c.debugSegment},
-		{method: "GET", path: segments + "/metadata", summary: "Get the metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: c.allSegmentMetadata},
-		{method: "GET", path: segments + "/zkmetadata", summary: "Get the metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: c.allSegmentMetadata},
-		{method: "GET", path: segments + "/select", summary: "List the segments with rows in a time range", params: span, out: []map[string][]string{}, handle: c.selectSegments},
-		{method: "DELETE", path: segments + "/choose", summary: "Delete the sealed segments that are entirely within a time range", params: span, out: change{}, handle: c.deleteChosen},
-		{method: "GET", path: segments + "/crc", summary: "Get the checksums of the sealed segments of a table", out: map[string]string{}, handle: c.segmentChecksums},
-		{method: "POST", path: segments + "/delete", summary: "Delete sealed segments", in: []string{}, out: change{}, handle: c.deleteSegments},
-		{method: "DELETE", path: segments, summary: "Delete all sealed segments of a table", params: typ, out: change{}, handle: c.deleteAllSegments},
-		{method: "GET", path: table + "/badLLCSegmentsPerPartition", summary: "List segments that no server is serving, by partition", out: map[string][]string{}, handle: c.unservedByPartition},
+			params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, handle: h.debugTable},
+		{method: "GET", path: "/debug/segments/{table}/{segment}", summary: "Get the status of a segment on each server", out: []serverState{}, handle: h.debugSegment},
+		{method: "GET", path: segments + "/metadata", summary: "Get the metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: h.allSegmentMetadata},
+		{method: "GET", path: segments + "/zkmetadata", summary: "Get the metadata of all segments of a table", params: typ, out: map[string]map[string]string{}, handle: h.allSegmentMetadata},
+		{method: "GET", path: segments + "/select", summary: "List the segments with rows in a time range", params: span, out: []map[string][]string{}, handle: h.selectSegments},
+		{method: "DELETE", path: segments + "/choose", summary: "Delete the sealed segments that are entirely within a time range", params: span, out: change{}, handle: h.deleteChosen},
+		{method: "GET", path: segments + "/crc", summary: "Get the checksums of the sealed segments of a table", out: map[string]string{}, handle: h.segmentChecksums},
+		{method: "POST", path: segments + "/delete", summary: "Delete sealed segments", in: []string{}, out: change{}, handle: h.deleteSegments},
+		{method: "DELETE", path: segments, summary: "Delete all sealed segments of a table", params: typ, out: change{}, handle: h.deleteAllSegments},
+		{method: "GET", path: table + "/badLLCSegmentsPerPartition", summary: "List segments that no server is serving, by partition", out: map[string][]string{}, handle: h.unservedByPartition},
 	}
 }
 
-func (c *Controller) liveBrokersByTable(r *http.Request) (any, error) {
+func (h *placementapiService) liveBrokersByTable(r *http.Request) (any, error) {
 	wanted := splitList(r.URL.Query().Get("tables"))
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	out := map[string][]broker{}
 	add := func(tenant string, names ...string) {
 		if len(wanted) > 0 && !slices.ContainsFunc(names, func(name string) bool { return slices.Contains(wanted, name) }) {
 			return
 		}
-		live := slices.DeleteFunc(c.brokersOf(r, tenant), func(b broker) bool { return !observed[b.Instance].alive })
+		live := slices.DeleteFunc(h.Resolve.brokersOf(r, tenant), func(b broker) bool { return !observed[b.Instance].alive })
 		for _, name := range names {
 			out[name] = live
 		}
 	}
-	for t := range c.State().Tables() {
+	for t := range h.Cluster.State().Tables() {
 		add(api.BrokerTenant(t), t.Name, typedName(t))
 	}
-	for name, tenant := range c.logicalTenants() {
+	for name, tenant := range h.logicalTenants() {
 		add(tenant, name)
 	}
 	return out, nil
@@ -74,17 +74,17 @@ type tableInstances struct {
 	Servers []instancesOfType `json:"server"`
 }
 
-func (c *Controller) tableInstances(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *placementapiService) tableInstances(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	servers := []string{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		servers = append(servers, s.Replicas...)
 	}
 	slices.Sort(servers)
-	return tableInstances{tab.Name, []instancesOfType{{tab.Type, brokerNames(c.brokersOf(r, api.BrokerTenant(tab)))}},
+	return tableInstances{tab.Name, []instancesOfType{{tab.Type, brokerNames(h.Resolve.brokersOf(r, api.BrokerTenant(tab)))}},
 		[]instancesOfType{{tab.Type, slices.Compact(servers)}}}, nil
 }
 
@@ -104,12 +104,12 @@ func ingestionOf(problem string) ingestionStatus {
 	return ingestionStatus{State: "HEALTHY"}
 }
 
-func (c *Controller) tableStatus(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) tableStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	return tableStatus{ingestionOf(c.problemOf(c.State(), tab, streamFaultsOf(c.observed(r.Context()))))}, nil
+	return tableStatus{ingestionOf(h.Reporter.problemOf(h.Cluster.State(), tab, streamFaultsOf(h.Liveness.observed(r.Context()))))}, nil
 }
 
 type tableStats struct {
@@ -121,8 +121,8 @@ type tableCreation struct {
 	Time string `json:"creationTime"`
 }
 
-func (c *Controller) tableStats(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) tableStats(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -177,15 +177,15 @@ func statesOf(s *pb.Segment, reports []observedReport, observed map[string]obser
 	return out, "BAD"
 }
 
-func (c *Controller) segmentsStatus(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) segmentsStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	reported := reportsOf(observed)
 	out := []segmentStatus{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
 			_, status := statesOf(s, reported[s.Name], observed)
 			out = append(out, segmentStatus{s.Name, status})
@@ -194,12 +194,12 @@ func (c *Controller) segmentsStatus(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) debugSegment(r *http.Request) (any, error) {
-	_, seg, err := c.segment(r)
+func (h *segmentapiService) debugSegment(r *http.Request) (any, error) {
+	_, seg, err := h.Resolve.segment(r)
 	if err != nil {
 		return nil, err
 	}
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	states, _ := statesOf(seg, reportsOf(observed)[seg.Name], observed)
 	return states, nil
 }
@@ -220,19 +220,19 @@ type tableDebug struct {
 	Details   []segmentDebug  `json:"segmentDebugInfos"`
 }
 
-func (c *Controller) debugTable(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) debugTable(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	all := r.URL.Query().Get("verbosity") > "0"
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	reported := reportsOf(observed)
-	info := c.tableInfo(tab, reported)
-	out := tableDebug{Table: typedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(c.brokersOf(r, api.BrokerTenant(tab))),
-		Ingestion: ingestionOf(cmp.Or(c.problemOf(c.State(), tab, streamFaultsOf(observed)), unserved(c.State(), tab, observed))), Details: []segmentDebug{}}
+	info := h.Reporter.tableInfo(tab, reported)
+	out := tableDebug{Table: typedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.brokersOf(r, api.BrokerTenant(tab))),
+		Ingestion: ingestionOf(cmp.Or(h.Reporter.problemOf(h.Cluster.State(), tab, streamFaultsOf(observed)), unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
 	servers := map[string]bool{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(s) {
 			continue
 		}
@@ -248,13 +248,13 @@ func (c *Controller) debugTable(r *http.Request) (any, error) {
 	return []tableDebug{out}, nil
 }
 
-func (c *Controller) allSegmentMetadata(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) allSegmentMetadata(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]map[string]string{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
 			out[s.Name] = metadataOf(tab, s)
 		}
@@ -264,8 +264,8 @@ func (c *Controller) allSegmentMetadata(r *http.Request) (any, error) {
 
 // chosen returns the visible segments that overlap the requested time range or, if whole is set,
 // are contained in it.
-func (c *Controller) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segment, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segment, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -284,7 +284,7 @@ func (c *Controller) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segme
 		}
 	}
 	var out []*pb.Segment
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		oldest, newest, known := api.SegmentTimes(def, s)
 		if api.Visible(s) && known && newest >= from && oldest < to && (!whole || oldest >= from && newest < to) {
 			out = append(out, s)
@@ -293,12 +293,12 @@ func (c *Controller) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segme
 	return tab, out, nil
 }
 
-func (c *Controller) selectSegments(r *http.Request) (any, error) {
+func (h *segmentapiService) selectSegments(r *http.Request) (any, error) {
 	whole, err := boolParam(r, "excludeOverlapping", false)
 	if err != nil {
 		return nil, err
 	}
-	tab, list, err := c.chosen(r, whole)
+	tab, list, err := h.chosen(r, whole)
 	if err != nil {
 		return nil, err
 	}
@@ -311,7 +311,7 @@ func (c *Controller) selectSegments(r *http.Request) (any, error) {
 
 // deleteChosen deletes segments by time. It requires a bound, to avoid emptying the table by
 // accident.
-func (c *Controller) deleteChosen(r *http.Request) (any, error) {
+func (h *segmentapiService) deleteChosen(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
 		return nil, invalid("startTimestamp or endTimestamp is missing")
@@ -319,7 +319,7 @@ func (c *Controller) deleteChosen(r *http.Request) (any, error) {
 	if v, err := boolParam(r, "excludeOverlapping", true); err != nil || !v {
 		return nil, invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
 	}
-	tab, list, err := c.chosen(r, true)
+	tab, list, err := h.chosen(r, true)
 	if err != nil {
 		return nil, err
 	}
@@ -329,16 +329,16 @@ func (c *Controller) deleteChosen(r *http.Request) (any, error) {
 			names = append(names, s.Name)
 		}
 	}
-	return c.dropSegments(r, tab, names)
+	return h.dropSegments(r, tab, names)
 }
 
-func (c *Controller) segmentChecksums(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) segmentChecksums(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]string{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) && hasFile(s) {
 			out[s.Name] = metadataOf(tab, s)["segment.crc"]
 		}
@@ -346,8 +346,8 @@ func (c *Controller) segmentChecksums(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) deleteSegments(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) deleteSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -360,39 +360,39 @@ func (c *Controller) deleteSegments(r *http.Request) (any, error) {
 		return nil, invalid("request body must be a list of names: %s", jsontext.Explain(err))
 	}
 	for i, name := range names {
-		s := segmentCalled(c.State(), tab, name)
+		s := segmentCalled(h.Cluster.State(), tab, name)
 		if s == nil {
 			return nil, notFound("table %q has no segment %q; nothing was deleted", tab.Name, name)
 		}
 		names[i] = s.Name
 	}
-	return c.dropSegments(r, tab, names)
+	return h.dropSegments(r, tab, names)
 }
 
-func (c *Controller) deleteAllSegments(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) deleteAllSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	var names []string
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) && hasFile(s) {
 			names = append(names, s.Name)
 		}
 	}
-	return c.dropSegments(r, tab, names)
+	return h.dropSegments(r, tab, names)
 }
 
 // dropSegments deletes segments atomically.
-func (c *Controller) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
-	if err := oldestFirst(c.State(), tab, names); err != nil {
+func (h *segmentapiService) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
+	if err := oldestFirst(h.Cluster.State(), tab, names); err != nil {
 		return nil, err
 	}
 	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
-	if _, err := c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
+	if _, err := h.Cluster.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
 		return nil, err
 	}
-	c.log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
+	h.Log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
 	return changed(fmt.Sprintf("Deleted %d segments of %s", len(names), typedName(tab)), nil), nil
 }
 
@@ -409,9 +409,9 @@ type schemasInfo struct {
 	Missing []string     `json:"uncachedSchemas"`
 }
 
-func (c *Controller) schemasInfo(*http.Request) (any, error) {
+func (h *tableapiService) schemasInfo(*http.Request) (any, error) {
 	out := schemasInfo{[]schemaInfo{}, []string{}}
-	for doc := range c.State().Schemas() {
+	for doc := range h.Cluster.State().Schemas() {
 		s, _, err := schema.ParsePinotSchema(doc.Json)
 		if err != nil {
 			out.Missing = append(out.Missing, doc.Name)
@@ -426,8 +426,8 @@ func (c *Controller) schemasInfo(*http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) tuneTableConfigs(r *http.Request) (any, error) {
-	list, err := c.combinedOf(r)
+func (h *tableapiService) tuneTableConfigs(r *http.Request) (any, error) {
+	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -446,10 +446,10 @@ type instanceIDs struct {
 	Instances []string `json:"instances"`
 }
 
-func (c *Controller) liveInstances(r *http.Request) (any, error) {
+func (h *placementapiService) liveInstances(r *http.Request) (any, error) {
 	out := instanceIDs{[]string{}}
-	observed := c.observed(r.Context())
-	for in := range c.State().Instances() {
+	observed := h.Liveness.observed(r.Context())
+	for in := range h.Cluster.State().Instances() {
 		if observed[in.Id].alive {
 			out.Instances = append(out.Instances, in.Id)
 		}

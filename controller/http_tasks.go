@@ -12,13 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) taskRoutes() []route {
+func (h *taskapiService) taskRoutes() []route {
 	return append([]route{
-		{method: "POST", path: "/v1/tasks", summary: "Start a background task, or preview it with dryRun", in: taskRequest{}, out: taskPlan{}, handle: c.postTask},
-		{method: "POST", path: "/v1/tables/{table}/purge", summary: "Permanently delete the rows that match a predicate from all files", in: purgeRequest{}, out: purgeAnswer{}, handle: c.postPurge},
-		{method: "POST", path: "/v1/wipe", summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", out: jobInfo{}, handle: c.postWipe},
-		{method: "GET", path: "/v1/jobs/{job}/pieces", summary: "List the subtasks of a background task and their workers", out: taskPlan{}, handle: c.taskPieces},
-	}, c.pinotTaskRoutes()...)
+		{method: "POST", path: "/v1/tasks", summary: "Start a background task, or preview it with dryRun", in: taskRequest{}, out: taskPlan{}, handle: h.postTask},
+		{method: "POST", path: "/v1/tables/{table}/purge", summary: "Permanently delete the rows that match a predicate from all files", in: purgeRequest{}, out: purgeAnswer{}, handle: h.postPurge},
+		{method: "POST", path: "/v1/wipe", summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", out: jobInfo{}, handle: h.postWipe},
+		{method: "GET", path: "/v1/jobs/{job}/pieces", summary: "List the subtasks of a background task and their workers", out: taskPlan{}, handle: h.taskPieces},
+	}, h.pinotTaskRoutes()...)
 }
 
 type taskRequest struct {
@@ -54,7 +54,7 @@ func piecesOf(units []tasks.Unit) []taskPiece {
 	return out
 }
 
-func (c *Controller) postTask(r *http.Request) (any, error) {
+func (h *taskapiService) postTask(r *http.Request) (any, error) {
 	raw, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (c *Controller) postTask(r *http.Request) (any, error) {
 	if err := json.Unmarshal(raw, &req); err != nil {
 		return nil, invalid("invalid task in request body: %s", jsontext.Explain(err))
 	}
-	t, scope, err := c.taskScope(r, req.Type, req.Table, req.Settings)
+	t, scope, err := h.taskScope(r, req.Type, req.Table, req.Settings)
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (c *Controller) postTask(r *http.Request) (any, error) {
 	if req.DryRun {
 		return out, nil
 	}
-	if job, err = c.beginJob(r.Context(), job); err != nil {
+	if job, err = h.Jobs.beginJob(r.Context(), job); err != nil {
 		return nil, err
 	}
 	info := jobInfoOf(job)
@@ -91,12 +91,12 @@ func (c *Controller) postTask(r *http.Request) (any, error) {
 }
 
 // taskScope resolves the type, table and settings of a manually started task.
-func (c *Controller) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
+func (h *taskapiService) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
-		return nil, nil, notFound("unknown task type %q; valid types: %s", kind, strings.Join(c.taskTypes(), ", "))
+		return nil, nil, notFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
 	}
-	s := &tasks.Scope{State: c.State(), Now: c.cfg.Now(), ByHand: true, Settings: schema.TaskConfig{}, Sealed: c.sealedBefore}
+	s := &tasks.Scope{State: h.Cluster.State(), Now: h.Now(), ByHand: true, Settings: schema.TaskConfig{}, Sealed: h.Boundaries.sealedBefore}
 	if t.Cluster != (table == "") {
 		if t.Cluster {
 			return nil, nil, invalid("%s applies to the whole cluster and does not accept a table", kind)
@@ -106,7 +106,7 @@ func (c *Controller) taskScope(r *http.Request, kind, table string, settings map
 	if !t.Cluster {
 		r.SetPathValue("table", table)
 		var err error
-		if s.Table, err = c.table(r); err != nil {
+		if s.Table, err = h.Resolve.table(r); err != nil {
 			return nil, nil, err
 		}
 		if s.Def, err = api.DecodeTable(s.Table); err != nil {
@@ -126,7 +126,7 @@ func (c *Controller) taskScope(r *http.Request, kind, table string, settings map
 }
 
 // taskTypes returns the task types that can be started manually.
-func (c *Controller) taskTypes() (out []string) {
+func (h *taskapiService) taskTypes() (out []string) {
 	for _, name := range tasks.Names() {
 		if tasks.ByName(name).Plan != nil {
 			out = append(out, name)
@@ -135,15 +135,15 @@ func (c *Controller) taskTypes() (out []string) {
 	return out
 }
 
-func (c *Controller) taskPieces(r *http.Request) (any, error) {
+func (h *taskapiService) taskPieces(r *http.Request) (any, error) {
 	id := r.PathValue("job")
-	job := c.State().Job(id)
+	job := h.Cluster.State().Job(id)
 	if job == nil || tasks.ByName(job.Kind) == nil {
 		return nil, notFound("task %q does not exist", id)
 	}
-	info := c.shownJob(r, job)
-	pieces, err := c.piecesNow(job)
-	if !c.seesJobValues(r, job) {
+	info := h.shownJob(r, job)
+	pieces, err := h.piecesNow(job)
+	if !h.seesJobValues(r, job) {
 		for i := range pieces {
 			unit := *pieces[i].State
 			unit.Error = ""
@@ -153,14 +153,14 @@ func (c *Controller) taskPieces(r *http.Request) (any, error) {
 	return taskPlan{Job: &info, Pieces: pieces}, err
 }
 
-func (c *Controller) piecesNow(job *pb.Job) ([]taskPiece, error) {
-	units, plan, err := tasks.UnitsOf(c.State(), job)
+func (h *taskapiService) piecesNow(job *pb.Job) ([]taskPiece, error) {
+	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
 	if err != nil {
 		return nil, err
 	}
 	out := piecesOf(plan.Units)
 	for i := range out {
-		out[i].State, out[i].Note = &units[i], c.units.Last(units[i].Load).Note
+		out[i].State, out[i].Note = &units[i], h.Subtasks.units.Last(units[i].Load).Note
 	}
 	return out, nil
 }

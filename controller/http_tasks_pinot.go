@@ -23,48 +23,48 @@ import (
 // A job is a task to Pinot's clients, Task_<type>_<number>, and a unit a subtask,
 // Task_<type>_<number>_<unit>.
 
-func (c *Controller) pinotTaskRoutes() []route {
+func (h *taskapiService) pinotTaskRoutes() []route {
 	const kind, byTable, task, sub = "/tasks/{taskType}", "/tasks/{taskType}/{table}", "/tasks/task/{taskName}", "/tasks/subtask/{taskName}"
 	verbosity := [][2]string{{"verbosity", "if above 0, include all subtasks, not only running and failed ones"}}
 	names := [][2]string{{"subtaskNames", "comma-separated subtask names"}}
 	return []route{
-		{method: "GET", path: "/tasks/tasktypes", summary: "List background task types", out: []string{}, handle: func(*http.Request) (any, error) { return c.taskTypes(), nil }},
-		{method: "GET", path: "/tasks/summary", summary: "Count running and waiting subtasks by tenant and type", params: [][2]string{{"tenant", "filter by tenant"}}, out: taskSummary{}, handle: c.taskSummary},
-		{method: "GET", path: kind + "/state", summary: "Get the queue state of a task type: IN_PROGRESS or STOPPED", out: "", handle: c.taskTypeState},
-		{method: "GET", path: kind + "/tasks", summary: "List the tasks of a type", out: []string{}, handle: c.tasksOfType},
-		{method: "GET", path: kind + "/tasks/count", summary: "Count the tasks of a type", out: 0, handle: c.countTasks},
-		{method: "GET", path: kind + "/taskstates", summary: "Get the state of each task of a type", out: map[string]string{}, handle: c.taskStates},
-		{method: "GET", path: kind + "/taskcounts", summary: "Count the subtasks of each task of a type, by state", out: map[string]taskCount{}, handle: c.taskCounts},
-		{method: "GET", path: kind + "/debug", summary: "List the tasks of a type with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
-		{method: "GET", path: byTable + "/state", summary: "Get the state of each task of a type for a table", out: map[string]string{}, handle: c.taskStates},
-		{method: "GET", path: byTable + "/debug", summary: "List the tasks of a type for a table, with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: c.tasksDebug},
-		{method: "GET", path: byTable + "/metadata", summary: "Get the watermark of a task type for a table", out: taskNode{}, handle: c.taskMetadata},
+		{method: "GET", path: "/tasks/tasktypes", summary: "List background task types", out: []string{}, handle: func(*http.Request) (any, error) { return h.taskTypes(), nil }},
+		{method: "GET", path: "/tasks/summary", summary: "Count running and waiting subtasks by tenant and type", params: [][2]string{{"tenant", "filter by tenant"}}, out: taskSummary{}, handle: h.taskSummary},
+		{method: "GET", path: kind + "/state", summary: "Get the queue state of a task type: IN_PROGRESS or STOPPED", out: "", handle: h.taskTypeState},
+		{method: "GET", path: kind + "/tasks", summary: "List the tasks of a type", out: []string{}, handle: h.tasksOfType},
+		{method: "GET", path: kind + "/tasks/count", summary: "Count the tasks of a type", out: 0, handle: h.countTasks},
+		{method: "GET", path: kind + "/taskstates", summary: "Get the state of each task of a type", out: map[string]string{}, handle: h.taskStates},
+		{method: "GET", path: kind + "/taskcounts", summary: "Count the subtasks of each task of a type, by state", out: map[string]taskCount{}, handle: h.taskCounts},
+		{method: "GET", path: kind + "/debug", summary: "List the tasks of a type with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: h.tasksDebug},
+		{method: "GET", path: byTable + "/state", summary: "Get the state of each task of a type for a table", out: map[string]string{}, handle: h.taskStates},
+		{method: "GET", path: byTable + "/debug", summary: "List the tasks of a type for a table, with their subtasks", params: verbosity, out: map[string]taskDebug{}, handle: h.tasksDebug},
+		{method: "GET", path: byTable + "/metadata", summary: "Get the watermark of a task type for a table", out: taskNode{}, handle: h.taskMetadata},
 		{method: "PUT", path: byTable + "/metadata", summary: "Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table",
-			in: tasks.MoveMark{}, out: change{}, handle: c.putMoveMark},
-		{method: "DELETE", path: byTable + "/metadata", summary: "Reset the watermark of a task type for a table", out: change{}, handle: c.deleteTaskMetadata},
-		{method: "GET", path: "/tasks/generator/{table}/{taskType}/debug", summary: "Get the results of recent task generation runs", out: []taskGenerator{}, handle: c.taskGeneration},
-		{method: "GET", path: task + "/debug", summary: "Get a task with its subtasks", params: verbosity, out: taskDebug{}, handle: c.taskDebug},
-		{method: "GET", path: task + "/state", summary: "Get the state of a task", out: "", handle: c.taskState},
-		{method: "GET", path: task + "/config", summary: "Get the configs of a task's subtasks", out: []pinotTaskConfig{}, handle: c.taskConfigs},
-		{method: "GET", path: task + "/runtime/config", summary: "Get the settings that a task was created with", out: map[string]string{}, handle: c.taskRuntime},
-		{method: "GET", path: sub + "/state", summary: "Get the state of each subtask", out: map[string]string{}, handle: c.subtaskStates},
-		{method: "GET", path: sub + "/config", summary: "Get the configs of selected subtasks", params: names, out: map[string]pinotTaskConfig{}, handle: c.subtaskConfigs},
-		{method: "GET", path: sub + "/progress", summary: "Get the last reported progress of selected subtasks", params: names, out: map[string]string{}, handle: c.subtaskProgress},
+			in: tasks.MoveMark{}, out: change{}, handle: h.putMoveMark},
+		{method: "DELETE", path: byTable + "/metadata", summary: "Reset the watermark of a task type for a table", out: change{}, handle: h.deleteTaskMetadata},
+		{method: "GET", path: "/tasks/generator/{table}/{taskType}/debug", summary: "Get the results of recent task generation runs", out: []taskGenerator{}, handle: h.taskGeneration},
+		{method: "GET", path: task + "/debug", summary: "Get a task with its subtasks", params: verbosity, out: taskDebug{}, handle: h.taskDebug},
+		{method: "GET", path: task + "/state", summary: "Get the state of a task", out: "", handle: h.taskState},
+		{method: "GET", path: task + "/config", summary: "Get the configs of a task's subtasks", out: []pinotTaskConfig{}, handle: h.taskConfigs},
+		{method: "GET", path: task + "/runtime/config", summary: "Get the settings that a task was created with", out: map[string]string{}, handle: h.taskRuntime},
+		{method: "GET", path: sub + "/state", summary: "Get the state of each subtask", out: map[string]string{}, handle: h.subtaskStates},
+		{method: "GET", path: sub + "/config", summary: "Get the configs of selected subtasks", params: names, out: map[string]pinotTaskConfig{}, handle: h.subtaskConfigs},
+		{method: "GET", path: sub + "/progress", summary: "Get the last reported progress of selected subtasks", params: names, out: map[string]string{}, handle: h.subtaskProgress},
 		{method: "GET", path: "/tasks/subtask/workers/progress", summary: "Get the last reported subtask progress of each worker",
-			params: [][2]string{{"minionWorkerIds", "comma-separated list to filter by"}, {"subTaskState", "only IN_PROGRESS is supported"}}, out: map[string]map[string]string{}, handle: c.workerProgress},
-		{method: "GET", path: "/tasks/scheduler/information", summary: "List task schedules", out: schedulerInfo{}, handle: c.schedulerInfo},
-		{method: "GET", path: "/tasks/scheduler/jobKeys", summary: "List the tables and task types that have a schedule", out: []jobKey{}, handle: c.schedulerKeys},
-		{method: "GET", path: "/tasks/scheduler/jobDetails", summary: "Get the schedule of a task type for a table", params: [][2]string{{"tableName", "table name with the _OFFLINE or _REALTIME suffix"}, {"taskType", "task type, such as MergeRollupTask"}}, out: scheduledJob{}, handle: c.schedulerDetails},
-		{method: "POST", path: "/tasks/schedule", summary: "Generate and start tasks now", params: [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}}, out: map[string]string{}, handle: c.scheduleTasks},
-		{method: "POST", path: "/tasks/execute", summary: "Start a task with custom settings", in: adhocTask{}, out: map[string]string{}, handle: c.executeTask},
-		{method: "PUT", path: kind + "/cleanup", summary: "Delete the finished tasks of a type", out: change{}, handle: c.cleanUpTasks},
-		{method: "PUT", path: kind + "/stop", summary: "Pause all tasks of a type and stop scheduling new ones", out: change{}, handle: c.stopTasks},
-		{method: "PUT", path: kind + "/resume", summary: "Resume the tasks of a type", out: change{}, handle: c.resumeTasks},
-		{method: "DELETE", path: kind, summary: "Cancel and delete all tasks of a type", out: change{}, handle: c.deleteTasks},
-		{method: "DELETE", path: task, summary: "Cancel and delete a task", out: change{}, handle: c.deleteTask},
+			params: [][2]string{{"minionWorkerIds", "comma-separated list to filter by"}, {"subTaskState", "only IN_PROGRESS is supported"}}, out: map[string]map[string]string{}, handle: h.workerProgress},
+		{method: "GET", path: "/tasks/scheduler/information", summary: "List task schedules", out: schedulerInfo{}, handle: h.schedulerInfo},
+		{method: "GET", path: "/tasks/scheduler/jobKeys", summary: "List the tables and task types that have a schedule", out: []jobKey{}, handle: h.schedulerKeys},
+		{method: "GET", path: "/tasks/scheduler/jobDetails", summary: "Get the schedule of a task type for a table", params: [][2]string{{"tableName", "table name with the _OFFLINE or _REALTIME suffix"}, {"taskType", "task type, such as MergeRollupTask"}}, out: scheduledJob{}, handle: h.schedulerDetails},
+		{method: "POST", path: "/tasks/schedule", summary: "Generate and start tasks now", params: [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}}, out: map[string]string{}, handle: h.scheduleTasks},
+		{method: "POST", path: "/tasks/execute", summary: "Start a task with custom settings", in: adhocTask{}, out: map[string]string{}, handle: h.executeTask},
+		{method: "PUT", path: kind + "/cleanup", summary: "Delete the finished tasks of a type", out: change{}, handle: h.cleanUpTasks},
+		{method: "PUT", path: kind + "/stop", summary: "Pause all tasks of a type and stop scheduling new ones", out: change{}, handle: h.stopTasks},
+		{method: "PUT", path: kind + "/resume", summary: "Resume the tasks of a type", out: change{}, handle: h.resumeTasks},
+		{method: "DELETE", path: kind, summary: "Cancel and delete all tasks of a type", out: change{}, handle: h.deleteTasks},
+		{method: "DELETE", path: task, summary: "Cancel and delete a task", out: change{}, handle: h.deleteTask},
 		{method: "DELETE", path: "/tasks/lock/forceRelease", summary: "Release a task type's lock on a table by canceling the task that holds it",
-			params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, out: change{}, handle: c.releaseTaskLock},
-		{method: "GET", path: "/minions/status", summary: "List minions and their load", params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}}, out: minionsStatus{}, handle: c.minionsStatus},
+			params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, out: change{}, handle: h.releaseTaskLock},
+		{method: "GET", path: "/minions/status", summary: "List minions and their load", params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}}, out: minionsStatus{}, handle: h.minionsStatus},
 	}
 }
 
@@ -105,21 +105,21 @@ func taskType(r *http.Request) (string, error) {
 }
 
 // tasksFor returns the jobs of the type, and perhaps the table, that a request names.
-func (c *Controller) tasksFor(r *http.Request) ([]*pb.Job, error) {
+func (h *taskapiService) tasksFor(r *http.Request) ([]*pb.Job, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
 	}
 	var table uint32
 	if r.PathValue("table") != "" {
-		tab, err := c.table(r)
+		tab, err := h.Resolve.table(r)
 		if err != nil {
 			return nil, err
 		}
 		table = tab.Id
 	}
 	out := []*pb.Job{}
-	for job := range c.State().Jobs() {
+	for job := range h.Cluster.State().Jobs() {
 		if job.Kind == kind && (table == 0 || job.TableId == table) {
 			out = append(out, job)
 		}
@@ -128,10 +128,10 @@ func (c *Controller) tasksFor(r *http.Request) ([]*pb.Job, error) {
 }
 
 // taskNamed returns the job that a request names.
-func (c *Controller) taskNamed(r *http.Request) (*pb.Job, error) {
+func (h *taskapiService) taskNamed(r *http.Request) (*pb.Job, error) {
 	name := r.PathValue("taskName")
 	number, err := strconv.ParseUint(name[strings.LastIndexByte(name, '_')+1:], 10, 64)
-	if job := c.State().JobNumbered(number); err == nil && job != nil && pinotTaskName(job) == name {
+	if job := h.Cluster.State().JobNumbered(number); err == nil && job != nil && pinotTaskName(job) == name {
 		return job, nil
 	}
 	return nil, notFound("task %q does not exist", name)
@@ -139,19 +139,19 @@ func (c *Controller) taskNamed(r *http.Request) (*pb.Job, error) {
 
 func stoppedTasks(kind string) string { return tasks.SettingTasks + "." + kind }
 
-func (c *Controller) taskTypeState(r *http.Request) (any, error) {
+func (h *taskapiService) taskTypeState(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
 	}
-	if tasks.Stopped(c.State(), kind) {
+	if tasks.Stopped(h.Cluster.State(), kind) {
 		return "STOPPED", nil
 	}
 	return "IN_PROGRESS", nil
 }
 
-func (c *Controller) tasksOfType(r *http.Request) (any, error) {
-	jobs, err := c.tasksFor(r)
+func (h *taskapiService) tasksOfType(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
 	names := []string{}
 	for _, job := range jobs {
 		names = append(names, pinotTaskName(job))
@@ -159,13 +159,13 @@ func (c *Controller) tasksOfType(r *http.Request) (any, error) {
 	return names, err
 }
 
-func (c *Controller) countTasks(r *http.Request) (any, error) {
-	jobs, err := c.tasksFor(r)
+func (h *taskapiService) countTasks(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
 	return len(jobs), err
 }
 
-func (c *Controller) taskStates(r *http.Request) (any, error) {
-	jobs, err := c.tasksFor(r)
+func (h *taskapiService) taskStates(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
 	out := map[string]string{}
 	for _, job := range jobs {
 		out[pinotTaskName(job)] = pinotStates[job.Status]
@@ -211,11 +211,11 @@ func countSubtasks(job *pb.Job, units []tasks.UnitState) (n taskCount) {
 	return n
 }
 
-func (c *Controller) taskCounts(r *http.Request) (any, error) {
-	jobs, err := c.tasksFor(r)
+func (h *taskapiService) taskCounts(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
 	out := map[string]taskCount{}
 	for _, job := range jobs {
-		units, _, err := tasks.UnitsOf(c.State(), job)
+		units, _, err := tasks.UnitsOf(h.Cluster.State(), job)
 		if err != nil {
 			return nil, err
 		}
@@ -258,7 +258,7 @@ func pinotTime(millis int64) string {
 	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
 }
 
-func (c *Controller) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
+func (h *taskapiService) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 	all := false
 	if v := r.URL.Query().Get("verbosity"); v != "" {
 		n, err := strconv.Atoi(v)
@@ -267,7 +267,7 @@ func (c *Controller) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 		}
 		all = n > 0
 	}
-	units, plan, err := tasks.UnitsOf(c.State(), job)
+	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
 	if err != nil {
 		return taskDebug{}, err
 	}
@@ -283,72 +283,72 @@ func (c *Controller) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 		}
 		if state := subtaskState(job, u); all || state == "RUNNING" || state == "TASK_ERROR" {
 			info := u.Error
-			if !c.seesJobValues(r, job) {
+			if !h.seesJobValues(r, job) {
 				info = ""
 			}
 			out.Subtasks = append(out.Subtasks, subtaskDebug{ID: subtaskName(job, i), State: state, Started: pinotTime(u.Started), Finished: pinotTime(u.Finished),
-				Worker: u.Worker, Info: info, Config: c.configOf(r, job, &plan.Units[i])})
+				Worker: u.Worker, Info: info, Config: h.configOf(r, job, &plan.Units[i])})
 		}
 	}
 	out.Executing = pinotTime(first)
 	return out, nil
 }
 
-func (c *Controller) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
+func (h *taskapiService) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
 	configs := map[string]string{
 		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(u.Replaces), u.Reads...), ","), "settings": string(u.Settings),
 	}
-	if !c.seesJobValues(r, job) {
+	if !h.seesJobValues(r, job) {
 		delete(configs, "settings")
 	}
 	return pinotTaskConfig{Type: job.Kind, Configs: configs}
 }
 
-func (c *Controller) tasksDebug(r *http.Request) (any, error) {
-	jobs, err := c.tasksFor(r)
+func (h *taskapiService) tasksDebug(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
 	if err != nil {
 		return nil, err
 	}
 	out := map[string]taskDebug{}
 	for _, job := range jobs {
-		if out[pinotTaskName(job)], err = c.debugOf(r, job); err != nil {
+		if out[pinotTaskName(job)], err = h.debugOf(r, job); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-func (c *Controller) taskDebug(r *http.Request) (any, error) {
-	job, err := c.taskNamed(r)
+func (h *taskapiService) taskDebug(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
 	}
-	return c.debugOf(r, job)
+	return h.debugOf(r, job)
 }
 
-func (c *Controller) taskState(r *http.Request) (any, error) {
-	job, err := c.taskNamed(r)
+func (h *taskapiService) taskState(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
 	}
 	return pinotStates[job.Status], nil
 }
 
-func (c *Controller) taskConfigs(r *http.Request) (any, error) {
-	job, err := c.taskNamed(r)
+func (h *taskapiService) taskConfigs(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
 	}
 	plan, err := tasks.PlanOf(job)
 	out := []pinotTaskConfig{}
 	for i := range plan.Units {
-		out = append(out, c.configOf(r, job, &plan.Units[i]))
+		out = append(out, h.configOf(r, job, &plan.Units[i]))
 	}
 	return out, err
 }
 
-func (c *Controller) taskRuntime(r *http.Request) (any, error) {
-	job, err := c.taskNamed(r)
+func (h *taskapiService) taskRuntime(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
 	}
@@ -359,12 +359,12 @@ func (c *Controller) taskRuntime(r *http.Request) (any, error) {
 }
 
 // eachSubtask calls f with the subtasks that a request names, all without names.
-func (c *Controller) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Unit)) error {
-	job, err := c.taskNamed(r)
+func (h *taskapiService) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Unit)) error {
+	job, err := h.taskNamed(r)
 	if err != nil {
 		return err
 	}
-	units, plan, err := tasks.UnitsOf(c.State(), job)
+	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
 	if err != nil {
 		return err
 	}
@@ -380,19 +380,19 @@ func (c *Controller) eachSubtask(r *http.Request, f func(name string, job *pb.Jo
 	return nil
 }
 
-func (c *Controller) subtaskStates(r *http.Request) (any, error) {
+func (h *taskapiService) subtaskStates(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, c.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = subtaskState(job, u) })
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = subtaskState(job, u) })
 }
 
-func (c *Controller) subtaskConfigs(r *http.Request) (any, error) {
+func (h *taskapiService) subtaskConfigs(r *http.Request) (any, error) {
 	out := map[string]pinotTaskConfig{}
-	return out, c.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = c.configOf(r, job, of) })
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = h.configOf(r, job, of) })
 }
 
 // said returns the last progress that this controller received for a subtask.
-func (c *Controller) said(u *tasks.UnitState) string {
-	last := c.units.Last(u.Load)
+func (h *taskapiService) said(u *tasks.UnitState) string {
+	last := h.Subtasks.units.Last(u.Load)
 	switch {
 	case last.Total > 0:
 		return fmt.Sprintf("%s (%d of %d)", last.Note, last.Done, last.Total)
@@ -402,14 +402,14 @@ func (c *Controller) said(u *tasks.UnitState) string {
 	return string(u.Status)
 }
 
-func (c *Controller) subtaskProgress(r *http.Request) (any, error) {
+func (h *taskapiService) subtaskProgress(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, c.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = c.said(u) })
+	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = h.said(u) })
 }
 
 // runningUnits calls f for every subtask of every open task.
-func (c *Controller) runningUnits(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
-	st := c.State()
+func (h *taskapiService) runningUnits(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
+	st := h.Cluster.State()
 	for job := range st.Jobs() {
 		if tasks.ByName(job.Kind) == nil || !state.JobOpen(job) {
 			continue
@@ -425,7 +425,7 @@ func (c *Controller) runningUnits(f func(job *pb.Job, unit int, u *tasks.UnitSta
 	return nil
 }
 
-func (c *Controller) workerProgress(r *http.Request) (any, error) {
+func (h *taskapiService) workerProgress(r *http.Request) (any, error) {
 	var wanted []string
 	if v := r.URL.Query().Get("minionWorkerIds"); v != "" {
 		wanted = strings.Split(v, ",")
@@ -434,14 +434,14 @@ func (c *Controller) workerProgress(r *http.Request) (any, error) {
 		return nil, invalid("parameter subTaskState must be IN_PROGRESS, not %q", s)
 	}
 	out := map[string]map[string]string{}
-	return out, c.runningUnits(func(job *pb.Job, i int, u *tasks.UnitState) {
+	return out, h.runningUnits(func(job *pb.Job, i int, u *tasks.UnitState) {
 		if u.Status != tasks.Running || wanted != nil && !slices.Contains(wanted, u.Worker) {
 			return
 		}
 		if out[u.Worker] == nil {
 			out[u.Worker] = map[string]string{}
 		}
-		out[u.Worker][subtaskName(job, i)] = c.said(u)
+		out[u.Worker][subtaskName(job, i)] = h.said(u)
 	})
 }
 
@@ -465,11 +465,11 @@ type tenantTypeRun struct {
 	Waiting int    `json:"waitingCount"`
 }
 
-func (c *Controller) taskSummary(r *http.Request) (any, error) {
+func (h *taskapiService) taskSummary(r *http.Request) (any, error) {
 	counts := map[[2]string]*tenantTypeRun{}
-	err := c.runningUnits(func(job *pb.Job, _ int, u *tasks.UnitState) {
+	err := h.runningUnits(func(job *pb.Job, _ int, u *tasks.UnitState) {
 		tenant := schema.DefaultTenant
-		if tab := c.State().Table(job.TableId); tab != nil {
+		if tab := h.Cluster.State().Table(job.TableId); tab != nil {
 			if def, err := api.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
 				tenant = def.Config.ServerTenant
 			}
@@ -500,12 +500,12 @@ func (c *Controller) taskSummary(r *http.Request) (any, error) {
 	return out, err
 }
 
-func (c *Controller) taskMetadata(r *http.Request) (any, error) {
+func (h *taskapiService) taskMetadata(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -529,16 +529,16 @@ type taskNode struct {
 	Fields map[string]string `json:"simpleFields,omitempty"`
 }
 
-func (c *Controller) deleteTaskMetadata(r *http.Request) (any, error) {
+func (h *taskapiService) deleteTaskMetadata(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: kind}}}); err != nil {
+	if _, err := h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: kind}}}); err != nil {
 		return nil, err
 	}
 	return changed(fmt.Sprintf("Successfully deleted metadata for task type: %s from table: %s", kind, typedName(tab)), nil), nil
@@ -552,17 +552,17 @@ type taskGenerator struct {
 	Errors map[string]string `json:"mostRecentErrorRunMessages"` // by time
 }
 
-func (c *Controller) taskGeneration(r *http.Request) (any, error) {
+func (h *taskapiService) taskGeneration(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
 	}
-	tab, err := c.table(r)
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	g := taskGenerator{Table: typedName(tab), Type: kind, Runs: []string{}, Errors: map[string]string{}}
-	last := c.planner.LastLook(kind, tab.Id)
+	last := h.Subtasks.planner.LastLook(kind, tab.Id)
 	switch {
 	case last.At.IsZero(): // this controller has not planned the task
 	case last.Error != "":
@@ -596,9 +596,9 @@ type schedulerInfo struct {
 	Jobs []scheduledJob `json:"JobDetails"`
 }
 
-func (c *Controller) schedules() []scheduledJob {
+func (h *taskapiService) schedules() []scheduledJob {
 	out := []scheduledJob{}
-	for tab := range c.State().Tables() {
+	for tab := range h.Cluster.State().Tables() {
 		def, err := api.DecodeTable(tab)
 		if err != nil {
 			continue
@@ -607,28 +607,28 @@ func (c *Controller) schedules() []scheduledJob {
 			when := def.Config.Tasks[kind][schema.TaskSchedule]
 			if s, err := schema.ParseTaskSchedule(when); err == nil {
 				out = append(out, scheduledJob{Key: jobKey{typedName(tab), kind},
-					Triggers: []cronTrigger{{"CronTrigger", when, "UTC", s.Next(c.cfg.Now()).UnixMilli()}}})
+					Triggers: []cronTrigger{{"CronTrigger", when, "UTC", s.Next(h.Now()).UnixMilli()}}})
 			}
 		}
 	}
 	return out
 }
 
-func (c *Controller) schedulerInfo(*http.Request) (any, error) {
-	return schedulerInfo{"alluvium", c.schedules()}, nil
+func (h *taskapiService) schedulerInfo(*http.Request) (any, error) {
+	return schedulerInfo{"alluvium", h.schedules()}, nil
 }
 
-func (c *Controller) schedulerKeys(*http.Request) (any, error) {
+func (h *taskapiService) schedulerKeys(*http.Request) (any, error) {
 	out := []jobKey{}
-	for _, s := range c.schedules() {
+	for _, s := range h.schedules() {
 		out = append(out, s.Key)
 	}
 	return out, nil
 }
 
-func (c *Controller) schedulerDetails(r *http.Request) (any, error) {
+func (h *taskapiService) schedulerDetails(r *http.Request) (any, error) {
 	want := jobKey{r.URL.Query().Get("tableName"), r.URL.Query().Get("taskType")}
-	for _, s := range c.schedules() {
+	for _, s := range h.schedules() {
 		if s.Key == want {
 			return s, nil
 		}
@@ -637,15 +637,15 @@ func (c *Controller) schedulerDetails(r *http.Request) (any, error) {
 }
 
 // scheduleTasks starts tasks and returns their names by type, omitting types without work.
-func (c *Controller) scheduleTasks(r *http.Request) (any, error) {
+func (h *taskapiService) scheduleTasks(r *http.Request) (any, error) {
 	kind, table := r.URL.Query().Get("taskType"), r.URL.Query().Get("tableName")
 	kinds := []string{kind}
 	if kind == "" {
-		kinds = c.taskTypes()
+		kinds = h.taskTypes()
 	}
 	out := map[string]string{}
 	for _, k := range kinds {
-		names, err := c.scheduleType(r, k, table, kind != "")
+		names, err := h.scheduleType(r, k, table, kind != "")
 		if err != nil {
 			return nil, err
 		}
@@ -656,13 +656,13 @@ func (c *Controller) scheduleTasks(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) scheduleType(r *http.Request, kind, table string, named bool) (names []string, err error) {
+func (h *taskapiService) scheduleType(r *http.Request, kind, table string, named bool) (names []string, err error) {
 	if kind == schema.TaskLoadFiles || kind == schema.TaskMaterializedView {
-		return c.loadBatchesNow(r.Context(), kind, table)
+		return h.Loads.loadBatchesNow(r.Context(), kind, table)
 	}
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
-		return nil, notFound("unknown task type %q; valid types: %s", kind, strings.Join(c.taskTypes(), ", "))
+		return nil, notFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
 	}
 	tables := []string{table}
 	switch {
@@ -670,12 +670,12 @@ func (c *Controller) scheduleType(r *http.Request, kind, table string, named boo
 		return nil, nil // cluster-wide tasks must be requested by name
 	case table == "" && !t.Cluster:
 		tables = nil
-		for tab := range c.State().Tables() {
+		for tab := range h.Cluster.State().Tables() {
 			tables = append(tables, typedName(tab))
 		}
 	}
 	for _, name := range tables {
-		_, scope, err := c.taskScope(r, kind, name, nil)
+		_, scope, err := h.taskScope(r, kind, name, nil)
 		if err != nil {
 			return names, err
 		}
@@ -684,7 +684,7 @@ func (c *Controller) scheduleType(r *http.Request, kind, table string, named boo
 		}
 		job, err := tasks.Make(t, scope, requester(r))
 		if err == nil && job != nil {
-			job, err = c.beginJob(r.Context(), job)
+			job, err = h.Jobs.beginJob(r.Context(), job)
 		}
 		switch {
 		case errors.Is(err, api.ErrConflict) && table == "":
@@ -706,7 +706,7 @@ type adhocTask struct {
 	Configs map[string]string `json:"taskConfigs"`
 }
 
-func (c *Controller) executeTask(r *http.Request) (any, error) {
+func (h *taskapiService) executeTask(r *http.Request) (any, error) {
 	raw, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -718,7 +718,7 @@ func (c *Controller) executeTask(r *http.Request) (any, error) {
 	if req.Name != "" {
 		return nil, invalid("taskName must be omitted: task names are assigned by the cluster")
 	}
-	t, scope, err := c.taskScope(r, req.Type, req.Table, req.Configs)
+	t, scope, err := h.taskScope(r, req.Type, req.Table, req.Configs)
 	if err != nil {
 		return nil, err
 	}
@@ -729,7 +729,7 @@ func (c *Controller) executeTask(r *http.Request) (any, error) {
 	case job == nil:
 		return nil, invalid("task type %s has no work to do for table %q", req.Type, req.Table)
 	}
-	if job, err = c.beginJob(r.Context(), job); err != nil {
+	if job, err = h.Jobs.beginJob(r.Context(), job); err != nil {
 		return nil, err
 	}
 	return map[string]string{req.Table: pinotTaskName(job)}, nil
@@ -749,7 +749,7 @@ type minionStatus struct {
 	Status  string `json:"status"`
 }
 
-func (c *Controller) minionsStatus(r *http.Request) (any, error) {
+func (h *taskapiService) minionsStatus(r *http.Request) (any, error) {
 	want, limit := strings.ToUpper(r.URL.Query().Get("status")), 0
 	if !slices.Contains([]string{"", "ONLINE", "OFFLINE", "DRAINED"}, want) {
 		return nil, invalid("parameter status must be ONLINE, OFFLINE or DRAINED, not %q", want)
@@ -761,16 +761,16 @@ func (c *Controller) minionsStatus(r *http.Request) (any, error) {
 		}
 	}
 	working := map[string]int{}
-	if err := c.runningUnits(func(_ *pb.Job, _ int, u *tasks.UnitState) {
+	if err := h.runningUnits(func(_ *pb.Job, _ int, u *tasks.UnitState) {
 		if u.Status == tasks.Running {
 			working[u.Worker]++
 		}
 	}); err != nil {
 		return nil, err
 	}
-	observed := c.observed(r.Context())
+	observed := h.Liveness.observed(r.Context())
 	out := minionsStatus{Minions: []minionStatus{}}
-	for in := range c.State().Instances() {
+	for in := range h.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_MINION {
 			continue
 		}

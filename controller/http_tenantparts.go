@@ -13,12 +13,12 @@ import (
 // In Pinot tables may share the instance partitions of their tenant. Here each table has
 // its own, and these operations are about those of all tables of a tenant.
 
-func (c *Controller) tenantPartsRoutes() []route {
+func (h *placementapiService) tenantPartsRoutes() []route {
 	const path = "/tenants/{tenant}/instancePartitions"
 	class := [][2]string{{"instancePartitionType", "OFFLINE, CONSUMING, COMPLETED or the name of a tier; default: the first that a table has"}}
 	return []route{
-		{method: "GET", path: path, summary: "List servers by partition and replica group, if all tables of the tenant share the same assignment", params: class, out: pinotParts{}, handle: c.getTenantParts},
-		{method: "PUT", path: path, summary: "Assign servers to replica groups for all tables of a tenant", params: class, in: pinotParts{}, out: pinotParts{}, handle: c.putTenantParts},
+		{method: "GET", path: path, summary: "List servers by partition and replica group, if all tables of the tenant share the same assignment", params: class, out: pinotParts{}, handle: h.getTenantParts},
+		{method: "PUT", path: path, summary: "Assign servers to replica groups for all tables of a tenant", params: class, in: pinotParts{}, out: pinotParts{}, handle: h.putTenantParts},
 	}
 }
 
@@ -30,13 +30,13 @@ type tenantClass struct {
 
 // tenantClasses returns the classes that a request is about, and the name that Pinot
 // gives their instance partitions.
-func (c *Controller) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
-	tenant, err := c.knownTenant(r)
+func (h *placementapiService) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
+	tenant, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return "", nil, err
 	}
 	kind := r.URL.Query().Get("instancePartitionType")
-	for _, tab := range tablesOfTenant(c.State(), tenant, "server") {
+	for _, tab := range tablesOfTenant(h.Cluster.State(), tenant, "server") {
 		rules, err := assign.RulesOf(tab)
 		if err != nil {
 			return "", nil, err
@@ -56,15 +56,15 @@ func (c *Controller) tenantClasses(r *http.Request) (name string, out []tenantCl
 	return tenant + "_" + kind, out, nil
 }
 
-func (c *Controller) getTenantParts(r *http.Request) (any, error) {
-	name, classes, err := c.tenantClasses(r)
+func (h *placementapiService) getTenantParts(r *http.Request) (any, error) {
+	name, classes, err := h.tenantClasses(r)
 	if err != nil {
 		return nil, err
 	}
 	var out pinotParts
 	for i := range classes {
 		at := &classes[i]
-		one := c.pinotPartsOf(at.tab, &at.class, at.class.Parts())
+		one := h.pinotPartsOf(at.tab, &at.class, at.class.Parts())
 		if i > 0 && !maps.EqualFunc(one.Parts, out.Parts, slices.Equal) {
 			return nil, conflict("tables %s and %s have different instance partitions: use GET /tables/{table}/instancePartitions", typedName(classes[0].tab), typedName(at.tab))
 		}
@@ -74,8 +74,8 @@ func (c *Controller) getTenantParts(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) putTenantParts(r *http.Request) (any, error) {
-	name, classes, err := c.tenantClasses(r)
+func (h *placementapiService) putTenantParts(r *http.Request) (any, error) {
+	name, classes, err := h.tenantClasses(r)
 	if err != nil {
 		return nil, err
 	}
@@ -88,13 +88,13 @@ func (c *Controller) putTenantParts(r *http.Request) (any, error) {
 	}
 	var cmds []*pb.Command
 	for i := range classes {
-		parts, err := c.partsFrom(&doc, &classes[i].class)
+		parts, err := h.partsFrom(&doc, &classes[i].class)
 		if err != nil {
 			return nil, err
 		}
 		cmds = append(cmds, divideCommand(classes[i].tab, parts))
 	}
-	if err := c.proposeAll(r.Context(), cmds); err != nil {
+	if err := h.Cluster.proposeAll(r.Context(), cmds); err != nil {
 		return nil, err
 	}
 	return doc, nil

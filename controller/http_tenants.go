@@ -21,21 +21,21 @@ import (
 
 // A tenant is a tag: it exists as long as an instance carries it or a table names it.
 
-func (c *Controller) tenantRoutes() []route {
+func (h *placementapiService) tenantRoutes() []route {
 	const one = "/tenants/{tenant}"
 	role := [][2]string{{"type", "server or broker"}}
 	return []route{
-		{method: "POST", path: "/tenants", summary: "Create a tenant from untagged instances", body: true, out: change{}, handle: c.postTenant},
-		{method: "PUT", path: "/tenants", summary: "Resize a tenant", body: true, out: change{}, handle: c.postTenant},
-		{method: "GET", path: one, summary: "List the instances of a tenant", params: role, out: tenantMembers{}, handle: c.tenantInstances},
-		{method: "GET", path: one + "/metadata", summary: "List the instances of a tenant by type", params: role, out: map[string]any{}, handle: c.tenantMetadata},
-		{method: "GET", path: one + "/tables", summary: "List the tables of a tenant", params: role, out: tableList{}, handle: c.tenantTables},
-		{method: "DELETE", path: one, summary: "Delete a tenant by untagging its instances; rejected if a table uses it", params: role, out: change{}, handle: c.deleteTenant},
+		{method: "POST", path: "/tenants", summary: "Create a tenant from untagged instances", body: true, out: change{}, handle: h.postTenant},
+		{method: "PUT", path: "/tenants", summary: "Resize a tenant", body: true, out: change{}, handle: h.postTenant},
+		{method: "GET", path: one, summary: "List the instances of a tenant", params: role, out: tenantMembers{}, handle: h.tenantInstances},
+		{method: "GET", path: one + "/metadata", summary: "List the instances of a tenant by type", params: role, out: map[string]any{}, handle: h.tenantMetadata},
+		{method: "GET", path: one + "/tables", summary: "List the tables of a tenant", params: role, out: tableList{}, handle: h.tenantTables},
+		{method: "DELETE", path: one, summary: "Delete a tenant by untagging its instances; rejected if a table uses it", params: role, out: change{}, handle: h.deleteTenant},
 		{method: "POST", path: one + "/rebalance", summary: "Rebalance all tables of a tenant",
-			params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, out: map[string]any{}, handle: c.rebalanceTenant},
-		{method: "GET", path: one + "/rebalanceJobs", summary: "List the rebalances of a tenant", out: []jobInfo{}, handle: c.tenantJobs},
-		{method: "GET", path: "/tenants/rebalanceStatus/{job}", word: true, summary: "Get the progress of a tenant rebalance", out: map[string]any{}, handle: c.tenantRebalanceStatus},
-		{method: "DELETE", path: "/tenants/rebalance/{job}", summary: "Cancel the rebalance of a tenant", out: change{}, handle: c.cancelTenantRebalance},
+			params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, out: map[string]any{}, handle: h.rebalanceTenant},
+		{method: "GET", path: one + "/rebalanceJobs", summary: "List the rebalances of a tenant", out: []jobInfo{}, handle: h.tenantJobs},
+		{method: "GET", path: "/tenants/rebalanceStatus/{job}", word: true, summary: "Get the progress of a tenant rebalance", out: map[string]any{}, handle: h.tenantRebalanceStatus},
+		{method: "DELETE", path: "/tenants/rebalance/{job}", summary: "Cancel the rebalance of a tenant", out: change{}, handle: h.cancelTenantRebalance},
 	}
 }
 
@@ -48,23 +48,23 @@ type tenantDoc struct {
 	Realtime int    `json:"realtimeInstances"`
 }
 
-func (c *Controller) postTenant(r *http.Request) (any, error) {
+func (h *placementapiService) postTenant(r *http.Request) (any, error) {
 	b, err := readBody(r)
 	if err != nil {
 		return nil, err
 	}
-	doc, tunes, err := c.planTenant(b, nil)
+	doc, tunes, err := h.Placement.planTenant(b, nil)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.tune(r.Context(), tunes...); err != nil {
+	if err := h.tune(r.Context(), tunes...); err != nil {
 		return nil, err
 	}
 	return changed(fmt.Sprintf("Successfully created or updated tenant %s with %d more instances", doc.Name, len(tunes)), nil), nil
 }
 
 // planTenant parses a tenant document and chooses the instances to tag, excluding taken.
-func (c *Controller) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
+func (mgr *placementService) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
 	doc := &tenantDoc{}
 	if err := json.Unmarshal(b, doc); err != nil {
 		return nil, nil, invalid("invalid tenant definition: %s", jsontext.Explain(err))
@@ -87,17 +87,17 @@ func (c *Controller) planTenant(b []byte, taken []string) (*tenantDoc, []*pb.Tun
 	if why := assign.CheckTags(role, []string{doc.Name}); why != "" {
 		return nil, nil, invalid("tenantName: %s", why)
 	}
-	tunes, err := c.recruit(role, wanted, max(doc.Number, doc.Offline, doc.Realtime), taken)
+	tunes, err := mgr.recruit(role, wanted, max(doc.Number, doc.Offline, doc.Realtime), taken)
 	return doc, tunes, err
 }
 
 // recruit tags untagged instances until each tag has its wanted count, using at most most instances
 // in total.
-func (c *Controller) recruit(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
+func (mgr *placementService) recruit(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
 	var free []string
 	have := map[string]int{}
 	members := 0
-	for in := range c.State().Instances() {
+	for in := range mgr.Cluster.State().Instances() {
 		if in.Role != role {
 			continue
 		}
@@ -150,10 +150,10 @@ func membersOf(st *state.State, role pb.Role, tags ...string) []string {
 }
 
 // knownTenant returns the tenant of a request, which must have an instance or a table.
-func (c *Controller) knownTenant(r *http.Request) (string, error) {
+func (rs *resolveService) knownTenant(r *http.Request) (string, error) {
 	name := r.PathValue("tenant")
-	known := append(tenants(c.State(), pb.Role_ROLE_SERVER), tenants(c.State(), pb.Role_ROLE_BROKER)...)
-	if !slices.Contains(known, name) && len(tablesOfTenant(c.State(), name, "")) == 0 {
+	known := append(tenants(rs.Cluster.State(), pb.Role_ROLE_SERVER), tenants(rs.Cluster.State(), pb.Role_ROLE_BROKER)...)
+	if !slices.Contains(known, name) && len(tablesOfTenant(rs.Cluster.State(), name, "")) == 0 {
 		return "", notFound("tenant %q does not exist%s", name, didYouMean(name, known))
 	}
 	return name, nil
@@ -165,30 +165,30 @@ type tenantMembers struct {
 	Brokers []string `json:"BrokerInstances"`
 }
 
-func (c *Controller) tenantInstances(r *http.Request) (any, error) {
-	name, err := c.knownTenant(r)
+func (h *placementapiService) tenantInstances(r *http.Request) (any, error) {
+	name, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return nil, err
 	}
 	out := tenantMembers{Name: name, Servers: []string{}, Brokers: []string{}}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "broker" {
-		out.Servers = membersOf(c.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
+		out.Servers = membersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
 	}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "server" {
-		out.Brokers = membersOf(c.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
+		out.Brokers = membersOf(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
 	}
 	return out, nil
 }
 
-func (c *Controller) tenantMetadata(r *http.Request) (any, error) {
-	name, err := c.knownTenant(r)
+func (h *placementapiService) tenantMetadata(r *http.Request) (any, error) {
+	name, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return nil, err
 	}
 	return map[string]any{
-		"tenantName": name, "BrokerInstances": membersOf(c.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
-		"OfflineServerInstances":  membersOf(c.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
-		"RealtimeServerInstances": membersOf(c.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
+		"tenantName": name, "BrokerInstances": membersOf(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
+		"OfflineServerInstances":  membersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
+		"RealtimeServerInstances": membersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
 	}, nil
 }
 
@@ -209,20 +209,20 @@ func tablesOfTenant(st *state.State, name, kind string) []*pb.Table {
 	return out
 }
 
-func (c *Controller) tenantTables(r *http.Request) (any, error) {
-	name, err := c.knownTenant(r)
+func (h *placementapiService) tenantTables(r *http.Request) (any, error) {
+	name, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return nil, err
 	}
 	tables := []string{}
-	for _, tab := range tablesOfTenant(c.State(), name, strings.ToLower(r.URL.Query().Get("type"))) {
+	for _, tab := range tablesOfTenant(h.Cluster.State(), name, strings.ToLower(r.URL.Query().Get("type"))) {
 		tables = append(tables, typedName(tab))
 	}
 	return tableList{tables}, nil
 }
 
-func (c *Controller) deleteTenant(r *http.Request) (any, error) {
-	name, err := c.knownTenant(r)
+func (h *placementapiService) deleteTenant(r *http.Request) (any, error) {
+	name, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return nil, err
 	}
@@ -230,18 +230,18 @@ func (c *Controller) deleteTenant(r *http.Request) (any, error) {
 	if kind != "server" && kind != "broker" {
 		return nil, invalid("parameter type must be server or broker, not %q", kind)
 	}
-	if used := tablesOfTenant(c.State(), name, kind); len(used) > 0 {
+	if used := tablesOfTenant(h.Cluster.State(), name, kind); len(used) > 0 {
 		return nil, conflict("tenant %q has %d tables, including %s: move them to another tenant first", name, len(used), typedName(used[0]))
 	}
 	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
 	var tunes []*pb.TuneInstance
-	for in := range c.State().Instances() {
+	for in := range h.Cluster.State().Instances() {
 		if in.Role == role && slices.Contains(assign.Tenants(in), name) {
 			rest := slices.DeleteFunc(slices.Clone(in.Tags), func(tag string) bool { return assign.TenantOf(tag) == name })
 			tunes = append(tunes, &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: rest}})
 		}
 	}
-	if err := c.tune(r.Context(), tunes...); err != nil {
+	if err := h.tune(r.Context(), tunes...); err != nil {
 		return nil, err
 	}
 	return changed("Successfully deleted tenant "+name, nil), nil
@@ -254,8 +254,8 @@ type tenantParams struct {
 	Each   balance.Params `json:"each"`
 }
 
-func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
-	name, err := c.knownTenant(r)
+func (h *placementapiService) rebalanceTenant(r *http.Request) (any, error) {
+	name, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return nil, err
 	}
@@ -270,9 +270,9 @@ func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
 		}
 	}
 	results := map[string]any{}
-	for _, tab := range tablesOfTenant(c.State(), name, "server") {
+	for _, tab := range tablesOfTenant(h.Cluster.State(), name, "server") {
 		p.Tables = append(p.Tables, tab.Id)
-		one, err := c.previewOf(r.Context(), tab, p.Each.KeepConsuming)
+		one, err := h.previewOf(r.Context(), tab, p.Each.KeepConsuming)
 		if err != nil {
 			return nil, err
 		}
@@ -287,7 +287,7 @@ func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	job, err := c.beginJob(r.Context(), &pb.Job{Kind: balance.KindTenant, Subject: name, Owner: requester(r), Parameters: params,
+	job, err := h.Jobs.beginJob(r.Context(), &pb.Job{Kind: balance.KindTenant, Subject: name, Owner: requester(r), Parameters: params,
 		Total: uint64(len(p.Tables)), Locks: []string{"tenant/" + name}})
 	if err != nil {
 		return nil, err
@@ -297,7 +297,7 @@ func (c *Controller) rebalanceTenant(r *http.Request) (any, error) {
 }
 
 // tenantStep is the job step that rebalances a tenant's tables, AtOnce at a time.
-func (c *Controller) tenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (mgr *placementService) tenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var p tenantParams
 	if err := json.Unmarshal(job.Parameters, &p); err != nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
@@ -320,7 +320,7 @@ func (c *Controller) tenantStep(ctx context.Context, st *state.State, job *pb.Jo
 		case part == nil && tab != nil && open < p.AtOnce:
 			one := balance.Rebalance(tab, &p.Each, job.Owner)
 			one.Parent = job.Number
-			if _, err := c.startRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
+			if _, err := mgr.startRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
 			open++ // after a lock conflict, a later step retries
@@ -341,13 +341,13 @@ func (c *Controller) tenantStep(ctx context.Context, st *state.State, job *pb.Jo
 	return next, nil
 }
 
-func (c *Controller) tenantJobs(r *http.Request) (any, error) {
-	name, err := c.knownTenant(r)
+func (h *placementapiService) tenantJobs(r *http.Request) (any, error) {
+	name, err := h.Resolve.knownTenant(r)
 	if err != nil {
 		return nil, err
 	}
 	out := []jobInfo{}
-	for j := range c.State().Jobs() {
+	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindTenant && j.Subject == name {
 			out = append(out, jobInfoOf(j))
 		}
@@ -355,19 +355,19 @@ func (c *Controller) tenantJobs(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) tenantRebalanceStatus(r *http.Request) (any, error) {
-	j, err := c.tenantJob(r)
+func (h *placementapiService) tenantRebalanceStatus(r *http.Request) (any, error) {
+	j, err := h.tenantJob(r)
 	if err != nil {
 		return nil, err
 	}
 	tables := map[string]string{}
-	for part := range c.State().Jobs() {
+	for part := range h.Cluster.State().Jobs() {
 		if part.Parent == j.Number {
 			tables[part.Subject] = pinotStatus(part)
 		}
 	}
 	return map[string]any{
-		"timeElapsedSinceStartInSeconds": (c.cfg.Now().UnixMicro() - j.CreatedMicros) / 1_000_000,
+		"timeElapsedSinceStartInSeconds": (h.Now().UnixMicro() - j.CreatedMicros) / 1_000_000,
 		"tenantRebalanceProgressStats": map[string]any{
 			"tableStatusMap": tables, "totalTables": j.Total, "remainingTables": j.Total - j.Done, "startTimeMs": j.CreatedMicros / 1000,
 			"completionStatusMsg": j.Error,
@@ -377,20 +377,20 @@ func (c *Controller) tenantRebalanceStatus(r *http.Request) (any, error) {
 }
 
 // tenantJob returns the rebalance of a tenant that a request names.
-func (c *Controller) tenantJob(r *http.Request) (*pb.Job, error) {
-	j := c.State().Job(r.PathValue("job"))
+func (h *placementapiService) tenantJob(r *http.Request) (*pb.Job, error) {
+	j := h.Cluster.State().Job(r.PathValue("job"))
 	if j.GetKind() != balance.KindTenant {
 		return nil, notFound("tenant rebalance %q does not exist", r.PathValue("job"))
 	}
 	return j, nil
 }
 
-func (c *Controller) cancelTenantRebalance(r *http.Request) (any, error) {
-	j, err := c.tenantJob(r)
+func (h *placementapiService) cancelTenantRebalance(r *http.Request) (any, error) {
+	j, err := h.tenantJob(r)
 	if err != nil {
 		return nil, err
 	}
-	j, err = c.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+requester(r))
+	j, err = h.Jobs.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+requester(r))
 	if err != nil {
 		return nil, err
 	}

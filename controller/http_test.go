@@ -256,7 +256,7 @@ func testHTTPAuthentication(t *testing.T) {
 	f("change", 200, "POST", "/schemas", login("admin", "secret"))
 
 	reader := &pb.User{Name: "reader", ScramVerifier: n.State().User("admin").ScramVerifier}
-	_, err := n.propose(context.Background(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: reader}}})
+	_, err := n.cluster.propose(context.Background(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: reader}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -34,7 +34,7 @@ type madeToken struct {
 	Path string `json:"path,omitempty"`
 }
 
-func (c *Controller) makeToken(r *http.Request) (any, error) {
+func (h *dashboardapiService) makeToken(r *http.Request) (any, error) {
 	body, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -47,20 +47,20 @@ func (c *Controller) makeToken(r *http.Request) (any, error) {
 		Subject: doc.Subject, Roles: doc.Roles, Attributes: access.Attributes(doc.Attributes), Filters: doc.Filters}
 	if doc.Dashboard != "" {
 		r.SetPathValue("dashboard", doc.Dashboard)
-		o, d, err := c.dashboardOf(r)
+		o, d, err := h.dashboardOf(r)
 		if err != nil {
 			return nil, err
 		}
 		req.Only = grantOf(o, d)
 	}
-	token, l, err := c.gate.Mint(auth.LoginOf(r.Context()), req)
+	token, l, err := h.Gate.Mint(auth.LoginOf(r.Context()), req)
 	if errors.Is(err, auth.ErrNotAllowed) {
 		return nil, api.Errorf(http.StatusForbidden, "%v", err)
 	} else if err != nil {
 		return nil, invalid("%v", err)
 	}
 	for _, role := range doc.Roles { // checked after Mint, so that only administrators can probe role names
-		if !c.rights(r.Context()).Model().Exists(role) {
+		if !h.Authz.rights(r.Context()).Model().Exists(role) {
 			return nil, invalid("role %q does not exist", role)
 		}
 	}
@@ -68,6 +68,6 @@ func (c *Controller) makeToken(r *http.Request) (any, error) {
 	if req.Only != "" {
 		out.Path = sharedPages + token
 	}
-	c.log.Info("token created", "for", out.User, "until", out.Until, "by", auth.User(r.Context()))
+	h.Log.Info("token created", "for", out.User, "until", out.Until, "by", auth.User(r.Context()))
 	return out, nil
 }

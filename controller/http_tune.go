@@ -16,29 +16,29 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (c *Controller) tuneRoutes() []route {
+func (h *placementapiService) tuneRoutes() []route {
 	const one = "/instances/{instance}"
 	tags := [][2]string{{"tags", "comma-separated tags; an empty value removes all tags"}, {"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"}}
 	return []route{
-		{method: "PUT", path: one + "/updateTags", summary: "Change the tags of an instance", params: tags, out: change{}, handle: c.updateTags},
-		{method: "PUT", path: one, summary: "Change the tags and pool of an instance", body: true, out: change{}, handle: c.putInstanceConfig},
-		{method: "PUT", path: one + "/state", summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance", params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, out: change{}, handle: c.putInstanceState},
-		{method: "POST", path: one + "/state", summary: "Enable, drain or remove an instance, with the state in the request body", body: true, out: change{}, handle: c.putInstanceState},
-		{method: "POST", path: one + "/updateBrokerResource", summary: "No-op: tag changes take effect on brokers immediately", out: change{}, handle: c.brokerResource},
-		{method: "POST", path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", summary: "No-op: tag changes take effect on brokers immediately", out: change{}, handle: c.brokerResource},
+		{method: "PUT", path: one + "/updateTags", summary: "Change the tags of an instance", params: tags, out: change{}, handle: h.updateTags},
+		{method: "PUT", path: one, summary: "Change the tags and pool of an instance", body: true, out: change{}, handle: h.putInstanceConfig},
+		{method: "PUT", path: one + "/state", summary: "Enable (ENABLE), drain (DISABLE) or remove (DROP) an instance", params: [][2]string{{"state", "ENABLE, DISABLE or DROP"}}, out: change{}, handle: h.putInstanceState},
+		{method: "POST", path: one + "/state", summary: "Enable, drain or remove an instance, with the state in the request body", body: true, out: change{}, handle: h.putInstanceState},
+		{method: "POST", path: one + "/updateBrokerResource", summary: "No-op: tag changes take effect on brokers immediately", out: change{}, handle: h.brokerResource},
+		{method: "POST", path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", summary: "No-op: tag changes take effect on brokers immediately", out: change{}, handle: h.brokerResource},
 		{method: "POST", path: "/instances/updateTags/validate", summary: "Check which tables would have too few servers after a tag change", asks: true,
-			in: []tagWish{}, out: []dropCheck{}, handle: c.validateTags},
+			in: []tagWish{}, out: []dropCheck{}, handle: h.validateTags},
 		{method: "GET", path: "/instances/dropInstance/validate", summary: "Check whether instances can be safely removed",
-			params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, out: []dropCheck{}, handle: c.validateDrop},
-		{method: "GET", path: "/v1/instances/{instance}/drain", summary: "Preview a drain: what would move, and what would be lost if the server were removed without one", out: drainPreview{}, handle: c.previewDrain},
-		{method: "POST", path: "/v1/instances/{instance}/drain", summary: "Drain a server: move all its segments away and assign no new ones", out: jobInfo{}, handle: c.drainInstance},
-		{method: "DELETE", path: "/v1/instances/{instance}/drain", summary: "Return a drained server to service", out: change{}, handle: c.undrainInstance},
+			params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, out: []dropCheck{}, handle: h.validateDrop},
+		{method: "GET", path: "/v1/instances/{instance}/drain", summary: "Preview a drain: what would move, and what would be lost if the server were removed without one", out: drainPreview{}, handle: h.previewDrain},
+		{method: "POST", path: "/v1/instances/{instance}/drain", summary: "Drain a server: move all its segments away and assign no new ones", out: jobInfo{}, handle: h.drainInstance},
+		{method: "DELETE", path: "/v1/instances/{instance}/drain", summary: "Return a drained server to service", out: change{}, handle: h.undrainInstance},
 	}
 }
 
 // tune atomically changes the tags, pools or drain flags of instances.
-func (c *Controller) tune(ctx context.Context, list ...*pb.TuneInstance) error {
-	_, err := c.propose(ctx, tuneCommand(list...))
+func (h *placementapiService) tune(ctx context.Context, list ...*pb.TuneInstance) error {
+	_, err := h.Cluster.propose(ctx, tuneCommand(list...))
 	return err
 }
 
@@ -56,8 +56,8 @@ func splitTags(text string) []string {
 	return out
 }
 
-func (c *Controller) updateTags(r *http.Request) (any, error) {
-	in, err := c.instance(r)
+func (h *placementapiService) updateTags(r *http.Request) (any, error) {
+	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
@@ -65,20 +65,20 @@ func (c *Controller) updateTags(r *http.Request) (any, error) {
 	if why := assign.CheckTags(in.Role, tags); why != "" {
 		return nil, invalid("%s", why)
 	}
-	if err := c.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
+	if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
 		return nil, err
 	}
-	return changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), c.unplaceable(r.Context())), nil
+	return changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.unplaceable(r.Context())), nil
 }
 
 // unplaceable names the tables that have too few servers.
-func (c *Controller) unplaceable(ctx context.Context) []string {
-	return c.tablesWithout(c.State(), c.observed(ctx))
+func (h *placementapiService) unplaceable(ctx context.Context) []string {
+	return h.tablesWithout(h.Cluster.State(), h.Liveness.observed(ctx))
 }
 
 // tablesWithout names the tables that have too few servers in a state.
-func (c *Controller) tablesWithout(st *state.State, observed map[string]observation) []string {
-	cluster := assign.Survey(st, c.healthOf(st, observed))
+func (h *placementapiService) tablesWithout(st *state.State, observed map[string]observation) []string {
+	cluster := assign.Survey(st, h.Placement.healthOf(st, observed))
 	var out []string
 	for tab := range st.Tables() {
 		rules, err := assign.RulesOf(tab)
@@ -94,8 +94,8 @@ func (c *Controller) tablesWithout(st *state.State, observed map[string]observat
 
 // putInstanceConfig applies the tags and pool of Pinot's instance document and ignores its
 // addresses.
-func (c *Controller) putInstanceConfig(r *http.Request) (any, error) {
-	in, err := c.instance(r)
+func (h *placementapiService) putInstanceConfig(r *http.Request) (any, error) {
+	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
@@ -121,10 +121,10 @@ func (c *Controller) putInstanceConfig(r *http.Request) (any, error) {
 	if t.Pool, err = onePool(doc.Pool, doc.Pools); err != nil {
 		return nil, err
 	}
-	if err := c.tune(r.Context(), t); err != nil {
+	if err := h.tune(r.Context(), t); err != nil {
 		return nil, err
 	}
-	return changed("Updated instance "+in.Id, c.unplaceable(r.Context())), nil
+	return changed("Updated instance "+in.Id, h.unplaceable(r.Context())), nil
 }
 
 // onePool reduces Pinot's per-tag pools to a single pool, or nil.
@@ -139,7 +139,7 @@ func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	return pool, nil
 }
 
-func (c *Controller) putInstanceState(r *http.Request) (any, error) {
+func (h *placementapiService) putInstanceState(r *http.Request) (any, error) {
 	want := r.URL.Query().Get("state")
 	if want == "" && r.Method == http.MethodPost {
 		b, err := readBody(r)
@@ -150,26 +150,26 @@ func (c *Controller) putInstanceState(r *http.Request) (any, error) {
 	}
 	switch strings.ToUpper(want) {
 	case "ENABLE":
-		return c.undrainInstance(r)
+		return h.undrainInstance(r)
 	case "DISABLE":
-		job, err := c.drainInstance(r)
+		job, err := h.drainInstance(r)
 		if err != nil {
 			return nil, err
 		}
 		return changed("Its segments are being moved by job "+job.(jobInfo).ID, nil), nil
 	case "DROP":
-		return c.removeInstance(r)
+		return h.removeInstance(r)
 	}
 	return nil, invalid("state must be ENABLE, DISABLE or DROP, not %q", want)
 }
 
-func (c *Controller) brokerResource(*http.Request) (any, error) {
+func (h *placementapiService) brokerResource(*http.Request) (any, error) {
 	return changed("Tag changes take effect on brokers immediately; nothing to update", nil), nil
 }
 
 // server returns the instance of a request, which must be a server.
-func (c *Controller) server(r *http.Request) (*pb.Instance, error) {
-	in, err := c.instance(r)
+func (h *placementapiService) server(r *http.Request) (*pb.Instance, error) {
+	in, err := h.instance(r)
 	if err == nil && in.Role != pb.Role_ROLE_SERVER {
 		return nil, invalid("instance %s is not a server and holds no segments", in.Id)
 	}
@@ -177,24 +177,24 @@ func (c *Controller) server(r *http.Request) (*pb.Instance, error) {
 }
 
 // drainInstance begins to empty a server, unless some segments have nowhere to go.
-func (c *Controller) drainInstance(r *http.Request) (any, error) {
-	in, err := c.server(r)
+func (h *placementapiService) drainInstance(r *http.Request) (any, error) {
+	in, err := h.server(r)
 	if err != nil {
 		return nil, err
 	}
-	if j := c.drainOf(in.Id); j != nil {
+	if j := h.drainOf(in.Id); j != nil {
 		return jobInfoOf(j), nil // idempotent
 	}
-	if left := c.homeless(r.Context(), in.Id); len(left) > 0 {
+	if left := h.homeless(r.Context(), in.Id); len(left) > 0 {
 		return nil, conflict("instance %s cannot be drained: %s", in.Id, strings.Join(left, "; "))
 	}
 	// Use one command: a server marked as draining without a job would never drain.
 	yes := true
-	_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
+	_, err = h.Cluster.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
 		tuneCommand(&pb.TuneInstance{Id: in.Id, Draining: &yes}),
 		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, requester(r))}}},
 	}}}})
-	j := c.lastDrain(in.Id)
+	j := h.lastDrain(in.Id)
 	if err == nil || errors.Is(err, api.ErrConflict) && state.JobOpen(j) { // a concurrent request won
 		return jobInfoOf(j), nil
 	}
@@ -202,16 +202,16 @@ func (c *Controller) drainInstance(r *http.Request) (any, error) {
 }
 
 // drainOf returns the open job that drains a server, nil if there is none.
-func (c *Controller) drainOf(id string) *pb.Job {
-	if j := c.lastDrain(id); state.JobOpen(j) {
+func (h *placementapiService) drainOf(id string) *pb.Job {
+	if j := h.lastDrain(id); state.JobOpen(j) {
 		return j
 	}
 	return nil
 }
 
 // lastDrain returns the latest job that drains or drained a server, nil if there is none.
-func (c *Controller) lastDrain(id string) (last *pb.Job) {
-	for j := range c.State().Jobs() {
+func (h *placementapiService) lastDrain(id string) (last *pb.Job) {
+	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindDrain && j.Subject == id && j.Number > last.GetNumber() {
 			last = j
 		}
@@ -220,9 +220,9 @@ func (c *Controller) lastDrain(id string) (last *pb.Job) {
 }
 
 // homeless describes the tables whose segments cannot be moved off a server.
-func (c *Controller) homeless(ctx context.Context, id string) []string {
-	st := c.State()
-	cluster := c.survey(ctx, st)
+func (h *placementapiService) homeless(ctx context.Context, id string) []string {
+	st := h.Cluster.State()
+	cluster := h.Placement.survey(ctx, st)
 	var out []string
 	for tab := range st.Tables() {
 		if st.Held(tab.Id, id) == (state.Held{}) {
@@ -233,25 +233,25 @@ func (c *Controller) homeless(ctx context.Context, id string) []string {
 			out = append(out, fmt.Sprintf("could not read the config of table %q: %v", typedName(tab), err))
 			continue
 		}
-		if p := cluster.Table(rules, assign.Scope{From: id, Consuming: true}, c.cfg.Now().UnixMicro()); p.Stuck > 0 {
+		if p := cluster.Table(rules, assign.Scope{From: id, Consuming: true}, h.Now().UnixMicro()); p.Stuck > 0 {
 			out = append(out, fmt.Sprintf("%d segments of table %q cannot be moved: no other server with tag %s can host them", p.Stuck, typedName(tab), rules.Classes[0].Tag))
 		}
 	}
 	return out
 }
 
-func (c *Controller) undrainInstance(r *http.Request) (any, error) {
-	in, err := c.instance(r)
+func (h *placementapiService) undrainInstance(r *http.Request) (any, error) {
+	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
-	if j := c.drainOf(in.Id); j != nil {
-		if _, err := c.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
+	if j := h.drainOf(in.Id); j != nil {
+		if _, err := h.Jobs.steerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
 			return nil, err
 		}
 	}
 	no := false
-	if err := c.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
+	if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
 		return nil, err
 	}
 	return changed("Instance "+in.Id+" is accepting segments again", nil), nil
@@ -259,22 +259,22 @@ func (c *Controller) undrainInstance(r *http.Request) (any, error) {
 
 // removeInstance unregisters an instance without segments. A running instance is unregistered when
 // it stops.
-func (c *Controller) removeInstance(r *http.Request) (any, error) {
-	in, err := c.instance(r)
+func (h *placementapiService) removeInstance(r *http.Request) (any, error) {
+	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
-	if why := c.keeps(r.Context(), in); why != "" {
+	if why := h.keeps(r.Context(), in); why != "" {
 		return nil, conflict("%s", why)
 	}
-	if c.observed(r.Context())[in.Id].alive {
+	if h.Liveness.observed(r.Context())[in.Id].alive {
 		yes := true
-		if err := c.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Removed: &yes}); err != nil {
+		if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Removed: &yes}); err != nil {
 			return nil, err
 		}
 		return changed("Successfully dropped instance "+in.Id, []string{"the instance is still running: it receives no new work and is removed when it stops"}), nil
 	}
-	_, err = c.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
+	_, err = h.Cluster.propose(r.Context(), &pb.Command{Key: newKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: in.Id}}})
 	if err != nil {
 		return nil, err
 	}
@@ -282,9 +282,9 @@ func (c *Controller) removeInstance(r *http.Request) (any, error) {
 }
 
 // keeps returns why an instance cannot be removed, or "".
-func (c *Controller) keeps(ctx context.Context, in *pb.Instance) string {
+func (h *placementapiService) keeps(ctx context.Context, in *pb.Instance) string {
 	const show = 5
-	st, alive := c.State(), c.observed(ctx)[in.Id].alive
+	st, alive := h.Cluster.State(), h.Liveness.observed(ctx)[in.Id].alive
 	if held := st.Held(0, in.Id); held != (state.Held{}) {
 		var only, some []string
 		for seg := range st.SegmentsOf(in.Id) {
@@ -330,15 +330,15 @@ type dropIssue struct {
 	Message string `json:"message"`
 }
 
-func (c *Controller) validateDrop(r *http.Request) (any, error) {
+func (h *placementapiService) validateDrop(r *http.Request) (any, error) {
 	out := []dropCheck{}
 	for _, id := range r.URL.Query()["instanceNames"] {
-		in := c.State().Instance(id)
+		in := h.Cluster.State().Instance(id)
 		if in == nil {
 			return nil, notFound("instance %q does not exist", id)
 		}
 		check := dropCheck{Instance: id, Safe: true, Issues: []dropIssue{}}
-		if why := c.keeps(r.Context(), in); why != "" {
+		if why := h.keeps(r.Context(), in); why != "" {
 			check.Safe, check.Issues = false, []dropIssue{{"IN_USE", why}}
 		}
 		out = append(out, check)
@@ -353,7 +353,7 @@ type tagWish struct {
 }
 
 // validateTags reports the tables that a tag change would leave with too few servers.
-func (c *Controller) validateTags(r *http.Request) (any, error) {
+func (h *placementapiService) validateTags(r *http.Request) (any, error) {
 	b, err := readBody(r)
 	if err != nil {
 		return nil, err
@@ -362,9 +362,9 @@ func (c *Controller) validateTags(r *http.Request) (any, error) {
 	if err := json.Unmarshal(b, &wishes); err != nil {
 		return nil, invalid("request body must be a list of objects with the fields instanceName and newTags: %s", jsontext.Explain(err))
 	}
-	observed, out := c.observed(r.Context()), []dropCheck{}
+	observed, out := h.Liveness.observed(r.Context()), []dropCheck{}
 	for _, w := range wishes {
-		in := c.State().Instance(w.Instance)
+		in := h.Cluster.State().Instance(w.Instance)
 		if in == nil {
 			return nil, notFound("instance %q does not exist", w.Instance)
 		}
@@ -377,8 +377,8 @@ func (c *Controller) validateTags(r *http.Request) (any, error) {
 			issue("BAD_TAGS", why)
 		}
 		// Apply is pure, so this only simulates the change.
-		then, _ := c.State().Apply(c.State().Index+1, tuneCommand(&pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: w.Tags}}))
-		for _, why := range c.tablesWithout(then, observed) {
+		then, _ := h.Cluster.State().Apply(h.Cluster.State().Index+1, tuneCommand(&pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: w.Tags}}))
+		for _, why := range h.tablesWithout(then, observed) {
 			issue("TOO_FEW_SERVERS", why)
 		}
 		out = append(out, check)

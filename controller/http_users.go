@@ -18,16 +18,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) userRoutes() []route {
+func (h *authapiService) userRoutes() []route {
 	const one = "/users/{user}"
 	component := [2]string{"component", "accepted for Pinot compatibility; users apply to all components"}
 	return []route{
-		{method: "GET", path: "/users", summary: "List users and their roles", out: userList{}, handle: c.listUsers},
-		{method: "POST", path: "/users", summary: "Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables)", in: userDoc{}, out: change{}, handle: c.postUser},
-		{method: "GET", path: one, summary: "Get a user's role", params: [][2]string{component}, out: map[string]shownUser{}, handle: c.getUser},
+		{method: "GET", path: "/users", summary: "List users and their roles", out: userList{}, handle: h.listUsers},
+		{method: "POST", path: "/users", summary: "Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables)", in: userDoc{}, out: change{}, handle: h.postUser},
+		{method: "GET", path: one, summary: "Get a user's role", params: [][2]string{component}, out: map[string]shownUser{}, handle: h.getUser},
 		{method: "PUT", path: one, summary: "Change a user's password or role; users can always change their own password", own: true,
-			params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, in: userDoc{}, out: change{}, handle: c.putUser},
-		{method: "DELETE", path: one, summary: "Delete a user", params: [][2]string{component}, out: change{}, handle: c.removeUser},
+			params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, in: userDoc{}, out: change{}, handle: h.putUser},
+		{method: "DELETE", path: one, summary: "Delete a user", params: [][2]string{component}, out: change{}, handle: h.removeUser},
 	}
 }
 
@@ -156,9 +156,9 @@ func userInfo(u *pb.User) shownUser {
 	return shownUser{u.Name, schema.HiddenSecret, role}
 }
 
-func (c *Controller) listUsers(r *http.Request) (any, error) {
-	out, rights := map[string]shownUser{}, c.rights(r.Context())
-	for u := range c.State().Users() {
+func (h *authapiService) listUsers(r *http.Request) (any, error) {
+	out, rights := map[string]shownUser{}, h.Authz.rights(r.Context())
+	for u := range h.Cluster.State().Users() {
 		if !u.NoLogin && rights.SeesRole(u.Name) {
 			out[u.Name] = userInfo(u)
 		}
@@ -166,24 +166,24 @@ func (c *Controller) listUsers(r *http.Request) (any, error) {
 	return userList{out}, nil
 }
 
-func (c *Controller) userOf(r *http.Request) (*pb.User, error) {
+func (h *authapiService) userOf(r *http.Request) (*pb.User, error) {
 	name := r.PathValue("user")
-	u := c.State().User(name)
-	if u == nil || !c.rights(r.Context()).SeesRole(name) {
+	u := h.Cluster.State().User(name)
+	if u == nil || !h.Authz.rights(r.Context()).SeesRole(name) {
 		return nil, notFound("user %q does not exist", name)
 	}
 	return u, nil
 }
 
-func (c *Controller) getUser(r *http.Request) (any, error) {
-	u, err := c.userOf(r)
+func (h *authapiService) getUser(r *http.Request) (any, error) {
+	u, err := h.userOf(r)
 	if err != nil {
 		return nil, err
 	}
 	return map[string]shownUser{u.Name: userInfo(u)}, nil
 }
 
-func (c *Controller) postUser(r *http.Request) (any, error) {
+func (h *authapiService) postUser(r *http.Request) (any, error) {
 	doc, err := readUser(r)
 	if err != nil {
 		return nil, err
@@ -192,7 +192,7 @@ func (c *Controller) postUser(r *http.Request) (any, error) {
 		return nil, invalid("username: %v", err)
 	}
 	u := &pb.User{Name: doc.Name, Admin: doc.Role == roleAdmin}
-	if old := c.State().User(doc.Name); old != nil {
+	if old := h.Cluster.State().User(doc.Name); old != nil {
 		if doc.Component != "" && old.Admin == u.Admin && auth.CheckPassword(old.ScramVerifier, doc.Password) {
 			return changed("User "+u.Name+" already exists for all components", nil), nil // Pinot scripts create the user once per component
 		}
@@ -202,13 +202,13 @@ func (c *Controller) postUser(r *http.Request) (any, error) {
 		return nil, invalid("%v", err)
 	}
 	var warnings []string
-	if c.open() {
+	if h.Authz.open() {
 		warnings = append(warnings, "authentication is now required for all connections, including local ones")
 	}
-	return c.storeUser(r, doc, nil, u, "User "+u.Name+" has been successfully added!", warnings)
+	return h.storeUser(r, doc, nil, u, "User "+u.Name+" has been successfully added!", warnings)
 }
 
-func (c *Controller) putUser(r *http.Request) (any, error) {
+func (h *authapiService) putUser(r *http.Request) (any, error) {
 	doc, err := readUser(r)
 	if err != nil {
 		return nil, err
@@ -217,10 +217,10 @@ func (c *Controller) putUser(r *http.Request) (any, error) {
 	if !admin && auth.PrincipalOf(r.Context()).Token {
 		return nil, api.Errorf(http.StatusForbidden, "cannot change a password when authenticated with a token")
 	}
-	if !admin && (c.rights(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
+	if !admin && (h.Authz.rights(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
 		return nil, api.Errorf(http.StatusForbidden, "permission denied: user %q can change only their own password", auth.User(r.Context()))
 	}
-	old, err := c.userOf(r)
+	old, err := h.userOf(r)
 	if err != nil {
 		return nil, err
 	}
@@ -236,37 +236,37 @@ func (c *Controller) putUser(r *http.Request) (any, error) {
 			return nil, invalid("%v", err)
 		}
 	}
-	return c.storeUser(r, doc, old, u, "User "+u.Name+" has been successfully updated", nil)
+	return h.storeUser(r, doc, old, u, "User "+u.Name+" has been successfully updated", nil)
 }
 
 // limits reports whether the document sets tables or permissions.
 func (u *userDoc) limits() bool { return u.Tables != nil || u.Excluded != nil || u.Permissions != nil }
 
-func (c *Controller) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
+func (h *authapiService) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
 	var err error
 	switch plain := !u.Limited && doc.allTables() && doc.privileges() == access.Select; {
 	case u.Admin && !doc.allTables():
 		err = invalid("cannot restrict an administrator to specific tables: use role %s with permissions instead", roleUser)
 	case doc.limits() && !plain && !u.Admin:
 		var cmds []*pb.Command
-		if cmds, err = doc.limit(c.roleState(c.State()), old, u); err == nil {
-			err = c.proposeTogether(r.Context(), cmds)
+		if cmds, err = doc.limit(h.Authz.roleState(h.Cluster.State()), old, u); err == nil {
+			err = h.Cluster.proposeTogether(r.Context(), cmds)
 		}
 	case u.Limited:
-		_, err = c.propose(r.Context(), access.PutRole(old, u))
+		_, err = h.Cluster.propose(r.Context(), access.PutRole(old, u))
 	default: // the form that all controller versions support
-		if level, _ := c.votersVersion(c.State()); old == nil && level >= state.WithPrivileges {
+		if level, _ := h.Cluster.votersVersion(h.Cluster.State()); old == nil && level >= state.WithPrivileges {
 			access.AssignID(u)
 		}
-		_, err = c.propose(r.Context(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: u}}})
+		_, err = h.Cluster.propose(r.Context(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: u}}})
 	}
 	if err != nil {
 		return nil, err
 	}
-	c.log.Info("user changed", "user", u.Name, "admin", u.Admin, "by", auth.User(r.Context()))
+	h.Log.Info("user changed", "user", u.Name, "admin", u.Admin, "by", auth.User(r.Context()))
 	return changed(status, warnings), nil
 }
 
-func (c *Controller) removeUser(r *http.Request) (any, error) {
-	return c.dropRole(r, r.PathValue("user"))
+func (h *authapiService) removeUser(r *http.Request) (any, error) {
+	return h.dropRole(r, r.PathValue("user"))
 }

@@ -96,11 +96,11 @@ type overview struct {
 	Tables      []tableInfo    `json:"tables"`
 }
 
-func (c *Controller) overview(r *http.Request) (any, error) {
-	st := c.State()
-	observed := c.observed(r.Context())
+func (h *clusterapiService) overview(r *http.Request) (any, error) {
+	st := h.Cluster.State()
+	observed := h.Liveness.observed(r.Context())
 	o := overview{
-		ClusterID: st.ClusterID, Version: c.cfg.Version, Index: st.Index, Leader: c.leader(),
+		ClusterID: st.ClusterID, Version: h.Version, Index: st.Index, Leader: h.Cluster.leader(),
 		Controllers: []instanceInfo{}, Brokers: []instanceInfo{}, Servers: []instanceInfo{}, Minions: []instanceInfo{},
 		Tenants: []tenantInfo{}, Tables: []tableInfo{},
 	}
@@ -113,18 +113,18 @@ func (c *Controller) overview(r *http.Request) (any, error) {
 			*list = append(*list, infoOf(in, observed[in.Id], o.Leader))
 		}
 	}
-	o.Tenants = c.tenantInfos()
-	o.Tables = c.summed(r.Context()).tables
+	o.Tenants = h.tenantInfos()
+	o.Tables = h.Reporter.summed(r.Context()).tables
 	o.Counts = map[string]int{
 		"controllers": len(o.Controllers), "brokers": len(o.Brokers), "servers": len(o.Servers),
-		"minions": len(o.Minions), "tenants": len(o.Tenants), "tables": len(tableNames(c.State(), "")),
+		"minions": len(o.Minions), "tenants": len(o.Tenants), "tables": len(tableNames(h.Cluster.State(), "")),
 	}
 	return o, nil
 }
 
-func (c *Controller) tenantInfos() []tenantInfo {
+func (h *clusterapiService) tenantInfos() []tenantInfo {
 	byName := map[string]*tenantInfo{}
-	for in := range c.State().Instances() {
+	for in := range h.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_BROKER && in.Role != pb.Role_ROLE_SERVER {
 			continue
 		}
@@ -151,9 +151,9 @@ func (c *Controller) tenantInfos() []tenantInfo {
 
 // tableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
 // highest that a replica reports.
-func (c *Controller) tableInfo(t *pb.Table, reported map[string][]observedReport) tableInfo {
+func (rp *reporterService) tableInfo(t *pb.Table, reported map[string][]observedReport) tableInfo {
 	info := tableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
-	sums := c.sums.table(c.State(), t.Id)
+	sums := rp.sums.table(rp.Cluster.State(), t.Id)
 	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
 	for name, known := range sums.consuming {
 		rows, size := known.rows, known.bytes
@@ -216,8 +216,8 @@ var segmentOrders = map[string]func(a, b **pb.Segment) int{
 	"time":    func(a, b **pb.Segment) int { return cmp.Compare((*a).MinTime, (*b).MinTime) },
 }
 
-func (c *Controller) v1Segments(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *segmentapiService) v1Segments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -225,10 +225,10 @@ func (c *Controller) v1Segments(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, observed := r.URL.Query(), c.observed(r.Context())
+	q, observed := r.URL.Query(), h.Liveness.observed(r.Context())
 	words, status := strings.Fields(strings.ToLower(q.Get("search"))), strings.ToUpper(q.Get("status"))
 	found := []*pb.Segment{}
-	for s := range c.State().TableSegments(tab.Id) {
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if (status == "" || statusName(s) == status) && hasWords(s.Name, words) {
 			found = append(found, s)
 		}
@@ -286,7 +286,7 @@ func segmentInfoOf(s *pb.Segment, reports []observedReport, observed map[string]
 }
 
 // problemOf explains why a table is not ingesting, or returns "".
-func (c *Controller) problemOf(st *state.State, tab *pb.Table, faults streamFaults) string {
+func (rp *reporterService) problemOf(st *state.State, tab *pb.Table, faults streamFaults) string {
 	if s := api.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
 		return s
 	}
@@ -325,15 +325,15 @@ type auditDoc struct {
 	HidesRows bool `json:"hidesRows,omitempty"`
 }
 
-func (c *Controller) v1Audit(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *streamapiService) v1Audit(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	if tab.Type == string(schema.Offline) {
 		return nil, invalid("table %q is an OFFLINE table and has no stream offsets to verify", tab.Name)
 	}
-	st := c.State()
+	st := h.Cluster.State()
 	var gaps []*pb.Gap
 	for g := range st.Gaps() {
 		if g.TableId == tab.Id {
@@ -368,8 +368,8 @@ type gapList struct {
 	Gaps []gapInfo `json:"gaps"`
 }
 
-func (c *Controller) v1Gaps(*http.Request) (any, error) {
-	st := c.State()
+func (h *streamapiService) v1Gaps(*http.Request) (any, error) {
+	st := h.Cluster.State()
 	out := []gapInfo{}
 	for g := range st.Gaps() {
 		out = append(out, gapInfo{st.Table(g.TableId).GetName(), g.Partition, g.FromText, g.ToText, g.Missing, g.TimeMicros / 1000, api.GapReason(g)})

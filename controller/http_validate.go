@@ -29,7 +29,7 @@ var errorNames = map[int]string{
 }
 
 // validateQueries has a broker plan each statement, without running it.
-func (c *Controller) validateQueries(r *http.Request) (any, error) {
+func (h *clusterapiService) validateQueries(r *http.Request) (any, error) {
 	var req statements
 	if err := readJSON(r, &req); err != nil {
 		return nil, err
@@ -42,7 +42,7 @@ func (c *Controller) validateQueries(r *http.Request) (any, error) {
 	}
 	out := []validation{}
 	for _, sql := range req.SQLs {
-		v, err := c.validateQuery(r, sql)
+		v, err := h.validateQuery(r, sql)
 		if err != nil {
 			return nil, err
 		}
@@ -51,17 +51,17 @@ func (c *Controller) validateQueries(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (c *Controller) validateQuery(r *http.Request, sql string) (validation, error) {
+func (h *clusterapiService) validateQuery(r *http.Request, sql string) (validation, error) {
 	out := validation{Valid: true, SQL: &sql}
-	brokers := c.brokersOfQuery(r.Context(), sql)
+	brokers := h.Proxy.brokersOfQuery(r.Context(), sql)
 	if len(brokers) == 0 {
 		return out, api.Errorf(http.StatusServiceUnavailable, "no broker is available")
 	}
 	at := 0
-	if c.cfg.QueryOffset != nil {
-		at = c.cfg.QueryOffset(sql)
+	if h.QueryOffset != nil {
+		at = h.QueryOffset(sql)
 	}
-	res, err := c.askBroker(r, brokers[0].HttpAddr, encodeJSON(sqlRequest{SQL: sql[:at] + "EXPLAIN " + sql[at:]}))
+	res, err := h.Proxy.askBroker(r, brokers[0].HttpAddr, encodeJSON(sqlRequest{SQL: sql[:at] + "EXPLAIN " + sql[at:]}))
 	if err != nil {
 		return out, api.Errorf(http.StatusBadGateway, "could not reach broker %s: %v", brokers[0].Id, err)
 	}

@@ -12,17 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (c *Controller) versionRoutes() []route {
+func (h *tableapiService) versionRoutes() []route {
 	const table = "/v1/tables/{table}"
 	dryRun := [2]string{"dryRun", "if true, show the differences without applying them"}
 	return []route{
-		{method: "GET", path: table + "/versions", summary: "List the versions of a table definition, with author and time", out: versionList{}, handle: c.tableVersions},
-		{method: "GET", path: table + "/versions/{version}", summary: "Get a version of a table definition", out: versionDoc{}, handle: c.tableVersion},
-		{method: "GET", path: table + "/diff", summary: "Compare two versions of a table definition", out: versionDiff{}, handle: c.diffVersions,
+		{method: "GET", path: table + "/versions", summary: "List the versions of a table definition, with author and time", out: versionList{}, handle: h.tableVersions},
+		{method: "GET", path: table + "/versions/{version}", summary: "Get a version of a table definition", out: versionDoc{}, handle: h.tableVersion},
+		{method: "GET", path: table + "/diff", summary: "Compare two versions of a table definition", out: versionDiff{}, handle: h.diffVersions,
 			params: [][2]string{{"from", "version number; default: the previous version"}, {"to", "version number; default: the current version"}}},
-		{method: "POST", path: table + "/rollback", summary: "Roll a table back to an earlier definition", out: versionDiff{}, handle: c.rollback,
+		{method: "POST", path: table + "/rollback", summary: "Roll a table back to an earlier definition", out: versionDiff{}, handle: h.rollback,
 			params: [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun}},
-		{method: "POST", path: table + "/columns/{column}/rename", summary: "Rename a column of a live table, including references in its config", out: versionDiff{}, handle: c.renameColumn,
+		{method: "POST", path: table + "/columns/{column}/rename", summary: "Rename a column of a live table, including references in its config", out: versionDiff{}, handle: h.renameColumn,
 			params: [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun}},
 	}
 }
@@ -63,20 +63,20 @@ func infoOfVersion(v *pb.TableVersion) versionInfo {
 	return versionInfo{v.Version, v.SchemaVersion, v.TimeMicros / 1000, v.User, v.Change}
 }
 
-func (c *Controller) tableVersions(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) tableVersions(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	out := versionList{Table: tab.Name, Current: tab.Version, Versions: []versionInfo{}}
-	for v := range c.State().TableVersions(tab.Id) {
+	for v := range h.Cluster.State().TableVersions(tab.Id) {
 		out.Versions = append(out.Versions, infoOfVersion(v))
 	}
 	return out, nil
 }
 
 // definitionAt returns a version of a table definition, or version def if number is "".
-func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb.TableVersion, error) {
+func (h *tableapiService) definitionAt(tab *pb.Table, number string, def uint32) (*pb.TableVersion, error) {
 	n := uint64(def)
 	if number != "" {
 		var err error
@@ -84,7 +84,7 @@ func (c *Controller) definitionAt(tab *pb.Table, number string, def uint32) (*pb
 			return nil, invalid("version must be a number, not %q", number)
 		}
 	}
-	if v := c.State().TableVersion(tab.Id, uint32(n)); v != nil {
+	if v := h.Cluster.State().TableVersion(tab.Id, uint32(n)); v != nil {
 		return v, nil
 	}
 	if uint32(n) == tab.Version {
@@ -100,12 +100,12 @@ func shownConfig(v *pb.TableVersion) ([]byte, error) {
 	return shown, err
 }
 
-func (c *Controller) tableVersion(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) tableVersion(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	v, err := c.definitionAt(tab, r.PathValue("version"), 0)
+	v, err := h.definitionAt(tab, r.PathValue("version"), 0)
 	if err != nil {
 		return nil, err
 	}
@@ -116,17 +116,17 @@ func (c *Controller) tableVersion(r *http.Request) (any, error) {
 	return versionDoc{infoOfVersion(v), v.SchemaJson, config}, nil
 }
 
-func (c *Controller) diffVersions(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) diffVersions(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
 	q := r.URL.Query()
-	to, err := c.definitionAt(tab, q.Get("to"), tab.Version)
+	to, err := h.definitionAt(tab, q.Get("to"), tab.Version)
 	if err != nil {
 		return nil, err
 	}
-	from, err := c.definitionAt(tab, q.Get("from"), max(to.Version, 2)-1)
+	from, err := h.definitionAt(tab, q.Get("from"), max(to.Version, 2)-1)
 	if err != nil {
 		return nil, err
 	}
@@ -155,7 +155,7 @@ func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]dif
 
 // change returns the differences that a new definition makes, and applies it unless the request is
 // a dry run.
-func (c *Controller) change(r *http.Request, tab *pb.Table, d *definition, l liveChange) (any, error) {
+func (h *tableapiService) change(r *http.Request, tab *pb.Table, d *definition, l liveChange) (any, error) {
 	dryRun, err := boolParam(r, "dryRun", false)
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (c *Controller) change(r *http.Request, tab *pb.Table, d *definition, l liv
 		return nil, err
 	}
 	if l.other != nil {
-		if other := c.State().OtherHalf(tab); other != nil {
+		if other := h.Cluster.State().OtherHalf(tab); other != nil {
 			more, err := diffJSON(strings.ToLower(other.Type)+".config", api.WithoutSecrets(other).ConfigJson, l.other.configJSON)
 			if err != nil {
 				return nil, err
@@ -176,13 +176,13 @@ func (c *Controller) change(r *http.Request, tab *pb.Table, d *definition, l liv
 	}
 	if dryRun {
 		out.Status = "nothing was changed"
-		_, err := c.redefine(r.Context(), tab, d, l)
+		_, err := h.Tables.redefine(r.Context(), tab, d, l)
 		return out, err
 	}
-	if err := c.checkNewStream(r, tab, d); err != nil {
+	if err := h.checkNewStream(r, tab, d); err != nil {
 		return nil, err
 	}
-	tab, err = c.changeTable(r.Context(), tab, d, l)
+	tab, err = h.Tables.changeTable(r.Context(), tab, d, l)
 	if err != nil {
 		return nil, err
 	}
@@ -192,24 +192,24 @@ func (c *Controller) change(r *http.Request, tab *pb.Table, d *definition, l liv
 
 // rollback reapplies an older definition as a new version. It restores dropped columns with their
 // data, and drops columns added since.
-func (c *Controller) rollback(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) rollback(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
-	v, err := c.definitionAt(tab, r.URL.Query().Get("version"), max(tab.Version, 2)-1)
+	v, err := h.definitionAt(tab, r.URL.Query().Get("version"), max(tab.Version, 2)-1)
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.readTable(v.ConfigJson, v.SchemaJson)
+	d, err := h.Tables.readTable(v.ConfigJson, v.SchemaJson)
 	if err != nil {
 		return nil, err
 	}
-	return c.change(r, tab, d, liveChange{drop: true, likeSchema: v.SchemaVersion, words: fmt.Sprintf("rollback to version %d", v.Version)})
+	return h.change(r, tab, d, liveChange{drop: true, likeSchema: v.SchemaVersion, words: fmt.Sprintf("rollback to version %d", v.Version)})
 }
 
-func (c *Controller) renameColumn(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *tableapiService) renameColumn(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -226,17 +226,17 @@ func (c *Controller) renameColumn(r *http.Request) (any, error) {
 	case s.Index(now) >= 0:
 		return nil, conflict("schema %q already has a column %q", s.Name, now)
 	}
-	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, c.cfg.RenameColumns)
+	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, h.RenameColumns)
 	if err != nil {
 		return nil, err
 	}
-	configJSON, err := schema.RenameInConfig(tab.ConfigJson, old, now, c.cfg.RenameColumns)
+	configJSON, err := schema.RenameInConfig(tab.ConfigJson, old, now, h.RenameColumns)
 	if err != nil {
 		return nil, err
 	}
-	d, err := c.readTable(configJSON, schemaJSON)
+	d, err := h.Tables.readTable(configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
-	return c.change(r, tab, d, liveChange{renamed: map[string]string{now: old}, words: fmt.Sprintf("column %s renamed to %s", old, now)})
+	return h.change(r, tab, d, liveChange{renamed: map[string]string{now: old}, words: fmt.Sprintf("column %s renamed to %s", old, now)})
 }

@@ -10,18 +10,18 @@ import (
 
 // clusterViewRoutes emulates Pinot concepts without a direct equivalent, such as lead controllers
 // and databases.
-func (c *Controller) clusterViewRoutes() []route {
+func (h *clusterapiService) clusterViewRoutes() []route {
 	return []route{
 		{method: "GET", path: "/leader/tables", summary: "Get the lead controller of each table; one controller leads all tables", out: tableLeaders{}, handle: func(*http.Request) (any, error) {
-			return c.leaderOf(typedNames(c.State())...), nil
+			return h.leaderOf(typedNames(h.Cluster.State())...), nil
 		}},
 		{method: "GET", path: "/leader/tables/{table}", summary: "Get the lead controller of a table", out: tableLeaders{},
-			handle: c.forTable(func(_ *http.Request, tab *pb.Table) (any, error) { return c.leaderOf(typedName(tab)), nil })},
+			handle: h.Resolve.forTable(func(_ *http.Request, tab *pb.Table) (any, error) { return h.leaderOf(typedName(tab)), nil })},
 		{method: "GET", path: "/invalidconfigs", summary: "List invalid controller settings; always empty, because they prevent startup", out: map[string]string{},
 			handle: func(*http.Request) (any, error) { return map[string]string{}, nil }},
 		{method: "GET", path: "/timeseries/languages", summary: "List time series query languages; always empty", out: []string{}, handle: noNames},
 		{method: "DELETE", path: "/databases/{database}", summary: "Delete all tables with their schemas", params: [][2]string{{"dryRun", "set to false to apply the change; default true"}},
-			out: droppedTables{}, handle: c.dropDatabase},
+			out: droppedTables{}, handle: h.dropDatabase},
 	}
 }
 
@@ -46,16 +46,16 @@ type tableLeader struct {
 	Tables []string `json:"tableNames"`
 }
 
-func (c *Controller) leaderOf(tables ...string) tableLeaders {
-	return tableLeaders{true, map[string]tableLeader{"leadControllerResource_0": {c.leader(), tables}}}
+func (h *clusterapiService) leaderOf(tables ...string) tableLeaders {
+	return tableLeaders{true, map[string]tableLeader{"leadControllerResource_0": {h.Cluster.leader(), tables}}}
 }
 
 // leader returns the leader's ID, or "" if there is none.
-func (c *Controller) leader() string {
-	if c.node == nil {
+func (p *clusterService) leader() string {
+	if p.node == nil {
 		return ""
 	}
-	return c.node.Leader()
+	return p.node.Leader()
 }
 
 const defaultDatabase = "default"
@@ -78,20 +78,20 @@ type keptTable struct {
 	Error string `json:"errorMessage"`
 }
 
-func (c *Controller) dropDatabase(r *http.Request) (any, error) {
+func (h *clusterapiService) dropDatabase(r *http.Request) (any, error) {
 	dryRun, err := boolParam(r, "dryRun", true)
 	if err = cmp.Or(checkDatabase(r), err); err != nil {
 		return nil, err
 	}
-	out := droppedTables{typedNames(c.State()), []keptTable{}, dryRun}
+	out := droppedTables{typedNames(h.Cluster.State()), []keptTable{}, dryRun}
 	if dryRun {
 		return out, nil
 	}
 	out.Dropped = []string{}
-	for tab := range c.State().Tables() {
-		err := c.deleteTable(r.Context(), tab.Name, tab.Type)
-		if err == nil && c.State().TableByName(tab.Name) == nil && c.State().Schema(tab.Name) != nil {
-			err = c.deleteSchema(r.Context(), tab.Name)
+	for tab := range h.Cluster.State().Tables() {
+		err := h.Tables.deleteTable(r.Context(), tab.Name, tab.Type)
+		if err == nil && h.Cluster.State().TableByName(tab.Name) == nil && h.Cluster.State().Schema(tab.Name) != nil {
+			err = h.Tables.deleteSchema(r.Context(), tab.Name)
 		}
 		if err != nil {
 			out.Failed = append(out.Failed, keptTable{typedName(tab), err.Error()})

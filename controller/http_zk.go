@@ -16,20 +16,20 @@ import (
 // Pinot's tools read ZooKeeper through the controller. These routes emulate its paths and records
 // from the cluster state.
 
-func (c *Controller) zkRoutes() []route {
+func (h *segmentapiService) zkRoutes() []route {
 	path := [][2]string{{"path", "such as /" + clusterName + "/IDEALSTATES/events_REALTIME"}}
 	return []route{
-		{method: "GET", path: "/zk/get", summary: "Get the data that Pinot would store at a ZooKeeper path", params: path, out: zkRecord{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
-		{method: "GET", path: "/zk/ls", summary: "List the children of a path", params: path, out: []string{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
-		{method: "GET", path: "/zk/getChildren", summary: "Get the data of the children of a path", params: path, out: []zkRecord{}, handle: c.atPath(func(n *zkNode) (any, error) {
+		{method: "GET", path: "/zk/get", summary: "Get the data that Pinot would store at a ZooKeeper path", params: path, out: zkRecord{}, handle: h.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
+		{method: "GET", path: "/zk/ls", summary: "List the children of a path", params: path, out: []string{}, handle: h.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
+		{method: "GET", path: "/zk/getChildren", summary: "Get the data of the children of a path", params: path, out: []zkRecord{}, handle: h.atPath(func(n *zkNode) (any, error) {
 			out := []zkRecord{}
 			for _, child := range n.children {
 				out = append(out, child.read())
 			}
 			return out, nil
 		})},
-		{method: "GET", path: "/zk/stat", summary: "Get the data size and child count of a path", params: path, out: zkStat{}, handle: c.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
-		{method: "GET", path: "/zk/lsl", summary: "List the children of a path with their sizes", params: path, out: map[string]zkStat{}, handle: c.atPath(func(n *zkNode) (any, error) {
+		{method: "GET", path: "/zk/stat", summary: "Get the data size and child count of a path", params: path, out: zkStat{}, handle: h.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
+		{method: "GET", path: "/zk/lsl", summary: "List the children of a path with their sizes", params: path, out: map[string]zkStat{}, handle: h.atPath(func(n *zkNode) (any, error) {
 			out := map[string]zkStat{}
 			for name, child := range n.children {
 				out[name] = child.stat()
@@ -104,13 +104,13 @@ func (n *zkNode) stat() zkStat {
 }
 
 // atPath finds the node that a request names.
-func (c *Controller) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any, error) {
+func (h *segmentapiService) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		path := cmp.Or(strings.TrimSpace(r.URL.Query().Get("path")), "/")
 		if !strings.HasPrefix(path, "/") || path != "/" && strings.HasSuffix(path, "/") {
 			return nil, invalid("parameter path: %q must begin with / and not end with it", path)
 		}
-		node := zkFolder(map[string]*zkNode{clusterName: c.zkCluster(r)})
+		node := zkFolder(map[string]*zkNode{clusterName: h.zkCluster(r)})
 		for _, name := range strings.FieldsFunc(path, func(r rune) bool { return r == '/' }) {
 			if node = node.child(name); node == nil {
 				return nil, notFound("path %s not found", path)
@@ -129,28 +129,28 @@ func zkFolder(below map[string]*zkNode) *zkNode {
 }
 
 // zkCluster returns the root of the emulated Helix tree.
-func (c *Controller) zkCluster(r *http.Request) *zkNode {
+func (h *segmentapiService) zkCluster(r *http.Request) *zkNode {
 	return zkFolder(map[string]*zkNode{
 		"CONFIGS": zkFolder(map[string]*zkNode{
-			"CLUSTER":     zkFolder(map[string]*zkNode{clusterName: {record: func(out *zkRecord) { maps.Copy(out.Simple, maps.Collect(c.State().Settings())) }}}),
-			"PARTICIPANT": c.zkInstances(nil),
+			"CLUSTER":     zkFolder(map[string]*zkNode{clusterName: {record: func(out *zkRecord) { maps.Copy(out.Simple, maps.Collect(h.Cluster.State().Settings())) }}}),
+			"PARTICIPANT": h.zkInstances(nil),
 		}),
-		"EXTERNALVIEW":  c.zkTables(func(tab *pb.Table) *zkNode { return zkStates(c.externalStates(r, tab)) }),
-		"IDEALSTATES":   c.zkTables(func(tab *pb.Table) *zkNode { return zkStates(c.idealStates(tab)) }),
-		"INSTANCES":     c.zkInstances(nil),
-		"LIVEINSTANCES": c.zkInstances(c.observed(r.Context())),
+		"EXTERNALVIEW":  h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.externalStates(r, tab)) }),
+		"IDEALSTATES":   h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.idealStates(tab)) }),
+		"INSTANCES":     h.zkInstances(nil),
+		"LIVEINSTANCES": h.zkInstances(h.Liveness.observed(r.Context())),
 		"PROPERTYSTORE": zkFolder(map[string]*zkNode{
-			"CONFIGS":  zkFolder(map[string]*zkNode{"TABLE": c.zkTables(zkConfig)}),
-			"SCHEMAS":  c.zkSchemas(),
-			"SEGMENTS": c.zkTables(c.zkSegments),
+			"CONFIGS":  zkFolder(map[string]*zkNode{"TABLE": h.zkTables(zkConfig)}),
+			"SCHEMAS":  h.zkSchemas(),
+			"SEGMENTS": h.zkTables(h.zkSegments),
 		}),
 	})
 }
 
 // zkTables has a node for each table.
-func (c *Controller) zkTables(of func(*pb.Table) *zkNode) *zkNode {
-	return &zkNode{list: func() []string { return typedNames(c.State()) }, open: func(name string) *zkNode {
-		for tab := range c.State().Tables() {
+func (h *segmentapiService) zkTables(of func(*pb.Table) *zkNode) *zkNode {
+	return &zkNode{list: func() []string { return typedNames(h.Cluster.State()) }, open: func(name string) *zkNode {
+		for tab := range h.Cluster.State().Tables() {
 			if typedName(tab) == name {
 				return of(tab)
 			}
@@ -171,17 +171,17 @@ func zkConfig(tab *pb.Table) *zkNode {
 	}}
 }
 
-func (c *Controller) zkSegments(tab *pb.Table) *zkNode {
+func (h *segmentapiService) zkSegments(tab *pb.Table) *zkNode {
 	return &zkNode{
 		list: func() []string {
 			var names []string
-			for seg := range c.State().TableSegments(tab.Id) {
+			for seg := range h.Cluster.State().TableSegments(tab.Id) {
 				names = append(names, seg.Name)
 			}
 			return names
 		},
 		open: func(name string) *zkNode {
-			seg := c.State().Segment(name)
+			seg := h.Cluster.State().Segment(name)
 			if seg == nil || seg.TableId != tab.Id {
 				return nil
 			}
@@ -198,9 +198,9 @@ func zkStates(states segmentStates) *zkNode {
 	}}
 }
 
-func (c *Controller) zkSchemas() *zkNode {
-	return &zkNode{list: func() []string { return schemaNames(c.State()) }, open: func(name string) *zkNode {
-		s := c.State().Schema(name)
+func (h *segmentapiService) zkSchemas() *zkNode {
+	return &zkNode{list: func() []string { return schemaNames(h.Cluster.State()) }, open: func(name string) *zkNode {
+		s := h.Cluster.State().Schema(name)
 		if s == nil {
 			return nil
 		}
@@ -209,12 +209,12 @@ func (c *Controller) zkSchemas() *zkNode {
 }
 
 // zkInstances has a child for each instance or, if observed is not nil, each live instance.
-func (c *Controller) zkInstances(observed map[string]observation) *zkNode {
+func (h *segmentapiService) zkInstances(observed map[string]observation) *zkNode {
 	there := func(in *pb.Instance) bool { return in != nil && (observed == nil || observed[in.Id].alive) }
 	return &zkNode{
 		list: func() []string {
 			var ids []string
-			for in := range c.State().Instances() {
+			for in := range h.Cluster.State().Instances() {
 				if there(in) {
 					ids = append(ids, in.Id)
 				}
@@ -222,7 +222,7 @@ func (c *Controller) zkInstances(observed map[string]observation) *zkNode {
 			return ids
 		},
 		open: func(id string) *zkNode {
-			in := c.State().Instance(id)
+			in := h.Cluster.State().Instance(id)
 			if !there(in) {
 				return nil
 			}

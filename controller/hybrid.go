@@ -20,11 +20,11 @@ func halfOf(list []*pb.Table, d *definition) *pb.Table {
 
 // checkTogether checks two definitions against each other, or one against the stored other table of
 // its hybrid pair.
-func (c *Controller) checkTogether(list []*definition) error {
+func (mgr *tablesService) checkTogether(list []*definition) error {
 	if len(list) == 2 {
 		return checkHalves(list[0].schema, list[0].config, list[1].config)
 	}
-	other := c.State().OtherHalf(&pb.Table{Name: list[0].name, Type: string(list[0].typ)})
+	other := mgr.Cluster.State().OtherHalf(&pb.Table{Name: list[0].name, Type: string(list[0].typ)})
 	if other == nil {
 		return nil
 	}
@@ -67,8 +67,8 @@ func tenantOf(name string) string {
 
 // redefineOther extends cmd so that the other table of a hybrid pair gets the same schema and a
 // matching config.
-func (c *Controller) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *definition, l liveChange) error {
-	other := c.State().OtherHalf(tab)
+func (mgr *tablesService) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *definition, l liveChange) error {
+	other := mgr.Cluster.State().OtherHalf(tab)
 	if other == nil {
 		return nil
 	}
@@ -76,7 +76,7 @@ func (c *Controller) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab
 	if next == nil {
 		config, err := other.ConfigJson, error(nil)
 		for now, old := range l.renamed {
-			if config, err = schema.RenameInConfig(config, old, now, c.cfg.RenameColumns); err != nil {
+			if config, err = schema.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
 				return err
 			}
 		}
@@ -85,7 +85,7 @@ func (c *Controller) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab
 				return err
 			}
 		}
-		if next, err = c.readTableWith(api.TableSecrets(other), config, d.schemaJSON); err != nil {
+		if next, err = mgr.readTableWith(api.TableSecrets(other), config, d.schemaJSON); err != nil {
 			return err
 		}
 	}
@@ -96,7 +96,7 @@ func (c *Controller) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab
 	if err != nil {
 		return err
 	}
-	if err := c.checkConfig(ctx, l.named(def), next.config); err != nil {
+	if err := mgr.checkConfig(ctx, l.named(def), next.config); err != nil {
 		return err
 	}
 	half := &pb.OtherHalf{ExpectedVersion: other.Version}

@@ -248,10 +248,10 @@ func testRetentionLeavesNoHole(t *testing.T) {
 		t.Fatal(err)
 	}
 	offline = l.State().Table(offline.Id)
-	if err := l.moveBoundary(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
+	if err := l.boundaries.moveBoundary(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
 		t.Fatal(err)
 	}
-	names, err := l.coverExpired(t.Context(), realtime, []string{seg.Name})
+	names, err := l.boundaries.coverExpired(t.Context(), realtime, []string{seg.Name})
 	if err != nil || !slices.Equal(names, []string{seg.Name}) {
 		t.Errorf("may go: %v, %v", names, err)
 	}
@@ -292,14 +292,14 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	}
 	f := func(want ...string) {
 		t.Helper()
-		got, err := l.coverExpired(t.Context(), l.State().Table(realtime.Id), names)
+		got, err := l.boundaries.coverExpired(t.Context(), l.State().Table(realtime.Id), names)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("may go: %v, %v, want %v", got, err, want)
 		}
 	}
 	f(names[0])
 	mark := fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)
-	if _, err := l.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
+	if _, err := l.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
 		t.Fatal(err)
 	}
 	f(names[:2]...)
@@ -325,8 +325,8 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 		{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: "CONSUMING", Rows: 5, HasTime: true}}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "rows from before the last segment are late", func() bool { return l.sealedBefore(realtime, now-4*day, now-2*day) })
-	if l.sealedBefore(realtime, now-2*day, now) {
+	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.sealedBefore(realtime, now-4*day, now-2*day) })
+	if l.boundaries.sealedBefore(realtime, now-2*day, now) {
 		t.Error("the partition has not come so far")
 	}
 }
@@ -350,7 +350,7 @@ func testWrongTimesHideNoStream(t *testing.T) {
 	}
 	eventually(t, "the boundary lies before the stream", func() bool {
 		st := l.State()
-		if err := l.keepBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.observed(t.Context())); err != nil {
+		if err := l.boundaries.keepBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.liveness.observed(t.Context())); err != nil {
 			t.Log(err)
 		}
 		return l.State().Table(offline.Id).Boundary.GetTime() == now-2*day-1

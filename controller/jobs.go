@@ -45,59 +45,59 @@ func (s *jobSteps) get(kind string) jobStep {
 }
 
 // runJobs runs one step of every running job.
-func (c *Controller) runJobs(ctx context.Context) error {
-	st := c.State()
+func (r *jobsService) runJobs(ctx context.Context) error {
+	st := r.Cluster.State()
 	var errs []error
 	for job := range st.Jobs() {
-		step := c.jobs.get(job.Kind)
+		step := r.jobs.get(job.Kind)
 		if job.Status != pb.JobStatus_JOB_RUNNING || step == nil {
 			continue
 		}
-		if err := c.runJob(ctx, st, job, step); err != nil {
+		if err := r.runJob(ctx, st, job, step); err != nil {
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (c *Controller) runJob(ctx context.Context, st *state.State, job *pb.Job, step jobStep) error {
+func (r *jobsService) runJob(ctx context.Context, st *state.State, job *pb.Job, step jobStep) error {
 	next, err := step(ctx, st, job)
 	if err != nil || next == nil {
 		return err
 	}
-	_, err = c.advanceJob(ctx, job, next)
+	_, err = r.advanceJob(ctx, job, next)
 	if errors.Is(err, api.ErrConflict) {
 		return nil // it was paused or cancelled meanwhile
 	}
 	if err == nil && next.Status != pb.JobStatus_JOB_STATUS_UNSPECIFIED && next.Status != pb.JobStatus_JOB_RUNNING {
-		c.log.Info("job ended", "job", job.Id, "subject", job.Subject, "status", state.JobStatusName(next.Status), "err", next.Error)
+		r.Log.Info("job ended", "job", job.Id, "subject", job.Subject, "status", state.JobStatusName(next.Status), "err", next.Error)
 	}
 	return err
 }
 
 // beginJob starts a job. It returns api.ErrConflict if another job holds one of its locks.
-func (c *Controller) beginJob(ctx context.Context, job *pb.Job) (*pb.Job, error) {
-	out, err := c.jobCommand(ctx, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
+func (r *jobsService) beginJob(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+	out, err := r.jobCommand(ctx, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
 	if err == nil {
-		c.log.Info("job started", "job", out.Id, "subject", out.Subject, "owner", out.Owner)
+		r.Log.Info("job started", "job", out.Id, "subject", out.Subject, "owner", out.Owner)
 	}
 	return out, err
 }
 
 // advanceJob records progress, provided that the job's version is unchanged.
-func (c *Controller) advanceJob(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) (*pb.Job, error) {
+func (r *jobsService) advanceJob(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) (*pb.Job, error) {
 	next.Id, next.ExpectedVersion = job.Id, job.Version
-	return c.jobCommand(ctx, &pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
+	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
 }
 
 // steerJob pauses, resumes or cancels a job.
-func (c *Controller) steerJob(ctx context.Context, id string, to pb.JobStatus, reason string) (*pb.Job, error) {
-	return c.jobCommand(ctx, &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to, Reason: reason}}})
+func (r *jobsService) steerJob(ctx context.Context, id string, to pb.JobStatus, reason string) (*pb.Job, error) {
+	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to, Reason: reason}}})
 }
 
-func (c *Controller) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, error) {
+func (r *jobsService) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, error) {
 	cmd.Key = newKey()
-	res, err := c.propose(ctx, cmd)
+	res, err := r.Cluster.propose(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -112,4 +112,4 @@ func requester(r *http.Request) string { return auth.User(r.Context()) }
 const jobPeriod = time.Second
 
 // registerStep sets the step that advances jobs of a kind.
-func (c *Controller) registerStep(kind string, step jobStep) { c.jobs.put(kind, step) }
+func (r *jobsService) registerStep(kind string, step jobStep) { r.jobs.put(kind, step) }

@@ -36,7 +36,7 @@ const (
 // INVARIANT: a state is archived only after all of its blocks, and a pack is deleted only after a
 // state that does not need it. The latest archived state can therefore always be restored.
 type archiver struct {
-	c      *Controller
+	arc    *archiveService
 	states *archive.Writer
 	blocks *blockarchive.Writer // nil if the packs have to be listed first
 	listed time.Time
@@ -45,79 +45,79 @@ type archiver struct {
 	fetcher  blockFetcher
 }
 
-func (c *Controller) newArchiver() *archiver {
+func (arc *archiveService) newArchiver() *archiver {
 	return &archiver{
-		c: c, fetcher: blockFetcher{c: c},
-		states: archive.NewWriter(c.cfg.DeepStore, c.State().ClusterID, c.cfg.Secret, c.cfg.TempFS, c.uploadDir()),
+		arc: arc, fetcher: blockFetcher{arc: arc},
+		states: archive.NewWriter(arc.DeepStore, arc.Cluster.State().ClusterID, arc.Secret, arc.TempFS, arc.UploadDir),
 	}
 }
 
 // keepArchive archives the cluster until ctx is done. It runs on the leader.
-func (c *Controller) keepArchive(ctx context.Context) {
-	if c.cfg.DeepStore == nil {
+func (arc *archiveService) keepArchive(ctx context.Context) {
+	if arc.DeepStore == nil {
 		return
 	}
-	a := c.newArchiver()
-	c.recovery.reset(c.cfg.Now())
-	for c.sleep(ctx, archivePeriod) {
+	a := arc.newArchiver()
+	arc.recovery.reset(arc.Now())
+	for arc.Cluster.sleep(ctx, archivePeriod) {
 		err := a.runRound(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		c.recovery.report(c.log, c.cfg.Now(), err)
+		arc.recovery.report(arc.Log, arc.Now(), err)
 	}
 }
 
 // runRound advances the recovery point and collects garbage. During a wipe it also deletes
 // everything that is older than the current state.
 func (a *archiver) runRound(ctx context.Context) error {
-	c := a.c
-	wipe := api.WantedWipe(c.State().Jobs()).GetNumber()
-	wiping := wipe > c.wipedArchive.Load()
+	arc := a.arc
+	wipe := api.WantedWipe(arc.Cluster.State().Jobs()).GetNumber()
+	wiping := wipe > arc.wipedArchive.Load()
 	if wiping {
 		a.blocks = nil
 	}
-	started := c.cfg.Now()
+	started := arc.Now()
 	st, err := a.uploadBlocks(ctx)
 	if err == nil && wiping {
-		err = a.states.Wipe(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
+		err = a.states.Wipe(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.node})
 	} else if err == nil {
-		err = a.states.Write(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
+		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.node})
 	}
 	if err != nil {
-		c.recovery.advance(a.states.Reached(), a.states.Time())
+		arc.recovery.advance(a.states.Reached(), a.states.Time())
 		return err
 	}
-	c.recovery.advance(st.Index, started)
+	arc.recovery.advance(st.Index, started)
 
 	if wiping {
 		if err := a.deleteUnused(ctx, a.blocks.Unused()); err != nil {
 			return err
 		}
-		c.wipedArchive.Store(wipe)
+		arc.wipedArchive.Store(wipe)
 	} else if err := a.deleteUnused(ctx, packDeletesPerRound); err != nil && ctx.Err() == nil {
-		c.log.Warn("could not delete unused write packs from the deep store", "err", err)
+		arc.Log.Warn("could not delete unused write packs from the deep store", "err", err)
 	}
 	return nil
 }
 
 // uploadBlocks returns the current state once all of its blocks are in the deep store.
 func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
-	c := a.c
-	if c.lacksKey() {
+	arc := a.arc
+	if arc.Encryption.lacksKey() {
 		return nil, errors.New("the cluster is encrypted, but this controller has no --cluster-key")
 	}
-	st := c.State()
+	st := arc.Cluster.State()
 	if err := a.states.Open(ctx, st.Index); err != nil {
 		return nil, err
 	}
 	if a.blocks == nil || a.blocks.Modified() && time.Since(a.listed) > relistPeriod {
 		var err error
-		if a.blocks, err = blockarchive.OpenWriter(ctx, c.cfg.DeepStore, st.ClusterID, st.Predecessors()); err != nil {
+		if a.blocks, err = blockarchive.OpenWriter(ctx, arc.DeepStore, st.ClusterID, st.Predecessors()); err != nil {
 			return nil, err
 		}
 		a.listed, a.uploaded = time.Now(), 0
-		st = c.State() // must be newer than the listing
+		st = arc.Cluster.State() // must be newer than the listing
 	}
 	if st.Index == a.uploaded {
 		return st, nil
@@ -143,7 +143,7 @@ func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
 		return nil
 	}
 	// A deposed leader must not delete packs that its successor relies on.
-	if _, err := a.c.node.LatestIndex(ctx); err != nil {
+	if _, err := a.arc.Cluster.node.LatestIndex(ctx); err != nil {
 		return err
 	}
 	return a.blocks.DeleteUnused(ctx, limit)
@@ -151,20 +151,20 @@ func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
 
 // archiveOnClose archives the commits of the last seconds. Followers do so too: when all
 // controllers are stopped, the leader can lose its quorum before its next round.
-func (c *Controller) archiveOnClose() {
-	if c.cfg.DeepStore == nil || c.State().ClusterID == "" || !c.caughtUp.Load() || c.node.Halted() != nil {
+func (arc *archiveService) archiveOnClose() {
+	if arc.DeepStore == nil || arc.Cluster.State().ClusterID == "" || !arc.Cluster.caughtUp.Load() || arc.Cluster.node.Halted() != nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), finalArchiveTimeout)
 	defer cancel()
 	// This controller takes no requests any more, so it must not lead while it waits for the deep store.
 	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
-		if c.node.IsLeader() {
-			_ = c.node.StepAside() // the others elect a leader once this controller has closed
+		if arc.Cluster.node.IsLeader() {
+			_ = arc.Cluster.node.StepAside() // the others elect a leader once this controller has closed
 		}
 	})
 	defer stepAside.Stop()
-	a := c.newArchiver()
+	a := arc.newArchiver()
 	st, err := a.uploadBlocks(ctx)
 	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
 	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
@@ -175,19 +175,19 @@ func (c *Controller) archiveOnClose() {
 		}
 	}
 	if err == nil {
-		err = a.states.Write(ctx, st, c.commandTime(st.Index), archiveLog{c.node})
+		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.node})
 	}
 	if err != nil && !errors.Is(err, archive.ErrOther) { // the leader is ahead of this follower
-		c.log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", c.State().Index, "err", err)
+		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", arc.Cluster.State().Index, "err", err)
 	}
 }
 
 // commandTime returns the timestamp of the command at a log index, or the zero time if the log no
 // longer has it. A command is stamped before it is appended, so the state at that index includes
 // every commit that was acknowledged before this time.
-func (c *Controller) commandTime(index uint64) time.Time {
+func (arc *archiveService) commandTime(index uint64) time.Time {
 	cmd := &pb.Command{}
-	err := c.node.Commands(index-1, index, func(_ uint64, raw []byte) error { return proto.Unmarshal(raw, cmd) })
+	err := arc.Cluster.node.Commands(index-1, index, func(_ uint64, raw []byte) error { return proto.Unmarshal(raw, cmd) })
 	if err != nil || cmd.TimeMicros == 0 {
 		return time.Time{}
 	}
@@ -210,4 +210,4 @@ func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) err
 }
 
 // lastArchiveWipe returns the number of the last wipe job that the archive has completed.
-func (c *Controller) lastArchiveWipe() uint64 { return c.wipedArchive.Load() }
+func (arc *archiveService) lastArchiveWipe() uint64 { return arc.wipedArchive.Load() }

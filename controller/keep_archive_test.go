@@ -40,12 +40,12 @@ func newObservedStore(t *testing.T) *observedStore {
 func (n *testNode) awaitArchived(t *testing.T) {
 	t.Helper()
 	index := n.State().Index
-	eventually(t, "the state is archived", func() bool { return n.isArchived(index) })
+	eventually(t, "the state is archived", func() bool { return n.archive.isArchived(index) })
 }
 
 func (n *testNode) setGrace(t *testing.T, value string) {
 	t.Helper()
-	if _, err := n.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: value}}}); err != nil {
+	if _, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: value}}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -54,7 +54,7 @@ func (n *testNode) setGrace(t *testing.T, value string) {
 func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 	t.Helper()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(n.recoveryCollector())
+	registry.MustRegister(n.archive.recoveryCollector())
 	families, err := registry.Gather()
 	if err != nil || len(families) != 1 {
 		t.Fatalf("got metrics %v, %v", families, err)
@@ -114,7 +114,7 @@ func TestShutdownArchivesWithoutQuorum(t *testing.T) {
 				n.stop()
 			}
 		}
-		eventually(t, "the leader steps down", func() bool { return !l.leads() })
+		eventually(t, "the leader steps down", func() bool { return !l.cluster.leads() })
 		l.stop()
 		if st, err := archive.Read(t.Context(), store, "", ""); err != nil || st.Setting(settingGrace) != "1m" {
 			t.Errorf("the archive lacks the last change (error: %v)", err)

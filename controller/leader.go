@@ -31,7 +31,7 @@ func (c *Controller) leadership() {
 	defer func() { stop() }()
 	for {
 		select {
-		case leading := <-c.node.Leadership():
+		case leading := <-c.cluster.node.Leadership():
 			stop()
 			stop = func() {}
 			c.metrics.leadershipChanges.Inc()
@@ -50,8 +50,8 @@ func (c *Controller) leadership() {
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
-	c.leases.begin()
-	c.units.Begin(c.cfg.Now())
+	c.liveness.leases.begin()
+	c.subtasks.units.Begin(c.cfg.Now())
 	go func() {
 		defer close(done)
 		c.lead(ctx)
@@ -73,34 +73,34 @@ func (c *Controller) lead(ctx context.Context) {
 			return
 		}
 		c.log.Warn("could not take over as leader; retrying", "err", err)
-		if !c.sleep(ctx, backoff) {
+		if !c.cluster.sleep(ctx, backoff) {
 			return
 		}
 	}
 	c.log.Info("became leader", "index", c.State().Index)
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	beside.Go(func() { c.keepScaling(ctx) })
-	beside.Go(func() { c.keepActivity(ctx) })
-	beside.Go(func() { c.keepMembers(ctx) })
-	beside.Go(func() { c.keepArchive(ctx) })
-	beside.Go(func() { c.keepTasks(ctx) })
-	beside.Go(func() { c.keepCommits(ctx) })
-	beside.Go(func() { c.keepKeys(ctx) })
-	beside.Go(func() { c.keepUsage(ctx) })
-	beside.Go(func() { c.keepAudit(ctx) })
-	beside.Go(func() { c.keepBatches(ctx) })
+	beside.Go(func() { c.advisor.keepScaling(ctx) })
+	beside.Go(func() { c.reporter.keepActivity(ctx) })
+	beside.Go(func() { c.members.keepMembers(ctx) })
+	beside.Go(func() { c.archive.keepArchive(ctx) })
+	beside.Go(func() { c.subtasks.keepTasks(ctx) })
+	beside.Go(func() { c.gc.keepCommits(ctx) })
+	beside.Go(func() { c.encryption.keepKeys(ctx) })
+	beside.Go(func() { c.usage.keepUsage(ctx) })
+	beside.Go(func() { c.auditLog.keepAudit(ctx) })
+	beside.Go(func() { c.loads.keepBatches(ctx) })
 	c.keepOrder(ctx)
 }
 
 // takeOver waits for all committed entries to be applied, and bootstraps a new cluster.
 func (c *Controller) takeOver(ctx context.Context) error {
-	if err := c.node.Barrier(ctx); err != nil {
+	if err := c.cluster.node.Barrier(ctx); err != nil {
 		return err
 	}
-	if err := c.node.Halted(); err != nil {
-		c.caughtUp.Store(len(c.node.Voters()) == 1) // a single voter has the newest state
-		return errors.Join(err, c.node.StepAside())
+	if err := c.cluster.node.Halted(); err != nil {
+		c.cluster.caughtUp.Store(len(c.cluster.node.Voters()) == 1) // a single voter has the newest state
+		return errors.Join(err, c.cluster.node.StepAside())
 	}
 	st := c.State()
 	if st.ClusterID == "" {
@@ -112,8 +112,8 @@ func (c *Controller) takeOver(ctx context.Context) error {
 			return err
 		}
 	}
-	c.caughtUp.Store(true)
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: c.self()}}})
+	c.cluster.caughtUp.Store(true)
+	_, err := c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: c.self()}}})
 	return err
 }
 
@@ -128,7 +128,7 @@ func (c *Controller) bootstrap(ctx context.Context) error {
 		}
 		b.Admin = admin
 	}
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: b}})
+	_, err := c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: b}})
 	return err
 }
 
@@ -156,7 +156,7 @@ func (c *Controller) putAdmin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: admin}}})
+	_, err = c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: admin}}})
 	return err
 }
 
@@ -171,26 +171,26 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	defer loads.Stop()
 	jobs := time.NewTicker(min(jobPeriod, c.cfg.Lease/4))
 	defer jobs.Stop()
-	c.resetPlacement()
-	c.resetBoundaries()
+	c.placement.resetPlacement()
+	c.boundaries.resetBoundaries()
 	var lastLook *state.State
 	for {
 		var err error
 		select {
 		case <-repair.C:
-			err = c.tend(ctx)
+			err = c.placement.tend(ctx)
 		case <-c.wake:
-			err = c.tend(ctx)
+			err = c.placement.tend(ctx)
 		case <-retention.C:
-			err = errors.Join(c.expire(ctx), c.keepQuotas(ctx), c.keepHorizons(ctx), c.forgetSilent(ctx))
+			err = errors.Join(c.gc.expire(ctx), c.usage.keepQuotas(ctx), c.gc.keepHorizons(ctx), c.liveness.forgetSilent(ctx))
 		case <-loads.C:
-			if err = errors.Join(c.keepLoads(ctx), c.dropPending(ctx), c.keepLenience(ctx)); err == nil {
-				lastLook, err = c.purge(ctx, lastLook)
+			if err = errors.Join(c.keepLoads(ctx), c.tables.dropPending(ctx), c.tables.keepLenience(ctx)); err == nil {
+				lastLook, err = c.gc.purge(ctx, lastLook)
 			}
 		case <-jobs.C:
-			if err = errors.Join(c.runJobs(ctx), c.keepBoundaries(ctx)); err == nil && erases(c.State()) {
-				if err = c.dropRetired(ctx); err == nil {
-					lastLook, err = c.purge(ctx, lastLook)
+			if err = errors.Join(c.jobs.runJobs(ctx), c.boundaries.keepBoundaries(ctx)); err == nil && erases(c.State()) {
+				if err = c.gc.dropRetired(ctx); err == nil {
+					lastLook, err = c.gc.purge(ctx, lastLook)
 				}
 			}
 		case <-ctx.Done():
@@ -204,18 +204,18 @@ func (c *Controller) keepOrder(ctx context.Context) {
 
 // decide chooses servers for the new partitions or segments in cmd. The leader does so before it
 // appends cmd, because liveness is not part of the replicated state.
-func (c *Controller) decide(cmd *pb.Command) {
-	st := c.State()
+func (mgr *placementService) decide(cmd *pb.Command) {
+	st := mgr.Cluster.State()
 	switch b := cmd.Body.(type) {
 	case *pb.Command_ProposePartitions:
 		p := b.ProposePartitions
 		if tab := st.Table(p.GetRequest().GetTableId()); tab != nil && len(p.Placements) == 0 {
-			p.Placements = c.place(st, tab, append(st.Waiting(tab.Id), p.Request.Partitions...))
+			p.Placements = mgr.place(st, tab, append(st.Waiting(tab.Id), p.Request.Partitions...))
 		}
 	case *pb.Command_StageSegment:
-		c.placeStaged(st, b.StageSegment)
+		mgr.placeStaged(st, b.StageSegment)
 	case *pb.Command_StageSwap:
-		c.placeSwapped(st, b.StageSwap)
+		mgr.placeSwapped(st, b.StageSwap)
 	case *pb.Command_EndSegment:
 		e := b.EndSegment
 		seg := st.Segment(e.GetRequest().GetSegment())
@@ -223,7 +223,7 @@ func (c *Controller) decide(cmd *pb.Command) {
 			return
 		}
 		if tab := st.Table(seg.TableId); tab != nil {
-			e.Placements = c.place(st, tab, st.Waiting(tab.Id))
+			e.Placements = mgr.place(st, tab, st.Waiting(tab.Id))
 		}
 	}
 }
@@ -235,30 +235,30 @@ func (c *Controller) reportSelf() {
 			c.log.Debug("heartbeat failed", "err", err)
 		}
 		period := min(time.Second, c.cfg.Lease/4)
-		if !c.versionRegistered() {
+		if !c.cluster.versionRegistered() {
 			period /= 10 // readiness depends on the registration
 		}
-		if !c.sleep(c.ctx, period) {
+		if !c.cluster.sleep(c.ctx, period) {
 			return
 		}
 	}
 }
 
 func (c *Controller) reportOnce() error {
-	c.node.RetryDisk()
-	if err := c.node.Remember(); err != nil {
+	c.cluster.node.RetryDisk()
+	if err := c.cluster.node.Remember(); err != nil {
 		c.log.Warn("could not record the cluster id in the data directory", "err", err)
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Lease)
 	defer cancel()
 	health, _ := c.Health()
 	res, err := c.Heartbeat(ctx, &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.lastLogWipe(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.gc.lastLogWipe(),
 	})
 	if err != nil {
 		return err
 	}
-	if c.State().ClusterID != "" && (res.UnknownInstance || c.synced() && !c.registered()) {
+	if c.State().ClusterID != "" && (res.UnknownInstance || c.cluster.synced() && !c.registered()) {
 		_, err = c.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: c.self()})
 	}
 	return err
@@ -276,7 +276,7 @@ func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
 	if res := c.tooEarly(cmd); res != nil {
 		return res
 	}
-	c.decide(cmd)
+	c.placement.decide(cmd)
 	return nil
 }
 
@@ -284,7 +284,7 @@ func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
 func (c *Controller) afterApply(cmd *pb.Command, code uint32, took time.Duration) {
 	c.metrics.applied(state.Kind(cmd), code, took)
 	if in := cmd.GetPutInstance().GetInstance(); in != nil && code == 0 {
-		c.leases.touch(in.Id)
+		c.liveness.leases.touch(in.Id)
 		c.wakeReconciler()
 	}
 }

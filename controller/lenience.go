@@ -30,8 +30,8 @@ func asksLenience(cmd *pb.Command) bool {
 
 // allKnowLenience returns an error that names a server without support. Offline servers count,
 // because they would return to their segments.
-func (c *Controller) allKnowLenience() error {
-	for in := range c.State().Instances() {
+func (mgr *tablesService) allKnowLenience() error {
+	for in := range mgr.Cluster.State().Instances() {
 		if !api.KnowsLenience(in) {
 			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
 		}
@@ -41,8 +41,8 @@ func (c *Controller) allKnowLenience() error {
 
 // keepLenience enables the option on tables that had it before an upgrade, once the upgrade is
 // complete.
-func (c *Controller) keepLenience(ctx context.Context) (err error) {
-	st := c.State()
+func (mgr *tablesService) keepLenience(ctx context.Context) (err error) {
+	st := mgr.Cluster.State()
 	for tab := range st.Tables() {
 		if tab.LenientFrom > 0 || tab.Type != string(schema.Realtime) || !bytes.Contains(tab.ConfigJson, []byte("continueOnError")) {
 			continue
@@ -50,12 +50,12 @@ func (c *Controller) keepLenience(ctx context.Context) (err error) {
 		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !lenient(cfg) {
 			continue
 		}
-		if level, _ := c.votersVersion(st); level < state.CommandVersion || c.allKnowLenience() != nil {
+		if level, _ := mgr.Cluster.votersVersion(st); level < state.CommandVersion || mgr.allKnowLenience() != nil {
 			return nil
 		}
-		d, failed := c.readTableWith(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
+		d, failed := mgr.readTableWith(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
 		if failed == nil {
-			_, failed = c.changeTable(ctx, tab, d, liveChange{words: "enabled continueOnError"})
+			_, failed = mgr.changeTable(ctx, tab, d, liveChange{words: "enabled continueOnError"})
 		}
 		err = errors.Join(err, failed)
 	}

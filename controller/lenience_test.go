@@ -18,22 +18,22 @@ func testLenienceWaitsForServers(t *testing.T) {
 	server := serverInstance("Server_a_1", 1)
 	server.FragmentVersion = 7
 	register(t, n, server)
-	d, err := n.readTable([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
+	d, err := n.tables.readTable([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := createCommand(d, true)
-	if res, err := n.applyHere(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
+	if res, err := n.cluster.applyHere(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
 		t.Fatalf("a new table beside an old server: %v, %v", res, err)
 	}
 	cmd = createCommand(d, true)
 	cmd.GetCreateTable().Lenient = false
-	if _, err := n.propose(t.Context(), cmd); err != nil {
+	if _, err := n.cluster.propose(t.Context(), cmd); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(want ...bool) {
 		t.Helper()
-		if err := n.keepLenience(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
+		if err := n.tables.keepLenience(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
 			t.Fatal(err)
 		}
 		var tab *pb.Table

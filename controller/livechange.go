@@ -35,7 +35,7 @@ type liveChange struct {
 }
 
 // checkConfig rejects config changes that an existing table does not support.
-func (c *Controller) checkConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
+func (mgr *tablesService) checkConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
 	if err := schema.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", oneLine(err))
 	}
@@ -43,21 +43,21 @@ func (c *Controller) checkConfig(ctx context.Context, def *schema.Table, next *s
 		return err
 	}
 	if next.Encryption != def.Config.Encryption {
-		if err := c.checkEncryption(next); err != nil {
+		if err := mgr.checkEncryption(next); err != nil {
 			return err
 		}
 	}
-	if err := c.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
+	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
 		return err
 	}
-	if err := c.checkAdded(ctx, def.Config, next); err != nil {
+	if err := mgr.checkAdded(ctx, def.Config, next); err != nil {
 		return err
 	}
 	if placedOtherwise(def.Config, next) {
-		return c.checkPlacement(ctx, def.Type, next)
+		return mgr.checkPlacement(ctx, def.Type, next)
 	}
 	if next.BrokerTenant != def.Config.BrokerTenant {
-		return c.checkBrokers(next)
+		return mgr.checkBrokers(next)
 	}
 	return nil
 }
@@ -147,8 +147,8 @@ func (l *liveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 
 // putSchema stores a schema and applies it to the tables that use it. create requires a new name,
 // and drop allows dropping columns.
-func (c *Controller) putSchema(ctx context.Context, d *definition, create, drop bool) error {
-	st := c.State()
+func (mgr *tablesService) putSchema(ctx context.Context, d *definition, create, drop bool) error {
+	st := mgr.Cluster.State()
 	old := st.Schema(d.name)
 	if old != nil && string(old.Json) == string(d.schemaJSON) && !create {
 		return nil
@@ -165,7 +165,7 @@ func (c *Controller) putSchema(ctx context.Context, d *definition, create, drop 
 		if err := (&liveChange{drop: drop}).checkSchema(tab, d.schema, def.Config); err != nil {
 			return err
 		}
-		if err := c.checkExpressions(schema.NewTable(0, 0, def.Name, def.Type, d.schema, def.Config)); err != nil {
+		if err := mgr.checkExpressions(schema.NewTable(0, 0, def.Name, def.Type, d.schema, def.Config)); err != nil {
 			return invalid("schema: %v", oneLine(err))
 		}
 		cfg = def.Config
@@ -175,19 +175,19 @@ func (c *Controller) putSchema(ctx context.Context, d *definition, create, drop 
 		Columns: columnNames(d.schema), Create: create, ExpectedVersion: old.GetVersion(), Keys: tableKeys(d.schema, cfg),
 	}}}
 	if t := logicalNamed(st, d.name); t != nil {
-		view, err := c.defineLogical(ctx, t.config, d.schema, t)
+		view, err := mgr.defineLogical(ctx, t.config, d.schema, t)
 		if err != nil {
 			return err
 		}
 		cmd = batchOf([]*pb.Command{cmd, view}, "", "")
 	}
 	cmd.Key = newKey()
-	_, err := c.propose(ctx, cmd)
+	_, err := mgr.Cluster.propose(ctx, cmd)
 	return err
 }
 
 // updateTable changes the config of a live table.
-func (c *Controller) updateTable(ctx context.Context, tab *pb.Table, d *definition) error {
+func (mgr *tablesService) updateTable(ctx context.Context, tab *pb.Table, d *definition) error {
 	if err := sameTable(tab, d); err != nil {
 		return err
 	}
@@ -199,24 +199,24 @@ func (c *Controller) updateTable(ctx context.Context, tab *pb.Table, d *definiti
 		d.warnings = append(d.warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table switches from key %s to the cluster key", was))
 	}
 	if repartitions(def, d) {
-		_, err := c.changeTable(ctx, tab, d, liveChange{words: "partitionBy"})
+		_, err := mgr.changeTable(ctx, tab, d, liveChange{words: "partitionBy"})
 		return err
 	}
-	if err := c.checkConfig(ctx, def, d.config); err != nil {
+	if err := mgr.checkConfig(ctx, def, d.config); err != nil {
 		return err
 	}
-	if err := c.checkTogether([]*definition{d}); err != nil {
+	if err := mgr.checkTogether([]*definition{d}); err != nil {
 		return err
 	}
 	if readsAnew(def, d.config) {
-		_, err := c.changeTable(ctx, tab, d, liveChange{words: "config"})
+		_, err := mgr.changeTable(ctx, tab, d, liveChange{words: "config"})
 		return err
 	}
-	_, err = c.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
+	_, err = mgr.Cluster.propose(ctx, &pb.Command{Key: newKey(), Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
 		TableId: tab.Id, ConfigJson: d.configJSON, Secrets: d.secrets, ExpectedVersion: tab.Version, Keys: tableKeys(d.schema, d.config),
 	}}})
 	if err == nil {
-		c.log.Info("table config changed", "table", d.table())
+		mgr.Log.Info("table config changed", "table", d.table())
 	}
 	return err
 }
@@ -242,7 +242,7 @@ func sameTable(tab *pb.Table, d *definition) error {
 
 // redefine validates a new schema and config for a table. It returns the command that applies both
 // atomically, or nil for a no-op.
-func (c *Controller) redefine(ctx context.Context, tab *pb.Table, d *definition, l liveChange) (*pb.Command, error) {
+func (mgr *tablesService) redefine(ctx context.Context, tab *pb.Table, d *definition, l liveChange) (*pb.Command, error) {
 	if err := sameTable(l.called(tab), d); err != nil {
 		return nil, err
 	}
@@ -253,12 +253,12 @@ func (c *Controller) redefine(ctx context.Context, tab *pb.Table, d *definition,
 	if err := l.checkSchema(tab, d.schema, d.config); err != nil {
 		return nil, err
 	}
-	if err := c.checkConfig(ctx, l.named(def), d.config); err != nil {
+	if err := mgr.checkConfig(ctx, l.named(def), d.config); err != nil {
 		return nil, err
 	}
 	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.words, Name: l.name, Proved: l.proved}
 	cmd.NewIngestion, cmd.Lenient = readsAnew(l.named(def), d.config), turnsLenient(def, d.config)
-	if other := c.State().OtherHalf(tab); other != nil && l.other != nil {
+	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.other != nil {
 		half, err := api.DecodeTable(other)
 		if err != nil {
 			return nil, err
@@ -274,7 +274,7 @@ func (c *Controller) redefine(ctx context.Context, tab *pb.Table, d *definition,
 	if shown := api.WithoutSecrets(tab); !sameJSON(shown.ConfigJson, d.configJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.configJSON, d.secrets
 	}
-	if err := c.redefineOther(ctx, cmd, tab, d, l); err != nil {
+	if err := mgr.redefineOther(ctx, cmd, tab, d, l); err != nil {
 		return nil, err
 	}
 	if cmd.SchemaJson == nil && cmd.ConfigJson == nil && cmd.Other == nil {
@@ -324,12 +324,12 @@ func sameJSON(a, b []byte) bool {
 }
 
 // changeTable validates and applies a new definition, and returns the updated table.
-func (c *Controller) changeTable(ctx context.Context, tab *pb.Table, d *definition, l liveChange) (*pb.Table, error) {
-	cmd, err := c.redefine(ctx, tab, d, l)
+func (mgr *tablesService) changeTable(ctx context.Context, tab *pb.Table, d *definition, l liveChange) (*pb.Table, error) {
+	cmd, err := mgr.redefine(ctx, tab, d, l)
 	if err != nil || cmd == nil {
 		return tab, err
 	}
-	res, err := c.propose(ctx, cmd)
+	res, err := mgr.Cluster.propose(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -337,6 +337,6 @@ func (c *Controller) changeTable(ctx context.Context, tab *pb.Table, d *definiti
 	if err := proto.Unmarshal(res.Result, out); err != nil {
 		return nil, err
 	}
-	c.log.Info("table changed", "table", typedName(tab), "version", out.Version, "change", l.words)
+	mgr.Log.Info("table changed", "table", typedName(tab), "version", out.Version, "change", l.words)
 	return out, nil
 }

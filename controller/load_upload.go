@@ -56,11 +56,11 @@ func loadPrefix(table string, load uint64) string { return fmt.Sprintf("loads/%s
 
 // stage adds a segment file to an open load. It spools and validates the file, uploads it under a
 // content-derived key, and records it in the log. wantCRC, if not nil, is the expected CRC32C.
-func (c *Controller) stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
+func (mgr *loadsService) stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
 	if err := checkSegmentName(name); err != nil {
 		return nil, err
 	}
-	f, done, err := c.takeIn(ctx, body)
+	f, done, err := mgr.takeIn(ctx, body)
 	if err != nil {
 		return nil, err
 	}
@@ -68,83 +68,83 @@ func (c *Controller) stage(ctx context.Context, tab *pb.Table, l *pb.Load, name 
 	if wantCRC != nil && *wantCRC != f.crc {
 		return nil, invalid("segment %s arrived with checksum %08x, expected %08x", name, f.crc, *wantCRC)
 	}
-	return c.stageFile(ctx, tab, l, name, f)
+	return mgr.stageFile(ctx, tab, l, name, f)
 }
 
 // takeIn waits for an upload slot and spools body to a temporary file. done removes the file and
 // frees the slot.
-func (c *Controller) takeIn(ctx context.Context, body io.Reader) (f *upload, done func(), err error) {
-	if c.cfg.DeepStore == nil {
+func (mgr *loadsService) takeIn(ctx context.Context, body io.Reader) (f *upload, done func(), err error) {
+	if mgr.DeepStore == nil {
 		return nil, nil, errNoDeepStore()
 	}
 	select {
-	case c.uploads <- struct{}{}:
+	case mgr.uploads <- struct{}{}:
 	case <-ctx.Done():
 		return nil, nil, ctx.Err()
 	}
-	if f, err = c.spool(body); err != nil {
-		<-c.uploads
+	if f, err = mgr.spool(body); err != nil {
+		<-mgr.uploads
 		return nil, nil, err
 	}
-	return f, func() { f.drop(); <-c.uploads }, nil
+	return f, func() { f.drop(); <-mgr.uploads }, nil
 }
 
 // stageFile adds a spooled file to an open load.
-func (c *Controller) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *upload) (*pb.Segment, error) {
-	if err := c.checkQuota(tab, f.size); err != nil {
+func (mgr *loadsService) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *upload) (*pb.Segment, error) {
+	if err := mgr.Usage.checkQuota(tab, f.size); err != nil {
 		return nil, err
 	}
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
 	}
-	seg, err := f.describe(tab, name, c.partitionsOf(def, name, f))
+	seg, err := f.describe(tab, name, mgr.partitionsOf(def, name, f))
 	if err == nil {
-		err = c.reachOfImport(tab, seg)
+		err = mgr.Boundaries.reachOfImport(tab, seg)
 	}
 	if err != nil {
 		return nil, err
 	}
 	key := fmt.Sprintf("%s%s-%08x.seg", loadPrefix(tab.Name, l.Id), name, f.crc)
-	seg.Uri = c.cfg.DeepStore.URI(key)
-	if old := c.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
+	seg.Uri = mgr.DeepStore.URI(key)
+	if old := mgr.Cluster.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
 		return old, nil // staged before
 	}
 	e := def.Config.Encryption
-	kept, err := objstore.PutEncrypted(ctx, c.cfg.DeepStore, key, io.NewSectionReader(f.file, 0, f.size), f.size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
+	kept, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, io.NewSectionReader(f.file, 0, f.size), f.size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not write segment %s to the deep store: %v", name, err)
 	}
-	c.chargeUpload(tab, f.size)
+	mgr.Usage.chargeUpload(tab, f.size)
 	seg.Encryption, seg.KmsKey, seg.EncryptedBy = kept.SSE, kept.KMSKey, kept.EncryptedBy
-	return c.enter(ctx, l, seg, key)
+	return mgr.enter(ctx, l, seg, key)
 }
 
 // partitionsOf returns the partitions of a file's values. A failure only disables pruning for the
 // segment.
-func (c *Controller) partitionsOf(def *schema.Table, name string, f *upload) map[uint32]*segment.Partitions {
-	if c.cfg.FindPartitions == nil || len(def.Config.Indexing.Partition) == 0 {
+func (mgr *loadsService) partitionsOf(def *schema.Table, name string, f *upload) map[uint32]*segment.Partitions {
+	if mgr.FindPartitions == nil || len(def.Config.Indexing.Partition) == 0 {
 		return nil
 	}
-	found, err := c.cfg.FindPartitions(c.cfg.TempFS, f.path, def)
+	found, err := mgr.FindPartitions(mgr.TempFS, f.path, def)
 	if err != nil {
-		c.log.Warn("could not determine segment partitions", "segment", name, "err", err)
+		mgr.Log.Warn("could not determine segment partitions", "segment", name, "err", err)
 	}
 	return found
 }
 
 // enter records a staged segment. If the command is rejected, it deletes the object unless
 // something else refers to it.
-func (c *Controller) enter(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
-	res, err := c.propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
+func (mgr *loadsService) enter(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
+	res, err := mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
 	if err == nil {
 		out := &pb.Segment{}
 		return out, proto.Unmarshal(res.Result, out)
 	}
 	var refused *api.Error
-	if errors.As(err, &refused) && refused.Code < 500 && c.State().Segment(seg.Name).GetUri() != seg.Uri && !c.State().Lent(key) {
-		if derr := c.cfg.DeepStore.Delete(ctx, key); derr != nil {
-			c.log.Warn("could not delete rejected segment from the deep store", "key", key, "err", derr)
+	if errors.As(err, &refused) && refused.Code < 500 && mgr.Cluster.State().Segment(seg.Name).GetUri() != seg.Uri && !mgr.Cluster.State().Lent(key) {
+		if derr := mgr.DeepStore.Delete(ctx, key); derr != nil {
+			mgr.Log.Warn("could not delete rejected segment from the deep store", "key", key, "err", derr)
 		}
 	}
 	return nil, err
@@ -172,13 +172,13 @@ func checkSegmentName(name string) error {
 }
 
 // placeStaged chooses the servers of a staged segment.
-func (c *Controller) placeStaged(st *state.State, s *pb.StageSegment) {
+func (mgr *placementService) placeStaged(st *state.State, s *pb.StageSegment) {
 	seg, l := s.GetSegment(), st.Load(s.GetLoad())
 	if seg == nil || l == nil || len(seg.Replicas) > 0 {
 		return
 	}
 	if tab := st.Table(l.TableId); tab != nil {
-		for _, replicas := range c.serversFor(st, tab, []*pb.Segment{asStaged(seg)}) {
+		for _, replicas := range mgr.serversFor(st, tab, []*pb.Segment{asStaged(seg)}) {
 			seg.Replicas = replicas
 		}
 	}
@@ -218,9 +218,9 @@ func (c *Controller) clearUploads() error {
 }
 
 // spool reads a body into a temporary file.
-func (c *Controller) spool(body io.Reader) (*upload, error) {
-	path := filepath.Join(c.uploadDir(), "segment-"+rand.Text())
-	f, err := c.cfg.TempFS.Create(path)
+func (mgr *loadsService) spool(body io.Reader) (*upload, error) {
+	path := filepath.Join(mgr.UploadDir, "segment-"+rand.Text())
+	f, err := mgr.TempFS.Create(path)
 	if err != nil {
 		return nil, err
 	}

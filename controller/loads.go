@@ -26,8 +26,8 @@ const loadsPeriod = 10 * time.Second
 const commitPoll = 50 * time.Millisecond
 
 // proposeLoad proposes a command whose result is a load.
-func (c *Controller) proposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
-	res, err := c.propose(ctx, cmd)
+func (p *clusterService) proposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
+	res, err := p.propose(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
@@ -37,8 +37,8 @@ func (c *Controller) proposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load
 
 // takesFiles rejects a file load into a table that cannot take one, such as a table with key
 // constraints. It sets BesideStream for a REALTIME table.
-func (c *Controller) takesFiles(b *pb.BeginLoad) error {
-	tab := c.State().Table(b.TableId)
+func (mgr *loadsService) takesFiles(b *pb.BeginLoad) error {
+	tab := mgr.Cluster.State().Table(b.TableId)
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
 		return nil
 	}
@@ -60,41 +60,41 @@ func (c *Controller) takesFiles(b *pb.BeginLoad) error {
 	return nil
 }
 
-func (c *Controller) beginLoad(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
-	if c.cfg.DeepStore == nil {
+func (mgr *loadsService) beginLoad(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
+	if mgr.DeepStore == nil {
 		return nil, errNoDeepStore()
 	}
-	if err := c.takesFiles(b); err != nil {
+	if err := mgr.takesFiles(b); err != nil {
 		return nil, err
 	}
-	return c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: b}})
+	return mgr.Cluster.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: b}})
 }
 
 // commitLoad waits up to wait for servers to load the staged segments, and then makes them visible
 // atomically. segments is the expected count.
-func (c *Controller) commitLoad(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
+func (mgr *loadsService) commitLoad(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
 	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments { // otherwise there is nothing to wait for
-		if err := c.awaitStaged(ctx, l, wait); err != nil {
+		if err := mgr.awaitStaged(ctx, l, wait); err != nil {
 			return nil, err
 		}
 	}
-	out, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: segments}}})
+	out, err := mgr.Cluster.proposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: segments}}})
 	if err == nil {
-		c.log.Info("load committed", "load", l.Id, "segments", out.Segments, "rows", out.Rows, "replaced", out.Replaced)
+		mgr.Log.Info("load committed", "load", l.Id, "segments", out.Segments, "rows", out.Rows, "replaced", out.Replaced)
 	}
 	return out, err
 }
 
 // awaitStaged waits until every staged segment of a load is served by all of
 // its servers that are alive, and by one at least.
-func (c *Controller) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
-	deadline := c.cfg.Now().Add(wait)
+func (mgr *loadsService) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
+	deadline := mgr.Now().Add(wait)
 	for pause := commitPoll; ; pause = min(2*pause, time.Second) {
-		missing := unloaded(c.State(), l, c.observed(ctx))
+		missing := unloaded(mgr.Cluster.State(), l, mgr.Liveness.observed(ctx))
 		if len(missing) == 0 {
 			return nil
 		}
-		if !c.cfg.Now().Before(deadline) {
+		if !mgr.Now().Before(deadline) {
 			more := ""
 			if n := len(missing) - 3; n > 0 {
 				more = fmt.Sprintf(" and %d more", n)
@@ -102,7 +102,7 @@ func (c *Controller) awaitStaged(ctx context.Context, l *pb.Load, wait time.Dura
 			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
 				strings.Join(missing[:min(len(missing), 3)], "; "), more)
 		}
-		if !c.sleep(ctx, pause) {
+		if !mgr.Cluster.sleep(ctx, pause) {
 			return api.ErrUnavailable
 		}
 	}
@@ -168,10 +168,10 @@ func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport)
 	return ""
 }
 
-func (c *Controller) abortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error) {
-	l, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: a}})
+func (mgr *loadsService) abortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error) {
+	l, err := mgr.Cluster.proposeLoad(ctx, &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: a}})
 	if err == nil && l.Status == pb.LoadStatus_LOAD_ABORTED {
-		c.log.Info("load aborted", "load", l.Id, "reason", l.Reason)
+		mgr.Log.Info("load aborted", "load", l.Id, "reason", l.Reason)
 	}
 	return l, err
 }
@@ -179,19 +179,19 @@ func (c *Controller) abortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Load, 
 // keepLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
 // behind.
 func (c *Controller) keepLoads(ctx context.Context) error {
-	return errors.Join(c.moveStuck(ctx), c.endSwaps(ctx), c.finishRereads(ctx), c.expireLoads(ctx), c.dropRetired(ctx), c.tidyLoads(ctx))
+	return errors.Join(c.placement.moveStuck(ctx), c.subtasks.endSwaps(ctx), c.loads.finishRereads(ctx), c.loads.expireLoads(ctx), c.gc.dropRetired(ctx), c.loads.tidyLoads(ctx))
 }
 
-func (c *Controller) expireLoads(ctx context.Context) error {
-	st := c.State()
-	limit := durationSetting(st, settingLoadExpiry, c.cfg.LoadExpiry)
-	oldest := c.cfg.Now().Add(-limit).UnixMicro()
+func (mgr *loadsService) expireLoads(ctx context.Context) error {
+	st := mgr.Cluster.State()
+	limit := durationSetting(st, settingLoadExpiry, mgr.LoadExpiry)
+	oldest := mgr.Now().Add(-limit).UnixMicro()
 	for l := range st.Loads() {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest {
 			continue
 		}
 		reason := fmt.Sprintf("no activity for %v", limit)
-		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason, TouchedMicros: l.TouchedMicros}); err != nil {
+		if _, err := mgr.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason, TouchedMicros: l.TouchedMicros}); err != nil {
 			return err
 		}
 	}
@@ -202,8 +202,8 @@ func (c *Controller) expireLoads(ctx context.Context) error {
 const purgedKeep = time.Minute
 
 // dropRetired deletes replaced, truncated and deleted segments after their snapshot retention.
-func (c *Controller) dropRetired(ctx context.Context) error {
-	st := c.State()
+func (c *gcService) dropRetired(ctx context.Context) error {
+	st := c.Cluster.State()
 	oldest := map[uint32]int64{} // by table
 	byTable := map[uint32][]string{}
 	for seg := range st.RetiredSegments() {
@@ -212,38 +212,38 @@ func (c *Controller) dropRetired(ctx context.Context) error {
 			if purges(st, seg.TableId) {
 				keep = min(keep, purgedKeep)
 			}
-			oldest[seg.TableId] = c.cfg.Now().Add(-keep).UnixMicro()
+			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}
 		// Until its retirement is archived, a restore needs the segment's file.
-		if seg.RetiredMicros <= oldest[seg.TableId] && c.isArchived(seg.RetiredIndex) {
+		if seg.RetiredMicros <= oldest[seg.TableId] && c.Archive.isArchived(seg.RetiredIndex) {
 			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
 		}
 	}
 	for id, names := range byTable {
 		for part := range slices.Chunk(names, maxSegmentsPerCommand) {
 			cmd := &pb.DeleteSegments{TableId: id, Segments: part, Reason: "replaced"}
-			if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
+			if _, err := c.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
 				return err
 			}
 		}
-		c.log.Info("replaced segments dropped", "table", st.Table(id).GetName(), "segments", len(names))
+		c.Log.Info("replaced segments dropped", "table", st.Table(id).GetName(), "segments", len(names))
 	}
 	return nil
 }
 
 // tidyLoads deletes the files of finished loads that were uploaded but never recorded, for example
 // because a controller crashed.
-func (c *Controller) tidyLoads(ctx context.Context) error {
-	if c.cfg.DeepStore == nil {
+func (mgr *loadsService) tidyLoads(ctx context.Context) error {
+	if mgr.DeepStore == nil {
 		return nil
 	}
-	st := c.State()
+	st := mgr.Cluster.State()
 	var done []uint64
 	for l := range st.Loads() {
 		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Tidied {
 			continue
 		}
-		if err := c.tidy(ctx, st, l); err != nil {
+		if err := mgr.tidy(ctx, st, l); err != nil {
 			return fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
 		}
 		done = append(done, l.Id)
@@ -251,21 +251,21 @@ func (c *Controller) tidyLoads(ctx context.Context) error {
 	if len(done) == 0 {
 		return nil
 	}
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_TidyLoads{TidyLoads: &pb.TidyLoads{Loads: done}}})
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_TidyLoads{TidyLoads: &pb.TidyLoads{Loads: done}}})
 	return err
 }
 
-func (c *Controller) tidy(ctx context.Context, st *state.State, l *pb.Load) error {
+func (mgr *loadsService) tidy(ctx context.Context, st *state.State, l *pb.Load) error {
 	if l.TableId == 0 {
 		return nil // the load produced no files
 	}
 	// Another cluster may be running a load with the same table name and ID.
-	if others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
+	if others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
 		return err
 	}
 	known := map[string]bool{}
 	know := func(seg *pb.Segment) error {
-		key, err := c.cfg.DeepStore.Key(seg.Uri)
+		key, err := mgr.DeepStore.Key(seg.Uri)
 		known[key] = true
 		return err
 	}
@@ -282,14 +282,14 @@ func (c *Controller) tidy(ctx context.Context, st *state.State, l *pb.Load) erro
 		return err // an unresolved key could belong to a live segment
 	}
 	var orphans []string
-	err := c.cfg.DeepStore.List(ctx, loadPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
+	err := mgr.DeepStore.List(ctx, loadPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
 		if !known[i.Key] && !st.Lent(i.Key) {
 			orphans = append(orphans, i.Key)
 		}
 		return nil
 	})
 	for _, key := range orphans {
-		err = errors.Join(err, c.cfg.DeepStore.Delete(ctx, key))
+		err = errors.Join(err, mgr.DeepStore.Delete(ctx, key))
 	}
 	return err
 }

@@ -84,8 +84,8 @@ func logicalNamed(st *state.State, name string) *logicalTable {
 
 // ownsLogical requires the owner or an administrator, because the view reads with its owner's
 // privileges.
-func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
-	rights := c.rights(ctx)
+func (mgr *tablesService) ownsLogical(ctx context.Context, t *logicalTable) error {
+	rights := mgr.Authz.rights(ctx)
 	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.object.Id}) {
 		return nil
 	}
@@ -94,18 +94,18 @@ func (c *Controller) ownsLogical(ctx context.Context, t *logicalTable) error {
 
 // defineLogical returns the command that creates a logical table with the columns of s, or replaces
 // old.
-func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *logicalTable) (*pb.Command, error) {
+func (mgr *tablesService) defineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *logicalTable) (*pb.Command, error) {
 	knows := func(in *pb.Instance) bool { // older brokers ignore type suffixes in views
 		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
 	}
-	if err := c.allKnow("logical tables", knows); err != nil {
+	if err := mgr.Cluster.allKnow("logical tables", knows); err != nil {
 		return nil, err
 	}
 	next := &pb.SQLObject{Kind: kindView, Name: config.Name, Owner: auth.User(ctx)}
 	put := &pb.PutObject{Object: next}
 	cmd := &pb.Command{Body: &pb.Command_PutObject{PutObject: put}}
 	if old != nil {
-		err := c.ownsLogical(ctx, old)
+		err := mgr.ownsLogical(ctx, old)
 		if err == nil {
 			s, err = inOldOrder(s, old)
 		}
@@ -116,7 +116,7 @@ func (c *Controller) defineLogical(ctx context.Context, config *schema.LogicalTa
 	} else if !auth.IsAdmin(ctx) {
 		cmd.Owner = auth.User(ctx)
 	}
-	u := &tableUnion{st: c.State(), schema: s, view: logicalView{Config: config}, tables: map[string]*schema.Table{}}
+	u := &tableUnion{st: mgr.Cluster.State(), schema: s, view: logicalView{Config: config}, tables: map[string]*schema.Table{}}
 	if u.define(); len(u.errs) > 0 {
 		return nil, invalid("logical table %s: %s", config.Name, oneLine(errors.Join(u.errs...)))
 	}

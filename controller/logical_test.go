@@ -121,7 +121,7 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 	f("root", "DELETE", "/logicalTables/orders", "", 200)
 	f("ann", "POST", "/logicalTables", us, 200)
 	f("ann", "PUT", "/logicalTables/orders", eu, 200)
-	if owner := n.model(n.State()).Owner(logicalNamed(n.State(), "orders").object.Id); owner != "ann" {
+	if owner := n.authz.model(n.State()).Owner(logicalNamed(n.State(), "orders").object.Id); owner != "ann" {
 		t.Errorf("it reads as %q", owner)
 	}
 }

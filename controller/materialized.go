@@ -33,15 +33,15 @@ func viewQuery(cfg *schema.TableConfig) string {
 }
 
 // checkViewQuery rejects a view query that is not read-only or that refers to the view.
-func (c *Controller) checkViewQuery(t *schema.Table) error {
+func (mgr *tablesService) checkViewQuery(t *schema.Table) error {
 	text := viewQuery(t.Config)
-	if text == "" || c.cfg.TableNames == nil || c.cfg.ReadsOnly == nil {
+	if text == "" || mgr.TableNames == nil || mgr.ReadsOnly == nil {
 		return nil
 	}
-	names, err := c.cfg.TableNames(text)
+	names, err := mgr.TableNames(text)
 	switch own, _ := schema.SplitTableName(t.Name); {
 	case err != nil:
-	case !c.cfg.ReadsOnly(text) || len(names) == 0:
+	case !mgr.ReadsOnly(text) || len(names) == 0:
 		err = errors.New("the query must be read-only and must read from tables")
 	case slices.ContainsFunc(names, func(n string) bool { return strings.EqualFold(n, own) }):
 		err = errors.New("the query refers to the view itself")
@@ -61,45 +61,45 @@ func checkViewAuthor(ctx context.Context, was, next *schema.TableConfig) error {
 }
 
 // loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
-func (c *Controller) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
+func (mgr *loadsService) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := viewQuery(def.Config)
-	if err := c.inheritKey(ctx, tab, sourcesOfQuery(c.cfg.TableNames, c.State(), tab, text)); err != nil {
+	if err := mgr.Encryption.inheritKey(ctx, tab, sourcesOfQuery(mgr.TableNames, mgr.Cluster.State(), tab, text)); err != nil {
 		return nil, err
 	}
-	if now := c.State().Table(tab.Id); now.GetVersion() > tab.Version {
+	if now := mgr.Cluster.State().Table(tab.Id); now.GetVersion() > tab.Version {
 		if def = loadsFiles(now); def == nil {
 			return nil, nil
 		}
-		return c.loadBatch(ctx, now, def)
+		return mgr.loadBatch(ctx, now, def)
 	}
-	marks := c.sourceMarks(tab, text)
-	if marks != nil && hasJust(c.State(), c.State().LoadedFiles(tab.Id, marks)) {
+	marks := mgr.sourceMarks(tab, text)
+	if marks != nil && hasJust(mgr.Cluster.State(), mgr.Cluster.State().LoadedFiles(tab.Id, marks)) {
 		return nil, nil
 	}
-	path := filepath.Join(c.uploadDir(), "view-"+newKey()+".json")
-	f, err := c.cfg.TempFS.Create(path)
+	path := filepath.Join(mgr.UploadDir, "view-"+newKey()+".json")
+	f, err := mgr.TempFS.Create(path)
 	if err != nil {
 		return nil, err
 	}
-	defer c.cfg.TempFS.Remove(path)
-	if err := errors.Join(c.askView(ctx, def, text, f), f.Close()); err != nil {
+	defer mgr.TempFS.Remove(path)
+	if err := errors.Join(mgr.askView(ctx, def, text, f), f.Close()); err != nil {
 		return nil, fmt.Errorf("%s: %w", schema.ViewQuery, err)
 	}
-	l, err := c.beginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: "view-" + newKey(), Mode: pb.LoadMode_LOAD_REPLACE_ALL, Files: marks})
+	l, err := mgr.beginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: "view-" + newKey(), Mode: pb.LoadMode_LOAD_REPLACE_ALL, Files: marks})
 	if err != nil {
 		return nil, err
 	}
-	return l, c.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Path: path, Format: "json"})
+	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Path: path, Format: "json"})
 }
 
 // sourceMarks fingerprints a view's inputs in the form of pb.Load.Files. It returns nil if the
 // state cannot show changes, as for consuming tables and other views.
-func (c *Controller) sourceMarks(view *pb.Table, text string) []uint64 {
-	names, err := c.cfg.TableNames(text)
+func (mgr *loadsService) sourceMarks(view *pb.Table, text string) []uint64 {
+	names, err := mgr.TableNames(text)
 	if err != nil {
 		return nil
 	}
-	st, sum := c.State(), xxhash.New()
+	st, sum := mgr.Cluster.State(), xxhash.New()
 	fmt.Fprintln(sum, view.Version)
 	for _, name := range names {
 		name, _ = schema.SplitTableName(name)
@@ -135,30 +135,30 @@ func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 }
 
 // askView runs a view's query on a broker and writes the rows to w as JSON objects.
-func (c *Controller) askView(ctx context.Context, def *schema.Table, text string, w io.Writer) error {
-	sources := c.tablesOfQuery(text)
-	brokers := slices.DeleteFunc(c.liveBrokers(ctx), func(in *pb.Instance) bool { return !answersAll(in, sources) })
+func (mgr *loadsService) askView(ctx context.Context, def *schema.Table, text string, w io.Writer) error {
+	sources := mgr.Proxy.tablesOfQuery(text)
+	brokers := slices.DeleteFunc(mgr.Proxy.liveBrokers(ctx), func(in *pb.Instance) bool { return !answersAll(in, sources) })
 	if len(brokers) == 0 {
 		return errors.New("no broker is available for the view's source tables")
 	}
-	if c.cfg.WithDefaultLimit == nil {
+	if mgr.WithDefaultLimit == nil {
 		return errors.New("this controller cannot parse SQL")
 	}
 	// Like Pinot's task, override the broker's default limit of ten rows.
-	text = c.cfg.WithDefaultLimit(text, math.MaxInt32)
+	text = mgr.WithDefaultLimit(text, math.MaxInt32)
 	// Streamed results preserve NULLs by default, but the view must match Pinot's results.
 	body, err := json.Marshal(queryRequest{SQL: text, Options: "enableNullHandling=false"})
 	if err != nil {
 		return err
 	}
-	addr := brokers[c.nextBrokerIndex()%len(brokers)].HttpAddr
+	addr := brokers[mgr.Proxy.nextBrokerIndex()%len(brokers)].HttpAddr
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/query/sql", bytes.NewReader(body))
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Authorization", "Bearer "+c.cfg.Secret)
+	req.Header.Set("Authorization", "Bearer "+mgr.Secret)
 	req.Header.Set("Accept", "application/vnd.alluvium.rows")
-	res, err := c.brokers.Do(req)
+	res, err := mgr.Proxy.brokers.Do(req)
 	if err != nil {
 		return err
 	}

@@ -75,13 +75,13 @@ func (g *guests) forget(id string) {
 
 // keepMembers promotes non-voters that have caught up, and updates the leader's own Raft address,
 // until ctx is done.
-func (c *Controller) keepMembers(ctx context.Context) {
-	before := c.State().Index
-	for c.sleep(ctx, min(time.Second, c.cfg.Lease/8)) {
-		now := c.State().Index
-		for _, m := range c.node.Members() {
-			if err := c.keepMember(ctx, m, before); err != nil && ctx.Err() == nil {
-				c.log.Warn("could not change voters", "controller", m.ID, "err", err)
+func (mgr *membersService) keepMembers(ctx context.Context) {
+	before := mgr.Cluster.State().Index
+	for mgr.Cluster.sleep(ctx, min(time.Second, mgr.Lease/8)) {
+		now := mgr.Cluster.State().Index
+		for _, m := range mgr.Cluster.node.Members() {
+			if err := mgr.keepMember(ctx, m, before); err != nil && ctx.Err() == nil {
+				mgr.Log.Warn("could not change voters", "controller", m.ID, "err", err)
 			}
 		}
 		before = now
@@ -89,30 +89,30 @@ func (c *Controller) keepMembers(ctx context.Context) {
 }
 
 // keepMember promotes a member once it has applied index, or updates the leader's address.
-func (c *Controller) keepMember(ctx context.Context, m member, index uint64) error {
+func (mgr *membersService) keepMember(ctx context.Context, m member, index uint64) error {
 	addr := m.Address
 	switch {
-	case m.ID == c.cfg.ID:
-		if addr == c.cfg.AdvertiseRaft {
+	case m.ID == mgr.ID:
+		if addr == mgr.AdvertiseRaft {
 			return nil
 		}
-		addr = c.cfg.AdvertiseRaft
+		addr = mgr.AdvertiseRaft
 	case m.Voter:
 		return nil
 	default:
-		if o := c.leases.all()[m.ID]; !o.alive || o.beat.GetAppliedIndex() < index {
+		if o := mgr.Liveness.leases.all()[m.ID]; !o.alive || o.beat.GetAppliedIndex() < index {
 			return nil
 		}
 	}
-	if _, err := c.node.AddVoter(ctx, m.ID, addr); err != nil {
+	if _, err := mgr.Cluster.node.AddVoter(ctx, m.ID, addr); err != nil {
 		return err
 	}
-	c.log.Info("controller promoted to voter", "controller", m.ID, "address", addr, "voters", len(c.node.Voters()))
+	mgr.Log.Info("controller promoted to voter", "controller", m.ID, "address", addr, "voters", len(mgr.Cluster.node.Voters()))
 	return nil
 }
 
 // Controllers lists or changes the membership through the leader, retrying across leader changes.
-func (c *Controller) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *membersService) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, changeWithin)
@@ -120,21 +120,21 @@ func (c *Controller) Controllers(ctx context.Context, r *pb.ControllersRequest) 
 	}
 	r.ProtocolVersion = api.ProtocolVersion
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-		res, err := c.controllersOnce(ctx, r)
+		res, err := mgr.controllersOnce(ctx, r)
 		if err == nil || !tryAgain(err) {
 			return res, err
 		}
-		if !c.sleep(ctx, backoff) {
+		if !mgr.Cluster.sleep(ctx, backoff) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out changing controller membership; retry the request: %v", err)
 		}
 	}
 }
 
-func (c *Controller) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
-	if c.leads() {
-		return c.changeControllers(ctx, r)
+func (mgr *membersService) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+	if mgr.Cluster.leads() {
+		return mgr.changeControllers(ctx, r)
 	}
-	leader, err := c.leaderClient()
+	leader, err := mgr.Cluster.leaderClient()
 	if err != nil {
 		return nil, err
 	}
@@ -151,13 +151,13 @@ const changeWithin = 50 * time.Second
 // changeControllers adds a controller, removes one, or both, on the leader. The new one becomes a
 // voter before the old one is removed, which preserves the quorum. Validation comes first, and each
 // step is idempotent.
-func (c *Controller) changeControllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *membersService) changeControllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	var done []string
-	if err := c.checkChange(r); err != nil {
+	if err := mgr.checkChange(r); err != nil {
 		return nil, err
 	}
 	if r.Add != "" {
-		voter, err := c.addController(ctx, r.Add)
+		voter, err := mgr.addController(ctx, r.Add)
 		if err != nil {
 			return nil, err
 		}
@@ -165,25 +165,25 @@ func (c *Controller) changeControllers(ctx context.Context, r *pb.ControllersReq
 			if r.Remove != "" {
 				return nil, api.Errorf(http.StatusServiceUnavailable, "new controller %s has not caught up yet, so controller %s was not removed: retry the request later", r.Add, r.Remove)
 			}
-			return c.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
+			return mgr.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
 		}
 		done = append(done, fmt.Sprintf("controller %s is a voter", r.Add))
 	}
 	if r.Remove != "" {
 		text := "controller %s was removed; its process can be stopped"
-		if _, there := c.memberOf(r.Remove); !there {
+		if _, there := mgr.memberOf(r.Remove); !there {
 			text = "controller %s is not a member of the cluster"
 		}
-		if err := c.removeController(ctx, r.Remove); err != nil {
+		if err := mgr.removeController(ctx, r.Remove); err != nil {
 			return nil, err
 		}
 		done = append(done, fmt.Sprintf(text, r.Remove))
 	}
-	return c.listControllers(strings.Join(done, ", ")), nil
+	return mgr.listControllers(strings.Join(done, ", ")), nil
 }
 
-func (c *Controller) memberOf(id string) (m member, known bool) {
-	members := c.node.Members()
+func (mgr *membersService) memberOf(id string) (m member, known bool) {
+	members := mgr.Cluster.node.Members()
 	if i := slices.IndexFunc(members, func(m member) bool { return m.ID == id }); i >= 0 {
 		return members[i], true
 	}
@@ -191,11 +191,11 @@ func (c *Controller) memberOf(id string) (m member, known bool) {
 }
 
 // checkChange rejects unknown IDs and changes that would lose the quorum.
-func (c *Controller) checkChange(r *pb.ControllersRequest) error {
-	voters := c.node.Voters()
-	_, added := c.memberOf(r.Add)
-	_, there := c.memberOf(r.Remove)
-	waits := slices.ContainsFunc(c.guests.all(c.cfg.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
+func (mgr *membersService) checkChange(r *pb.ControllersRequest) error {
+	voters := mgr.Cluster.node.Voters()
+	_, added := mgr.memberOf(r.Add)
+	_, there := mgr.memberOf(r.Remove)
+	waits := slices.ContainsFunc(mgr.guests.all(mgr.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
 	switch {
 	case r.Add != "" && r.Add == r.Remove:
 		return conflict("controller %s cannot replace itself: restart it with an empty data directory to replicate the log from its peers", r.Add)
@@ -212,14 +212,14 @@ func (c *Controller) checkChange(r *pb.ControllersRequest) error {
 		voters[r.Add] = ""
 	}
 	delete(voters, r.Remove)
-	return c.checkMajority(r.Remove, voters)
+	return mgr.checkMajority(r.Remove, voters)
 }
 
 // checkMajority rejects a removal that leaves no live majority.
-func (c *Controller) checkMajority(gone string, rest map[string]string) error {
+func (mgr *membersService) checkMajority(gone string, rest map[string]string) error {
 	var silent []string
 	for id := range rest {
-		if _, member := c.memberOf(id); member && id != c.cfg.ID && c.leases.silent(id) > c.cfg.Lease {
+		if _, member := mgr.memberOf(id); member && id != mgr.ID && mgr.Liveness.leases.silent(id) > mgr.Lease {
 			silent = append(silent, id)
 		}
 	}
@@ -235,28 +235,28 @@ func (c *Controller) checkMajority(gone string, rest map[string]string) error {
 
 // addController adds a candidate and waits for its promotion. It returns false if that takes too
 // long for ctx.
-func (c *Controller) addController(ctx context.Context, id string) (voter bool, err error) {
-	if _, known := c.memberOf(id); !known {
-		for _, g := range c.guests.all(c.cfg.Now()) {
+func (mgr *membersService) addController(ctx context.Context, id string) (voter bool, err error) {
+	if _, known := mgr.memberOf(id); !known {
+		for _, g := range mgr.guests.all(mgr.Now()) {
 			if g.Id == id {
-				if _, err := c.node.AddNonvoter(ctx, id, g.RaftAddr); err != nil {
+				if _, err := mgr.Cluster.node.AddNonvoter(ctx, id, g.RaftAddr); err != nil {
 					return false, err
 				}
 			}
 		}
-		c.guests.forget(id)
-		c.log.Info("replicating log to controller", "controller", id)
+		mgr.guests.forget(id)
+		mgr.Log.Info("replicating log to controller", "controller", id)
 	}
 	wait, cancel := context.WithTimeout(ctx, timeLeft(ctx)*4/5)
 	defer cancel()
 	for {
-		if m, _ := c.memberOf(id); m.Voter {
+		if m, _ := mgr.memberOf(id); m.Voter {
 			return true, nil
 		}
-		if !c.sleep(wait, 10*time.Millisecond) {
+		if !mgr.Cluster.sleep(wait, 10*time.Millisecond) {
 			return false, nil
 		}
-		if !c.leads() {
+		if !mgr.Cluster.leads() {
 			return false, raft.ErrNotLeader
 		}
 	}
@@ -271,53 +271,53 @@ func timeLeft(ctx context.Context) time.Duration {
 
 // removeController removes a member. A leader that is to be removed transfers leadership, and the
 // caller retries on its successor.
-func (c *Controller) removeController(ctx context.Context, id string) error {
-	if id == c.cfg.ID {
-		if err := c.node.StepAside(); err != nil {
+func (mgr *membersService) removeController(ctx context.Context, id string) error {
+	if id == mgr.ID {
+		if err := mgr.Cluster.node.StepAside(); err != nil {
 			return fmt.Errorf("%w: %w", raft.ErrNotLeader, err)
 		}
 		return raft.ErrNotLeader
 	}
-	c.removing.Lock()
-	defer c.removing.Unlock()
+	mgr.removing.Lock()
+	defer mgr.removing.Unlock()
 	// Another removal may have completed since the first check.
-	if err := c.checkChange(&pb.ControllersRequest{Remove: id}); err != nil {
+	if err := mgr.checkChange(&pb.ControllersRequest{Remove: id}); err != nil {
 		return err
 	}
-	if _, there := c.memberOf(id); there {
-		if _, err := c.node.Remove(ctx, id); err != nil {
+	if _, there := mgr.memberOf(id); there {
+		if _, err := mgr.Cluster.node.Remove(ctx, id); err != nil {
 			return err
 		}
-		c.log.Info("controller removed", "controller", id, "voters", len(c.node.Voters()))
+		mgr.Log.Info("controller removed", "controller", id, "voters", len(mgr.Cluster.node.Voters()))
 	}
-	if c.State().Instance(id).GetRole() != pb.Role_ROLE_CONTROLLER {
+	if mgr.Cluster.State().Instance(id).GetRole() != pb.Role_ROLE_CONTROLLER {
 		return nil
 	}
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
+	_, err := mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
 	return err
 }
 
 // listControllers lists the members and candidates.
-func (c *Controller) listControllers(status string) *pb.ControllersResponse {
+func (mgr *membersService) listControllers(status string) *pb.ControllersResponse {
 	res := &pb.ControllersResponse{Status: status}
-	st, seen := c.State(), c.leases.all()
-	for _, m := range c.node.Members() {
+	st, seen := mgr.Cluster.State(), mgr.Liveness.leases.all()
+	for _, m := range mgr.Cluster.node.Members() {
 		in := st.Instance(m.ID)
 		x := &pb.ControllerMember{Id: m.ID, RaftAddr: m.Address, HttpAddr: in.GetHttpAddr(), Build: in.GetBuild(), State: memberCatchingUp,
 			Index: seen[m.ID].beat.GetAppliedIndex(), Alive: seen[m.ID].alive}
 		if m.Voter {
 			x.State = memberVoter
 		}
-		if m.ID == c.cfg.ID {
+		if m.ID == mgr.ID {
 			x.State, x.Index, x.Alive = memberLeader, st.Index, true
 		}
 		res.Controllers = append(res.Controllers, x)
 	}
-	for _, g := range c.guests.all(c.cfg.Now()) {
+	for _, g := range mgr.guests.all(mgr.Now()) {
 		res.Controllers = append(res.Controllers, &pb.ControllerMember{Id: g.Id, RaftAddr: g.RaftAddr, HttpAddr: g.HttpAddr, State: memberWaiting, Alive: true})
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
-	if n := len(c.node.Voters()); n%2 == 0 {
+	if n := len(mgr.Cluster.node.Voters()); n%2 == 0 {
 		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters but tolerates only as many failures as a cluster of %d: add or remove one to get an odd number", n, n-1))
 	}
 	return res

@@ -29,7 +29,7 @@ func guestOf(t *testing.T, id string, others ...*testNode) *testNode {
 // changeTo requests a membership change and expects success or the given error.
 func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.ControllersResponse {
 	t.Helper()
-	res, err := n.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
+	res, err := n.members.Controllers(t.Context(), &pb.ControllersRequest{Add: add, Remove: remove})
 	var refused *api.Error
 	switch {
 	case refusal == "" && err != nil:
@@ -43,7 +43,7 @@ func changeTo(t *testing.T, n *testNode, add, remove, refusal string) *pb.Contro
 func waits(t *testing.T, n *testNode, id string) {
 	t.Helper()
 	eventually(t, id+" waits to be added", func() bool {
-		res, err := n.Controllers(t.Context(), &pb.ControllersRequest{})
+		res, err := n.members.Controllers(t.Context(), &pb.ControllersRequest{})
 		if err != nil {
 			return false
 		}
@@ -119,7 +119,7 @@ func testRemovalsAtOnce(t *testing.T) {
 	l := leader(t, nodes)
 	down := follower(t, nodes)
 	down.stop()
-	eventually(t, "the leader misses the one that is down", func() bool { return l.leases.silent(down.id) > l.cfg.Lease })
+	eventually(t, "the leader misses the one that is down", func() bool { return l.liveness.leases.silent(down.id) > l.cfg.Lease })
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout/4)
 	defer cancel()
 	var gone atomic.Int32
@@ -129,7 +129,7 @@ func testRemovalsAtOnce(t *testing.T) {
 			continue
 		}
 		all.Go(func() {
-			if _, err := l.Controllers(ctx, &pb.ControllersRequest{Remove: n.id}); err == nil {
+			if _, err := l.members.Controllers(ctx, &pb.ControllersRequest{Remove: n.id}); err == nil {
 				gone.Add(1)
 			}
 		})
@@ -163,7 +163,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 	if again.State().TableByName("events") == nil {
 		t.Error("the state was not filled in")
 	}
-	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).node.Voters()) == 3 })
+	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).cluster.node.Voters()) == 3 })
 	leader(t, nodes).stop()
 	nodes = append(nodes, again)
 	eventually(t, "a change without the old leader", func() bool {
@@ -172,7 +172,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 }
 
 func (n *testNode) putSettingFor(t *testing.T) error {
-	_, err := n.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: "1m"}}})
+	_, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: "1m"}}})
 	return err
 }
 
@@ -189,14 +189,14 @@ func testOthersAreRefused(t *testing.T) {
 		})
 	}
 	original := follower(t, nodes)
-	eventually(t, "the folder knows its cluster", func() bool { return original.node.Remember() == nil && original.node.Cluster() != "" })
+	eventually(t, "the folder knows its cluster", func() bool { return original.cluster.node.Remember() == nil && original.cluster.node.Cluster() != "" })
 	twin := original.cfg
 	twin.DataDir, twin.RaftListener, twin.GRPCListener = copyTree(t, original.cfg.DataDir), nil, nil
 	twin.Others = []string{leader(t, nodes).grpcL.Addr().String()}
 	f("a copy of its data directory", start(t, twin))
 
 	stranger := one(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
-	eventually(t, "the folder knows its cluster", func() bool { return stranger.node.Remember() == nil })
+	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.node.Remember() == nil })
 	stranger.stop()
 	cfg := stranger.cfg
 	cfg.ID, cfg.RaftListener, cfg.GRPCListener = "x", nil, nil

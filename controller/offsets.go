@@ -58,11 +58,11 @@ func (p *movePlan) problem() string {
 }
 
 // moveOffsets atomically moves partitions to the wanted positions. A dry run only returns the plan.
-func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*movePlan, error) {
-	if len(c.fedPartitions(tab)) > 0 {
-		return c.moveFed(ctx, tab, wanted, dryRun)
+func (mgr *offsetsService) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*movePlan, error) {
+	if len(mgr.fedPartitions(tab)) > 0 {
+		return mgr.moveFed(ctx, tab, wanted, dryRun)
 	}
-	plan, moves, err := c.planMoves(ctx, tab, wanted)
+	plan, moves, err := mgr.planMoves(ctx, tab, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -84,20 +84,20 @@ func (c *Controller) moveOffsets(ctx context.Context, tab *pb.Table, wanted map[
 		return nil, conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
 	}
 	cmd := &pb.Command{Key: newKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}
-	l, err := c.proposeLoad(ctx, cmd)
+	l, err := mgr.Cluster.proposeLoad(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
 	plan.Load = l.Id
-	c.log.Info("offsets moved", "table", tab.Name, "partitions", len(moves), "load", l.Id)
+	mgr.Log.Info("offsets moved", "table", tab.Name, "partitions", len(moves), "load", l.Id)
 	return plan, nil
 }
 
 // planMoves resolves the positions through a server and plans each partition's move.
-func (c *Controller) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*movePlan, []*pb.OffsetMove, error) {
-	st := c.State()
+func (mgr *offsetsService) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*movePlan, []*pb.OffsetMove, error) {
+	st := mgr.Cluster.State()
 	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
-	for _, con := range consumersOf(c.observed(ctx), tab.Id) {
+	for _, con := range consumersOf(mgr.Liveness.observed(ctx), tab.Id) {
 		if old := consumers[con.report.Segment]; old == nil || con.report.Rows > old.Rows {
 			consumers[con.report.Segment] = con.report
 		}
@@ -119,7 +119,7 @@ func (c *Controller) planMoves(ctx context.Context, tab *pb.Table, wanted map[ui
 			return nil, nil, conflict("partition %d of table %q has no consuming segment", p, tab.Name)
 		}
 	}
-	res, err := c.streamOffsets(ctx, r)
+	res, err := mgr.streamOffsets(ctx, r)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -210,11 +210,11 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 }
 
 // streamOffsets resolves offsets on the first live server that succeeds.
-func (c *Controller) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+func (mgr *offsetsService) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
 	defer cancel()
 	var res *pb.StreamOffsetsResponse
-	err := c.askServers(ctx, func(s pb.ServerClient) (err error) {
+	err := mgr.Liveness.askServers(ctx, func(s pb.ServerClient) (err error) {
 		res, err = s.StreamOffsets(ctx, r)
 		return err
 	})

@@ -20,11 +20,11 @@ const DefaultWholeCommits = 20_000
 const runCommits = 4096
 
 // keepCommits archives old temporal commits until ctx is done. It runs on the leader.
-func (c *Controller) keepCommits(ctx context.Context) {
-	for c.sleep(ctx, min(jobPeriod, c.cfg.Lease/4)) {
-		if err := c.archiveCommits(ctx, c.cfg.WholeCommits); err != nil && ctx.Err() == nil {
-			c.log.Warn("could not archive old commits", "err", err)
-			c.sleep(ctx, loadsPeriod)
+func (c *gcService) keepCommits(ctx context.Context) {
+	for c.Cluster.sleep(ctx, min(jobPeriod, c.Lease/4)) {
+		if err := c.archiveCommits(ctx, c.WholeCommits); err != nil && ctx.Err() == nil {
+			c.Log.Warn("could not archive old commits", "err", err)
+			c.Cluster.sleep(ctx, loadsPeriod)
 		}
 	}
 }
@@ -32,13 +32,13 @@ func (c *Controller) keepCommits(ctx context.Context) {
 // archiveCommits packs old commits into runs, leaving at least keep unpacked. It uploads the
 // records before it proposes. The object key is deterministic, so a retry overwrites the leftover
 // of an interrupted attempt.
-func (c *Controller) archiveCommits(ctx context.Context, keep int) error {
+func (c *gcService) archiveCommits(ctx context.Context, keep int) error {
 	for {
-		before, list := c.State().OldCommits(min(runCommits, keep), keep)
+		before, list := c.Cluster.State().OldCommits(min(runCommits, keep), keep)
 		if len(list) == 0 {
 			return nil
 		}
-		if err := c.allKnowHorizons(); err != nil {
+		if err := c.Liveness.allKnowHorizons(); err != nil {
 			return err
 		}
 		run, records, err := api.PackCommits(before, list)
@@ -46,8 +46,8 @@ func (c *Controller) archiveCommits(ctx context.Context, keep int) error {
 			return err
 		}
 		cmd := &pb.ArchiveCommits{Run: run, Records: records}
-		if deep := c.cfg.DeepStore; deep != nil {
-			run.Object, cmd.Records = commitsKey(c.State().ClusterID, run), nil
+		if deep := c.DeepStore; deep != nil {
+			run.Object, cmd.Records = commitsKey(c.Cluster.State().ClusterID, run), nil
 			if err := deep.Put(ctx, run.Object, bytes.NewReader(records), int64(len(records))); err != nil {
 				return fmt.Errorf("%s: %w", run.Object, err)
 			}
@@ -55,7 +55,7 @@ func (c *Controller) archiveCommits(ctx context.Context, keep int) error {
 				return err
 			}
 		}
-		if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: cmd}}); err != nil {
+		if _, err := c.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: cmd}}); err != nil {
 			return err
 		}
 	}
@@ -67,20 +67,20 @@ func commitsKey(cluster string, r *pb.CommitRun) string {
 }
 
 // ReadCommits implements api.Controller.
-func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
+func (c *gcService) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	run, records := c.State().CommitRecords(r.GetFirst())
+	run, records := c.Cluster.State().CommitRecords(r.GetFirst())
 	switch {
 	case run == nil: // the caller may have a newer state
 		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())
 	case run.Object == "":
 		return &pb.CommitRecords{First: run.First, Data: records}, nil
-	case c.cfg.DeepStore == nil:
+	case c.DeepStore == nil:
 		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot read archived commits: this controller has no deep store (--deep-store)")
 	}
-	in, err := c.cfg.DeepStore.Get(ctx, run.Object)
+	in, err := c.DeepStore.Get(ctx, run.Object)
 	if err == nil {
 		defer in.Close()
 		records, err = io.ReadAll(in)

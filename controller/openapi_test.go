@@ -105,10 +105,10 @@ func testAnswersHaveTheirSchemas(t *testing.T) {
 	}
 	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Unit{{Table: tab.Id, Replaces: []string{"x"}}}})
 	if err == nil {
-		task, err = n.beginJob(t.Context(), task)
+		task, err = n.jobs.beginJob(t.Context(), task)
 	}
 	if err == nil {
-		_, err = n.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
+		_, err = n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -13,8 +13,8 @@ var objectOf = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)
 
 // orphans returns the keys of unreferenced segment files, manifests and ledgers. It never returns
 // keys of other forms, uploads in progress, or files that servers will delete.
-func (c *Controller) orphans(st *state.State, keys []string) (out []string) {
-	if len(keys) == 0 || c.cfg.DeepStore == nil {
+func (c *gcService) orphans(st *state.State, keys []string) (out []string) {
+	if len(keys) == 0 || c.DeepStore == nil {
 		return nil
 	}
 	leaving := map[string]bool{}
@@ -37,7 +37,7 @@ func (c *Controller) orphans(st *state.State, keys []string) (out []string) {
 		if seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
 			continue // the upload may be about to be recorded
 		}
-		if have, err := c.cfg.DeepStore.Key(seg.GetUri()); seg == nil || err == nil && have != key {
+		if have, err := c.DeepStore.Key(seg.GetUri()); seg == nil || err == nil && have != key {
 			out = append(out, key)
 		}
 	}

@@ -19,12 +19,12 @@ const (
 
 // proposeLarge proposes a command that may exceed one log entry, in chunks if necessary. The
 // leader's hooks do not see the contents of a chunked command.
-func (c *Controller) proposeLarge(ctx context.Context, cmd *pb.Command) error {
+func (p *clusterService) proposeLarge(ctx context.Context, cmd *pb.Command) error {
 	if proto.Size(cmd) <= partBytes {
-		_, err := c.propose(ctx, cmd)
+		_, err := p.propose(ctx, cmd)
 		return err
 	}
-	if res := c.tooNew(cmd); res != nil {
+	if res := p.tooNew(cmd); res != nil {
 		return refused(res)
 	}
 	raw, err := proto.Marshal(cmd)
@@ -32,23 +32,23 @@ func (c *Controller) proposeLarge(ctx context.Context, cmd *pb.Command) error {
 		return err
 	}
 	key := newKey()
-	if err = c.proposeParts(ctx, key, raw, cmd.Version); err != nil {
+	if err = p.proposeParts(ctx, key, raw, cmd.Version); err != nil {
 		// Discard the chunks. If this fails too, a later chunked command removes them.
-		_, _ = c.propose(context.WithoutCancel(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
+		_, _ = p.propose(context.WithoutCancel(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
 	}
 	return err
 }
 
-func (c *Controller) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
+func (p *clusterService) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
 	join := &pb.JoinParts{Key: key, Version: version}
 	for data := range slices.Chunk(raw, partBytes) {
-		if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: join.Parts, Data: data}}}); err != nil {
+		if _, err := p.propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: join.Parts, Data: data}}}); err != nil {
 			return err
 		}
 		join.Parts++
 	}
 	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
 	defer cancel()
-	_, err := c.propose(ctx, &pb.Command{Body: &pb.Command_JoinParts{JoinParts: join}})
+	_, err := p.propose(ctx, &pb.Command{Body: &pb.Command_JoinParts{JoinParts: join}})
 	return err
 }

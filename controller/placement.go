@@ -70,10 +70,10 @@ func rebalanceLimits(st *state.State) balance.Limits {
 const diskReserve = 10
 
 // healthOf converts observations to the input of package assign.
-func (c *Controller) healthOf(st *state.State, observed map[string]observation) assign.Health {
-	lost := c.cfg.Lease + c.grace(st)
+func (mgr *placementService) healthOf(st *state.State, observed map[string]observation) assign.Health {
+	lost := mgr.Lease + mgr.grace(st)
 	return assign.Health{
-		Alive: func(id string) bool { return observed[id].age <= c.cfg.Lease && !observed[id].beat.GetDraining() },
+		Alive: func(id string) bool { return observed[id].age <= mgr.Lease && !observed[id].beat.GetDraining() },
 		Gone:  func(id string) bool { return observed[id].age > lost },
 		Free: func(id string) int64 {
 			u := observed[id].beat.GetUsage()
@@ -94,35 +94,35 @@ func (c *Controller) healthOf(st *state.State, observed map[string]observation) 
 }
 
 // survey returns the servers with their current health and load.
-func (c *Controller) survey(ctx context.Context, st *state.State) *assign.Cluster {
-	return assign.Survey(st, c.healthOf(st, c.observed(ctx)))
+func (mgr *placementService) survey(ctx context.Context, st *state.State) *assign.Cluster {
+	return assign.Survey(st, mgr.healthOf(st, mgr.Liveness.observed(ctx)))
 }
 
 // tend runs one pass of balance.Keeper. Only the leader loop may call it.
-func (c *Controller) tend(ctx context.Context) error {
-	st := c.State()
-	return c.carryOut(ctx, c.keeper.Look(st, c.healthOf(st, c.observed(ctx)), rebalanceLimits(st), c.cfg.Now()))
+func (mgr *placementService) tend(ctx context.Context) error {
+	st := mgr.Cluster.State()
+	return mgr.carryOut(ctx, mgr.keeper.Look(st, mgr.healthOf(st, mgr.Liveness.observed(ctx)), rebalanceLimits(st), mgr.Now()))
 }
 
 // carryOut proposes the keeper's commands. After an error with an unknown outcome it resets the
 // keeper.
-func (c *Controller) carryOut(ctx context.Context, cmds []*pb.Command) error {
+func (mgr *placementService) carryOut(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
 		if moves != nil {
-			c.noteShown(cmd, moves)
+			mgr.noteShown(cmd, moves)
 		}
-		_, err := c.propose(ctx, cmd)
+		_, err := mgr.Cluster.propose(ctx, cmd)
 		var refused *api.Error
 		switch {
 		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
-			c.log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
+			mgr.Log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
 		case err != nil:
-			c.keeper = balance.NewKeeper()
+			mgr.keeper = balance.NewKeeper()
 			return err
 		case moves != nil:
-			c.metrics.reassigned.Add(float64(len(moves)))
-			c.log.Info("reassigning segments", "reason", cmd.GetAssignSegments().Reason, "segments", len(moves),
+			mgr.ReassignedSegments.Add(float64(len(moves)))
+			mgr.Log.Info("reassigning segments", "reason", cmd.GetAssignSegments().Reason, "segments", len(moves),
 				"first", moves[0].Segment, "from", moves[0].Expected, "to", moves[0].Replicas, "leaving", moves[0].Leaving)
 		}
 	}
@@ -130,13 +130,13 @@ func (c *Controller) carryOut(ctx context.Context, cmds []*pb.Command) error {
 }
 
 // moveSegments is the step of jobs that move segments.
-func (c *Controller) moveSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
-	cmds, next := c.keeper.Step(st, c.healthOf(st, c.observed(ctx)), rebalanceLimits(st), c.cfg.Now(), job)
-	return next, c.carryOut(ctx, cmds)
+func (mgr *placementService) moveSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	cmds, next := mgr.keeper.Step(st, mgr.healthOf(st, mgr.Liveness.observed(ctx)), rebalanceLimits(st), mgr.Now(), job)
+	return next, mgr.carryOut(ctx, cmds)
 }
 
 // place chooses servers for the partitions among the given ones that have none yet.
-func (c *Controller) place(st *state.State, tab *pb.Table, partitions []*pb.Partition) []*pb.Placement {
+func (mgr *placementService) place(st *state.State, tab *pb.Table, partitions []*pb.Partition) []*pb.Placement {
 	var out []*pb.Placement
 	var fresh []*pb.Segment
 	for _, p := range partitions {
@@ -145,14 +145,14 @@ func (c *Controller) place(st *state.State, tab *pb.Table, partitions []*pb.Part
 			fresh = append(fresh, &pb.Segment{Partition: p.Id, Status: pb.SegmentStatus_SEGMENT_CONSUMING})
 		}
 	}
-	for i, replicas := range c.serversFor(st, tab, fresh) {
+	for i, replicas := range mgr.serversFor(st, tab, fresh) {
 		out[i].Replicas = replicas
 	}
 	return out
 }
 
 // serversFor chooses servers for new segments of a table.
-func (c *Controller) serversFor(st *state.State, tab *pb.Table, segments []*pb.Segment) [][]string {
+func (mgr *placementService) serversFor(st *state.State, tab *pb.Table, segments []*pb.Segment) [][]string {
 	if len(segments) == 0 {
 		return nil
 	}
@@ -160,22 +160,22 @@ func (c *Controller) serversFor(st *state.State, tab *pb.Table, segments []*pb.S
 	if err != nil {
 		return nil // the config is from a newer release; repair places the segments later
 	}
-	return c.survey(c.ctx, st).Fresh(rules, segments, c.cfg.Now().UnixMicro())
+	return mgr.survey(mgr.Ctx, st).Fresh(rules, segments, mgr.Now().UnixMicro())
 }
 
 // checkPlacement rejects a table that the available instances cannot host.
-func (c *Controller) checkPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
-	if why := assign.RulesFor(typ, cfg).Check(c.survey(ctx, c.State())); why != "" {
+func (mgr *tablesService) checkPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
+	if why := assign.RulesFor(typ, cfg).Check(mgr.Placement.survey(ctx, mgr.Cluster.State())); why != "" {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %s", why)
 	}
-	return cmp.Or(c.checkTiers(cfg), c.checkEncryption(cfg), c.checkBrokers(cfg))
+	return cmp.Or(mgr.checkTiers(cfg), mgr.checkEncryption(cfg), mgr.checkBrokers(cfg))
 }
 
 // checkAdded rejects newly configured features that an instance does not support, or that the
 // caller may not use.
-func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConfig) error {
+func (mgr *tablesService) checkAdded(ctx context.Context, was, next *schema.TableConfig) error {
 	if len(next.Indexing.Vector) > len(was.Indexing.Vector) || viewQuery(was) == "" && viewQuery(next) != "" {
-		if err := c.allKnow("vector indexes and Pinot materialized views", knowsVectors); err != nil {
+		if err := mgr.Cluster.allKnow("vector indexes and Pinot materialized views", knowsVectors); err != nil {
 			return err
 		}
 	}
@@ -185,22 +185,22 @@ func (c *Controller) checkAdded(ctx context.Context, was, next *schema.TableConf
 // checkTiers rejects remote tiers and storage classes until all instances support them. Tiers on
 // temporal tables are rejected here and not in the parser, because earlier releases ignored them
 // and those configs must stay readable.
-func (c *Controller) checkTiers(cfg *schema.TableConfig) error {
+func (mgr *tablesService) checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
 	}
 	if !slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Remote || t.StorageClass != "" }) {
 		return nil
 	}
-	return c.allKnow("tierBackend and storageClass", knowsSharedFiles)
+	return mgr.Cluster.allKnow("tierBackend and storageClass", knowsSharedFiles)
 }
 
 // checkEncryption rejects server-side encryption until all instances support it.
-func (c *Controller) checkEncryption(cfg *schema.TableConfig) error {
+func (mgr *tablesService) checkEncryption(cfg *schema.TableConfig) error {
 	if cfg.Encryption.SSE == "" {
 		return nil
 	}
-	return c.allKnow("encryptionConfig", knowsSharedFiles)
+	return mgr.Cluster.allKnow("encryptionConfig", knowsSharedFiles)
 }
 
 // placedOtherwise reports whether a config change affects placement. Other changes are allowed even
@@ -210,4 +210,4 @@ func placedOtherwise(a, b *schema.TableConfig) bool {
 }
 
 // resetPlacement discards the state of the previous term. Only the leader loop may call it.
-func (c *Controller) resetPlacement() { c.keeper = balance.NewKeeper() }
+func (mgr *placementService) resetPlacement() { mgr.keeper = balance.NewKeeper() }

@@ -42,7 +42,7 @@ func newKey() string { return uuid.NewString() }
 //
 // It retries across leader changes until ctx is done, or for proposeTimeout if ctx has no deadline.
 // Idempotency keys make that safe. A rejection is an *api.Error.
-func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+func (p *clusterService) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)
@@ -51,28 +51,28 @@ func (c *Controller) propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 	if cmd.Key == "" && !repeatable[state.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
 		cmd.Key = newKey()
 	}
-	cmd.Proposer = c.cfg.ID
+	cmd.Proposer = p.ID
 	cmd.User = cmp.Or(cmd.User, auth.User(ctx))
 	hasTime := cmd.TimeMicros != 0
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		if !hasTime { // set for each attempt, see closedTime
-			cmd.TimeMicros = c.cfg.Now().UnixMicro()
+			cmd.TimeMicros = p.Now().UnixMicro()
 		}
-		res, err := c.proposeOnce(ctx, cmd)
+		res, err := p.proposeOnce(ctx, cmd)
 		if err == nil {
 			return res, refused(res)
 		}
 		if !tryAgain(err) {
 			return nil, err
 		}
-		if !c.sleep(ctx, backoff) {
+		if !p.sleep(ctx, backoff) {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out waiting for a leader to accept the change: %v", err)
 		}
 	}
 }
 
 // proposeAll proposes cmds atomically. An empty list is a no-op.
-func (c *Controller) proposeAll(ctx context.Context, cmds []*pb.Command) error {
+func (p *clusterService) proposeAll(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 0 {
 		return nil
 	}
@@ -80,7 +80,7 @@ func (c *Controller) proposeAll(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) > 1 {
 		cmd = &pb.Command{Key: newKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
 	}
-	_, err := c.propose(ctx, cmd)
+	_, err := p.propose(ctx, cmd)
 	return err
 }
 
@@ -96,50 +96,50 @@ func tryAgain(err error) bool {
 		errors.Is(err, context.DeadlineExceeded)
 }
 
-func (c *Controller) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	if c.node == nil {
+func (p *clusterService) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if p.node == nil {
 		return nil, raft.ErrNotLeader
 	}
-	if !c.node.IsLeader() && cmd.GetPutInstance() == nil && c.hasUnregisteredVoter() {
+	if !p.node.IsLeader() && cmd.GetPutInstance() == nil && p.hasUnregisteredVoter() {
 		// The registration may be committed but not applied here yet. Without it the voter would
 		// count as a controller of the first release.
-		if err := c.catchUp(ctx); err != nil {
+		if err := p.catchUp(ctx); err != nil {
 			return nil, err
 		}
 	}
 	// Check here too, because an older leader may not.
-	if res := c.tooNew(cmd); res != nil {
+	if res := p.tooNew(cmd); res != nil {
 		return res, nil
 	}
-	if c.node.IsLeader() {
-		return c.applyHere(ctx, cmd)
+	if p.node.IsLeader() {
+		return p.applyHere(ctx, cmd)
 	}
-	return c.forward(ctx, cmd)
+	return p.forward(ctx, cmd)
 }
 
 // applyHere checks, completes and applies a command, without retrying or forwarding.
-func (c *Controller) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+func (p *clusterService) applyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if api.IsTimeBarrier(cmd) {
-		return c.closeTime(ctx, cmd.TimeMicros)
+		return p.closeTime(ctx, cmd.TimeMicros)
 	}
 	start := time.Now()
-	if res := c.tooNew(cmd); res != nil {
+	if res := p.tooNew(cmd); res != nil {
 		return res, nil
 	}
-	if res := c.beforeAppend(cmd); res != nil {
+	if res := p.BeforeAppend(cmd); res != nil {
 		return res, nil
 	}
-	res, err := c.applyAfterClosedTime(ctx, cmd)
+	res, err := p.applyAfterClosedTime(ctx, cmd)
 	if err != nil {
 		return nil, err
 	}
-	c.afterApply(cmd, res.Code, time.Since(start))
+	p.AfterApply(cmd, res.Code, time.Since(start))
 	return &pb.ApplyResponse{Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer}, nil
 }
 
 // forward sends a command to the leader and waits until it is applied locally.
-func (c *Controller) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	leader, err := c.leaderClient()
+func (p *clusterService) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	leader, err := p.leaderClient()
 	if err != nil {
 		return nil, err
 	}
@@ -153,19 +153,19 @@ func (c *Controller) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyRes
 	if err != nil {
 		return nil, afterForward(actx, err)
 	}
-	return res, c.node.WaitIndex(actx, res.Index)
+	return res, p.node.WaitIndex(actx, res.Index)
 }
 
 // catchUp waits until the local state includes everything committed before the call.
-func (c *Controller) catchUp(ctx context.Context) error {
+func (p *clusterService) catchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, forwardTimeout)
 	defer cancel()
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-		index, err := c.LatestIndex(ctx)
+		index, err := p.LatestIndex(ctx)
 		if err == nil {
-			err = c.node.WaitIndex(ctx, index)
+			err = p.node.WaitIndex(ctx, index)
 		}
-		if err == nil || !c.sleep(ctx, backoff) {
+		if err == nil || !p.sleep(ctx, backoff) {
 			return stale(err)
 		}
 	}
@@ -180,20 +180,20 @@ func stale(err error) error {
 
 // LatestIndex returns the leader's commit index, and notifies local watchers as soon as it is
 // applied.
-func (c *Controller) LatestIndex(ctx context.Context) (uint64, error) {
-	index, err := c.latestIndex(ctx)
-	if err == nil && c.node != nil {
-		c.node.Expect(index)
+func (p *clusterService) LatestIndex(ctx context.Context) (uint64, error) {
+	index, err := p.latestIndex(ctx)
+	if err == nil && p.node != nil {
+		p.node.Expect(index)
 	}
 	return index, err
 }
 
 // latestIndex gets the commit index from the leader.
-func (c *Controller) latestIndex(ctx context.Context) (uint64, error) {
-	if c.leads() {
-		return c.node.LatestIndex(ctx)
+func (p *clusterService) latestIndex(ctx context.Context) (uint64, error) {
+	if p.leads() {
+		return p.node.LatestIndex(ctx)
 	}
-	leader, err := c.leaderClient()
+	leader, err := p.leaderClient()
 	if err != nil {
 		return 0, err
 	}
@@ -210,27 +210,27 @@ func afterForward(ctx context.Context, err error) error {
 }
 
 // leaderClient returns a client of the leader.
-func (c *Controller) leaderClient() (pb.ControllerClient, error) {
-	if c.node == nil {
+func (p *clusterService) leaderClient() (pb.ControllerClient, error) {
+	if p.node == nil {
 		return nil, raft.ErrNotLeader
 	}
-	id := c.node.Leader()
-	in := c.State().Instance(id)
-	if id == "" || id == c.cfg.ID || in.GetGrpcAddr() == "" {
+	id := p.node.Leader()
+	in := p.State().Instance(id)
+	if id == "" || id == p.ID || in.GetGrpcAddr() == "" {
 		return nil, fmt.Errorf("%w, and the leader (%q) or its address is not known yet", raft.ErrNotLeader, id)
 	}
-	return c.peers.client(in.GrpcAddr)
+	return p.peers.client(in.GrpcAddr)
 }
 
 // sleep waits for d. It returns false if ctx is done or the controller shuts down first.
-func (c *Controller) sleep(ctx context.Context, d time.Duration) bool {
+func (p *clusterService) sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
 	case <-t.C:
 		return true
 	case <-ctx.Done():
-	case <-c.ctx.Done():
+	case <-p.Ctx.Done():
 	}
 	return false
 }

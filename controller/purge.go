@@ -9,15 +9,15 @@ import (
 
 // purge removes the records of deleted segments that their servers have processed. before is the
 // result of the previous call, or nil.
-func (c *Controller) purge(ctx context.Context, before *state.State) (*state.State, error) {
-	st := c.State()
+func (c *gcService) purge(ctx context.Context, before *state.State) (*state.State, error) {
+	st := c.Cluster.State()
 	if before == nil {
 		return st, nil
 	}
-	observed := c.observed(ctx)
-	names, left := purgeable(before, st, observed, c.healthOf(st, observed).Gone)
+	observed := c.Liveness.observed(ctx)
+	names, left := purgeable(before, st, observed, c.Placement.healthOf(st, observed).Gone)
 	for _, seg := range left {
-		if c.cfg.DeepStore == nil {
+		if c.DeepStore == nil {
 			break // left to a leader that has one
 		}
 		if err := c.deleteObject(ctx, seg); err != nil {
@@ -27,7 +27,7 @@ func (c *Controller) purge(ctx context.Context, before *state.State) (*state.Sta
 	}
 	for len(names) > 0 {
 		n := min(len(names), maxSegmentsPerCommand)
-		if _, err := c.PurgeSegments(ctx, &pb.PurgeSegmentsRequest{Segments: names[:n]}); err != nil {
+		if _, err := c.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: &pb.PurgeSegmentsRequest{Segments: names[:n]}}}); err != nil {
 			return before, err
 		}
 		names = names[n:]
@@ -65,13 +65,13 @@ func purgeable(before, now *state.State, observed map[string]observation, gone f
 }
 
 // deleteObject deletes a segment's file from the deep store on behalf of a lost server.
-func (c *Controller) deleteObject(ctx context.Context, seg *pb.Segment) error {
-	key, err := c.cfg.DeepStore.Key(seg.Uri)
+func (c *gcService) deleteObject(ctx context.Context, seg *pb.Segment) error {
+	key, err := c.DeepStore.Key(seg.Uri)
 	if err != nil {
-		c.log.Warn("file of deleted segment is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		c.Log.Warn("file of deleted segment is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
 		return nil
 	}
-	return c.cfg.DeepStore.Delete(ctx, key)
+	return c.DeepStore.Delete(ctx, key)
 }
 
 // maxSegmentsPerCommand keeps deletion commands small.

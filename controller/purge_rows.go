@@ -62,8 +62,8 @@ type purgeProgress struct {
 	HeldBy []string `json:"heldBy,omitempty"`
 }
 
-func (c *Controller) postPurge(r *http.Request) (any, error) {
-	tab, err := c.table(r)
+func (h *taskapiService) postPurge(r *http.Request) (any, error) {
+	tab, err := h.Resolve.table(r)
 	if err != nil {
 		return nil, err
 	}
@@ -85,38 +85,38 @@ func (c *Controller) postPurge(r *http.Request) (any, error) {
 	if strings.TrimSpace(req.Where) == "" {
 		return nil, invalid(`field "where" is required: specify a predicate for the rows to purge`)
 	}
-	if c.cfg.CheckCondition != nil {
-		if err := c.cfg.CheckCondition(def, req.Where); err != nil {
+	if h.CheckCondition != nil {
+		if err := h.CheckCondition(def, req.Where); err != nil {
 			return nil, invalid("where: %v", err)
 		}
 	}
 	if req.DryRun {
 		// The count would answer any question about the table's values.
-		if table, _ := protected(c.State(), tab.Name); !auth.IsAdmin(r.Context()) && !c.rights(r.Context()).ReadsWholly(table) {
+		if table, _ := protected(h.Cluster.State(), tab.Name); !auth.IsAdmin(r.Context()) && !h.Authz.rights(r.Context()).ReadsWholly(table) {
 			return nil, forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 		}
-		return c.countMatches(r, tab, req.Where)
+		return h.countMatches(r, tab, req.Where)
 	}
 	if def.Config.Replaces() {
-		if err := c.checkPurgeOfKeys(tab, def, req.KeptOut); err != nil {
+		if err := h.GC.checkPurgeOfKeys(tab, def, req.KeptOut); err != nil {
 			return nil, err
 		}
 	}
-	params, err := json.Marshal(purgeParameters{Where: req.Where, Now: c.cfg.Now().UnixMicro(), Erasure: req.KeptOut})
+	params, err := json.Marshal(purgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.KeptOut})
 	if err != nil {
 		return nil, err
 	}
 	job := &pb.Job{Kind: kindPurge, TableId: tab.Id, Subject: tab.Name, Owner: requester(r), Parameters: params, Locks: []string{tasks.Lock(tab.Id)}}
-	if job, err = c.beginAlone(r.Context(), job); err != nil {
+	if job, err = h.GC.beginAlone(r.Context(), job); err != nil {
 		return nil, err
 	}
 	info := jobInfoOf(job)
-	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: c.holdersOf(r.Context(), c.State(), tab)}, nil
+	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: h.GC.holdersOf(r.Context(), h.Cluster.State(), tab)}, nil
 }
 
 // checkPurgeOfKeys rejects purging an upsert or dedup table if purged values could survive or
 // reappear.
-func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
+func (c *gcService) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
 		feature := "partial upserts"
@@ -125,12 +125,12 @@ func (c *Controller) checkPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut 
 		}
 		return conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
 	}
-	return c.allKnowErasure("purges of upsert and dedup tables")
+	return c.Cluster.allKnowErasure("purges of upsert and dedup tables")
 }
 
 // erase begins the job of an ERASE that a broker has checked.
-func (c *Controller) erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
-	tab := c.State().Table(asked.TableId)
+func (c *gcService) erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
+	tab := c.Cluster.State().Table(asked.TableId)
 	if tab == nil || !tab.Temporal {
 		return nil, notFound("temporal table with id %d does not exist", asked.TableId)
 	}
@@ -143,27 +143,27 @@ func (c *Controller) erase(ctx context.Context, r *pb.DefineRequest, asked *pb.J
 }
 
 // beginAlone cancels the automatic tasks that hold a job's locks, and then starts the job.
-func (c *Controller) beginAlone(ctx context.Context, job *pb.Job) (*pb.Job, error) {
-	for other := range c.State().Jobs() {
+func (c *gcService) beginAlone(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+	for other := range c.Cluster.State().Jobs() {
 		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
-			if err := c.steerTasks(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
+			if err := c.Jobs.steerTasks(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return c.beginJob(ctx, job)
+	return c.Jobs.beginJob(ctx, job)
 }
 
 // countMatches asks a broker how many rows a purge would delete.
-func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
+func (h *taskapiService) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
 	text := fmt.Sprintf(`SELECT _segment, count(*) FROM %s WHERE (%s
 ) GROUP BY _segment LIMIT 1000000`, quoteName(typedName(tab)), where)
 	body, err := json.Marshal(map[string]string{"sql": text})
 	if err != nil {
 		return nil, err
 	}
-	for _, in := range c.brokersOfQuery(r.Context(), text) {
-		res, err := c.askBroker(r, in.HttpAddr, body)
+	for _, in := range h.Proxy.brokersOfQuery(r.Context(), text) {
+		res, err := h.Proxy.askBroker(r, in.HttpAddr, body)
 		if err != nil {
 			continue
 		}
@@ -183,7 +183,7 @@ func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) 
 		if len(a.Exceptions) > 0 {
 			return nil, invalid("where: %s", a.Exceptions[0].Message)
 		}
-		out := purgeAnswer{Segments: map[string]uint64{}, HeldBy: c.holdersOf(r.Context(), c.State(), tab)}
+		out := purgeAnswer{Segments: map[string]uint64{}, HeldBy: h.GC.holdersOf(r.Context(), h.Cluster.State(), tab)}
 		for _, row := range a.ResultTable.Rows {
 			var name string
 			var n uint64
@@ -198,14 +198,14 @@ func (c *Controller) countMatches(r *http.Request, tab *pb.Table, where string) 
 
 // holdersOf returns what may still have rows of a table after a purge: its backups, clones and
 // branches, and other clusters in the deep store, for which files are kept.
-func (c *Controller) holdersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
+func (c *gcService) holdersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
 	holders := relatives(st, tab)
-	if c.cfg.DeepStore == nil {
+	if c.DeepStore == nil {
 		return holders
 	}
-	others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID)
+	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
 	if err != nil {
-		c.log.Warn("could not list the clusters in the deep store", "err", err)
+		c.Log.Warn("could not list the clusters in the deep store", "err", err)
 		return append(holders, "any other cluster in the deep store (could not be checked)")
 	}
 	for _, id := range others {
@@ -226,7 +226,7 @@ func purges(st *state.State, table uint32) bool {
 }
 
 // purgeStep is the step of jobs that purge rows.
-func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (c *gcService) purgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	if tab == nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table no longer exists"}, nil
@@ -279,7 +279,7 @@ func (c *Controller) purgeStep(ctx context.Context, st *state.State, job *pb.Job
 			return nil, err
 		}
 		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent holds the table lock
-		if _, err := c.beginJob(ctx, part); err != nil {
+		if _, err := c.Jobs.beginJob(ctx, part); err != nil {
 			return nil, err
 		}
 	default:
@@ -327,7 +327,7 @@ func purgeNote(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob
 
 // purgeable returns the segments that may still hold purged rows, because they predate the job or
 // were re-ingested. It seals consuming segments; waits describes a segment that is not ready.
-func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
+func (c *gcService) purgeable(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
 	ends, temporal := false, st.Table(job.TableId).GetTemporal()
 	how := purgeParameters{}
 	if err := json.Unmarshal(job.Parameters, &how); err != nil {
@@ -351,7 +351,7 @@ func (c *Controller) purgeable(ctx context.Context, st *state.State, job *pb.Job
 		}
 	}
 	if ends {
-		_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: job.TableId}}})
+		_, err = c.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: job.TableId}}})
 	}
 	return todo, waits, err
 }

@@ -25,7 +25,7 @@ func storedBytes(st *state.State, tableID uint32) (n int64) {
 
 // overfull returns the reasons why tables exceed cluster-level quotas, by table ID, assuming that
 // table growing gains more bytes.
-func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[uint32]string {
+func (a *usageService) overfull(st *state.State, growing uint32, more int64) map[uint32]string {
 	rules := resource.ParseRules(maps.Collect(st.Settings()))
 	if !rules.BoundsStorage() {
 		return nil
@@ -37,7 +37,7 @@ func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[u
 		if err != nil {
 			continue // reported by the health check
 		}
-		t := metering.StoredOf(def, c.model(st), storedBytes(st, tab.Id))
+		t := metering.StoredOf(def, a.Authz.model(st), storedBytes(st, tab.Id))
 		if tab.Id == growing {
 			t.Bytes += more
 		}
@@ -52,9 +52,9 @@ func (c *Controller) overfull(st *state.State, growing uint32, more int64) map[u
 
 // keepQuotas pauses ingestion for tables over their storage quota, and resumes it once they fit.
 // Queries are unaffected.
-func (c *Controller) keepQuotas(ctx context.Context) error {
-	st := c.State()
-	full := c.overfull(st, 0, 0)
+func (a *usageService) keepQuotas(ctx context.Context) error {
+	st := a.Cluster.State()
+	full := a.overfull(st, 0, 0)
 	for tab := range st.Tables() {
 		def, err := api.DecodeTable(tab)
 		if err != nil || def.Config.Stream == nil {
@@ -73,25 +73,25 @@ func (c *Controller) keepQuotas(ctx context.Context) error {
 			continue
 		}
 		cmd := &pb.PauseTable{TableId: tab.Id, Paused: over, Code: state.PauseByQuota, Reason: why}
-		if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
+		if _, err := a.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
 			return err
 		}
-		c.log.Warn("storage quota status changed", "table", tab.Name, "paused", over, "reason", why)
+		a.Log.Warn("storage quota status changed", "table", tab.Name, "paused", over, "reason", why)
 	}
 	return nil
 }
 
 // checkQuota returns a 403 error if size more bytes would exceed a storage quota.
-func (c *Controller) checkQuota(tab *pb.Table, size int64) error {
+func (a *usageService) checkQuota(tab *pb.Table, size int64) error {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return err
 	}
 	quota := def.Config.Quota.StorageBytes
-	if used := storedBytes(c.State(), tab.Id); quota > 0 && used+size > quota {
+	if used := storedBytes(a.Cluster.State(), tab.Id); quota > 0 && used+size > quota {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes", tab.Name, used, size, quota)
 	}
-	if why := c.overfull(c.State(), tab.Id, size)[tab.Id]; why != "" {
+	if why := a.overfull(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: after the load, %s", tab.Name, size, why)
 	}
 	return nil

@@ -17,14 +17,12 @@ func TestRecoveredFromIsNotListed(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := one(t, nil)
 		put := &pb.PutSetting{Key: api.SettingRecoveredFrom, Value: "old"}
-		if _, err := n.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
+		if _, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)
 		}
-		listed, err := n.getSettings(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, ok := listed.(map[string]string)[api.SettingRecoveredFrom]; ok {
+		var listed map[string]string
+		n.get(t, "/cluster/configs", &listed)
+		if _, ok := listed[api.SettingRecoveredFrom]; ok {
 			t.Errorf("the settings are %v", listed)
 		}
 	})
@@ -45,9 +43,9 @@ func TestRecoverQuorumComparesTerms(t *testing.T) {
 		dir, ctx := t.TempDir(), t.Context()
 		n := one(t, func(cfg *Config) { cfg.DataDir = dir })
 		archived := n.State()
-		term := n.node.Term(archived.Index)
+		term := n.cluster.node.Term(archived.Index)
 		put := &pb.PutSetting{Key: "alluvium.tasks", Value: "off"}
-		if _, err := n.propose(ctx, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
+		if _, err := n.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)
 		}
 		n.stop()

@@ -72,13 +72,13 @@ func (r *recoveryPoint) load() (index uint64, t time.Time, problem string) {
 
 // isArchived reports whether a restore would include the log entry at an index. It is true without
 // a deep store, where there is nothing to wait for.
-func (c *Controller) isArchived(index uint64) bool {
-	archived, _, _ := c.recovery.load()
-	return c.cfg.DeepStore == nil || index <= archived
+func (arc *archiveService) isArchived(index uint64) bool {
+	archived, _, _ := arc.recovery.load()
+	return arc.DeepStore == nil || index <= archived
 }
 
 // recoveryPointCollector exports the recovery point on the leader.
-type recoveryPointCollector struct{ c *Controller }
+type recoveryPointCollector struct{ arc *archiveService }
 
 var recoveryPointDesc = prometheus.NewDesc("alluvium_controller_recovery_point_timestamp_seconds",
 	"Unix time before which every commit is in the deep store, or 0 if unknown. Exported by the leader.", nil, nil)
@@ -88,21 +88,23 @@ func (recoveryPointCollector) Describe(out chan<- *prometheus.Desc) { out <- rec
 
 // Collect implements prometheus.Collector.
 func (r recoveryPointCollector) Collect(out chan<- prometheus.Metric) {
-	if !r.c.leads() {
+	if !r.arc.Cluster.leads() {
 		return
 	}
 	seconds := 0.0
-	if _, t, _ := r.c.recovery.load(); !t.IsZero() {
+	if _, t, _ := r.arc.recovery.load(); !t.IsZero() {
 		seconds = float64(t.UnixMilli()) / 1000
 	}
 	out <- prometheus.MustNewConstMetric(recoveryPointDesc, prometheus.GaugeValue, seconds)
 }
 
 // archiveProblem returns why the recovery point has stalled, or "".
-func (c *Controller) archiveProblem() string {
-	_, _, problem := c.recovery.load()
+func (arc *archiveService) archiveProblem() string {
+	_, _, problem := arc.recovery.load()
 	return problem
 }
 
 // recoveryCollector returns the collector of the recovery point metric.
-func (c *Controller) recoveryCollector() prometheus.Collector { return recoveryPointCollector{c} }
+func (arc *archiveService) recoveryCollector() prometheus.Collector {
+	return recoveryPointCollector{arc}
+}

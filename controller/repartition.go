@@ -15,8 +15,8 @@ import (
 // pauseIfRepartitioned pauses an upsert or dedup table whose stream has gained partitions, before
 // those partitions are opened. Keys are unique only within a partition, so a key that moves would be
 // stored twice. The whole table is paused because keys also move between the old partitions.
-func (c *Controller) pauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
-	tab := c.State().Table(r.TableId)
+func (mgr *offsetsService) pauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
+	tab := mgr.Cluster.State().Table(r.TableId)
 	if tab == nil {
 		return nil
 	}
@@ -28,10 +28,10 @@ func (c *Controller) pauseIfRepartitioned(ctx context.Context, r *pb.ProposePart
 		return nil
 	}
 	// A stale follower could miss the first partitions, or pause a table that was already resumed.
-	if err := c.catchUp(ctx); err != nil {
+	if err := mgr.Cluster.catchUp(ctx); err != nil {
 		return err
 	}
-	added := partitionsThatTakeKeys(c.State(), def, r.Partitions)
+	added := partitionsThatTakeKeys(mgr.Cluster.State(), def, r.Partitions)
 	if len(added) == 0 {
 		return nil
 	}
@@ -41,9 +41,9 @@ func (c *Controller) pauseIfRepartitioned(ctx context.Context, r *pb.ProposePart
 	}
 	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
 		"recreate the table with stream.writable = true, or call resumeConsumption if no existing key has moved", names)
-	c.log.Error("pausing table", "table", tab.Name, "reason", reason)
+	mgr.Log.Error("pausing table", "table", tab.Name, "reason", reason)
 	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: api.TableRepartitioned, Reason: reason}
-	_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
+	_, err = mgr.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
 	return err
 }
 

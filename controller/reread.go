@@ -12,9 +12,9 @@ import (
 const maxWaiting = 10
 
 // waitingFor lists what blocks the commit of an open load.
-func (c *Controller) waitingFor(ctx context.Context, l *pb.Load) []string {
-	st := c.State()
-	out := unloaded(st, l, c.observed(ctx))
+func (mgr *loadsService) waitingFor(ctx context.Context, l *pb.Load) []string {
+	st := mgr.Cluster.State()
+	out := unloaded(st, l, mgr.Liveness.observed(ctx))
 	if st.WaitsForEnd(l) {
 		out = append([]string{"a consuming segment has not been sealed yet"}, out...)
 	}
@@ -23,22 +23,22 @@ func (c *Controller) waitingFor(ctx context.Context, l *pb.Load) []string {
 
 // finishRereads commits reread loads once servers have all their segments. It aborts a load whose
 // original segments were replaced meanwhile, which would duplicate rows.
-func (c *Controller) finishRereads(ctx context.Context) error {
-	st := c.State()
+func (mgr *loadsService) finishRereads(ctx context.Context) error {
+	st := mgr.Cluster.State()
 	var observed map[string]observation
 	for l := range st.Loads() {
 		if l.Mode != pb.LoadMode_LOAD_REREAD || l.Status != pb.LoadStatus_LOAD_OPEN || st.WaitsForEnd(l) {
 			continue
 		}
 		if observed == nil {
-			observed = c.observed(ctx)
+			observed = mgr.Liveness.observed(ctx)
 		}
 		if len(unloaded(st, l, observed)) > 0 {
 			continue
 		}
-		_, err := c.commitLoad(ctx, l, l.Segments, 0)
+		_, err := mgr.commitLoad(ctx, l, l.Segments, 0)
 		if errors.Is(err, api.ErrConflict) {
-			_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
+			_, err = mgr.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		}
 		if err != nil {
 			return err

@@ -29,17 +29,17 @@ func checkDoubtful(v string) error {
 
 // expire deletes the segments whose rows are all past their table's retention, and counts the
 // segments that cannot expire.
-func (c *Controller) expire(ctx context.Context) error {
-	st := c.State()
+func (c *gcService) expire(ctx context.Context) error {
+	st := c.Cluster.State()
 	doubtful := doubts{}
 	for tab := range st.Tables() {
 		def, err := api.DecodeTable(tab)
 		if err != nil || def.Config.Retention == 0 {
 			continue
 		}
-		names, kept := expired(st, def, c.cfg.Now(), st.Setting(settingDoubtful))
+		names, kept := expired(st, def, c.Now(), st.Setting(settingDoubtful))
 		doubtful.add(tab.Name, kept)
-		if names, err = c.coverExpired(ctx, tab, names); err != nil {
+		if names, err = c.Boundaries.coverExpired(ctx, tab, names); err != nil {
 			return err
 		}
 		if len(names) > 0 {
@@ -49,7 +49,7 @@ func (c *Controller) expire(ctx context.Context) error {
 		}
 	}
 	if old := c.doubts.Swap(&doubtful); doubtful.segments > 0 && (old == nil || old.segments != doubtful.segments) {
-		c.log.Warn("retention cannot expire some segments", "segments", doubtful.segments, "first", doubtful.first)
+		c.Log.Warn("retention cannot expire some segments", "segments", doubtful.segments, "first", doubtful.first)
 	}
 	return nil
 }
@@ -172,7 +172,7 @@ func oldestFirst(st *state.State, tab *pb.Table, names []string) error {
 }
 
 // retentionHealth describes the segments that cannot expire, or returns "ok".
-func (c *Controller) retentionHealth() string { return c.doubts.Load().health() }
+func (c *gcService) retentionHealth() string { return c.doubts.Load().health() }
 
 // numUnexpirable returns the number of segments that the last retention pass could not expire.
-func (c *Controller) numUnexpirable() int { return c.doubts.Load().count() }
+func (c *gcService) numUnexpirable() int { return c.doubts.Load().count() }

@@ -42,25 +42,25 @@ func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Unit {
 }
 
 // expireNoted deletes a table's expired segments under a new job.
-func (c *Controller) expireNoted(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
+func (c *gcService) expireNoted(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
 	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Unit{expiredUnit(st, tab, names)}})
 	if err != nil {
 		return err
 	}
 	job.Locks = []string{fmt.Sprintf("retention/%d", tab.Id)} // not the rewrite lock, so merges continue
-	job, err = c.beginJob(ctx, job)
+	job, err = c.Jobs.beginJob(ctx, job)
 	if errors.Is(err, api.ErrConflict) {
 		return nil // a retention job is running or paused
 	}
 	if err != nil {
 		return err
 	}
-	return c.runJob(ctx, c.State(), job, c.retentionStep)
+	return c.Jobs.runJob(ctx, c.Cluster.State(), job, c.retentionStep)
 }
 
 // retentionStep is the job step that deletes expired segments. It recomputes them, because the job
 // may have been paused.
-func (c *Controller) retentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (c *gcService) retentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -68,23 +68,23 @@ func (c *Controller) retentionStep(ctx context.Context, st *state.State, job *pb
 	}
 	var names []string
 	if def.Config.Retention > 0 {
-		names, _ = expired(st, def, c.cfg.Now(), st.Setting(settingDoubtful))
+		names, _ = expired(st, def, c.Now(), st.Setting(settingDoubtful))
 	}
-	if names, err = c.coverExpired(ctx, tab, names); err != nil {
+	if names, err = c.Boundaries.coverExpired(ctx, tab, names); err != nil {
 		return nil, err
 	}
-	done := tasks.UnitState{Status: tasks.Done, Attempts: 1, Worker: c.cfg.ID, Started: job.CreatedMicros / 1000, Finished: c.cfg.Now().UnixMilli()}
+	done := tasks.UnitState{Status: tasks.Done, Attempts: 1, Worker: c.ID, Started: job.CreatedMicros / 1000, Finished: c.Now().UnixMilli()}
 	if done.Result, err = json.Marshal(map[string]int{"segmentsDeleted": len(names)}); err != nil {
 		return nil, err
 	}
 	for len(names) > 0 {
 		n := min(len(names), maxSegmentsPerCommand)
 		cmd := &pb.DeleteSegments{TableId: tab.Id, Segments: names[:n], Reason: state.ReasonRetention, Keep: true}
-		if _, err := c.propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
+		if _, err := c.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
 			return nil, err
 		}
-		c.metrics.expired.Add(float64(n))
-		c.log.Info("segments expired", "table", tab.Name, "segments", n, "first", names[0])
+		c.ExpiredSegments.Add(float64(n))
+		c.Log.Info("segments expired", "table", tab.Name, "segments", n, "first", names[0])
 		names = names[n:]
 	}
 	raw, err := json.Marshal(tasks.Progress{Units: []tasks.UnitState{done}})

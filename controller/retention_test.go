@@ -41,7 +41,7 @@ func testExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.expire(t.Context()); err != nil {
+	if err := n.gc.expire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var left []uint64
@@ -57,10 +57,10 @@ func testExpire(t *testing.T) {
 		t.Errorf("health %v", h)
 	}
 	set := &pb.PutSetting{Key: settingDoubtful, Value: doubtfulDelete}
-	if _, err := n.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: set}}); err != nil {
+	if _, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: set}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.expire(t.Context()); err != nil {
+	if err := n.gc.expire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	visible := 0
@@ -170,13 +170,13 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 		{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events"}}},
 		{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: "Server_a_1"}}},
 	} {
-		if _, err := n.propose(ctx, cmd); err != nil {
+		if _, err := n.cluster.propose(ctx, cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
-	before, err := n.purge(ctx, nil)
+	before, err := n.gc.purge(ctx, nil)
 	if err == nil {
-		_, err = n.purge(ctx, before)
+		_, err = n.gc.purge(ctx, before)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -208,7 +208,7 @@ func testPurge(t *testing.T) {
 	if _, err := n.DurableSegment(ctx, &pb.DurableSegmentRequest{Segment: name, Uri: "u"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.deleteTable(ctx, "events", ""); err != nil {
+	if err := n.tables.deleteTable(ctx, "events", ""); err != nil {
 		t.Fatal(err)
 	}
 	left := func() (out int) {
@@ -217,23 +217,23 @@ func testPurge(t *testing.T) {
 		}
 		return out
 	}
-	before, err := n.purge(ctx, nil)
+	before, err := n.gc.purge(ctx, nil)
 	if err != nil || left() != 1 {
 		t.Fatalf("%d left after the first look, %v", left(), err)
 	}
 	beat(t, n, "Server_a_1") // it has not seen the deletion
-	if before, err = n.purge(ctx, before); err != nil || left() != 1 {
+	if before, err = n.gc.purge(ctx, before); err != nil || left() != 1 {
 		t.Fatalf("%d left before the server has seen it, %v", left(), err)
 	}
 	n.Heartbeat(ctx, &pb.HeartbeatRequest{InstanceId: "Server_a_1", AppliedIndex: before.Index})
-	if _, err = n.purge(ctx, before); err != nil || left() != 0 {
+	if _, err = n.gc.purge(ctx, before); err != nil || left() != 0 {
 		t.Errorf("%d left, %v", left(), err)
 	}
 }
 
 // Segments of an upsert partition must be deleted oldest first.
 func TestOldestFirst(t *testing.T) {
-	def, err := new(Controller).readWhole([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
+	def, err := (&tablesService{Cluster: &clusterService{}}).readTable([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
  "routing":{"instanceSelectorType":"strictReplicaGroup"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`),
 		[]byte(strings.Replace(testSchema, "{", `{"primaryKeyColumns":["ts"],`, 1)))
 	if err != nil {

@@ -35,15 +35,15 @@ type scaleAdvice struct {
 	Groups []scale.Advice `json:"groups"`
 }
 
-func (c *Controller) scaleRoutes() []route {
+func (h *placementapiService) scaleRoutes() []route {
 	return []route{{
 		method: "GET", path: "/v1/scale", summary: "Get the recommended replica count for each role and tenant, with the reason",
-		params: [][2]string{{"role", "filter by role: broker, server or minion"}, {"tenant", "filter by tenant"}}, out: scaleAdvice{}, handle: c.getScale,
+		params: [][2]string{{"role", "filter by role: broker, server or minion"}, {"tenant", "filter by tenant"}}, out: scaleAdvice{}, handle: h.getScale,
 	}}
 }
 
-func (c *Controller) getScale(r *http.Request) (any, error) {
-	res, err := c.Scale(r.Context())
+func (h *placementapiService) getScale(r *http.Request) (any, error) {
+	res, err := h.Advisor.Scale(r.Context())
 	if err != nil {
 		return nil, err
 	}
@@ -65,16 +65,16 @@ func (c *Controller) getScale(r *http.Request) (any, error) {
 }
 
 // Scale returns the leader's advice.
-func (c *Controller) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
-	if !c.leads() {
-		leader, err := c.leaderClient()
+func (adv *advisorService) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
+	if !adv.Cluster.leads() {
+		leader, err := adv.Cluster.leaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
 		res, err := leader.Scale(forwarded(ctx), &pb.ScaleRequest{ProtocolVersion: api.ProtocolVersion})
 		return res, api.FromStatus(err)
 	}
-	s := &c.scaling
+	s := &adv.scaling
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.advice.AsOf.IsZero() {
@@ -89,31 +89,31 @@ func (g *grpcService) Scale(ctx context.Context, r *pb.ScaleRequest) (*pb.ScaleR
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if wasForwarded(ctx) && !g.c.leads() {
+	if wasForwarded(ctx) && !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
-	res, err := g.c.Scale(ctx)
+	res, err := g.c.advisor.Scale(ctx)
 	return res, api.ToStatus(err)
 }
 
 // keepScaling updates the recommendation until ctx is done. It runs on the leader.
-func (c *Controller) keepScaling(ctx context.Context) {
-	c.scaling.mu.Lock()
-	c.scaling.history, c.scaling.advice = &scale.History{}, scaleAdvice{}
-	c.scaling.mu.Unlock()
+func (adv *advisorService) keepScaling(ctx context.Context) {
+	adv.scaling.mu.Lock()
+	adv.scaling.history, adv.scaling.advice = &scale.History{}, scaleAdvice{}
+	adv.scaling.mu.Unlock()
 	// Wait one lease first. Before all instances have reported, the cluster looks too small.
-	for wait := c.cfg.Lease; c.sleep(ctx, wait); wait = scalingPeriod {
-		c.lookAtLoad(c.State(), c.leases.all())
+	for wait := adv.Lease; adv.Cluster.sleep(ctx, wait); wait = scalingPeriod {
+		adv.lookAtLoad(adv.Cluster.State(), adv.Liveness.leases.all())
 	}
 }
 
-func (c *Controller) lookAtLoad(st *state.State, observed map[string]observation) {
-	now, settings := c.cfg.Now(), map[string]string{}
+func (adv *advisorService) lookAtLoad(st *state.State, observed map[string]observation) {
+	now, settings := adv.Now(), map[string]string{}
 	for k, v := range st.Settings() {
 		settings[k] = v
 	}
 	schedules := scale.Schedules(settings)
-	s := &c.scaling
+	s := &adv.scaling
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	advice := scaleAdvice{AsOf: now.UTC()}
@@ -198,7 +198,7 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 }
 
 // desired exports the recommendation on the leader.
-type desired struct{ c *Controller }
+type desired struct{ adv *advisorService }
 
 var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",
 	"Recommended number of replicas for a role and tenant, as computed by the leader.", []string{"role", "tenant"}, nil)
@@ -208,10 +208,10 @@ func (desired) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }
 
 // Collect implements prometheus.Collector.
 func (d desired) Collect(out chan<- prometheus.Metric) {
-	if !d.c.leads() {
+	if !d.adv.Cluster.leads() {
 		return
 	}
-	s := &d.c.scaling
+	s := &d.adv.scaling
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, a := range s.advice.Groups {
@@ -220,4 +220,4 @@ func (d desired) Collect(out chan<- prometheus.Metric) {
 }
 
 // scaleCollector returns the collector of the recommended replica counts.
-func (c *Controller) scaleCollector() prometheus.Collector { return desired{c} }
+func (adv *advisorService) scaleCollector() prometheus.Collector { return desired{adv} }

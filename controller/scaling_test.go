@@ -28,7 +28,7 @@ func testScaleAdvice(t *testing.T) {
 	if status, body = n.call(t, "POST", "/cluster/configs", `{"alluvium.scale.policy.broker":"min=x"}`); status != 400 {
 		t.Fatalf("a bad policy: %d %s", status, body)
 	}
-	n.lookAtLoad(n.State(), n.leases.all())
+	n.advisor.lookAtLoad(n.State(), n.liveness.leases.all())
 	var got scaleAdvice
 	n.get(t, "/v1/scale", &got)
 	want := map[string][2]int{scale.Server: {2, 3}, scale.Broker: {0, 3}}

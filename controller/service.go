@@ -18,10 +18,10 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.checkEncrypts(r.GetInstance()); err != nil {
+	if err := c.encryption.checkEncrypts(r.GetInstance()); err != nil {
 		return nil, err
 	}
-	res, err := c.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
+	res, err := c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
 	if err != nil {
 		return nil, err
 	}
@@ -29,32 +29,32 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 }
 
 // Heartbeat records a heartbeat. A follower forwards it to the leader.
-func (c *Controller) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
+func (t *livenessService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if c.node == nil || !c.node.IsLeader() {
-		leader, err := c.leaderClient()
+	if t.Cluster.node == nil || !t.Cluster.node.IsLeader() {
+		leader, err := t.Cluster.leaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
 		res, err := leader.Heartbeat(forwarded(ctx), r)
 		return res, api.FromStatus(err)
 	}
-	if err := c.folders.claim(r, c.cfg.Now()); err != nil {
+	if err := t.folders.claim(r, t.Now()); err != nil {
 		return nil, err
 	}
-	if err := c.forgetDropped(ctx, r); err != nil {
+	if err := t.forgetDropped(ctx, r); err != nil {
 		return nil, err
 	}
-	return c.heartbeatHere(r), nil
+	return t.heartbeatHere(r), nil
 }
 
-func (c *Controller) heartbeatHere(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
-	known := c.State().Instance(r.InstanceId) != nil
-	res := &pb.HeartbeatResponse{LeaseMillis: c.cfg.Lease.Milliseconds(), UnknownInstance: !known, Brokers: c.brokersFor(r.InstanceId)}
+func (t *livenessService) heartbeatHere(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
+	known := t.Cluster.State().Instance(r.InstanceId) != nil
+	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.brokersFor(r.InstanceId)}
 	if known {
-		res.Heard = c.leases.heard(r)
+		res.Heard = t.leases.heard(r)
 	}
 	return res
 }
@@ -65,11 +65,11 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return err
 	}
-	if c.node == nil {
+	if c.cluster.node == nil {
 		return api.ErrUnavailable
 	}
 	if r.GetFromIndex() == 0 {
-		if err := c.current(ctx); err != nil {
+		if err := c.liveness.current(ctx); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	if r.GetBroker() != nil {
 		of.Broker = state.NewFollowing(r.GetBroker(), r.GetTables())
 	}
-	return c.node.Watch(ctx, r.GetFromIndex(), of, f)
+	return c.cluster.node.Watch(ctx, r.GetFromIndex(), of, f)
 }
 
 // withoutSecrets returns ev with table secrets removed. It does not modify ev.
@@ -131,10 +131,10 @@ func (c *Controller) ProposePartitions(ctx context.Context, r *pb.ProposePartiti
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.pauseIfRepartitioned(ctx, r); err != nil {
+	if err := c.offsets.pauseIfRepartitioned(ctx, r); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, &pb.Command{
+	return c.cluster.propose(ctx, &pb.Command{
 		TimeMicros: r.TimeMicros,
 		Body:       &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{Request: r}},
 	})
@@ -189,15 +189,15 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, &pb.Command{Body: &pb.Command_StopPartition{StopPartition: r}})
+	return c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_StopPartition{StopPartition: r}})
 }
 
 // Propose implements api.Controller.
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	res, err := c.propose(ctx, cmd)
+	res, err := c.cluster.propose(ctx, cmd)
 	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
 		// The broker waits for this index, and watchers are not woken for entries without changes.
-		c.node.Expect(res.Index)
+		c.cluster.node.Expect(res.Index)
 	}
 	return res, err
 }
@@ -207,7 +207,7 @@ func (c *Controller) ServeSegments(ctx context.Context, r *pb.ServeSegmentsReque
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	return c.propose(ctx, &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{
+	return c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{
 		InstanceId: r.InstanceId, On: r.On, Off: r.Off,
 	}}})
 }
@@ -217,7 +217,7 @@ func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Comma
 	if err := api.CheckVersion(version); err != nil {
 		return err
 	}
-	res, err := c.propose(ctx, cmd)
+	res, err := c.cluster.propose(ctx, cmd)
 	if err != nil {
 		return err
 	}
@@ -226,10 +226,50 @@ func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Comma
 
 // PurgeSegments records that the deep store files of deleted segments have been removed.
 func (c *Controller) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
-	return c.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
+	return c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
 }
 
 var (
 	_ api.Controller = (*Controller)(nil)
 	_ api.Tasks      = (*Controller)(nil)
 )
+
+// State returns the latest local state, which is immutable.
+func (c *Controller) State() *state.State {
+	return c.cluster.State()
+}
+
+// LatestIndex implements api.Controller.
+func (c *Controller) LatestIndex(ctx context.Context) (uint64, error) {
+	return c.cluster.LatestIndex(ctx)
+}
+
+// Status implements api.Controller.
+func (c *Controller) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	return c.liveness.Status(ctx)
+}
+
+// Heartbeat implements api.Controller.
+func (c *Controller) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
+	return c.liveness.Heartbeat(ctx, r)
+}
+
+// ReadAudit implements api.Controller.
+func (c *Controller) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+	return c.auditLog.ReadAudit(ctx, r)
+}
+
+// ReadCommits implements api.Controller.
+func (c *Controller) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
+	return c.gc.ReadCommits(ctx, r)
+}
+
+// LeaseUnits implements api.Tasks.
+func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+	return c.subtasks.LeaseUnits(ctx, r)
+}
+
+// ReportUnit implements api.Tasks.
+func (c *Controller) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+	return c.subtasks.ReportUnit(ctx, r)
+}

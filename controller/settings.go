@@ -108,17 +108,17 @@ func checkDuration(v string) error {
 }
 
 // grace returns how long a server keeps its segments after its lease expires.
-func (c *Controller) grace(st *state.State) time.Duration {
-	return durationSetting(st, settingGrace, c.cfg.ReassignGrace)
+func (mgr *placementService) grace(st *state.State) time.Duration {
+	return durationSetting(st, settingGrace, mgr.ReassignGrace)
 }
 
 // snapshotRetention is how long segments of a table stay for snapshots once they were replaced,
 // truncated or deleted.
-func (c *Controller) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
+func (c *gcService) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
 	if def, err := api.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
 		return *def.Config.SnapshotRetention
 	}
-	return durationSetting(st, settingSnapshots, durationSetting(st, settingRetiredKeep, c.cfg.RetiredKeep))
+	return durationSetting(st, settingSnapshots, durationSetting(st, settingRetiredKeep, c.RetiredKeep))
 }
 
 // durationSetting returns the value of a duration setting, or def if it is unset.

@@ -10,12 +10,12 @@ import (
 // noteShown records how many rows the previous replicas exposed to queries. The new replicas
 // re-ingest the segment, and use the watermark to keep reads monotonic. It is omitted if a voter
 // does not support it.
-func (c *Controller) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
-	reports := c.leases.all()
+func (mgr *placementService) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
+	reports := mgr.Liveness.leases.all()
 	for _, a := range moves {
 		a.ShownRows = shownRows(reports, a)
 	}
-	level, _ := c.votersVersion(c.State())
+	level, _ := mgr.Cluster.votersVersion(mgr.Cluster.State())
 	if state.SetVersion(cmd, level) {
 		return
 	}

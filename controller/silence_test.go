@@ -42,9 +42,9 @@ func testSilence(t *testing.T) {
 	f("at first", "ALIVE", "")
 	passed.Add(int64(40 * time.Second))
 	f("after 40 s", "SILENT", id+" has sent no heartbeat for 40s")
-	n.leases.begin()
+	n.liveness.leases.begin()
 	f("under a new leader", "UNKNOWN", "")
-	if o := n.observed(context.Background())[id]; o.alive {
+	if o := n.liveness.observed(context.Background())[id]; o.alive {
 		t.Errorf("%+v", o)
 	}
 }

@@ -45,10 +45,10 @@ type problemInfo struct {
 
 const maxProblems = 50
 
-func (c *Controller) getStatus(r *http.Request) (any, error) {
-	st, sum, observed := c.State(), c.summed(r.Context()), c.observed(r.Context())
-	out := clusterStatus{AsOf: sum.at.UnixMilli(), ClusterID: st.ClusterID, Version: c.cfg.Version, Leader: c.leader(),
-		Tenants: len(c.tenantInfos()), Tables: len(tableNames(c.State(), "")), Sums: sum.sum, Problems: []problemInfo{}}
+func (h *clusterapiService) getStatus(r *http.Request) (any, error) {
+	st, sum, observed := h.Cluster.State(), h.Reporter.summed(r.Context()), h.Liveness.observed(r.Context())
+	out := clusterStatus{AsOf: sum.at.UnixMilli(), ClusterID: st.ClusterID, Version: h.Version, Leader: h.Cluster.leader(),
+		Tenants: len(h.tenantInfos()), Tables: len(tableNames(h.Cluster.State(), "")), Sums: sum.sum, Problems: []problemInfo{}}
 	roles := map[pb.Role]*roleStatus{}
 	for _, role := range []pb.Role{pb.Role_ROLE_CONTROLLER, pb.Role_ROLE_BROKER, pb.Role_ROLE_SERVER, pb.Role_ROLE_MINION} {
 		roles[role] = &roleStatus{Role: roleName(role)}
@@ -68,7 +68,7 @@ func (c *Controller) getStatus(r *http.Request) (any, error) {
 	for _, role := range []pb.Role{pb.Role_ROLE_CONTROLLER, pb.Role_ROLE_BROKER, pb.Role_ROLE_SERVER, pb.Role_ROLE_MINION} {
 		out.Roles = append(out.Roles, *roles[role])
 	}
-	all := c.problems(st, sum, observed)
+	all := h.problems(st, sum, observed)
 	out.ProblemCount = len(all)
 	for _, grave := range []bool{true, false} {
 		for _, p := range all {
@@ -81,8 +81,8 @@ func (c *Controller) getStatus(r *http.Request) (any, error) {
 }
 
 // problems lists what is wrong, with what to do about it.
-func (c *Controller) problems(st *state.State, sum *summary, observed map[string]observation) (out []problemInfo) {
-	if c.leader() == "" {
+func (h *clusterapiService) problems(st *state.State, sum *summary, observed map[string]observation) (out []problemInfo) {
+	if h.Cluster.leader() == "" {
 		out = append(out, problemInfo{"cluster", st.ClusterID, "no controller is the leader: changes are rejected and instance status is unknown",
 			"A majority of the controllers must be running and able to reach each other.", true})
 	}
@@ -94,7 +94,7 @@ func (c *Controller) problems(st *state.State, sum *summary, observed map[string
 			out = append(out, problemInfo{"table", t.Name, t.Problem, "Open the table to see the affected partition or segment.", true})
 		}
 	}
-	return append(out, c.failedJobs(st)...)
+	return append(out, h.failedJobs(st)...)
 }
 
 // aboutAnother reports whether a health component describes a table or another instance.
@@ -124,8 +124,8 @@ func instanceProblems(in *pb.Instance, o observation) (out []problemInfo) {
 }
 
 // failedJobs lists what failed within the last day.
-func (c *Controller) failedJobs(st *state.State) (out []problemInfo) {
-	since := c.cfg.Now().Add(-24 * time.Hour).UnixMicro()
+func (h *clusterapiService) failedJobs(st *state.State) (out []problemInfo) {
+	since := h.Now().Add(-24 * time.Hour).UnixMicro()
 	for j := range st.Jobs() {
 		if j.Status == pb.JobStatus_JOB_FAILED && j.FinishedMicros > since && j.Parent == 0 {
 			reason := j.Error

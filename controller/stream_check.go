@@ -21,12 +21,12 @@ const streamCheckTime = 10 * time.Second
 const skipStreamCheck = "STREAM"
 
 // checkStream checks the stream of d, unless the request sets validationTypesToSkip.
-func (c *Controller) checkStream(r *http.Request, d *definition) error {
+func (h *tableapiService) checkStream(r *http.Request, d *definition) error {
 	skip := strings.Split(strings.ToUpper(r.URL.Query().Get("validationTypesToSkip")), ",")
 	if slices.Contains(skip, skipStreamCheck) || slices.Contains(skip, "ALL") {
 		return nil
 	}
-	err := c.checkStreamOf(r.Context(), d)
+	err := h.Tables.checkStreamOf(r.Context(), d)
 	if errors.Is(err, api.ErrInvalid) {
 		err = invalid("%v (set validationTypesToSkip=%s to create the table anyway)", err, skipStreamCheck)
 	}
@@ -36,7 +36,7 @@ func (c *Controller) checkStream(r *http.Request, d *definition) error {
 // checkStreamOf rejects a table whose stream is permanently unreadable, and adds transient errors
 // to the warnings of d. A server runs the check, because controllers may have no route to the
 // stream.
-func (c *Controller) checkStreamOf(ctx context.Context, d *definition) error {
+func (mgr *tablesService) checkStreamOf(ctx context.Context, d *definition) error {
 	if d.config.Stream == nil {
 		return nil
 	}
@@ -44,7 +44,7 @@ func (c *Controller) checkStreamOf(ctx context.Context, d *definition) error {
 	if err != nil {
 		return err
 	}
-	res, err := c.askStream(ctx, config, 0)
+	res, err := mgr.askStream(ctx, config, 0)
 	switch {
 	case err != nil:
 		d.warnings = append(d.warnings, "the stream was not checked: "+err.Error())
@@ -60,11 +60,11 @@ func (c *Controller) checkStreamOf(ctx context.Context, d *definition) error {
 
 // checkNewStream checks the stream only if its config changes, so that other changes work during a
 // stream outage.
-func (c *Controller) checkNewStream(r *http.Request, tab *pb.Table, d *definition) error {
+func (h *tableapiService) checkNewStream(r *http.Request, tab *pb.Table, d *definition) error {
 	if same, err := sameStream(tab, d); err != nil || same {
 		return err
 	}
-	return c.checkStream(r, d)
+	return h.checkStream(r, d)
 }
 
 func sameStream(tab *pb.Table, d *definition) (bool, error) {
@@ -73,11 +73,11 @@ func sameStream(tab *pb.Table, d *definition) (bool, error) {
 }
 
 // askStream has a server connect to a stream and read up to sample records.
-func (c *Controller) askStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
+func (mgr *tablesService) askStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, streamCheckTime)
 	defer cancel()
 	var res *pb.CheckStreamResponse
-	err := c.askServers(ctx, func(s pb.ServerClient) (err error) {
+	err := mgr.Liveness.askServers(ctx, func(s pb.ServerClient) (err error) {
 		res, err = s.CheckStream(ctx, &pb.CheckStreamRequest{ProtocolVersion: api.ProtocolVersion, ConfigJson: config, Sample: sample})
 		return err
 	})
@@ -85,14 +85,14 @@ func (c *Controller) askStream(ctx context.Context, config []byte, sample uint32
 }
 
 // askServers calls ask on each live server until one call succeeds.
-func (c *Controller) askServers(ctx context.Context, ask func(pb.ServerClient) error) error {
-	observed := c.observed(ctx)
+func (t *livenessService) askServers(ctx context.Context, ask func(pb.ServerClient) error) error {
+	observed := t.observed(ctx)
 	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))
-	for in := range c.State().Instances() {
+	for in := range t.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_SERVER || in.GrpcAddr == "" || !observed[in.Id].alive {
 			continue
 		}
-		conn, dialErr := c.peers.conn(in.GrpcAddr)
+		conn, dialErr := t.Cluster.peers.conn(in.GrpcAddr)
 		if dialErr != nil {
 			return dialErr
 		}

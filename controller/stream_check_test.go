@@ -79,6 +79,7 @@ func checkSuggestedStream(t *testing.T, n *testNode, s *tester, bad *pb.CheckStr
 		text, err := os.ReadFile(path)
 		return &Suggestion{Schema: encodeJSON(string(text)), Config: encodeJSON(stream), Notes: []string{table}}, err
 	}
+	n.http.Config.Handler = n.newHandler() // handlers copy their config
 	const kafka = `{"table":"x","streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}`
 	f := func(body string, answer *pb.CheckStreamResponse, code int, want string) {
 		t.Helper()

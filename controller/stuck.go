@@ -40,10 +40,10 @@ func (m *stuckMoves) rested(table, partition uint32, now time.Time) bool {
 }
 
 // moveStuck gives partitions with stuck consumers to other servers.
-func (c *Controller) moveStuck(ctx context.Context) error {
-	st := c.State()
+func (mgr *placementService) moveStuck(ctx context.Context) error {
+	st := mgr.Cluster.State()
 	var moves []*pb.Assignment
-	for id, o := range c.observed(ctx) {
+	for id, o := range mgr.Liveness.observed(ctx) {
 		for _, r := range o.beat.GetConsumers() {
 			seg, tab := st.Segment(r.Segment), st.Table(r.TableId)
 			if r.State != stateStuck || !o.alive || tab == nil || seg.GetStatus() != pb.SegmentStatus_SEGMENT_CONSUMING || !slices.Contains(seg.Replicas, id) {
@@ -53,9 +53,9 @@ func (c *Controller) moveStuck(ctx context.Context) error {
 			if err != nil {
 				continue
 			}
-			cluster := c.survey(ctx, st)
-			next := cluster.Another(rules, seg, c.cfg.Now().UnixMicro())
-			if next == "" || !c.stuck.rested(tab.Id, seg.Partition, c.cfg.Now()) {
+			cluster := mgr.survey(ctx, st)
+			next := cluster.Another(rules, seg, mgr.Now().UnixMicro())
+			if next == "" || !mgr.stuck.rested(tab.Id, seg.Partition, mgr.Now()) {
 				continue
 			}
 			replicas := slices.Clone(seg.Replicas)
@@ -65,14 +65,14 @@ func (c *Controller) moveStuck(ctx context.Context) error {
 			} else {
 				moves = append(moves, &pb.Assignment{Segment: seg.Name, Replicas: replicas, Expected: seg.Replicas})
 			}
-			c.log.Warn("reassigning stalled partition to another server", "table", tab.Name, "partition", seg.Partition, "from", id, "to", next, "offset", r.OffsetText)
+			mgr.Log.Warn("reassigning stalled partition to another server", "table", tab.Name, "partition", seg.Partition, "from", id, "to", next, "offset", r.OffsetText)
 		}
 	}
 	if len(moves) == 0 {
 		return nil
 	}
 	cmd := &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: moves, Reason: "stuck consumer"}}}
-	c.noteShown(cmd, moves)
-	_, err := c.propose(ctx, cmd)
+	mgr.noteShown(cmd, moves)
+	_, err := mgr.Cluster.propose(ctx, cmd)
 	return err
 }

@@ -24,7 +24,7 @@ func testStuckPartitionIsMoved(t *testing.T) {
 			{TableId: tab.Id, Segment: seg.Name, State: stateStuck, ShownRows: 7}}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.moveStuck(t.Context()); err != nil {
+		if err := n.placement.moveStuck(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := consuming(n, tab.Id, 0).Replicas; !slices.Equal(got, want) {

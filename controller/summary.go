@@ -17,14 +17,14 @@ import (
 )
 
 // summaryRoutes returns the routes whose responses stay small in large clusters.
-func (c *Controller) summaryRoutes() []route {
+func (h *clusterapiService) summaryRoutes() []route {
 	return []route{
-		{method: "GET", path: "/v1/status", summary: "Get a cluster summary: instance status, data size and problems", out: clusterStatus{}, handle: c.getStatus},
-		{method: "GET", path: "/v1/tables", summary: "List tables with their size and problems, with pagination", out: tablePage{}, handle: c.tablePage,
+		{method: "GET", path: "/v1/status", summary: "Get a cluster summary: instance status, data size and problems", out: clusterStatus{}, handle: h.getStatus},
+		{method: "GET", path: "/v1/tables", summary: "List tables with their size and problems, with pagination", out: tablePage{}, handle: h.tablePage,
 			params: [][2]string{{"name", "filter by exact table name"}, {"search", "filter by words in the name"}, {"problem", "if true, list only tables with a problem"},
 				{"sort", "sort key: name (default), type, rows, bytes, segments or lag; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default 100"}}},
-		{method: "GET", path: "/v1/instances", summary: "List all instances with their state, health and load", out: instanceInfos{}, handle: c.instanceInfos},
-		{method: "GET", path: "/v1/overview", summary: "Get cluster-wide counters and lists", out: overview{}, handle: c.overview},
+		{method: "GET", path: "/v1/instances", summary: "List all instances with their state, health and load", out: instanceInfos{}, handle: h.instanceInfos},
+		{method: "GET", path: "/v1/overview", summary: "Get cluster-wide counters and lists", out: overview{}, handle: h.overview},
 	}
 }
 
@@ -32,10 +32,10 @@ type instanceInfos struct {
 	Instances []instanceInfo `json:"instances"`
 }
 
-func (c *Controller) instanceInfos(r *http.Request) (any, error) {
-	observed, leader := c.observed(r.Context()), c.leader()
+func (h *clusterapiService) instanceInfos(r *http.Request) (any, error) {
+	observed, leader := h.Liveness.observed(r.Context()), h.Cluster.leader()
 	out := instanceInfos{[]instanceInfo{}}
-	for in := range c.State().Instances() {
+	for in := range h.Cluster.State().Instances() {
 		out.Instances = append(out.Instances, infoOf(in, observed[in.Id], leader))
 	}
 	return out, nil
@@ -60,28 +60,28 @@ type summaries struct {
 const summaryShare = 10
 
 // summed returns a recent summary of all tables.
-func (c *Controller) summed(ctx context.Context) *summary {
-	s := &c.summaries
+func (rp *reporterService) summed(ctx context.Context) *summary {
+	s := &rp.summaries
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	begun := c.cfg.Now()
+	begun := rp.Now()
 	if s.last == nil || begun.Sub(s.last.at) >= summaryShare*s.took {
-		s.last = c.sumUp(ctx)
-		s.last.at, s.took = begun, c.cfg.Now().Sub(begun)
+		s.last = rp.sumUp(ctx)
+		s.last.at, s.took = begun, rp.Now().Sub(begun)
 	}
 	return s.last
 }
 
-func (c *Controller) sumUp(ctx context.Context) *summary {
-	st, observed := c.State(), c.observed(ctx)
+func (rp *reporterService) sumUp(ctx context.Context) *summary {
+	st, observed := rp.Cluster.State(), rp.Liveness.observed(ctx)
 	reported, consumption := unsealedReports(observed), consumptionOf(observed)
 	faults, lost := streamFaultsOf(observed), lostByTable(st, observed)
 	superseded := supersededRows(st, observed)
 	out := &summary{tables: []tableInfo{}, sum: tableInfo{Lag: -1, Freshness: -1}}
 	for t := range st.Tables() {
-		info := c.tableInfo(t, reported)
+		info := rp.tableInfo(t, reported)
 		info.Rows -= min(superseded[t.Id], info.Rows)
-		info.Problem = cmp.Or(c.problemOf(st, t, faults), lost[t.Id].problem(observed))
+		info.Problem = cmp.Or(rp.problemOf(st, t, faults), lost[t.Id].problem(observed))
 		if of := consumption[t.Id]; of != nil {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
 		}
@@ -183,13 +183,13 @@ var tableOrders = map[string]func(a, b *tableInfo) int{
 	"lag":      func(a, b *tableInfo) int { return cmp.Compare(a.Lag, b.Lag) },
 }
 
-func (c *Controller) tablePage(r *http.Request) (any, error) {
+func (h *clusterapiService) tablePage(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	problem, err := boolParam(r, "problem", false)
 	if err != nil {
 		return nil, err
 	}
-	sum := c.summed(r.Context())
+	sum := h.Reporter.summed(r.Context())
 	words := strings.Fields(strings.ToLower(q.Get("search")))
 	found := []tableInfo{}
 	for _, t := range sum.tables {

@@ -147,6 +147,7 @@ func testSuggest(t *testing.T) {
 		text, err := os.ReadFile(path)
 		return &Suggestion{Schema: text, Config: []byte(`{}`), Notes: []string{table, filepath.Base(path)}}, err
 	}
+	n.http.Config.Handler = n.newHandler() // handlers copy their config
 	f("table=x&file=../a.json", `{"a":1}`, 200, `{"schema":{"a":1},"config":{},"notes":["x","sample.json"]}`)
 	f("table=x&file=a.b.csv.gz", `1`, 200, `"sample.csv.gz"`)
 	f("table=x&file=a.json", "", 400, "the file is empty")

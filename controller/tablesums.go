@@ -32,9 +32,9 @@ type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 // followPeriod is the background update interval. It keeps each diff small and releases old states.
 const followPeriod = 10 * time.Second
 
-func (c *Controller) keepSums() {
-	for wait := time.Second; c.sleep(c.ctx, wait); wait = followPeriod {
-		c.sums.table(c.State(), 0)
+func (rp *reporterService) keepSums() {
+	for wait := time.Second; rp.Cluster.sleep(rp.Ctx, wait); wait = followPeriod {
+		rp.sums.table(rp.Cluster.State(), 0)
 	}
 }
 
@@ -146,6 +146,6 @@ func unserved(st *state.State, tab *pb.Table, observed map[string]observation) s
 }
 
 // sealedBytes returns the size of one replica of a table's visible, sealed segments.
-func (c *Controller) sealedBytes(st *state.State, id uint32) uint64 {
-	return c.sums.table(st, id).sealed.bytes
+func (rp *reporterService) sealedBytes(st *state.State, id uint32) uint64 {
+	return rp.sums.table(st, id).sealed.bytes
 }

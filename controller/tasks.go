@@ -14,12 +14,12 @@ import (
 )
 
 // LeaseUnits leases subtasks to a minion. A follower forwards the call.
-func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+func (s *subtasksService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if !c.leads() {
-		leader, err := c.leaderClient()
+	if !s.Cluster.leads() {
+		leader, err := s.Cluster.leaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
@@ -27,14 +27,14 @@ func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*
 		return res, api.FromStatus(err)
 	}
 	out := &pb.LeaseUnitsResponse{}
-	if !c.synced() || c.leases.silent(r.InstanceId) > c.cfg.Lease {
+	if !s.Cluster.synced() || s.Liveness.leases.silent(r.InstanceId) > s.Lease {
 		return out, nil
 	}
-	for _, begin := range tasks.Next(c.State(), r, c.cfg.Now()) {
+	for _, begin := range tasks.Next(s.Cluster.State(), r, s.Now()) {
 		if len(out.Units) >= int(r.Free) {
 			break
 		}
-		unit, err := c.grantSubtask(ctx, begin)
+		unit, err := s.grantSubtask(ctx, begin)
 		if err != nil && len(out.Units) > 0 {
 			break // the grants so far count against their attempts, so the worker must receive them
 		}
@@ -50,24 +50,24 @@ func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*
 
 // grantSubtask begins or resumes an attempt at a subtask and starts its lease. It returns nil
 // without an error if the subtask is not available.
-func (c *Controller) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
-	l, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
+func (s *subtasksService) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
+	l, err := s.Cluster.proposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
 	if isRejection(err) {
 		return nil, nil // another worker has it, or its segments or table were deleted
 	}
 	if err != nil {
 		return nil, err
 	}
-	unit, err := c.unitOf(c.State(), l)
+	unit, err := s.unitOf(s.Cluster.State(), l)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, nil // the attempt is aborted when its lease expires
 	}
 	if err != nil {
 		return nil, err
 	}
-	if !c.units.Grant(l.Id, c.cfg.Now()) {
+	if !s.units.Grant(l.Id, s.Now()) {
 		reason := fmt.Sprintf("worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
-		return nil, c.failAttempt(ctx, l, reason)
+		return nil, s.failAttempt(ctx, l, reason)
 	}
 	return unit, nil
 }
@@ -81,16 +81,16 @@ func isRejection(err error) bool {
 
 // failAttempt aborts an attempt at a subtask. The subtask is retried after a backoff, at most
 // tasks.MaxAttempts times.
-func (c *Controller) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
-	st := c.State()
-	c.metrics.units.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
-	c.log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
-	_, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
+func (s *subtasksService) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
+	st := s.Cluster.State()
+	s.Attempts.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
+	s.Log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
+	_, err := s.Loads.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
 	return err
 }
 
 // unitOf describes an attempt to its worker.
-func (c *Controller) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
+func (s *subtasksService) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 	job := st.JobNumbered(l.Job)
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
@@ -128,56 +128,56 @@ func segmentsNamed(st *state.State, names []string) (out []*pb.Segment) {
 
 // ReportUnit records a subtask's progress or result and renews its lease. A follower forwards the
 // call.
-func (c *Controller) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+func (s *subtasksService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if !c.leads() {
-		leader, err := c.leaderClient()
+	if !s.Cluster.leads() {
+		leader, err := s.Cluster.leaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
 		}
 		res, err := leader.ReportUnit(forwarded(ctx), r)
 		return res, api.FromStatus(err)
 	}
-	l := c.State().Load(r.Load)
+	l := s.Cluster.State().Load(r.Load)
 	if l == nil { // it may have begun a moment ago
-		if err := c.catchUp(ctx); err != nil {
+		if err := s.Cluster.catchUp(ctx); err != nil {
 			return nil, err
 		}
-		l = c.State().Load(r.Load)
+		l = s.Cluster.State().Load(r.Load)
 	}
-	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(c.State().JobNumbered(l.Job)) {
+	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobNumbered(l.Job)) {
 		return &pb.ReportUnitResponse{Lost: true}, nil
 	}
-	c.units.Heard(l.Id, tasks.Report{At: c.cfg.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
-	return c.reported(ctx, l, r)
+	s.units.Heard(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
+	return s.reported(ctx, l, r)
 }
 
-func (c *Controller) reported(ctx context.Context, l *pb.Load, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+func (s *subtasksService) reported(ctx context.Context, l *pb.Load, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
 	var err error
 	switch r.Status {
 	case pb.UnitStatus_UNIT_BUILT:
-		if len(r.Segments) > 0 && tasks.EncryptionChanged(c.State(), l) {
-			_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
+		if len(r.Segments) > 0 && tasks.EncryptionChanged(s.Cluster.State(), l) {
+			_, err = s.Loads.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
 			return &pb.ReportUnitResponse{Lost: true}, err
 		}
-		_, err = c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
+		_, err = s.Cluster.proposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
 			Load: l.Id, Segments: r.Segments, Unchanged: r.Unchanged, Result: r.Result}}})
 		if isRejection(err) {
-			return &pb.ReportUnitResponse{Lost: true}, c.failAttempt(ctx, l, err.Error())
+			return &pb.ReportUnitResponse{Lost: true}, s.failAttempt(ctx, l, err.Error())
 		}
 	case pb.UnitStatus_UNIT_FAILED:
-		err = c.failAttempt(ctx, l, r.Note)
+		err = s.failAttempt(ctx, l, r.Note)
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &pb.ReportUnitResponse{Orphans: c.orphans(c.State(), r.Objects)}, nil
+	return &pb.ReportUnitResponse{Orphans: s.GC.orphans(s.Cluster.State(), r.Objects)}, nil
 }
 
 // placeSwapped chooses the servers of the segments that a task made.
-func (c *Controller) placeSwapped(st *state.State, s *pb.StageSwap) {
+func (mgr *placementService) placeSwapped(st *state.State, s *pb.StageSwap) {
 	l := st.Load(s.GetLoad())
 	tab := st.Table(l.GetTableId())
 	if tab == nil || len(s.Segments) == 0 || len(s.Segments[0].Replicas) > 0 {
@@ -187,32 +187,32 @@ func (c *Controller) placeSwapped(st *state.State, s *pb.StageSwap) {
 	for _, seg := range s.Segments {
 		staged = append(staged, asStaged(seg))
 	}
-	for i, replicas := range c.serversFor(st, tab, staged) {
+	for i, replicas := range mgr.serversFor(st, tab, staged) {
 		s.Segments[i].Replicas = replicas
 	}
 }
 
 // taskStep is the job step of tasks. It fails attempts whose lease has expired, and commits
 // attempts whose output servers have loaded.
-func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (s *subtasksService) taskStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
 	}
-	for _, l := range c.units.Expired(st, job, c.cfg.Now()) {
+	for _, l := range s.units.Expired(st, job, s.Now()) {
 		reason := fmt.Sprintf("worker %s has sent no heartbeat for %v", l.Worker, tasks.Lease)
-		if err := c.failAttempt(ctx, l, reason); err != nil {
+		if err := s.failAttempt(ctx, l, reason); err != nil {
 			return nil, err
 		}
 	}
 	for l := range st.JobLoads(job.Number) {
 		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Built {
-			if err := c.swap(ctx, st, job, l); err != nil {
+			if err := s.swap(ctx, st, job, l); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return tasks.Step(c.State(), job, plan), nil
+	return tasks.Step(s.Cluster.State(), job, plan), nil
 }
 
 // swap commits an attempt once servers have loaded its output, or aborts it after a conflicting
@@ -220,30 +220,30 @@ func (c *Controller) taskStep(ctx context.Context, st *state.State, job *pb.Job)
 //
 // A built attempt has no lease, so swap must end every attempt that cannot succeed: one whose
 // output the servers keep failing to load, and one whose commit is rejected.
-func (c *Controller) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
-	observed := c.observed(ctx)
+func (s *subtasksService) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
+	observed := s.Liveness.observed(ctx)
 	if len(unloaded(st, l, observed)) > 0 {
 		failure := loadFailure(st, l, observed)
-		if c.units.ObserveLoading(l.Id, failure != "", c.cfg.Now()) {
-			return c.failAttempt(ctx, l, failure)
+		if s.units.ObserveLoading(l.Id, failure != "", s.Now()) {
+			return s.failAttempt(ctx, l, failure)
 		}
 		return nil
 	}
-	done, err := c.proposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
+	done, err := s.Cluster.proposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
 	if errors.Is(err, api.ErrConflict) {
-		if c.State().JobNumbered(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
+		if s.Cluster.State().JobNumbered(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
 			return nil // paused, or endSwaps will abort it
 		}
-		_, err = c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
+		_, err = s.Loads.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		return err
 	}
 	if isRejection(err) {
-		return c.failAttempt(ctx, l, err.Error())
+		return s.failAttempt(ctx, l, err.Error())
 	}
 	if err == nil {
-		c.metrics.units.WithLabelValues(job.Kind, "done").Inc()
-		c.metrics.swapped.WithLabelValues(job.Kind).Add(float64(done.Replaced))
-		c.log.Info("task replaced segments", "task", job.Id, "subtask", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
+		s.Attempts.WithLabelValues(job.Kind, "done").Inc()
+		s.ReplacedSegments.WithLabelValues(job.Kind).Add(float64(done.Replaced))
+		s.Log.Info("task replaced segments", "task", job.Id, "subtask", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
 	}
 	return err
 }
@@ -263,13 +263,13 @@ func loadFailure(st *state.State, l *pb.Load, observed map[string]observation) s
 }
 
 // endSwaps aborts the open attempts of cancelled or finished tasks.
-func (c *Controller) endSwaps(ctx context.Context) error {
-	st := c.State()
+func (s *subtasksService) endSwaps(ctx context.Context) error {
+	st := s.Cluster.State()
 	for l := range st.Loads() {
 		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobNumbered(l.Job)) {
 			continue
 		}
-		if _, err := c.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {
+		if _, err := s.Loads.abortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {
 			return err
 		}
 	}
@@ -278,7 +278,7 @@ func (c *Controller) endSwaps(ctx context.Context) error {
 
 // LeaseUnits implements pb.ControllerServer.
 func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
-	if wasForwarded(ctx) && !g.c.leads() {
+	if wasForwarded(ctx) && !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
 	res, err := g.c.LeaseUnits(ctx, r)
@@ -287,7 +287,7 @@ func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (
 
 // ReportUnit implements pb.ControllerServer.
 func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
-	if wasForwarded(ctx) && !g.c.leads() {
+	if wasForwarded(ctx) && !g.c.cluster.leads() {
 		return nil, api.ToStatus(errNotLeader())
 	}
 	res, err := g.c.ReportUnit(ctx, r)
@@ -298,27 +298,27 @@ func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (
 const tasksPeriod = 20 * time.Second
 
 // keepTasks starts tasks as they become due, until ctx is done. It runs on the leader.
-func (c *Controller) keepTasks(ctx context.Context) {
-	for c.sleep(ctx, c.cfg.TasksPeriod) {
-		st := c.State()
-		if !c.hasMinion(ctx, st) {
+func (s *subtasksService) keepTasks(ctx context.Context) {
+	for s.Cluster.sleep(ctx, s.TasksPeriod) {
+		st := s.Cluster.State()
+		if !s.hasMinion(ctx, st) {
 			continue // jobs would lock tables without making progress
 		}
-		if err := c.endForgotten(ctx, st); err != nil && ctx.Err() == nil {
-			c.log.Warn("could not seal segments with expired history", "err", err)
+		if err := s.GC.endForgotten(ctx, st); err != nil && ctx.Err() == nil {
+			s.Log.Warn("could not seal segments with expired history", "err", err)
 		}
-		for _, job := range c.planner.Due(st, c.cfg.Now()) {
-			if _, err := c.beginJob(ctx, job); err != nil && !errors.Is(err, api.ErrConflict) && ctx.Err() == nil {
-				c.log.Warn("could not start task", "task", job.Kind, "subject", job.Subject, "err", err)
+		for _, job := range s.planner.Due(st, s.Now()) {
+			if _, err := s.Jobs.beginJob(ctx, job); err != nil && !errors.Is(err, api.ErrConflict) && ctx.Err() == nil {
+				s.Log.Warn("could not start task", "task", job.Kind, "subject", job.Subject, "err", err)
 			}
 		}
-		c.planner.Forget(st)
+		s.planner.Forget(st)
 	}
 }
 
 // hasMinion reports whether any minion is alive.
-func (c *Controller) hasMinion(ctx context.Context, st *state.State) bool {
-	observed := c.observed(ctx)
+func (s *subtasksService) hasMinion(ctx context.Context, st *state.State) bool {
+	observed := s.Liveness.observed(ctx)
 	for in := range st.Instances() {
 		if in.Role == pb.Role_ROLE_MINION && observed[in.Id].alive {
 			return true

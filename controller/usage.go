@@ -18,11 +18,11 @@ const storageSource = "storage"
 const storagePerTable = 60 * time.Millisecond
 
 // keepUsage records storage usage until ctx is done. It runs on the leader.
-func (c *Controller) keepUsage(ctx context.Context) {
-	for wait := metering.Period; c.sleep(ctx, wait); {
-		tables, err := c.chargeStorage(ctx, c.cfg.Now())
+func (a *usageService) keepUsage(ctx context.Context) {
+	for wait := metering.Period; a.Cluster.sleep(ctx, wait); {
+		tables, err := a.chargeStorage(ctx, a.Now())
 		if err != nil && ctx.Err() == nil {
-			c.log.Debug("could not record storage usage; retrying", "err", err)
+			a.Log.Debug("could not record storage usage; retrying", "err", err)
 		}
 		wait = max(metering.Period, time.Duration(tables)*storagePerTable)
 	}
@@ -30,8 +30,8 @@ func (c *Controller) keepUsage(ctx context.Context) {
 
 // chargeStorage charges the current table sizes for the time since the last charge. It returns the
 // number of non-empty tables.
-func (c *Controller) chargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
-	st := c.State()
+func (a *usageService) chargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
+	st := a.Cluster.State()
 	from := time.Unix(int64(st.UsageReported(storageSource)), 0)
 	now = now.Truncate(time.Second)
 	if now.Sub(from) > time.Hour { // the cluster was empty or down
@@ -39,7 +39,7 @@ func (c *Controller) chargeStorage(ctx context.Context, now time.Time) (tables i
 	}
 	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
 	for tab := range st.Tables() {
-		bytes := float64(c.sealedBytes(st, tab.Id))
+		bytes := float64(a.Reporter.sealedBytes(st, tab.Id))
 		if bytes == 0 {
 			continue
 		}
@@ -55,15 +55,15 @@ func (c *Controller) chargeStorage(ctx context.Context, now time.Time) (tables i
 		}
 	}
 	if len(report.Rows) > 0 {
-		_, err = c.propose(ctx, &pb.Command{Body: &pb.Command_RecordUsage{RecordUsage: report}})
+		_, err = a.Cluster.propose(ctx, &pb.Command{Body: &pb.Command_RecordUsage{RecordUsage: report}})
 	}
 	return tables, err
 }
 
 // chargeUpload counts a segment that this controller has put into the deep store.
-func (c *Controller) chargeUpload(tab *pb.Table, bytes int64) {
+func (a *usageService) chargeUpload(tab *pb.Table, bytes int64) {
 	if def, err := api.DecodeTable(tab); err == nil {
-		c.cfg.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})
+		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})
 	}
 }
 
@@ -72,7 +72,7 @@ func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.Usa
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.current(ctx); err != nil {
+	if err := c.liveness.current(ctx); err != nil {
 		return nil, err
 	}
 	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage())}, nil

@@ -38,7 +38,7 @@ func testStorageIsCharged(t *testing.T) {
 	base := time.Now().Truncate(time.Hour).Add(-10 * time.Hour)
 	f := func(minutes time.Duration, want ...string) {
 		t.Helper()
-		if _, err := n.chargeStorage(t.Context(), base.Add(minutes*time.Minute)); err != nil {
+		if _, err := n.usage.chargeStorage(t.Context(), base.Add(minutes*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		res, err := n.ReadUsage(t.Context(), &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})

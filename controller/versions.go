@@ -13,23 +13,23 @@ import (
 )
 
 // halted returns a 503 error if this controller has stopped applying the log.
-func (c *Controller) halted() error {
-	if c.node == nil || c.node.Halted() == nil {
+func (p *clusterService) halted() error {
+	if p.node == nil || p.node.Halted() == nil {
 		return nil
 	}
-	return api.Errorf(http.StatusServiceUnavailable, "%v", c.node.Halted())
+	return api.Errorf(http.StatusServiceUnavailable, "%v", p.node.Halted())
 }
 
 // tooNew sets a command's version. It returns a retryable rejection if a voter does not support the
 // command and would halt on it.
-func (c *Controller) tooNew(cmd *pb.Command) *pb.ApplyResponse {
-	if err := c.node.Halted(); err != nil {
+func (p *clusterService) tooNew(cmd *pb.Command) *pb.ApplyResponse {
+	if err := p.node.Halted(); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
-	level, behind := commandLevel(c.node.Voters(), c.cfg.ID, c.State())
+	level, behind := commandLevel(p.node.Voters(), p.ID, p.State())
 	if state.CheckVersion(0, cmd) == nil && state.SetVersion(cmd, level) {
 		if cmd.Version > 1 {
-			cmd.Release = c.cfg.Version
+			cmd.Release = p.Version
 		}
 		return nil
 	}
@@ -40,15 +40,15 @@ func (c *Controller) tooNew(cmd *pb.Command) *pb.ApplyResponse {
 
 // versionRegistered reports whether the cluster state has this controller's command version. Until
 // it has, the other controllers reject the commands that they cannot assume this one to know.
-func (c *Controller) versionRegistered() bool {
-	return c.State().Instance(c.cfg.ID).GetCommandVersion() == state.CommandVersion
+func (p *clusterService) versionRegistered() bool {
+	return p.State().Instance(p.ID).GetCommandVersion() == state.CommandVersion
 }
 
 // hasUnregisteredVoter reports whether another voter is missing from the local state.
-func (c *Controller) hasUnregisteredVoter() bool {
-	st := c.State()
-	for id := range c.node.Voters() {
-		if id != c.cfg.ID && st.Instance(id) == nil {
+func (p *clusterService) hasUnregisteredVoter() bool {
+	st := p.State()
+	for id := range p.node.Voters() {
+		if id != p.ID && st.Instance(id) == nil {
 			return true
 		}
 	}
@@ -81,15 +81,15 @@ func commandLevel(voters map[string]string, self string, st *state.State) (level
 // broker would, for example, ignore privileges or read partly expired history.
 func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 	if asksLenience(cmd) {
-		if err := c.allKnowLenience(); err != nil {
+		if err := c.tables.allKnowLenience(); err != nil {
 			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 		}
 	}
-	if err := c.mayAudit(cmd); err != nil {
+	if err := c.auditLog.mayAudit(cmd); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	if state.Restricts(cmd) {
-		if err := c.allKnow("privileges and would expose all data to every user", knowsPrivileges); err != nil {
+		if err := c.cluster.allKnow("privileges and would expose all data to every user", knowsPrivileges); err != nil {
 			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 		}
 	}
@@ -97,7 +97,7 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 	if !forgets && cmd.GetArchiveCommits() == nil {
 		return nil
 	}
-	if err := c.allKnowHorizons(); err != nil {
+	if err := c.liveness.allKnowHorizons(); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	return nil
@@ -105,9 +105,9 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 
 // allKnowHorizons returns an error that names a live broker or server without support for history
 // retention.
-func (c *Controller) allKnowHorizons() error {
-	for in := range c.State().Instances() {
-		if !api.KnowsHorizons(in) && c.leases.silent(in.Id) <= c.cfg.Lease {
+func (t *livenessService) allKnowHorizons() error {
+	for in := range t.Cluster.State().Instances() {
+		if !api.KnowsHorizons(in) && t.leases.silent(in.Id) <= t.Lease {
 			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
 		}
 	}
@@ -117,8 +117,8 @@ func (c *Controller) allKnowHorizons() error {
 // allKnow returns a 503 error unless knows is true for every broker, server and minion. Offline
 // instances count, because they would return with the same version; instances that never started do
 // not. Controllers are covered by command versions.
-func (c *Controller) allKnow(what string, knows func(*pb.Instance) bool) error {
-	for in := range c.State().Instances() {
+func (p *clusterService) allKnow(what string, knows func(*pb.Instance) bool) error {
+	for in := range p.State().Instances() {
 		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !neverStarted(in) && !knows(in) {
 			return api.Errorf(http.StatusServiceUnavailable, "%s does not support %s: upgrade or remove it and retry", strings.TrimSpace(in.Id+" "+in.Build), what)
 		}
@@ -139,6 +139,6 @@ func knowsPrivileges(in *pb.Instance) bool {
 }
 
 // votersVersion returns the highest command version that all voters support, and the voters at it.
-func (c *Controller) votersVersion(st *state.State) (uint32, []string) {
-	return commandLevel(c.node.Voters(), c.cfg.ID, st)
+func (p *clusterService) votersVersion(st *state.State) (uint32, []string) {
+	return commandLevel(p.node.Voters(), p.ID, st)
 }

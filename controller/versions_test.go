@@ -41,11 +41,11 @@ func testRefusesWhatVotersDoNotKnow(t *testing.T) {
 	n := one(t, nil)
 	index := n.State().Index
 	cmd := &pb.Command{Version: state.CommandVersion + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}
-	res, err := n.applyHere(t.Context(), cmd)
+	res, err := n.cluster.applyHere(t.Context(), cmd)
 	if err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "upgrade "+n.Controller.cfg.ID) {
 		t.Errorf("answer %+v, %v", res, err)
 	}
-	if n.State().Setting("a") != "" || n.State().Index != index || n.node.Halted() != nil {
+	if n.State().Setting("a") != "" || n.State().Index != index || n.cluster.node.Halted() != nil {
 		t.Error("the command reached the log")
 	}
 	eventually(t, "registered with the version of its commands", func() bool {

@@ -21,7 +21,7 @@ import (
 
 // viewSources returns the transitive source tables of materialized views, by the ID of the table
 // that stores the view.
-func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
+func (mon *encryptionService) viewSources(st *state.State) map[uint32][]*pb.Table {
 	out := map[uint32][]*pb.Table{}
 	for o := range st.Objects() {
 		var def struct{ Store uint32 }
@@ -34,7 +34,7 @@ func (c *Controller) viewSources(st *state.State) map[uint32][]*pb.Table {
 			continue
 		}
 		if def := loadsFiles(tab); def != nil && viewQuery(def.Config) != "" {
-			out[tab.Id] = sourcesOfQuery(c.cfg.TableNames, st, tab, viewQuery(def.Config))
+			out[tab.Id] = sourcesOfQuery(mon.TableNames, st, tab, viewQuery(def.Config))
 		}
 	}
 	return out
@@ -112,18 +112,18 @@ func keyGiver(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.T
 }
 
 // followSources calls inheritKey for each unlocked view.
-func (c *Controller) followSources(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
+func (mon *encryptionService) followSources(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(views)) {
-		if view := c.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
-			err = errors.Join(err, c.inheritKey(ctx, view, views[id]))
+		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
+			err = errors.Join(err, mon.inheritKey(ctx, view, views[id]))
 		}
 	}
 	return err
 }
 
 // inheritKey sets a view's encryption key from its source tables.
-func (c *Controller) inheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
-	giver := keyGiver(c.State(), view, sources)
+func (mon *encryptionService) inheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
+	giver := keyGiver(mon.Cluster.State(), view, sources)
 	if giver == view {
 		return nil
 	}
@@ -132,7 +132,7 @@ func (c *Controller) inheritKey(ctx context.Context, view *pb.Table, sources []*
 		err = json.Unmarshal(giver.ConfigJson, &config)
 	}
 	if err == nil {
-		err = c.changeKey(ctx, view, config.EncryptionConfig, "the tables of the view")
+		err = mon.Tables.changeKey(ctx, view, config.EncryptionConfig, "the tables of the view")
 	}
 	if err != nil {
 		return fmt.Errorf("could not encrypt view %q with the key of its source tables: %w", view.Name, err)

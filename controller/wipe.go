@@ -29,11 +29,11 @@ type wipeProgress struct {
 	Waiting []string `json:"waitingFor"`
 }
 
-func (c *Controller) postWipe(r *http.Request) (any, error) {
-	if err := c.allKnowErasure("wipes"); err != nil {
+func (h *taskapiService) postWipe(r *http.Request) (any, error) {
+	if err := h.Cluster.allKnowErasure("wipes"); err != nil {
 		return nil, err
 	}
-	job, err := c.beginJob(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: requester(r)})
+	job, err := h.Jobs.beginJob(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: requester(r)})
 	if err != nil {
 		return nil, err
 	}
@@ -41,17 +41,17 @@ func (c *Controller) postWipe(r *http.Request) (any, error) {
 }
 
 // allKnowErasure returns a 503 error unless all instances support state.WithErasure.
-func (c *Controller) allKnowErasure(what string) error {
-	if level, behind := c.votersVersion(c.State()); level < state.WithErasure {
+func (p *clusterService) allKnowErasure(what string) error {
+	if level, behind := p.votersVersion(p.State()); level < state.WithErasure {
 		return api.Errorf(http.StatusServiceUnavailable, "some controllers do not support %s: upgrade %s and retry", what, strings.Join(behind, ", "))
 	}
-	return c.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
+	return p.allKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
 }
 
 // wipeStep is the step of a wipe.
-func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (c *gcService) wipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var all []string
-	for _, m := range c.node.Members() {
+	for _, m := range c.Cluster.node.Members() {
 		all = append(all, m.ID)
 	}
 	for in := range st.Instances() {
@@ -59,15 +59,15 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 			all = append(all, in.Id)
 		}
 	}
-	observed, next := c.observed(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
+	observed, next := c.Liveness.observed(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
 	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].beat.GetWiped() >= job.Number })
 	for _, id := range waiting {
-		if c.leases.silent(id) > wipeSilence {
+		if c.Liveness.leases.silent(id) > wipeSilence {
 			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
 		}
 	}
-	if c.cfg.DeepStore != nil {
-		if next.Total++; c.lastArchiveWipe() < job.Number {
+	if c.DeepStore != nil {
+		if next.Total++; c.Archive.lastArchiveWipe() < job.Number {
 			waiting = append(waiting, "the state in the deep store")
 		}
 	}
@@ -89,12 +89,12 @@ func (c *Controller) wipeStep(ctx context.Context, st *state.State, job *pb.Job)
 
 // finishWipe sets the outcome of a wipe that every instance has completed. The wipe fails if the deep
 // store has another cluster's state, because purges have then kept the files that it refers to.
-func (c *Controller) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
+func (c *gcService) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
 	next.Status = pb.JobStatus_JOB_DONE
-	if c.cfg.DeepStore == nil {
+	if c.DeepStore == nil {
 		return nil
 	}
-	others, err := archive.OtherClusters(ctx, c.cfg.DeepStore, st.ClusterID)
+	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
 	if err != nil {
 		return fmt.Errorf("could not list the clusters in the deep store: %w", err)
 	}
@@ -129,26 +129,26 @@ func erases(st *state.State) bool {
 
 // keepWiped wipes the local Raft log for each wipe job, until shutdown. It waits one period between
 // sealing and deleting, so that followers can fetch the entries.
-func (c *Controller) keepWiped() {
+func (c *gcService) keepWiped() {
 	var sealed struct{ job, index uint64 }
-	for c.sleep(c.ctx, jobPeriod) {
+	for c.Cluster.sleep(c.Ctx, jobPeriod) {
 		var err error
-		switch job := api.WantedWipe(c.State().Jobs()).GetNumber(); {
+		switch job := api.WantedWipe(c.Cluster.State().Jobs()).GetNumber(); {
 		case job <= c.wipedLog.Load():
 		case job > sealed.job:
-			if sealed.index, err = c.node.Seal(); err == nil {
+			if sealed.index, err = c.Cluster.node.Seal(); err == nil {
 				sealed.job = job
 			}
 		default:
-			if err = c.node.Wipe(sealed.index); err == nil {
+			if err = c.Cluster.node.Wipe(sealed.index); err == nil {
 				c.wipedLog.Store(sealed.job)
 			}
 		}
-		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.ctx.Err() == nil {
-			c.log.Warn("could not wipe the log; retrying", "err", err)
+		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.Ctx.Err() == nil {
+			c.Log.Warn("could not wipe the log; retrying", "err", err)
 		}
 	}
 }
 
 // lastLogWipe returns the number of the last wipe job that the local log has completed.
-func (c *Controller) lastLogWipe() uint64 { return c.wipedLog.Load() }
+func (c *gcService) lastLogWipe() uint64 { return c.wipedLog.Load() }

@@ -35,7 +35,7 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 		n := one(t, func(c *Config) { c.DeepStore = deep })
 		wipe := func(want pb.JobStatus, wantError string) {
 			t.Helper()
-			begun, err := n.beginJob(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
+			begun, err := n.jobs.beginJob(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
 			if err != nil {
 				t.Fatal(err)
 			}

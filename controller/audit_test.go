@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -17,7 +18,7 @@ import (
 // trail returns the retained audit entries after verifying their hash chain.
 func (n *testNode) trail(t *testing.T, change ...func(*http.Request)) (out []*audit.Line) {
 	t.Helper()
-	status, text := n.call(t, "GET", auditEntriesPath, "", change...)
+	status, text := n.call(t, "GET", httpapi.AuditEntriesPath, "", change...)
 	if status != http.StatusOK {
 		t.Fatal(status, text)
 	}
@@ -60,7 +61,7 @@ func testAuditOfCalls(t *testing.T) {
 	n.call(t, "POST", "/users", `{"username":"ann","password":"hunter2 of ann","role":"USER"}`, root)
 	n.call(t, "DELETE", "/tables/none", "", root) // this kind is not audited
 	n.call(t, "DELETE", "/tables/none", "", ann)
-	n.call(t, "GET", auditEntriesPath, "", ann)
+	n.call(t, "GET", httpapi.AuditEntriesPath, "", ann)
 	n.call(t, "GET", "/tables", "", as("ann", "hunter2"))
 	n.call(t, "DELETE", "/cluster/configs/alluvium.audit.events", "", root)
 	n.call(t, "DELETE", "/users/ann", "", root)
@@ -104,7 +105,7 @@ func testAuditInTheDeepStore(t *testing.T) {
 		n.call(t, "POST", "/cluster/configs", `{"alluvium.audit.retention": "2d"}`)
 	}
 	before := n.trail(t)
-	if err := n.auditLog.archiveAudit(t.Context(), 1); err != nil {
+	if err := n.auditLog.ArchiveAudit(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	keys := objects()
@@ -112,7 +113,7 @@ func testAuditInTheDeepStore(t *testing.T) {
 		t.Fatalf("%d entries became %d in %d objects", len(before), len(after), len(keys))
 	}
 
-	_, lines, err := n.auditLog.auditLines(t.Context(), 2)
+	_, lines, err := n.auditLog.AuditLines(t.Context(), 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,14 +121,14 @@ func testAuditInTheDeepStore(t *testing.T) {
 	if err := deep.Put(t.Context(), keys[1], bytes.NewReader(forged), int64(len(forged))); err != nil {
 		t.Fatal(err)
 	}
-	if status, text := n.call(t, "GET", auditEntriesPath, ""); status == http.StatusOK || !strings.Contains(text, "entries 2 to 2 do not match the hash") {
+	if status, text := n.call(t, "GET", httpapi.AuditEntriesPath, ""); status == http.StatusOK || !strings.Contains(text, "entries 2 to 2 do not match the hash") {
 		t.Errorf("after %s was forged: %d %s", lines[0], status, text)
 	}
 
-	if err := n.auditLog.expireAudit(t.Context(), time.Now().Add(47*time.Hour)); err != nil || len(objects()) != len(keys) {
+	if err := n.auditLog.ExpireAudit(t.Context(), time.Now().Add(47*time.Hour)); err != nil || len(objects()) != len(keys) {
 		t.Fatalf("%d of %d objects are left: %v", len(objects()), len(keys), err)
 	}
-	if err := n.auditLog.expireAudit(t.Context(), time.Now().Add(49*time.Hour)); err != nil || len(objects()) != 0 {
+	if err := n.auditLog.ExpireAudit(t.Context(), time.Now().Add(49*time.Hour)); err != nil || len(objects()) != 0 {
 		t.Fatalf("%v are left: %v", objects(), err)
 	}
 	left := n.trail(t)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -36,7 +37,7 @@ func newFakeBroker(t *testing.T, n *testNode, id string, tags ...string) *fakeBr
 		io.WriteString(w, id)
 	}))
 	t.Cleanup(b.Close)
-	host, port := splitAddr(b.Listener.Addr().String())
+	host, port := lookup.SplitAddr(b.Listener.Addr().String())
 	register(t, n, &pb.Instance{Id: id, Role: pb.Role_ROLE_BROKER, Host: host, Port: port, HttpAddr: b.Listener.Addr().String(), Tags: tags})
 	return b
 }
@@ -176,7 +177,7 @@ func testBrokerTenants(t *testing.T) {
 
 	// Brokers of the same tenant share quotas.
 	register(t, n, &pb.Instance{Id: "Broker_c", Role: pb.Role_ROLE_BROKER, Tags: []string{"c"}})
-	if a, c := n.liveness.brokersFor("Broker_a"), n.liveness.brokersFor("Broker_c"); a != 2 || c != 1 {
+	if a, c := n.liveness.BrokersFor("Broker_a"), n.liveness.BrokersFor("Broker_c"); a != 2 || c != 1 {
 		t.Errorf("%d and %d brokers share quotas", a, c)
 	}
 	// Clients are not sent to a broker that is about to stop.

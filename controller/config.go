@@ -13,7 +13,10 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/audit/sink"
 	"github.com/alluviumdb/alluvium/internal/certs"
 	"github.com/alluviumdb/alluvium/internal/keyring"
@@ -131,17 +134,17 @@ type Config struct {
 	ReadsOnly func(sql string) bool
 	// BuildFile builds segments from files. It returns their names and warnings about unused
 	// columns. If it is nil, file loads are rejected.
-	BuildFile func(ctx context.Context, l *FileLoad) (names, unused []string, err error)
+	BuildFile func(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error)
 	// FindPartitions returns the partitions of a segment's values by column ID. If it is nil,
 	// loaded segments get no partition pruning.
 	FindPartitions func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
 	// OpenFile opens a URI from a request. If it is nil, such requests are rejected.
 	OpenFile func(ctx context.Context, uri string) (io.ReadCloser, error)
 	// FindFiles lists the files that a table's config names; nil means that none are loaded.
-	FindFiles func(ctx context.Context, s schema.BatchSource) ([]BatchFile, error)
+	FindFiles func(ctx context.Context, s schema.BatchSource) ([]loads.BatchFile, error)
 	// Suggest infers a table definition from a local file or an s3:// URI. If stream is set, the
 	// file holds sample records and the table consumes that stream. It may be nil.
-	Suggest    func(ctx context.Context, table, path string, stream map[string]string) (*Suggestion, error)
+	Suggest    func(ctx context.Context, table, path string, stream map[string]string) (*tableapi.Suggestion, error)
 	Logger     *slog.Logger
 	Registerer prometheus.Registerer
 }
@@ -227,7 +230,7 @@ func (c *Config) keepIdentity() error {
 	if c.DataDir == "" || len(c.Peers) > 0 {
 		return nil
 	}
-	id, err := raft.Identity(raftDir(c.DataDir))
+	id, err := raft.Identity(recovery.RaftDir(c.DataDir))
 	if id != "" {
 		c.ID = id
 	}
@@ -281,3 +284,9 @@ func (c *Config) raftDial() func(addr string, timeout time.Duration) (net.Conn, 
 		return c.Dial(ctx, addr)
 	}
 }
+
+// DefaultWholeCommits is the default of Config.WholeCommits.
+const DefaultWholeCommits = 20_000
+
+// tasksPeriod is the default of Config.TasksPeriod.
+const tasksPeriod = 20 * time.Second

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -19,11 +20,30 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/auditlog"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/backups"
 	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/encryption"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/subtasks"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/controller/tasks"
-	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/controller/usage"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/auth"
 	"github.com/alluviumdb/alluvium/internal/crypt"
@@ -43,26 +63,26 @@ type Controller struct {
 	recorder *audit.Recorder
 	handler  http.Handler
 
-	cluster    *clusterService
-	liveness   *livenessService
-	members    *membersService
-	authz      *authzService
-	proxy      *proxyService
-	jobs       *jobsService
-	placement  *placementService
-	advisor    *advisorService
-	reporter   *reporterService
-	usage      *usageService
-	boundaries *boundariesService
-	tables     *tablesService
-	encryption *encryptionService
-	archive    *archiveService
-	backups    *backupsService
-	loads      *loadsService
-	offsets    *offsetsService
-	gc         *gcService
-	subtasks   *subtasksService
-	auditLog   *auditlogService
+	cluster    *proposer.ClusterService
+	liveness   *liveness.LivenessService
+	members    *members.MembersService
+	authz      *authz.AuthzService
+	proxy      *proxy.ProxyService
+	jobs       *jobs.JobsService
+	placement  *placement.PlacementService
+	advisor    *placement.AdvisorService
+	reporter   *status.ReporterService
+	usage      *usage.UsageService
+	boundaries *timeboundary.BoundariesService
+	tables     *tables.TablesService
+	encryption *encryption.EncryptionService
+	archive    *recovery.ArchiveService
+	backups    *backups.BackupsService
+	loads      *loads.LoadsService
+	offsets    *offsets.OffsetsService
+	gc         *gc.GcService
+	subtasks   *subtasks.SubtasksService
+	auditLog   *auditlog.AuditlogService
 
 	wake         chan struct{} // requests an immediate placement pass
 	finalArchive sync.Once
@@ -82,7 +102,7 @@ func New(cfg Config) (*Controller, error) {
 	if err := cfg.keepIdentity(); err != nil {
 		return nil, err
 	}
-	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && (cfg.DataDir == "" || !raft.HasState(raftDir(cfg.DataDir))) {
+	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && (cfg.DataDir == "" || !raft.HasState(recovery.RaftDir(cfg.DataDir))) {
 		return nil, ErrNoPassword
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -93,24 +113,17 @@ func New(cfg Config) (*Controller, error) {
 	c.wireServices()
 	c.registerMetrics()
 	for _, kind := range []string{balance.KindRebalance, balance.KindDrain} {
-		c.jobs.registerStep(kind, c.placement.moveSegments)
+		c.jobs.RegisterStep(kind, c.placement.MoveSegments)
 	}
-	c.jobs.registerStep(balance.KindTenant, c.placement.tenantStep)
+	c.jobs.RegisterStep(balance.KindTenant, c.placement.TenantStep)
 	for _, kind := range tasks.Names() {
-		c.jobs.registerStep(kind, c.subtasks.taskStep)
+		c.jobs.RegisterStep(kind, c.subtasks.TaskStep)
 	}
-	c.jobs.registerStep(kindPurge, c.gc.purgeStep)
-	c.jobs.registerStep(api.JobWipe, c.gc.wipeStep)
-	c.jobs.registerStep(schema.TaskRetention, c.gc.retentionStep)
+	c.jobs.RegisterStep(gc.KindPurge, c.gc.PurgeStep)
+	c.jobs.RegisterStep(api.JobWipe, c.gc.WipeStep)
+	c.jobs.RegisterStep(schema.TaskRetention, c.gc.RetentionStep)
 	c.handler = c.newHandler()
 	return c, nil
-}
-
-func raftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
-
-// Recover repairs the damaged log of a single-voter cluster. See raft.Recover.
-func Recover(dataDir string, box *crypt.Box, log *slog.Logger) (*raft.Recovery, error) {
-	return raft.Recover(raftDir(dataDir), box, log)
 }
 
 // Start opens the Raft log and starts the background loops. It does not wait for readiness; see
@@ -132,7 +145,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	}
 	dir := ""
 	if c.cfg.DataDir != "" {
-		dir = raftDir(c.cfg.DataDir)
+		dir = recovery.RaftDir(c.cfg.DataDir)
 	}
 	node, err := raft.Open(raft.Config{
 		ID: c.cfg.ID, Dir: dir, Box: box, Listener: l, Advertise: c.cfg.AdvertiseRaft, Peers: c.cfg.Peers,
@@ -142,13 +155,13 @@ func (c *Controller) Start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.cluster.node = node
-	c.wg.Go(c.members.introduce)
+	c.cluster.Node = node
+	c.wg.Go(c.members.Introduce)
 	c.metrics.attach(node)
 	c.wg.Go(c.leadership)
 	c.wg.Go(c.reportSelf)
-	c.wg.Go(c.reporter.keepSums)
-	c.wg.Go(c.gc.keepWiped)
+	c.wg.Go(c.reporter.KeepSums)
+	c.wg.Go(c.gc.KeepWiped)
 	c.recorder.Start()
 	return nil
 }
@@ -159,68 +172,60 @@ func (c *Controller) Close() error {
 	c.cancel()
 	c.wg.Wait()
 	var err error
-	if c.cluster.node != nil {
-		c.finalArchive.Do(c.archive.archiveOnClose)
-		err = c.cluster.node.Close()
+	if c.cluster.Node != nil {
+		c.finalArchive.Do(c.archive.ArchiveOnClose)
+		err = c.cluster.Node.Close()
 	}
-	c.proxy.brokers.CloseIdleConnections()
-	return errors.Join(err, c.cluster.peers.close())
+	c.proxy.Brokers.CloseIdleConnections()
+	return errors.Join(err, c.cluster.Peers.Close())
 }
 
 // Handler serves the admin HTTP API and the UI.
 func (c *Controller) Handler() http.Handler { return c.handler }
 
-// State returns the latest state that this controller knows. It is immutable.
-func (p *clusterService) State() *state.State {
-	if p.node == nil {
-		return state.New()
-	}
-	return p.node.State()
-}
-
 // Health returns the state of the controller's components. The controller is ready when the
 // cluster has a leader, has been bootstrapped, and knows this controller's command version.
 func (c *Controller) Health() (components map[string]string, ready bool) {
 	h := map[string]string{"raft": "ok", "cluster": "ok"}
-	if c.cluster.node == nil || c.cluster.node.Leader() == "" {
+	if c.cluster.Node == nil || c.cluster.Node.Leader() == "" {
 		h["raft"] = "no leader"
-		if why := c.members.leaderlessReason(); why != nil {
+		if why := c.members.LeaderlessReason(); why != nil {
 			h["raft"] += ": " + *why
 		}
-	} else if err := c.cluster.node.Halted(); err != nil {
+	} else if err := c.cluster.Node.Halted(); err != nil {
 		h["raft"] = err.Error()
-	} else if c.cluster.node.Refilling() {
+	} else if c.cluster.Node.Refilling() {
 		h["raft"] = "this controller has no Raft log and is replicating it from its peers"
 	}
 	if err := c.diskError(); err != nil {
 		h["disk"] = err.Error()
 	}
-	if !c.cluster.synced() {
+	if !c.cluster.Synced() {
 		h["cluster"] = "not initialized, or still replaying the log"
-	} else if !c.cluster.versionRegistered() {
+	} else if !c.cluster.VersionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}
-	if problem := c.archive.archiveProblem(); problem != "" && c.cluster.leads() {
+	if problem := c.archive.ArchiveProblem(); problem != "" && c.cluster.Leads() {
 		h["state archive"] = problem
 	}
-	c.auditLog.auditHealth(h)
-	if text := c.gc.retentionHealth(); text != "ok" {
+	c.auditLog.AuditHealth(h)
+	if text := c.gc.RetentionHealth(); text != "ok" {
 		h["retention"] = text
 	}
-	c.encryption.keyHealth(h)
+	c.encryption.KeyHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
-	var observed map[string]observation // leader only; a health check must not wait for an RPC
-	if c.cluster.leads() {
-		observed = c.liveness.observed(c.ctx)
+	var observed map[string]liveness.Observation // leader only; a health check must not wait for an RPC
+	if c.cluster.Leads() {
+		observed = c.liveness.Observed(c.ctx)
 	}
 	for id, o := range observed {
-		if s := o.silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
+		if s := o.Silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
 			h["instance "+id] = s
 		}
 	}
-	st, faults := c.State(), streamFaultsOf(observed)
+	st, faults := c.State(), status.StreamFaultsOf(observed)
 	for tab := range st.Tables() {
-		if s := c.reporter.problemOf(st, tab, faults); s != "" {
+		if s := c.reporter.ProblemOf(st, tab, faults); s != "" {
 			h["table "+tab.Name] = strings.TrimPrefix(s, "table "+tab.Name+" ")
 		}
 	}
@@ -234,28 +239,10 @@ func (c *Controller) diskError() error {
 			return err
 		}
 	}
-	if c.cluster.node == nil {
+	if c.cluster.Node == nil {
 		return nil
 	}
-	return c.cluster.node.DiskError()
-}
-
-// synced reports whether the local state has caught up with the cluster at least once since
-// startup, and can therefore serve reads.
-func (p *clusterService) synced() bool {
-	if p.node != nil && p.node.Halted() != nil && len(p.node.Voters()) > 1 {
-		return false // other controllers have a newer state
-	}
-	if p.caughtUp.Load() {
-		return true
-	}
-	if p.node == nil || p.node.IsLeader() || p.node.Leader() == "" || p.State().ClusterID == "" {
-		return false // a leader sets caughtUp when it takes over
-	}
-	if s := p.node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
-		p.caughtUp.Store(true)
-	}
-	return p.caughtUp.Load()
+	return c.cluster.Node.DiskError()
 }
 
 // WaitReady waits until the controller is ready or ctx ends.
@@ -282,28 +269,55 @@ func (c *Controller) self() *pb.Instance {
 		Processor: simd.Processor(), Kernels: simd.Summary(),
 		CommandVersion: state.CommandVersion, ClusterKey: c.cfg.Keys.ClusterKey(),
 	}
-	in.Host, in.Port = splitAddr(c.cfg.AdvertiseHTTP)
+	in.Host, in.Port = lookup.SplitAddr(c.cfg.AdvertiseHTTP)
 	return in
-}
-
-// Account implements auth.Accounts.
-func (az *authzService) Account(user string) (auth.Account, bool) {
-	return access.Account(az.Cluster.State().User(user), time.Now())
-}
-
-// open reports whether loopback requests need no password.
-func (az *authzService) open() bool {
-	return az.Demo && az.Cluster.synced() && !hasUsers(az.Cluster.State())
-}
-
-func hasUsers(st *state.State) bool {
-	for u := range st.Users() {
-		if access.Closes(u) {
-			return true
-		}
-	}
-	return false
 }
 
 // Gate returns the authenticator of the HTTP API.
 func (c *Controller) Gate() *auth.Gate { return c.gate }
+
+// EnsureTable creates a table and its schema from Pinot JSON documents, unless a table of that name
+// and type exists.
+func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []byte) (created bool, err error) {
+	if err := c.WaitReady(ctx); err != nil {
+		return false, err
+	}
+	d, err := c.tables.ReadTable(tableJSON, schemaJSON)
+	if err != nil {
+		return false, err
+	}
+	if c.State().TableOfType(d.Name, string(d.Typ)) != nil {
+		return false, nil
+	}
+	_, err = c.tables.CreateTable(ctx, d, true)
+	if errors.Is(err, api.ErrConflict) && c.State().TableOfType(d.Name, string(d.Typ)) != nil {
+		return false, nil
+	}
+	return err == nil, err
+}
+
+// uploadDir returns the directory for temporary files.
+func (c *Controller) uploadDir() string {
+	if c.cfg.DataDir == "" {
+		return os.TempDir()
+	}
+	return filepath.Join(c.cfg.DataDir, "uploads")
+}
+
+// clearUploads removes what a killed controller left behind.
+func (c *Controller) clearUploads() error {
+	if c.cfg.DataDir == "" {
+		return nil
+	}
+	if err := os.RemoveAll(c.uploadDir()); err != nil {
+		return err
+	}
+	return os.MkdirAll(c.uploadDir(), 0o700)
+}
+
+// witness audits an authentication attempt. Without a leader it queues the entry instead of
+// blocking, so that operators can log in to diagnose the outage.
+func (c *Controller) witness(a auth.Attempt) error {
+	_ = c.recorder.Attempt(a, c.cluster.Node != nil && c.cluster.Node.Leader() != "")
+	return nil
+}

@@ -106,7 +106,7 @@ func testRestart(t *testing.T) {
 	register(t, n, serverInstance("Server_a_1", 1))
 	propose(t, n, tab.Id, 0)
 	seg, id := consuming(n, tab.Id, 0), n.State().ClusterID
-	if err := n.cluster.node.Snapshot(); err != nil {
+	if err := n.cluster.Node.Snapshot(); err != nil {
 		t.Fatal(err)
 	}
 	propose(t, n, tab.Id, 1)

@@ -20,7 +20,7 @@ func testWatchBeginsWithThePresent(t *testing.T) {
 	n := one(t, func(c *Config) { c.DataDir = dir })
 	for i := range 200 {
 		cmd := &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "alluvium.test", Value: fmt.Sprint(i)}}}
-		if _, err := n.cluster.propose(context.Background(), cmd); err != nil {
+		if _, err := n.cluster.Propose(context.Background(), cmd); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -37,7 +37,7 @@ func testForgetSilent(t *testing.T) {
 			t.Helper()
 			pass(d)
 			beat(t, n, "heard")
-			if err := n.liveness.forgetSilent(t.Context()); err != nil {
+			if err := n.liveness.ForgetSilent(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			for id, want := range map[string]bool{"holds": true, "tagged": true, "heard": true, n.Controller.cfg.ID: true, "gone": !gone} {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -34,7 +35,7 @@ func testFoundedWithoutPasswords(t *testing.T) {
 	for name, st := range map[string]*state.State{"exported": imported, "sealed": old.WithSecrets(seal)} {
 		t.Logf("founding from the %s state", name)
 		dir := t.TempDir()
-		f, err := Found(t.Context(), dir, st, deep, nil)
+		f, err := recovery.Found(t.Context(), dir, st, deep, nil)
 		if err != nil || len(f.Users) != 1 {
 			t.Fatalf("%+v, %v: want that admin needs a new password", f, err)
 		}

@@ -3,27 +3,15 @@ package controller
 import (
 	"context"
 	"net/http"
-	"time"
 
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/metadata"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 )
-
-// forwardedKey is the gRPC metadata key that prevents forwarding loops between controllers.
-const forwardedKey = "alluvium-forwarded"
-
-func forwarded(ctx context.Context) context.Context {
-	return metadata.AppendToOutgoingContext(ctx, forwardedKey, "1")
-}
-
-func wasForwarded(ctx context.Context) bool {
-	md, _ := metadata.FromIncomingContext(ctx)
-	return len(md.Get(forwardedKey)) > 0
-}
 
 // RegisterGRPC adds the controller's service to a gRPC server, which must have
 // been made with api.ServerOptions.
@@ -45,8 +33,8 @@ func (g *grpcService) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.
 
 // Heartbeat implements pb.ControllerServer.
 func (g *grpcService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	if wasForwarded(ctx) && !g.c.cluster.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
 	}
 	res, err := g.c.Heartbeat(ctx, r)
 	return res, api.ToStatus(err)
@@ -137,18 +125,18 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.cluster.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
 	}
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
-	res, err := g.c.cluster.applyHere(ctx, cmd)
-	if err != nil && tryAgain(err) {
+	res, err := g.c.cluster.ApplyHere(ctx, cmd)
+	if err != nil && proposer.TryAgain(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
-	g.c.cluster.node.Spread(res.GetIndex()) // the forwarding controller waits for this index
+	g.c.cluster.Node.Spread(res.GetIndex()) // the forwarding controller waits for this index
 	return res, api.ToStatus(err)
 }
 
@@ -157,7 +145,7 @@ func (g *grpcService) Join(ctx context.Context, r *pb.JoinRequest) (*pb.JoinResp
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	res, err := g.c.members.join(ctx, r, wasForwarded(ctx))
+	res, err := g.c.members.Join(ctx, r, proposer.WasForwarded(ctx))
 	return res, api.ToStatus(err)
 }
 
@@ -166,11 +154,11 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.cluster.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
 	}
-	res, err := g.c.members.changeControllers(ctx, r)
-	if err != nil && tryAgain(err) {
+	res, err := g.c.members.ChangeControllers(ctx, r)
+	if err != nil && proposer.TryAgain(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return res, api.ToStatus(err)
@@ -178,16 +166,16 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 
 // Status implements pb.ControllerServer.
 func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if wasForwarded(ctx) && !g.c.cluster.leads() {
-		return nil, api.ToStatus(errNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
 	}
 	if r.GetLatest() {
 		index, err := g.c.LatestIndex(ctx)
 		if err != nil {
 			return nil, api.ToStatus(api.Errorf(http.StatusServiceUnavailable, "%v", err))
 		}
-		if wasForwarded(ctx) {
-			g.c.cluster.node.Spread(index)
+		if proposer.WasForwarded(ctx) {
+			g.c.cluster.Node.Spread(index)
 		}
 		return &pb.StatusResponse{Index: index}, nil
 	}
@@ -195,56 +183,44 @@ func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.Stat
 	return res, api.ToStatus(err)
 }
 
-func errNotLeader() error {
-	return api.Errorf(http.StatusServiceUnavailable, "this controller is not the leader")
+// Scale implements pb.ControllerServer.
+func (g *grpcService) Scale(ctx context.Context, r *pb.ScaleRequest) (*pb.ScaleResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, api.ToStatus(err)
+	}
+	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
+	}
+	res, err := g.c.advisor.Scale(ctx)
+	return res, api.ToStatus(err)
 }
 
-func (p *clusterService) leads() bool { return p.node != nil && p.node.IsLeader() }
-
-// Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
-func (t *livenessService) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	if !t.Cluster.leads() {
-		leader, err := t.Cluster.leaderClient()
-		if err != nil {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
-		}
-		res, err := leader.Status(forwarded(ctx), &pb.StatusRequest{})
-		return res, api.FromStatus(err)
-	}
-	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
-		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.leases.leading().Milliseconds()}
-	for id, o := range t.leases.all() {
-		beat := o.beat
-		if beat == nil {
-			beat = &pb.HeartbeatRequest{InstanceId: id}
-		}
-		res.Heartbeats = append(res.Heartbeats, beat)
-		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.age.Milliseconds())
-	}
-	return res, nil
+// ReadUsage implements pb.ControllerServer.
+func (g *grpcService) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
+	res, err := g.c.ReadUsage(ctx, r)
+	return res, api.ToStatus(err)
 }
 
-// observed returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
-// that fails, no instance is alive.
-func (t *livenessService) observed(ctx context.Context) map[string]observation {
-	var out map[string]observation
-	var leading time.Duration
-	lease := t.Lease
-	if t.Cluster.leads() {
-		out, leading = t.leases.all(), t.leases.leading()
-	} else if res, err := t.Status(ctx); err == nil {
-		leading, lease = millis(res.LeadingMillis), millis(res.LeaseMillis)
-		out = make(map[string]observation, len(res.Heartbeats))
-		for i, h := range res.Heartbeats {
-			out[h.InstanceId] = observe(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
-		}
-	} else {
-		out = map[string]observation{}
+// LeaseUnits implements pb.ControllerServer.
+func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
 	}
-	for in := range t.Cluster.State().Instances() {
-		if _, heard := out[in.Id]; !heard {
-			out[in.Id] = observe(nil, false, leading, lease)
-		}
+	res, err := g.c.LeaseUnits(ctx, r)
+	return res, api.ToStatus(err)
+}
+
+// ReportUnit implements pb.ControllerServer.
+func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
+		return nil, api.ToStatus(apierr.ErrNotLeader())
 	}
-	return out
+	res, err := g.c.ReportUnit(ctx, r)
+	return res, api.ToStatus(err)
+}
+
+// ReadAudit implements pb.ControllerServer.
+func (g *grpcService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+	res, err := g.c.ReadAudit(ctx, r)
+	return res, api.ToStatus(err)
 }

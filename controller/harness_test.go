@@ -100,9 +100,9 @@ func (n *testNode) describe() string {
 	st := n.State()
 	health, ready := n.Health()
 	fmt.Fprintf(&b, "%s: ready %t, health %q, leader %q, raft %+v, members %+v", n.Controller.cfg.ID, ready, health,
-		n.cluster.node.Leader(), n.cluster.node.Stats(), n.cluster.node.Members())
+		n.cluster.Node.Leader(), n.cluster.Node.Stats(), n.cluster.Node.Members())
 	for in := range st.Instances() {
-		fmt.Fprintf(&b, "\n  instance %s: tags %v, last heartbeat %v ago", in.Id, in.Tags, n.liveness.leases.silent(in.Id))
+		fmt.Fprintf(&b, "\n  instance %s: tags %v, last heartbeat %v ago", in.Id, in.Tags, n.liveness.Leases.Silent(in.Id))
 	}
 	for seg := range st.Segments() {
 		fmt.Fprintf(&b, "\n  segment %s: %s, %d rows, replicas %v, serving %v, leaving %v",

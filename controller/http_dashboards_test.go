@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/dashboardapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -28,7 +30,7 @@ func testDashboards(t *testing.T) {
 		io.WriteString(w, "rows")
 	}))
 	defer broker.Close()
-	host, port := splitAddr(broker.Listener.Addr().String())
+	host, port := lookup.SplitAddr(broker.Listener.Addr().String())
 	register(t, n, &pb.Instance{Id: "Broker_1", Role: pb.Role_ROLE_BROKER, Host: host, Port: port, HttpAddr: broker.Listener.Addr().String()})
 	as := func(user string) func(*http.Request) {
 		return func(r *http.Request) {
@@ -71,7 +73,7 @@ func testDashboards(t *testing.T) {
 	f("bob", "POST", "/v1/dashboards/sales/panels/0", `{"filters":{"region":"' OR 1=1"}}`, 400, "no option")
 
 	f("ann", "POST", "/v1/dashboards/sales/links", `{"hours":0}`, 400, "hours")
-	var link dashboardLink
+	var link dashboardapi.DashboardLink
 	if err := json.Unmarshal([]byte(f("ann", "POST", "/v1/dashboards/sales/links", `{"hours":1}`, 200, "")), &link); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -34,13 +35,13 @@ func testJobsAreCarriedOut(t *testing.T) {
 		}
 		return next, nil
 	}
-	n.jobs.registerStep("count", count)
-	job, err := n.jobs.beginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
+	n.jobs.RegisterStep("count", count)
+	job, err := n.jobs.BeginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	status := func() string {
-		var info jobInfo
+		var info httpapi.JobInfo
 		n.get(t, "/v1/jobs/"+job.Id, &info)
 		return info.Status
 	}
@@ -57,7 +58,7 @@ func testJobsAreCarriedOut(t *testing.T) {
 	if code, _ := n.call(t, "POST", "/v1/jobs/"+job.Id+"/cancel", ""); code != 409 {
 		t.Errorf("cancelling what is done: %d", code)
 	}
-	var list struct{ Jobs []jobInfo }
+	var list struct{ Jobs []httpapi.JobInfo }
 	n.get(t, "/v1/jobs?kind=count&status=done", &list)
 	if len(list.Jobs) != 1 || list.Jobs[0].Done != 2 {
 		t.Errorf("jobs: %+v", list.Jobs)

@@ -17,6 +17,11 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -42,11 +47,11 @@ func pinotOperations(t *testing.T) (out []pinotOp) {
 // docs/reference/pinot-controller-api.md matches the routes.
 func TestPinotOperations(t *testing.T) {
 	c := &Controller{}
-	routes := map[pinotOp]*route{}
+	routes := map[pinotOp]*httpapi.Route{}
 	list := c.routes()
 	for i := range list {
-		path := pathParam.ReplaceAllString(list[i].path, "{}")
-		routes[pinotOp{list[i].method, path}] = &list[i]
+		path := httpapi.PathParam.ReplaceAllString(list[i].Path, "{}")
+		routes[pinotOp{list[i].Method, path}] = &list[i]
 	}
 	var doc bytes.Buffer
 	doc.WriteString(pinotIntro)
@@ -56,13 +61,13 @@ func TestPinotOperations(t *testing.T) {
 			t.Errorf("%s %s is neither served nor refused with a sentence", op.method, op.path)
 			continue
 		}
-		if rt.lacks == "" {
-			fmt.Fprintf(&doc, "| `%s %s` | %s |\n", rt.method, rt.path, rt.summary)
+		if rt.Lacks == "" {
+			fmt.Fprintf(&doc, "| `%s %s` | %s |\n", rt.Method, rt.Path, rt.Summary)
 		}
 	}
 	doc.WriteString("\n## Unsupported operations (HTTP 501)\n\n| Operations | Alternative |\n|---|---|\n")
-	for _, l := range lacking {
-		fmt.Fprintf(&doc, "| `%s` | %s |\n", strings.Join(l.ops, "`, `"), l.why)
+	for _, l := range httpapi.Lacking {
+		fmt.Fprintf(&doc, "| `%s` | %s |\n", strings.Join(l.Ops, "`, `"), l.Why)
 	}
 	const path = "../docs/reference/pinot-controller-api.md"
 	if *rewrite {
@@ -182,7 +187,7 @@ func testPinotTables(t *testing.T) {
 		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=x", "", 404, "no segment"},
 		{"DELETE", "/deleteSegmentsFromSequenceNum/events?segments=" + sealed.Name, "", 503, "could not get the stream's offsets"},
 	})
-	layout := layoutsOf(n.State().TableByName("events"))(sealed.SchemaVersion)
+	layout := lookup.LayoutsOf(n.State().TableByName("events"))(sealed.SchemaVersion)
 	if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: "Server_a_1", Segments: []*pb.SegmentReport{
 		{Name: sealed.Name, State: "ONLINE", Rows: 10, Layout: layout}}}); err != nil {
 		t.Fatal(err)
@@ -199,7 +204,7 @@ func testPinotCluster(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	parts := `{"instancePartitionsName":"DefaultTenant_CONSUMING","partitionToInstancesMap":{"0_0":["Server_a_1"]}}`
 	n.ask(t, []asked{
-		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.cluster.leader() + `","tableNames":["events_REALTIME"]}`},
+		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.cluster.Leader() + `","tableNames":["events_REALTIME"]}`},
 		{"GET", "/leader/tables/cat", "", 404, "cat"},
 		{"GET", "/invalidconfigs", "", 200, "{}"},
 		{"GET", "/schemas/fieldSpec", "", 200, `"LONG":{"storedType":"LONG","size":8,"numeric":true}`},
@@ -264,20 +269,6 @@ func testZooKeeperView(t *testing.T) {
 	})
 }
 
-// A znode can disappear between listing and opening.
-func TestNodesThatGo(t *testing.T) {
-	n := &zkNode{list: func() []string { return []string{"a", "gone"} }, open: func(name string) *zkNode {
-		return map[string]*zkNode{"a": {}}[name]
-	}}
-	var got []string
-	for name, child := range n.children {
-		got = append(got, name, child.read().ID)
-	}
-	if !slices.Equal(got, []string{"a", "a"}) {
-		t.Errorf("below are %q", got)
-	}
-}
-
 // TestSegmentFiles uploads a single segment and downloads it.
 func TestSegmentFiles(t *testing.T) { testutil.VirtualTime(t, testSegmentFiles) }
 
@@ -309,7 +300,7 @@ func testSegmentFiles(t *testing.T) {
 	if status, body := l.call(t, "GET", "/segments/events/a", ""); status != 200 || body != string(file) {
 		t.Errorf("loaded down: %d, %d bytes of %d", status, len(body), len(file))
 	}
-	var meta tableMetadata
+	var meta segmentapi.TableMetadata
 	_, body := l.call(t, "GET", "/tables/events/metadata?columns=user", "")
 	if err := json.Unmarshal([]byte(body), &meta); err != nil || meta.Cardinality["user"] != 1 {
 		t.Errorf("metadata %s", body)
@@ -329,7 +320,7 @@ func testReplaceSegments(t *testing.T) {
 	l.serve("ONLINE", "a", "b")
 	upload("a", 200, "segment: a")
 	status, body := l.call(t, "POST", segments+"/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["b"]}`)
-	var entry replaceEntry
+	var entry loadapi.ReplaceEntry
 	if err := json.Unmarshal([]byte(body), &entry); err != nil || status != 200 {
 		t.Fatalf("%d %s", status, body)
 	}
@@ -362,7 +353,7 @@ func TestIngestFile(t *testing.T) { testutil.VirtualTime(t, testIngestFile) }
 func testIngestFile(t *testing.T) {
 	l := newLoader(t)
 	l.serve("ONLINE", "a")
-	var got FileLoad
+	var got loads.FileLoad
 	form := "--x\r\nContent-Disposition: form-data; name=\"file\"; filename=\"rows.csv\"\r\n\r\na|b\n1|2\n\r\n--x--\r\n"
 	f := func(query string, status int, want string) {
 		t.Helper()
@@ -373,7 +364,7 @@ func testIngestFile(t *testing.T) {
 		}
 	}
 	f("", 422, "alluvium ingest")
-	l.loads.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
+	l.loads.BuildFile = func(ctx context.Context, load *loads.FileLoad) (names, unused []string, err error) {
 		raw, err := os.ReadFile(load.Path)
 		if err != nil || string(raw) != "a|b\n1|2\n" {
 			return nil, nil, fmt.Errorf("read %q, %v", raw, err)
@@ -397,8 +388,8 @@ func testIngestFile(t *testing.T) {
 		{"POST", "/ingestFromURI?tableNameWithType=events_OFFLINE&sourceURIStr=file:///etc/passwd", "", 400, "s3://"},
 		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, `OFFLINE table \"none\" does not exist`},
 	})
-	l.loads.BuildFile = func(context.Context, *FileLoad) (names, unused []string, err error) {
-		return nil, nil, l.tables.deleteTable(t.Context(), "events", "OFFLINE")
+	l.loads.BuildFile = func(context.Context, *loads.FileLoad) (names, unused []string, err error) {
+		return nil, nil, l.tables.DeleteTable(t.Context(), "events", "OFFLINE")
 	}
 	form = strings.ReplaceAll(form, "1|2", "3|4")
 	f("", 409, "its table was deleted")

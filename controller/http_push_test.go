@@ -18,6 +18,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -61,9 +63,9 @@ func newPusher(t *testing.T) *pusher {
 		}
 		return io.NopCloser(strings.NewReader(p.at[uri])), nil
 	}
-	p.loads.BuildFile = func(ctx context.Context, load *FileLoad) (names, unused []string, err error) {
+	p.loads.BuildFile = func(ctx context.Context, load *loads.FileLoad) (names, unused []string, err error) {
 		archive, _ := os.ReadFile(load.Files[0].Path)
-		text, _ := archived(bytes.NewReader(archive), "rows")
+		text, _ := loads.Archived(bytes.NewReader(archive), "rows")
 		rows, err := strconv.Atoi(string(text))
 		if err != nil {
 			return nil, nil, err
@@ -138,8 +140,8 @@ func TestPushAfterDeath(t *testing.T) { testutil.VirtualTime(t, testPushAfterDea
 
 func testPushAfterDeath(t *testing.T) {
 	p := newPusher(t)
-	left, err := p.loads.beginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
-		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{placeOfPush("a"), 1}, Announced: []string{"a"}})
+	left, err := p.loads.BeginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
+		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{loads.PlaceOfPush("a"), 1}, Announced: []string{"a"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -168,7 +170,7 @@ func testPushByAddress(t *testing.T) {
 	p.push("/v2/segments", tarGz("a/metadata.properties", ""), 200, "segment: a of", "UPLOAD_TYPE", "METADATA", "DOWNLOAD_URI", "s3://x/a")
 
 	_, body := p.call(t, "POST", "/segments/events/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["b","c"]}`)
-	var entry replaceEntry
+	var entry loadapi.ReplaceEntry
 	if err := json.Unmarshal([]byte(body), &entry); err != nil {
 		t.Fatal(body)
 	}
@@ -184,10 +186,10 @@ func testPushByAddress(t *testing.T) {
 func FuzzArchived(f *testing.F) {
 	f.Add([]byte(pinotSegment("a", "1")))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		meta, err := archived(bytes.NewReader(b), "metadata.properties")
+		meta, err := loads.Archived(bytes.NewReader(b), "metadata.properties")
 		if e := (*api.Error)(nil); err != nil && (!errors.As(err, &e) || e.Code != http.StatusBadRequest) {
 			t.Fatal(err)
 		}
-		property(meta, "segment.name")
+		loads.Property(meta, "segment.name")
 	})
 }

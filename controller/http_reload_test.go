@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -34,9 +35,9 @@ func (l *loader) layout() string {
 }
 
 // reloaded asks for the status of a job.
-func (l *loader) reloaded(job string) reloadState {
+func (l *loader) reloaded(job string) segmentapi.ReloadState {
 	l.t.Helper()
-	var s reloadState
+	var s segmentapi.ReloadState
 	l.get(l.t, "/segments/segmentReloadStatus/"+url.PathEscape(job), &s)
 	return s
 }
@@ -127,13 +128,4 @@ func testReloadRefusals(t *testing.T) {
 	l.must("GET", "/segments/events/elsewhere", "", 404, "no segment")
 	l.must("GET", "/segments/segmentReloadStatus/servers", "", 404, `table \"segmentReloadStatus\" does not exist`) // a table may have the name
 	l.must("GET", "/openapi.json", "", 200, `"/segments/segmentReloadStatus/{jobId}"`)
-}
-
-func TestReloadJobID(t *testing.T) {
-	for _, j := range []reloadJob{{table: 7, millis: 1, pending: 3}, {table: 1, millis: -5, segment: "a.b.1"}} {
-		got, ok := parseReloadJob(j.String())
-		if !ok || *got != j {
-			t.Errorf("%s became %+v", j.String(), got)
-		}
-	}
 }

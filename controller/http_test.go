@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -42,7 +45,7 @@ func testHTTPSchemasAndTables(t *testing.T) {
 	f("POST", "/schemas", `{`, 400, "line 1")
 	f("POST", "/schemas", "", 400, "empty")
 	f("POST", "/schemas", `{"schemaName":"x_REALTIME","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`, 400, "_REALTIME")
-	f("POST", "/schemas", strings.Repeat(" ", maxBodyBytes+1), 413, "exceeds")
+	f("POST", "/schemas", strings.Repeat(" ", httpapi.MaxBodyBytes+1), 413, "exceeds")
 	f("GET", "/schemas", "", 200, "[]")
 
 	f("POST", "/schemas/validate", testSchema, 200, `"schemaName": "events"`)
@@ -192,7 +195,7 @@ func testHTTPBrokers(t *testing.T) {
 		t.Errorf("without a broker: %d %s", status, body)
 	}
 	addr := broker.Listener.Addr().String()
-	host, port := splitAddr(addr)
+	host, port := lookup.SplitAddr(addr)
 	register(t, n, &pb.Instance{Id: "Broker_1", Role: pb.Role_ROLE_BROKER, Host: host, Port: port, HttpAddr: addr})
 	if status, body := n.call(t, "GET", "/queries", ""); status != 200 || body != `{"Broker_1":{"q1":"select 1"}}` {
 		t.Errorf("running queries: %d %s", status, body)
@@ -256,7 +259,7 @@ func testHTTPAuthentication(t *testing.T) {
 	f("change", 200, "POST", "/schemas", login("admin", "secret"))
 
 	reader := &pb.User{Name: "reader", ScramVerifier: n.State().User("admin").ScramVerifier}
-	_, err := n.cluster.propose(context.Background(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: reader}}})
+	_, err := n.cluster.Propose(context.Background(), &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: reader}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -317,12 +320,12 @@ func testOpenAPI(t *testing.T) {
 	ids := map[string]bool{}
 	count := 0
 	for _, rt := range n.routes() {
-		if rt.lacks != "" {
+		if rt.Lacks != "" {
 			continue
 		}
-		op, ok := doc.Paths[rt.path][strings.ToLower(rt.method)]
+		op, ok := doc.Paths[rt.Path][strings.ToLower(rt.Method)]
 		if !ok || op.Summary == "" || ids[op.OperationID] {
-			t.Errorf("%s %s: %+v", rt.method, rt.path, op)
+			t.Errorf("%s %s: %+v", rt.Method, rt.Path, op)
 		}
 		ids[op.OperationID] = true
 		count++
@@ -341,8 +344,8 @@ func TestErrorsAreJSON(t *testing.T) { testutil.VirtualTime(t, testErrorsAreJSON
 func testErrorsAreJSON(t *testing.T) {
 	n := one(t, nil)
 	for _, rt := range n.routes() {
-		path := pathParam.ReplaceAllString(rt.path, "%3Cscript%3E")
-		status, body := n.call(t, rt.method, path, `{"a":[1,`)
+		path := httpapi.PathParam.ReplaceAllString(rt.Path, "%3Cscript%3E")
+		status, body := n.call(t, rt.Method, path, `{"a":[1,`)
 		if status < 400 {
 			continue
 		}
@@ -351,7 +354,7 @@ func testErrorsAreJSON(t *testing.T) {
 			Error string
 		}
 		if err := json.Unmarshal([]byte(body), &e); err != nil || e.Code != status || e.Error == "" || status == 500 {
-			t.Errorf("%s %s: %d %s", rt.method, path, status, body)
+			t.Errorf("%s %s: %d %s", rt.Method, path, status, body)
 		}
 	}
 }
@@ -363,12 +366,12 @@ func testSettingsChangeTogether(t *testing.T) {
 	n := one(t, nil)
 	eventually(t, "settings that came in one entry", func() bool { // unrelated entries may be interleaved
 		before := n.State().Index
-		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settingGrace, before+1, settingRebalanceMoves, before, settingRebalance)
+		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settings.SettingGrace, before+1, settings.SettingRebalanceMoves, before, settings.SettingRebalance)
 		if status, answer := n.call(t, "POST", "/cluster/configs", body); status != 200 {
 			t.Fatal(status, answer)
 		}
-		if got := n.State().Setting(settingRebalanceMoves); got != fmt.Sprint(before) {
-			t.Fatalf("%s is %q", settingRebalanceMoves, got)
+		if got := n.State().Setting(settings.SettingRebalanceMoves); got != fmt.Sprint(before) {
+			t.Fatalf("%s is %q", settings.SettingRebalanceMoves, got)
 		}
 		return n.State().Index == before+1
 	})

@@ -2,7 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -10,6 +9,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -64,7 +65,7 @@ func testHybridOverHTTP(t *testing.T) {
 	f("POST", "/v1/tables/events/columns/user/rename?to=who", "", 200)
 	for _, tab := range l.State().TablesNamed("events") {
 		if s := string(tab.ConfigJson); tab.SchemaVersion != 3 || !strings.Contains(s, `"who"`) || strings.Contains(s, `"user"`) || len(tab.ColumnIds) != 4 {
-			t.Errorf("%s is not what the other half is: %v", typedName(tab), tab)
+			t.Errorf("%s is not what the other half is: %v", lookup.TypedName(tab), tab)
 		}
 	}
 	f("PUT", "/tables/events", strings.Replace(strings.Replace(testOfflineTable, `"user"`, `"who"`, 1), `"replication":"1"`, `"replication":"1","retentionTimeUnit":"DAYS","retentionTimeValue":"900"`, 1), 200)
@@ -83,7 +84,7 @@ func testHybridOverHTTP(t *testing.T) {
 	f("PUT", "/tableConfigs/events", strings.Replace(daily, `"INT"`, `"LONG"`, 1), 200, "offline.config.segmentsConfig.retentionTimeValue")
 	for _, tab := range l.State().TablesNamed("events") {
 		if !strings.Contains(string(tab.ConfigJson), `"30"`) || !strings.Contains(string(tab.SchemaJson), `"LONG"`) {
-			t.Errorf("%s has still %s", typedName(tab), tab.ConfigJson)
+			t.Errorf("%s has still %s", lookup.TypedName(tab), tab.ConfigJson)
 		}
 	}
 	f("DELETE", "/tables/events", "", 200, "[events_REALTIME, events_OFFLINE] deleted")
@@ -97,9 +98,9 @@ func TestHalfRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHalfRul
 func testHalfRulesNameRoutes(t *testing.T) {
 	known := map[string]bool{}
 	for _, rt := range one(t, nil).routes() {
-		known[rt.method+" "+rt.path] = true
+		known[rt.Method+" "+rt.Path] = true
 	}
-	for name := range halfRules {
+	for name := range httpapi.HalfRules {
 		if !known[name] {
 			t.Errorf("there is no %s", name)
 		}
@@ -180,35 +181,6 @@ func testBoundaryFollowsLoads(t *testing.T) {
 	at(now - 3*day)
 }
 
-func TestBoundaryRule(t *testing.T) {
-	def := func(hourly bool) *schema.Table {
-		return &schema.Table{Schema: &schema.Schema{Fields: []schema.Field{{Name: "at", Type: schema.Int64, Format: schema.TimeFormat{Kind: schema.FormatEpoch, Unit: schema.UnitHours, Size: 1}}}},
-			Config: &schema.TableConfig{TimeColumn: "at", Hourly: hourly}}
-	}
-	row := func(at int64) rowTime { return rowTime{at: at, known: true} }
-	none, unknown := rowTime{none: true, known: true}, rowTime{}
-	f := func(what string, hourly bool, newest, oldest rowTime, set bool, want int64, wantOK bool) {
-		t.Helper()
-		if got, ok := boundaryOf(def(hourly), boundaryFacts{newest: newest, oldest: oldest, set: set}); ok != wantOK || ok && got != want {
-			t.Errorf("%s: %d %v, want %d %v", what, got, ok, want, wantOK)
-		}
-	}
-	f("a day before", false, row(100), row(10), false, 76, true)
-	f("an hour before", true, row(100), row(10), false, 99, true)
-	f("no files", false, none, row(10), true, 0, false)
-	f("no stream yet", false, row(100), none, false, 100, true)
-	f("the stream begins later", false, row(100), row(90), false, 89, true)
-	f("the stream begins behind the files", false, row(100), row(200), false, 100, true)
-	f("nobody tells", false, row(100), unknown, false, 100, true)
-	f("nobody tells any more", false, row(100), unknown, true, 0, false)
-	f("at the beginning of time", false, row(100), row(math.MinInt64), false, 76, true)
-	for moved, want := range map[int64]int64{110: 100, 90: 90} {
-		if got, _ := boundaryOf(def(false), boundaryFacts{newest: row(100), oldest: row(10), exact: true, moved: moved}); got != want {
-			t.Errorf("files of the stream itself up to %d: %d, want %d", moved, got, want)
-		}
-	}
-}
-
 func TestMoveMarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testMoveMarkIsSetOnce) }
 
 func testMoveMarkIsSetOnce(t *testing.T) {
@@ -248,10 +220,10 @@ func testRetentionLeavesNoHole(t *testing.T) {
 		t.Fatal(err)
 	}
 	offline = l.State().Table(offline.Id)
-	if err := l.boundaries.moveBoundary(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
+	if err := l.boundaries.MoveBoundary(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
 		t.Fatal(err)
 	}
-	names, err := l.boundaries.coverExpired(t.Context(), realtime, []string{seg.Name})
+	names, err := l.boundaries.CoverExpired(t.Context(), realtime, []string{seg.Name})
 	if err != nil || !slices.Equal(names, []string{seg.Name}) {
 		t.Errorf("may go: %v, %v", names, err)
 	}
@@ -292,14 +264,14 @@ func testExpiredRowsAreMovedFirst(t *testing.T) {
 	}
 	f := func(want ...string) {
 		t.Helper()
-		got, err := l.boundaries.coverExpired(t.Context(), l.State().Table(realtime.Id), names)
+		got, err := l.boundaries.CoverExpired(t.Context(), l.State().Table(realtime.Id), names)
 		if err != nil || !slices.Equal(got, want) {
 			t.Errorf("may go: %v, %v, want %v", got, err, want)
 		}
 	}
 	f(names[0])
 	mark := fmt.Sprintf(`{"watermarkMs":%d}`, (now-14*day)/1000)
-	if _, err := l.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
+	if _, err := l.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: realtime.Id, Type: schema.TaskRealtimeToOffline, Value: mark}}}); err != nil {
 		t.Fatal(err)
 	}
 	f(names[:2]...)
@@ -325,8 +297,8 @@ func testLateRowsKeepNothingOpen(t *testing.T) {
 		{TableId: realtime.Id, Segment: consuming(l.testNode, realtime.Id, 0).Name, State: "CONSUMING", Rows: 5, HasTime: true}}}); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.sealedBefore(realtime, now-4*day, now-2*day) })
-	if l.boundaries.sealedBefore(realtime, now-2*day, now) {
+	eventually(t, "rows from before the last segment are late", func() bool { return l.boundaries.SealedBefore(realtime, now-4*day, now-2*day) })
+	if l.boundaries.SealedBefore(realtime, now-2*day, now) {
 		t.Error("the partition has not come so far")
 	}
 }
@@ -350,7 +322,7 @@ func testWrongTimesHideNoStream(t *testing.T) {
 	}
 	eventually(t, "the boundary lies before the stream", func() bool {
 		st := l.State()
-		if err := l.boundaries.keepBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.liveness.observed(t.Context())); err != nil {
+		if err := l.boundaries.KeepBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.liveness.Observed(t.Context())); err != nil {
 			t.Log(err)
 		}
 		return l.State().Table(offline.Id).Boundary.GetTime() == now-2*day-1

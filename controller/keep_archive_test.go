@@ -11,6 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -40,12 +42,12 @@ func newObservedStore(t *testing.T) *observedStore {
 func (n *testNode) awaitArchived(t *testing.T) {
 	t.Helper()
 	index := n.State().Index
-	eventually(t, "the state is archived", func() bool { return n.archive.isArchived(index) })
+	eventually(t, "the state is archived", func() bool { return n.archive.IsArchived(index) })
 }
 
 func (n *testNode) setGrace(t *testing.T, value string) {
 	t.Helper()
-	if _, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: value}}}); err != nil {
+	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.SettingGrace, Value: value}}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -54,7 +56,7 @@ func (n *testNode) setGrace(t *testing.T, value string) {
 func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 	t.Helper()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(n.archive.recoveryCollector())
+	registry.MustRegister(n.archive.RecoveryCollector())
 	families, err := registry.Gather()
 	if err != nil || len(families) != 1 {
 		t.Fatalf("got metrics %v, %v", families, err)
@@ -70,7 +72,7 @@ func TestRecoveryPoint(t *testing.T) {
 
 		requests, idleSince := store.requests.Load(), time.Now()
 		eventually(t, "the recovery point of an idle cluster advances", func() bool {
-			return n.recoveryPointMetric(t).Sub(idleSince) > 3*archivePeriod
+			return n.recoveryPointMetric(t).Sub(idleSince) > 3*recovery.ArchivePeriod
 		})
 		if got := store.requests.Load() - requests; got != 0 {
 			t.Errorf("an idle cluster made %d requests", got)
@@ -94,8 +96,8 @@ func TestRecoveryPoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := Found(t.Context(), "", st, store, nil)
-		if err != nil || f.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settingGrace) != "1m" {
+		f, err := recovery.Found(t.Context(), "", st, store, nil)
+		if err != nil || f.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.SettingGrace) != "1m" {
 			t.Errorf("got %+v, %v; want the change at %v", f, err, outage)
 		}
 	})
@@ -114,9 +116,9 @@ func TestShutdownArchivesWithoutQuorum(t *testing.T) {
 				n.stop()
 			}
 		}
-		eventually(t, "the leader steps down", func() bool { return !l.cluster.leads() })
+		eventually(t, "the leader steps down", func() bool { return !l.cluster.Leads() })
 		l.stop()
-		if st, err := archive.Read(t.Context(), store, "", ""); err != nil || st.Setting(settingGrace) != "1m" {
+		if st, err := archive.Read(t.Context(), store, "", ""); err != nil || st.Setting(settings.SettingGrace) != "1m" {
 			t.Errorf("the archive lacks the last change (error: %v)", err)
 		}
 	})
@@ -136,7 +138,7 @@ func TestFoundCountsVisibleSegments(t *testing.T) {
 		st := l.State()
 		check := func(rows, missing uint64) {
 			t.Helper()
-			f, err := Found(t.Context(), "", st, l.store, nil)
+			f, err := recovery.Found(t.Context(), "", st, l.store, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -6,6 +6,8 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +15,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/proposer"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
@@ -23,15 +30,13 @@ const (
 	retentionPeriod = time.Minute
 )
 
-func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
-
 // leadership starts and stops lead as leadership changes.
 func (c *Controller) leadership() {
 	stop := func() {}
 	defer func() { stop() }()
 	for {
 		select {
-		case leading := <-c.cluster.node.Leadership():
+		case leading := <-c.cluster.Node.Leadership():
 			stop()
 			stop = func() {}
 			c.metrics.leadershipChanges.Inc()
@@ -50,8 +55,8 @@ func (c *Controller) leadership() {
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
-	c.liveness.leases.begin()
-	c.subtasks.units.Begin(c.cfg.Now())
+	c.liveness.Leases.Begin()
+	c.subtasks.Units.Begin(c.cfg.Now())
 	go func() {
 		defer close(done)
 		c.lead(ctx)
@@ -64,7 +69,7 @@ func (c *Controller) startLeading() (stop func()) {
 
 // lead takes over as leader and runs the leader's loops until ctx is done.
 func (c *Controller) lead(ctx context.Context) {
-	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
 		err := c.takeOver(ctx)
 		if err == nil {
 			break
@@ -73,34 +78,34 @@ func (c *Controller) lead(ctx context.Context) {
 			return
 		}
 		c.log.Warn("could not take over as leader; retrying", "err", err)
-		if !c.cluster.sleep(ctx, backoff) {
+		if !c.cluster.Sleep(ctx, backoff) {
 			return
 		}
 	}
 	c.log.Info("became leader", "index", c.State().Index)
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	beside.Go(func() { c.advisor.keepScaling(ctx) })
-	beside.Go(func() { c.reporter.keepActivity(ctx) })
-	beside.Go(func() { c.members.keepMembers(ctx) })
-	beside.Go(func() { c.archive.keepArchive(ctx) })
-	beside.Go(func() { c.subtasks.keepTasks(ctx) })
-	beside.Go(func() { c.gc.keepCommits(ctx) })
-	beside.Go(func() { c.encryption.keepKeys(ctx) })
-	beside.Go(func() { c.usage.keepUsage(ctx) })
-	beside.Go(func() { c.auditLog.keepAudit(ctx) })
-	beside.Go(func() { c.loads.keepBatches(ctx) })
+	beside.Go(func() { c.advisor.KeepScaling(ctx) })
+	beside.Go(func() { c.reporter.KeepActivity(ctx) })
+	beside.Go(func() { c.members.KeepMembers(ctx) })
+	beside.Go(func() { c.archive.KeepArchive(ctx) })
+	beside.Go(func() { c.subtasks.KeepTasks(ctx) })
+	beside.Go(func() { c.gc.KeepCommits(ctx) })
+	beside.Go(func() { c.encryption.KeepKeys(ctx) })
+	beside.Go(func() { c.usage.KeepUsage(ctx) })
+	beside.Go(func() { c.auditLog.KeepAudit(ctx) })
+	beside.Go(func() { c.loads.KeepBatches(ctx) })
 	c.keepOrder(ctx)
 }
 
 // takeOver waits for all committed entries to be applied, and bootstraps a new cluster.
 func (c *Controller) takeOver(ctx context.Context) error {
-	if err := c.cluster.node.Barrier(ctx); err != nil {
+	if err := c.cluster.Node.Barrier(ctx); err != nil {
 		return err
 	}
-	if err := c.cluster.node.Halted(); err != nil {
-		c.cluster.caughtUp.Store(len(c.cluster.node.Voters()) == 1) // a single voter has the newest state
-		return errors.Join(err, c.cluster.node.StepAside())
+	if err := c.cluster.Node.Halted(); err != nil {
+		c.cluster.CaughtUp.Store(len(c.cluster.Node.Voters()) == 1) // a single voter has the newest state
+		return errors.Join(err, c.cluster.Node.StepAside())
 	}
 	st := c.State()
 	if st.ClusterID == "" {
@@ -112,8 +117,8 @@ func (c *Controller) takeOver(ctx context.Context) error {
 			return err
 		}
 	}
-	c.cluster.caughtUp.Store(true)
-	_, err := c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: c.self()}}})
+	c.cluster.CaughtUp.Store(true)
+	_, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: c.self()}}})
 	return err
 }
 
@@ -128,7 +133,7 @@ func (c *Controller) bootstrap(ctx context.Context) error {
 		}
 		b.Admin = admin
 	}
-	_, err := c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: b}})
+	_, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_Bootstrap{Bootstrap: b}})
 	return err
 }
 
@@ -156,7 +161,7 @@ func (c *Controller) putAdmin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: admin}}})
+	_, err = c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: admin}}})
 	return err
 }
 
@@ -167,30 +172,30 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	defer repair.Stop()
 	retention := time.NewTicker(retentionPeriod)
 	defer retention.Stop()
-	loads := time.NewTicker(loadsPeriod)
+	loads := time.NewTicker(loads.LoadsPeriod)
 	defer loads.Stop()
-	jobs := time.NewTicker(min(jobPeriod, c.cfg.Lease/4))
+	jobs := time.NewTicker(min(jobs.JobPeriod, c.cfg.Lease/4))
 	defer jobs.Stop()
-	c.placement.resetPlacement()
-	c.boundaries.resetBoundaries()
+	c.placement.ResetPlacement()
+	c.boundaries.ResetBoundaries()
 	var lastLook *state.State
 	for {
 		var err error
 		select {
 		case <-repair.C:
-			err = c.placement.tend(ctx)
+			err = c.placement.Tend(ctx)
 		case <-c.wake:
-			err = c.placement.tend(ctx)
+			err = c.placement.Tend(ctx)
 		case <-retention.C:
-			err = errors.Join(c.gc.expire(ctx), c.usage.keepQuotas(ctx), c.gc.keepHorizons(ctx), c.liveness.forgetSilent(ctx))
+			err = errors.Join(c.gc.Expire(ctx), c.usage.KeepQuotas(ctx), c.gc.KeepHorizons(ctx), c.liveness.ForgetSilent(ctx))
 		case <-loads.C:
-			if err = errors.Join(c.keepLoads(ctx), c.tables.dropPending(ctx), c.tables.keepLenience(ctx)); err == nil {
-				lastLook, err = c.gc.purge(ctx, lastLook)
+			if err = errors.Join(c.keepLoads(ctx), c.tables.DropPending(ctx), c.tables.KeepLenience(ctx)); err == nil {
+				lastLook, err = c.gc.Purge(ctx, lastLook)
 			}
 		case <-jobs.C:
-			if err = errors.Join(c.jobs.runJobs(ctx), c.boundaries.keepBoundaries(ctx)); err == nil && erases(c.State()) {
-				if err = c.gc.dropRetired(ctx); err == nil {
-					lastLook, err = c.gc.purge(ctx, lastLook)
+			if err = errors.Join(c.jobs.RunJobs(ctx), c.boundaries.KeepBoundaries(ctx)); err == nil && gc.Erases(c.State()) {
+				if err = c.gc.DropRetired(ctx); err == nil {
+					lastLook, err = c.gc.Purge(ctx, lastLook)
 				}
 			}
 		case <-ctx.Done():
@@ -202,32 +207,6 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	}
 }
 
-// decide chooses servers for the new partitions or segments in cmd. The leader does so before it
-// appends cmd, because liveness is not part of the replicated state.
-func (mgr *placementService) decide(cmd *pb.Command) {
-	st := mgr.Cluster.State()
-	switch b := cmd.Body.(type) {
-	case *pb.Command_ProposePartitions:
-		p := b.ProposePartitions
-		if tab := st.Table(p.GetRequest().GetTableId()); tab != nil && len(p.Placements) == 0 {
-			p.Placements = mgr.place(st, tab, append(st.Waiting(tab.Id), p.Request.Partitions...))
-		}
-	case *pb.Command_StageSegment:
-		mgr.placeStaged(st, b.StageSegment)
-	case *pb.Command_StageSwap:
-		mgr.placeSwapped(st, b.StageSwap)
-	case *pb.Command_EndSegment:
-		e := b.EndSegment
-		seg := st.Segment(e.GetRequest().GetSegment())
-		if seg == nil || !e.Request.PartitionDone || len(e.Placements) > 0 {
-			return
-		}
-		if tab := st.Table(seg.TableId); tab != nil {
-			e.Placements = mgr.place(st, tab, st.Waiting(tab.Id))
-		}
-	}
-}
-
 // reportSelf registers this controller and sends its heartbeats until shutdown.
 func (c *Controller) reportSelf() {
 	for {
@@ -235,30 +214,30 @@ func (c *Controller) reportSelf() {
 			c.log.Debug("heartbeat failed", "err", err)
 		}
 		period := min(time.Second, c.cfg.Lease/4)
-		if !c.cluster.versionRegistered() {
+		if !c.cluster.VersionRegistered() {
 			period /= 10 // readiness depends on the registration
 		}
-		if !c.cluster.sleep(c.ctx, period) {
+		if !c.cluster.Sleep(c.ctx, period) {
 			return
 		}
 	}
 }
 
 func (c *Controller) reportOnce() error {
-	c.cluster.node.RetryDisk()
-	if err := c.cluster.node.Remember(); err != nil {
+	c.cluster.Node.RetryDisk()
+	if err := c.cluster.Node.Remember(); err != nil {
 		c.log.Warn("could not record the cluster id in the data directory", "err", err)
 	}
 	ctx, cancel := context.WithTimeout(c.ctx, c.cfg.Lease)
 	defer cancel()
 	health, _ := c.Health()
 	res, err := c.Heartbeat(ctx, &pb.HeartbeatRequest{
-		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.gc.lastLogWipe(),
+		ProtocolVersion: api.ProtocolVersion, InstanceId: c.cfg.ID, AppliedIndex: c.State().Index, Health: health, Wiped: c.gc.LastLogWipe(),
 	})
 	if err != nil {
 		return err
 	}
-	if c.State().ClusterID != "" && (res.UnknownInstance || c.cluster.synced() && !c.registered()) {
+	if c.State().ClusterID != "" && (res.UnknownInstance || c.cluster.Synced() && !c.registered()) {
 		_, err = c.Register(ctx, &pb.RegisterRequest{ProtocolVersion: api.ProtocolVersion, Instance: c.self()})
 	}
 	return err
@@ -276,7 +255,7 @@ func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
 	if res := c.tooEarly(cmd); res != nil {
 		return res
 	}
-	c.placement.decide(cmd)
+	c.placement.Decide(cmd)
 	return nil
 }
 
@@ -284,7 +263,7 @@ func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
 func (c *Controller) afterApply(cmd *pb.Command, code uint32, took time.Duration) {
 	c.metrics.applied(state.Kind(cmd), code, took)
 	if in := cmd.GetPutInstance().GetInstance(); in != nil && code == 0 {
-		c.liveness.leases.touch(in.Id)
+		c.liveness.Leases.Touch(in.Id)
 		c.wakeReconciler()
 	}
 }
@@ -294,5 +273,57 @@ func (c *Controller) wakeReconciler() {
 	select {
 	case c.wake <- struct{}{}:
 	default:
+	}
+}
+
+// tooEarly rejects commands that enable a feature before all brokers and servers support it. An old
+// broker would, for example, ignore privileges or read partly expired history.
+func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
+	if tables.AsksLenience(cmd) {
+		if err := c.tables.AllKnowLenience(); err != nil {
+			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+		}
+	}
+	if err := c.auditLog.MayAudit(cmd); err != nil {
+		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
+	}
+	if state.Restricts(cmd) {
+		if err := c.cluster.AllKnow("privileges and would expose all data to every user", knowsPrivileges); err != nil {
+			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+		}
+	}
+	forgets := slices.ContainsFunc(cmd.GetCommitWrites().GetTables(), func(w *pb.TableWrites) bool { return w.Horizon != nil })
+	if !forgets && cmd.GetArchiveCommits() == nil {
+		return nil
+	}
+	if err := c.liveness.AllKnowHorizons(); err != nil {
+		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
+	}
+	return nil
+}
+
+func knowsPrivileges(in *pb.Instance) bool {
+	return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithPrivileges
+}
+
+// keepLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
+// behind.
+func (c *Controller) keepLoads(ctx context.Context) error {
+	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.EndSwaps(ctx), c.loads.FinishRereads(ctx), c.loads.ExpireLoads(ctx), c.gc.DropRetired(ctx), c.loads.TidyLoads(ctx))
+}
+
+// periodicTasks returns the leader's recurring tasks by Pinot name. Most can run on any controller.
+func (c *Controller) periodicTasks() map[string]func(context.Context) error {
+	return map[string]func(context.Context) error{
+		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.gc.Expire(ctx), c.gc.KeepHorizons(ctx)) },
+		"SegmentReplacementManager": c.keepLoads,
+		"StorageQuotaChecker":       c.usage.KeepQuotas,
+		"RealtimeSegmentValidationManager": func(context.Context) error {
+			if !c.cluster.Leads() { // only the leader receives heartbeats
+				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.cluster.Node.Leader()).GetHttpAddr())
+			}
+			c.wakeReconciler()
+			return nil
+		},
 	}
 }

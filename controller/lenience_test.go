@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -18,22 +19,22 @@ func testLenienceWaitsForServers(t *testing.T) {
 	server := serverInstance("Server_a_1", 1)
 	server.FragmentVersion = 7
 	register(t, n, server)
-	d, err := n.tables.readTable([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
+	d, err := n.tables.ReadTable([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := createCommand(d, true)
-	if res, err := n.cluster.applyHere(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
+	cmd := tables.CreateCommand(d, true)
+	if res, err := n.cluster.ApplyHere(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
 		t.Fatalf("a new table beside an old server: %v, %v", res, err)
 	}
-	cmd = createCommand(d, true)
+	cmd = tables.CreateCommand(d, true)
 	cmd.GetCreateTable().Lenient = false
-	if _, err := n.cluster.propose(t.Context(), cmd); err != nil {
+	if _, err := n.cluster.Propose(t.Context(), cmd); err != nil {
 		t.Fatal(err)
 	}
 	expect := func(want ...bool) {
 		t.Helper()
-		if err := n.tables.keepLenience(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
+		if err := n.tables.KeepLenience(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
 			t.Fatal(err)
 		}
 		var tab *pb.Table

@@ -16,6 +16,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -136,7 +138,7 @@ func (h *history) add(client int, in registerOp, call time.Duration, out string,
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Call: int64(call), Output: out, Return: int64(end)})
 }
 
-var registers = []string{settingGrace, settingLoadExpiry, settingRetiredKeep}
+var registers = []string{settings.SettingGrace, settings.SettingLoadExpiry, settings.SettingRetiredKeep}
 
 // client writes and reads registers at any controller until ctx ends.
 func (h *history) client(ctx context.Context, id int, urls func() []string) {
@@ -169,7 +171,7 @@ func ask(ctx context.Context, client *http.Client, method, url, body, key string
 	if err != nil {
 		return "", 0
 	}
-	req.Header.Set(latestHeader, latestValue)
+	req.Header.Set(httpapi.LatestHeader, httpapi.LatestValue)
 	res, err := client.Do(req)
 	if err != nil {
 		return "", 0

@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -17,11 +15,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/internal/column"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
-	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 	"github.com/alluviumdb/alluvium/internal/vfs"
 	"github.com/alluviumdb/alluvium/segment"
 	"github.com/alluviumdb/alluvium/segment/build"
@@ -147,9 +146,9 @@ func (l *loader) answer(method, path string, body []byte, status int, out any) s
 	return text
 }
 
-func (l *loader) begin(key, mode string) loadInfo {
+func (l *loader) begin(key, mode string) loadapi.LoadInfo {
 	l.t.Helper()
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("POST", "", fmt.Appendf(nil, `{"key":%q,"mode":%q}`, key, mode), 200, &info)
 	return info
 }
@@ -227,7 +226,7 @@ func testLoadOverHTTP(t *testing.T) {
 	if text := l.commit(load.ID, 1, 409, nil); !strings.Contains(text, "2 staged") {
 		t.Errorf("commit of another number: %s", text)
 	}
-	var done loadInfo
+	var done loadapi.LoadInfo
 	l.commit(load.ID, 2, 200, &done)
 	if done.Status != "COMMITTED" || done.Rows != 3 || l.visible() != 2 {
 		t.Errorf("%+v, %d visible", done, l.visible())
@@ -300,7 +299,7 @@ func testBeginRefusals(t *testing.T) {
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-01","to":"soon"}`, 400, `\"soon\" must be a date or timestamp`)
 	f(`{"key":"k","mode":"replace-range","from":"2024-01-02","to":"2024-01-02"}`, 400, "empty")
 	f(`nonsense`, 400, "must be JSON")
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("POST", "", []byte(`{"key":"k","mode":"replace-range","from":"1970-01-01","to":"1970-01-02T00:00:01Z"}`), 200, &info)
 	if *info.From != 0 || *info.To != 86401e6 {
 		t.Errorf("range %d to %d", *info.From, *info.To)
@@ -355,7 +354,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
 	// Simulate a crash between the upload and the log entry.
-	orphan := loadPrefix("events", load.ID) + "lost-00000000.seg"
+	orphan := loads.LoadPrefix("events", load.ID) + "lost-00000000.seg"
 	if err := l.deep.Put(t.Context(), orphan, strings.NewReader("x"), 1); err != nil {
 		t.Fatal(err)
 	}
@@ -372,7 +371,7 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	}
 	l.now.Add((2 * time.Second).Microseconds())
 	keep()
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("GET", fmt.Sprint("/", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || !strings.Contains(info.Reason, "24h") || l.State().Segment("a") != nil {
 		t.Errorf("%+v", info)
@@ -390,7 +389,7 @@ func testAbortLoad(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
-	var info loadInfo
+	var info loadapi.LoadInfo
 	l.answer("DELETE", fmt.Sprintf("/%d?reason=bad+file", load.ID), nil, 200, &info)
 	if info.Status != "ABORTED" || info.Reason != "bad file" || l.State().NumSegments() != 0 {
 		t.Errorf("%+v", info)
@@ -437,59 +436,6 @@ func testResumedLoadsRest(t *testing.T) {
 	}
 	if got := l.State().Load(load.ID).Status; got != pb.LoadStatus_LOAD_OPEN {
 		t.Errorf("status %v", got)
-	}
-}
-
-// A stalled body fails the read without cancelling the request.
-func TestStalledUpload(t *testing.T) {
-	got := make(chan error, 2)
-	srv := serveHTTP(memnet.Listen(), http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, err := io.ReadAll(&moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: 50 * time.Millisecond})
-		got <- err
-		time.Sleep(100 * time.Millisecond)
-		got <- r.Context().Err()
-	}))
-	defer srv.Close()
-	f := func(length int, fails bool) {
-		t.Helper()
-		conn, err := memnet.Dial(t.Context(), srv.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer conn.Close()
-		fmt.Fprintf(conn, "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\nabc", length)
-		if err := <-got; fails != errors.Is(err, os.ErrDeadlineExceeded) {
-			t.Errorf("%d bytes: %v", length, err)
-		}
-		if err := <-got; !fails && err != nil {
-			t.Errorf("the request ended with its body: %v", err)
-		}
-	}
-	f(10, true)
-	f(3, false)
-}
-
-func TestLoadRange(t *testing.T) {
-	f := func(field schema.Field, text string, want int64) {
-		t.Helper()
-		if got, err := timeOf(&field, text); err != nil || got != want {
-			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
-		}
-	}
-	stamp := schema.Field{Type: schema.Timestamp}
-	f(stamp, "1970-01-02", 86400e6)
-	f(stamp, "1970-01-01 00:00:01.5", 1500000)
-	f(stamp, "1970-01-01T01:00:00+01:00", 0)
-	epoch := func(u schema.TimeUnit, size int64) schema.Field {
-		return schema.Field{Type: schema.Int64, Format: schema.TimeFormat{Kind: schema.FormatEpoch, Unit: u, Size: size}}
-	}
-	f(epoch(schema.UnitDays, 1), "1970-01-11", 10)
-	f(epoch(schema.UnitDays, 1), "1970-01-11T00:00:01Z", 11)
-	f(epoch(schema.UnitDays, 1), "19700", 19700)
-	f(epoch(schema.UnitMillis, 0), "1970-01-01T00:00:01", 1000)
-	f(epoch(schema.UnitNanos, 1), "1970-01-01T00:00:01", 1e9)
-	if _, err := timeOf(&stamp, "17"); err == nil {
-		t.Error("a number passes for a timestamp")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/access"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -50,8 +51,8 @@ func testLogicalTables(t *testing.T) {
 	both := logicalConfig("us_OFFLINE", "eu_OFFLINE")
 	query := func(want string) {
 		t.Helper()
-		var v logicalView
-		if err := json.Unmarshal(logicalNamed(n.State(), "orders").object.Definition, &v); err != nil || v.SQL != want {
+		var v tables.LogicalView
+		if err := json.Unmarshal(tables.LogicalNamed(n.State(), "orders").Object.Definition, &v); err != nil || v.SQL != want {
 			t.Errorf("the view is %s, %v", v.SQL, err)
 		}
 	}
@@ -121,7 +122,7 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 	f("root", "DELETE", "/logicalTables/orders", "", 200)
 	f("ann", "POST", "/logicalTables", us, 200)
 	f("ann", "PUT", "/logicalTables/orders", eu, 200)
-	if owner := n.authz.model(n.State()).Owner(logicalNamed(n.State(), "orders").object.Id); owner != "ann" {
+	if owner := n.authz.Model(n.State()).Owner(tables.LogicalNamed(n.State(), "orders").Object.Id); owner != "ann" {
 		t.Errorf("it reads as %q", owner)
 	}
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -48,7 +50,7 @@ func waits(t *testing.T, n *testNode, id string) {
 			return false
 		}
 		for _, m := range res.Controllers {
-			if m.Id == id && m.State == memberWaiting {
+			if m.Id == id && m.State == members.MemberWaiting {
 				return true
 			}
 		}
@@ -101,7 +103,7 @@ func testChangeVoters(t *testing.T) {
 	changeTo(t, nodes[2], "e", "nobody", "controller e because it has not asked to join")
 	rest := 0
 	for _, m := range changeTo(t, nodes[3], "", "", "").Controllers {
-		if m.State == memberLeader || m.State == memberVoter {
+		if m.State == members.MemberLeader || m.State == members.MemberVoter {
 			rest++
 		}
 	}
@@ -119,7 +121,7 @@ func testRemovalsAtOnce(t *testing.T) {
 	l := leader(t, nodes)
 	down := follower(t, nodes)
 	down.stop()
-	eventually(t, "the leader misses the one that is down", func() bool { return l.liveness.leases.silent(down.id) > l.cfg.Lease })
+	eventually(t, "the leader misses the one that is down", func() bool { return l.liveness.Leases.Silent(down.id) > l.cfg.Lease })
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout/4)
 	defer cancel()
 	var gone atomic.Int32
@@ -163,7 +165,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 	if again.State().TableByName("events") == nil {
 		t.Error("the state was not filled in")
 	}
-	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).cluster.node.Voters()) == 3 })
+	eventually(t, "it votes again", func() bool { return len(leader(t, nodes).cluster.Node.Voters()) == 3 })
 	leader(t, nodes).stop()
 	nodes = append(nodes, again)
 	eventually(t, "a change without the old leader", func() bool {
@@ -172,7 +174,7 @@ func testEmptyDiskOfVoter(t *testing.T) {
 }
 
 func (n *testNode) putSettingFor(t *testing.T) error {
-	_, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settingGrace, Value: "1m"}}})
+	_, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.SettingGrace, Value: "1m"}}})
 	return err
 }
 
@@ -189,14 +191,14 @@ func testOthersAreRefused(t *testing.T) {
 		})
 	}
 	original := follower(t, nodes)
-	eventually(t, "the folder knows its cluster", func() bool { return original.cluster.node.Remember() == nil && original.cluster.node.Cluster() != "" })
+	eventually(t, "the folder knows its cluster", func() bool { return original.cluster.Node.Remember() == nil && original.cluster.Node.Cluster() != "" })
 	twin := original.cfg
 	twin.DataDir, twin.RaftListener, twin.GRPCListener = copyTree(t, original.cfg.DataDir), nil, nil
 	twin.Others = []string{leader(t, nodes).grpcL.Addr().String()}
 	f("a copy of its data directory", start(t, twin))
 
 	stranger := one(t, func(c *Config) { c.ID, c.Secret, c.DataDir = "x", "s3cret", t.TempDir() })
-	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.node.Remember() == nil })
+	eventually(t, "the folder knows its cluster", func() bool { return stranger.cluster.Node.Remember() == nil })
 	stranger.stop()
 	cfg := stranger.cfg
 	cfg.ID, cfg.RaftListener, cfg.GRPCListener = "x", nil, nil

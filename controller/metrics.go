@@ -48,19 +48,19 @@ func (c *Controller) registerMetrics() {
 	reg, m := c.cfg.Registerer, c.metrics
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
 		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
-	reg.MustRegister(silence{c}, c.advisor.scaleCollector(), c.archive.recoveryCollector())
+	reg.MustRegister(silence{c}, c.advisor.ScaleCollector(), c.archive.RecoveryCollector())
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
 			Name: name, Help: help}, value))
 	}
 	gauge("is_leader", "Whether this controller is the leader (1) or not (0).",
-		func() float64 { return boolFloat(c.cluster.leads()) })
+		func() float64 { return boolFloat(c.cluster.Leads()) })
 	gauge("state_index", "Log index of the cluster state on this controller.",
 		func() float64 { return float64(c.State().Index) })
 	gauge("segments_moving", "Number of segments that are being moved, are being replicated or have no replica.",
 		func() float64 { return float64(c.State().NumUnsettled()) })
 	gauge("segments_doubtful", "Number of segments that retention cannot expire, for example because their timestamps are implausible.",
-		func() float64 { return float64(c.gc.numUnexpirable()) })
+		func() float64 { return float64(c.gc.NumUnexpirable()) })
 	gauge("tables", "Number of tables.",
 		func() float64 { return float64(c.State().NumTables()) })
 	gauge("segments", "Number of segments.",
@@ -86,11 +86,11 @@ func (silence) Describe(out chan<- *prometheus.Desc) { out <- silenceDesc }
 
 // Collect implements prometheus.Collector.
 func (s silence) Collect(out chan<- prometheus.Metric) {
-	if !s.c.cluster.leads() {
+	if !s.c.cluster.Leads() {
 		return
 	}
 	for in := range s.c.State().Instances() {
-		out <- prometheus.MustNewConstMetric(silenceDesc, prometheus.GaugeValue, s.c.liveness.leases.silent(in.Id).Seconds(), in.Id)
+		out <- prometheus.MustNewConstMetric(silenceDesc, prometheus.GaugeValue, s.c.liveness.Leases.Silent(in.Id).Seconds(), in.Id)
 	}
 }
 

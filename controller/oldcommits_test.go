@@ -41,19 +41,19 @@ func testOldCommitsInTheDeepStore(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.gc.archiveCommits(t.Context(), 4); !errors.Is(err, api.ErrUnavailable) {
+	if err := n.gc.ArchiveCommits(t.Context(), 4); !errors.Is(err, api.ErrUnavailable) {
 		t.Errorf("beside a server that does not know runs: %v", err)
 	}
 	today := serverInstance("s1", 1)
 	today.FragmentVersion = 8
 	register(t, n, today)
-	if err := n.gc.archiveCommits(stopped, 4); err == nil {
+	if err := n.gc.ArchiveCommits(stopped, 4); err == nil {
 		t.Error("a leader that was stopped has gone on")
 	}
 	if run, _ := n.State().CommitRecords(1); run != nil {
 		t.Fatal("it has a run in the state")
 	}
-	if err := n.gc.archiveCommits(t.Context(), 4); err != nil {
+	if err := n.gc.ArchiveCommits(t.Context(), 4); err != nil {
 		t.Fatal(err)
 	}
 	objects := 0
@@ -97,11 +97,11 @@ func testEraseByNumbers(t *testing.T) {
 	register(t, n, serverInstance("s1", 1))
 	tab := temporalTable(t, n)
 	job := &pb.Job{TableId: tab.Id, Number: n.State().Index, CreatedMicros: 1, Parameters: []byte(`{"where":"id = 1","written":5}`)}
-	if _, waits, err := n.gc.purgeable(t.Context(), n.State(), job, nil); err != nil || waits == "" {
+	if _, waits, err := n.gc.Purgeable(t.Context(), n.State(), job, nil); err != nil || waits == "" {
 		t.Errorf("a segment that was made later takes rows from before, and is left out: %v", err)
 	}
 	job.Parameters = []byte(`{"where":"id = 1","written":0}`)
-	if _, waits, err := n.gc.purgeable(t.Context(), n.State(), job, nil); err != nil || waits != "" {
+	if _, waits, err := n.gc.Purgeable(t.Context(), n.State(), job, nil); err != nil || waits != "" {
 		t.Errorf("nothing was written, and ERASE waits until %s: %v", waits, err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/taskapi"
 	"github.com/alluviumdb/alluvium/controller/tasks"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -105,15 +106,15 @@ func testAnswersHaveTheirSchemas(t *testing.T) {
 	}
 	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Unit{{Table: tab.Id, Replaces: []string{"x"}}}})
 	if err == nil {
-		task, err = n.jobs.beginJob(t.Context(), task)
+		task, err = n.jobs.BeginJob(t.Context(), task)
 	}
 	if err == nil {
-		_, err = n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
+		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	values := strings.NewReplacer("{taskType}", task.Kind, "{taskName}", pinotTaskName(task), "{job}", task.Id, "{table}", "events", "{schema}", "events", "{segment}", seg.Name, "{instance}", "Server_1",
+	values := strings.NewReplacer("{taskType}", task.Kind, "{taskName}", taskapi.PinotTaskName(task), "{job}", task.Id, "{table}", "events", "{schema}", "events", "{segment}", seg.Name, "{instance}", "Server_1",
 		"{tenant}", "DefaultTenant", "{user}", "bob", "{version}", "1", "{logger}", "root")
 	asked := 0
 	for path, methods := range doc.Paths {

@@ -34,7 +34,7 @@ func (c *crew) work() {
 		for seg := range c.n.State().Segments() {
 			serve.On = append(serve.On, seg.Name)
 		}
-		if _, err := c.n.cluster.propose(c.t.Context(), &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: serve}}); err != nil {
+		if _, err := c.n.cluster.Propose(c.t.Context(), &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: serve}}); err != nil {
 			c.t.Fatal(err)
 		}
 		beat(c.t, c.n, id)
@@ -247,7 +247,7 @@ func TestDrainIsMarkedWithItsJob(t *testing.T) { testutil.VirtualTime(t, testDra
 func testDrainIsMarkedWithItsJob(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
-	other, err := n.jobs.beginJob(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
+	other, err := n.jobs.BeginJob(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

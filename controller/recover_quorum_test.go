@@ -7,6 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -17,7 +18,7 @@ func TestRecoveredFromIsNotListed(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		n := one(t, nil)
 		put := &pb.PutSetting{Key: api.SettingRecoveredFrom, Value: "old"}
-		if _, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
+		if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)
 		}
 		var listed map[string]string
@@ -43,9 +44,9 @@ func TestRecoverQuorumComparesTerms(t *testing.T) {
 		dir, ctx := t.TempDir(), t.Context()
 		n := one(t, func(cfg *Config) { cfg.DataDir = dir })
 		archived := n.State()
-		term := n.cluster.node.Term(archived.Index)
+		term := n.cluster.Node.Term(archived.Index)
 		put := &pb.PutSetting{Key: "alluvium.tasks", Value: "off"}
-		if _, err := n.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
+		if _, err := n.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: put}}); err != nil {
 			t.Fatal(err)
 		}
 		n.stop()
@@ -69,8 +70,8 @@ func TestRecoverQuorumComparesTerms(t *testing.T) {
 			if err := w.Write(ctx, archived, tc.at, logOfTerm{term: tc.term}); err != nil {
 				t.Fatal(err)
 			}
-			var rec QuorumRecovery
-			st, err := rec.newestState(ctx, QuorumRecoveryConfig{DataDir: dir, DeepStore: deep, Secret: "test"})
+			var rec recovery.QuorumRecovery
+			st, err := rec.NewestState(ctx, recovery.QuorumRecoveryConfig{DataDir: dir, DeepStore: deep, Secret: "test"})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -9,9 +9,12 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 	"github.com/alluviumdb/alluvium/internal/objstore"
-	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -41,7 +44,7 @@ func testExpire(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := n.gc.expire(t.Context()); err != nil {
+	if err := n.gc.Expire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	var left []uint64
@@ -56,11 +59,11 @@ func testExpire(t *testing.T) {
 	if h, ready := n.Health(); !ready || !strings.Contains(h["retention"], "1 segments are retained") || !strings.Contains(h["retention"], "1970-01-2") {
 		t.Errorf("health %v", h)
 	}
-	set := &pb.PutSetting{Key: settingDoubtful, Value: doubtfulDelete}
-	if _, err := n.cluster.propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: set}}); err != nil {
+	set := &pb.PutSetting{Key: settings.SettingDoubtful, Value: settings.DoubtfulDelete}
+	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: set}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.gc.expire(t.Context()); err != nil {
+	if err := n.gc.Expire(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	visible := 0
@@ -105,43 +108,11 @@ func testFutureRowsAreReported(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, setting := range []string{doubtfulKeep, doubtfulArrival, doubtfulDelete} {
-		if names, kept := expired(n.State(), def, now, setting); len(names) > 0 || len(kept) != 2 || !strings.Contains(kept[0], "future date 2026-02-09") {
+	for _, setting := range []string{settings.DoubtfulKeep, settings.DoubtfulArrival, settings.DoubtfulDelete} {
+		if names, kept := gc.Expired(n.State(), def, now, setting); len(names) > 0 || len(kept) != 2 || !strings.Contains(kept[0], "future date 2026-02-09") {
 			t.Errorf("%s: expired %v, reported %q", setting, names, kept)
 		}
 	}
-}
-
-// Timestamps in the wrong unit keep a segment from expiring, but a backfill of old rows expires.
-func TestDoubtfulTimes(t *testing.T) {
-	now := time.Date(2026, 1, 10, 0, 0, 0, 0, time.UTC)
-	year := 365 * 24 * time.Hour
-	def := &schema.Table{ID: 1, Schema: &schema.Schema{Fields: []schema.Field{{Name: "ts", Type: schema.Timestamp}}},
-		Config: &schema.TableConfig{TimeColumn: "ts", Retention: year}}
-	f := func(name string, oldest, newest time.Time, arrived time.Duration, want map[string]bool) {
-		t.Helper()
-		seg := &pb.Segment{HasTime: true, MinTime: oldest.UnixMicro(), MaxTime: newest.UnixMicro(), EndedMicros: now.Add(-arrived).UnixMicro()}
-		for _, setting := range []string{doubtfulKeep, doubtfulArrival, doubtfulDelete} {
-			expires, doubt := judge(def, seg, now.Add(-year).UnixMicro(), setting)
-			if expires != want[setting] || expires && doubt != "" {
-				t.Errorf("%s, %s: expires %v, doubt %q", name, setting, expires, doubt)
-			}
-			if setting == doubtfulKeep && !expires && doubt == "" && name != "fresh rows" {
-				t.Errorf("%s: kept in silence", name)
-			}
-		}
-	}
-	all := map[string]bool{doubtfulKeep: true, doubtfulArrival: true, doubtfulDelete: true}
-	seconds := time.UnixMicro(now.Unix() * 1000)
-	hours := time.UnixMicro(now.Unix() / 86400 * 3600e6) // days taken for hours: 1972
-	f("fresh rows", now, now, 0, nil)
-	f("a backfill of 3 years ago", now.Add(-3*year), now.Add(-3*year), 0, all)
-	f("seconds for ms", seconds, seconds, 0, map[string]bool{doubtfulDelete: true})
-	f("days for hours", hours, hours, 0, map[string]bool{doubtfulDelete: true})
-	f("seconds for ms, long ago", seconds, seconds, 2*year, map[string]bool{doubtfulArrival: true, doubtfulDelete: true})
-	f("the far future", now.Add(100*year), now.Add(100*year), 2*year, map[string]bool{doubtfulArrival: true})
-	f("a zero among old rows", time.UnixMicro(0), now.Add(-3*year), 0, map[string]bool{doubtfulDelete: true})
-	f("a zero among old rows, long ago", time.UnixMicro(0), now.Add(-3*year), 2*year, all)
 }
 
 // The leader deletes the object if its server leaves before processing the deletion.
@@ -170,13 +141,13 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 		{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: "events"}}},
 		{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: "Server_a_1"}}},
 	} {
-		if _, err := n.cluster.propose(ctx, cmd); err != nil {
+		if _, err := n.cluster.Propose(ctx, cmd); err != nil {
 			t.Fatal(err)
 		}
 	}
-	before, err := n.gc.purge(ctx, nil)
+	before, err := n.gc.Purge(ctx, nil)
 	if err == nil {
-		_, err = n.gc.purge(ctx, before)
+		_, err = n.gc.Purge(ctx, before)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -208,7 +179,7 @@ func testPurge(t *testing.T) {
 	if _, err := n.DurableSegment(ctx, &pb.DurableSegmentRequest{Segment: name, Uri: "u"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := n.tables.deleteTable(ctx, "events", ""); err != nil {
+	if err := n.tables.DeleteTable(ctx, "events", ""); err != nil {
 		t.Fatal(err)
 	}
 	left := func() (out int) {
@@ -217,23 +188,23 @@ func testPurge(t *testing.T) {
 		}
 		return out
 	}
-	before, err := n.gc.purge(ctx, nil)
+	before, err := n.gc.Purge(ctx, nil)
 	if err != nil || left() != 1 {
 		t.Fatalf("%d left after the first look, %v", left(), err)
 	}
 	beat(t, n, "Server_a_1") // it has not seen the deletion
-	if before, err = n.gc.purge(ctx, before); err != nil || left() != 1 {
+	if before, err = n.gc.Purge(ctx, before); err != nil || left() != 1 {
 		t.Fatalf("%d left before the server has seen it, %v", left(), err)
 	}
 	n.Heartbeat(ctx, &pb.HeartbeatRequest{InstanceId: "Server_a_1", AppliedIndex: before.Index})
-	if _, err = n.gc.purge(ctx, before); err != nil || left() != 0 {
+	if _, err = n.gc.Purge(ctx, before); err != nil || left() != 0 {
 		t.Errorf("%d left, %v", left(), err)
 	}
 }
 
 // Segments of an upsert partition must be deleted oldest first.
 func TestOldestFirst(t *testing.T) {
-	def, err := (&tablesService{Cluster: &clusterService{}}).readTable([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
+	def, err := (&tables.TablesService{Cluster: &proposer.ClusterService{}}).ReadTable([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
  "routing":{"instanceSelectorType":"strictReplicaGroup"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`),
 		[]byte(strings.Replace(testSchema, "{", `{"primaryKeyColumns":["ts"],`, 1)))
 	if err != nil {
@@ -248,7 +219,7 @@ func TestOldestFirst(t *testing.T) {
 			t.Fatal(res.Err())
 		}
 	}
-	apply(createCommand(def, true))
+	apply(tables.CreateCommand(def, true))
 	tab := st.TableOfType("events", "REALTIME")
 	apply(&pb.Command{Body: &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{
 		Request: &pb.ProposePartitionsRequest{TableId: tab.Id, Partitions: []*pb.Partition{{}}}, Placements: []*pb.Placement{{Replicas: []string{"a"}}}}}})
@@ -265,7 +236,7 @@ func TestOldestFirst(t *testing.T) {
 		names []string
 		want  error
 	}{{names[:1], nil}, {names[:2], nil}, {names, nil}, {names[1:2], api.ErrConflict}, {[]string{names[0], names[2]}, api.ErrConflict}} {
-		if err := oldestFirst(st, tab, f.names); !errors.Is(err, f.want) {
+		if err := gc.OldestFirst(st, tab, f.names); !errors.Is(err, f.want) {
 			t.Errorf("%v may go: %v, want %v", f.names, err, f.want)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/controller/scale"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
@@ -28,8 +29,8 @@ func testScaleAdvice(t *testing.T) {
 	if status, body = n.call(t, "POST", "/cluster/configs", `{"alluvium.scale.policy.broker":"min=x"}`); status != 400 {
 		t.Fatalf("a bad policy: %d %s", status, body)
 	}
-	n.advisor.lookAtLoad(n.State(), n.liveness.leases.all())
-	var got scaleAdvice
+	n.advisor.LookAtLoad(n.State(), n.liveness.Leases.All())
+	var got placement.ScaleAdvice
 	n.get(t, "/v1/scale", &got)
 	want := map[string][2]int{scale.Server: {2, 3}, scale.Broker: {0, 3}}
 	for _, a := range got.Groups {

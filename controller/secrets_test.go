@@ -44,8 +44,8 @@ func testSecretsOfTables(t *testing.T) {
 	}
 	must("POST", "/tables", secretConfig(""))
 	for _, rt := range n.routes() {
-		if rt.method == "GET" {
-			path := strings.NewReplacer("{table}", "events", "{schema}", "events").Replace(rt.path)
+		if rt.Method == "GET" {
+			path := strings.NewReplacer("{table}", "events", "{schema}", "events").Replace(rt.Path)
 			if status, body := n.call(t, "GET", path, ""); strings.Contains(body, "hunter2") {
 				t.Errorf("GET %s: %d shows the password", path, status)
 			}

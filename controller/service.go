@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
 // Register implements api.Controller.
@@ -18,45 +19,14 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.encryption.checkEncrypts(r.GetInstance()); err != nil {
+	if err := c.encryption.CheckEncrypts(r.GetInstance()); err != nil {
 		return nil, err
 	}
-	res, err := c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
+	res, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
 	if err != nil {
 		return nil, err
 	}
 	return &pb.RegisterResponse{ClusterId: c.State().ClusterID, LeaseMillis: c.cfg.Lease.Milliseconds(), Index: res.Index}, nil
-}
-
-// Heartbeat records a heartbeat. A follower forwards it to the leader.
-func (t *livenessService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
-		return nil, err
-	}
-	if t.Cluster.node == nil || !t.Cluster.node.IsLeader() {
-		leader, err := t.Cluster.leaderClient()
-		if err != nil {
-			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
-		}
-		res, err := leader.Heartbeat(forwarded(ctx), r)
-		return res, api.FromStatus(err)
-	}
-	if err := t.folders.claim(r, t.Now()); err != nil {
-		return nil, err
-	}
-	if err := t.forgetDropped(ctx, r); err != nil {
-		return nil, err
-	}
-	return t.heartbeatHere(r), nil
-}
-
-func (t *livenessService) heartbeatHere(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
-	known := t.Cluster.State().Instance(r.InstanceId) != nil
-	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.brokersFor(r.InstanceId)}
-	if known {
-		res.Heard = t.leases.heard(r)
-	}
-	return res
 }
 
 // Watch implements api.Controller. The messages in the events are shared with
@@ -65,11 +35,11 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return err
 	}
-	if c.cluster.node == nil {
+	if c.cluster.Node == nil {
 		return api.ErrUnavailable
 	}
 	if r.GetFromIndex() == 0 {
-		if err := c.liveness.current(ctx); err != nil {
+		if err := c.liveness.Current(ctx); err != nil {
 			return err
 		}
 	}
@@ -86,14 +56,14 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 	if r.GetBroker() != nil {
 		of.Broker = state.NewFollowing(r.GetBroker(), r.GetTables())
 	}
-	return c.cluster.node.Watch(ctx, r.GetFromIndex(), of, f)
+	return c.cluster.Node.Watch(ctx, r.GetFromIndex(), of, f)
 }
 
 // withoutSecrets returns ev with table secrets removed. It does not modify ev.
 func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	out := ev
 	for i, change := range ev.Changes {
-		shown := shownChange(change)
+		shown := tables.ShownChange(change)
 		if shown == change {
 			continue
 		}
@@ -110,31 +80,15 @@ func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	return out
 }
 
-// shownChange returns change without secrets, copying it only if necessary. It omits the documents
-// of old table versions.
-func shownChange(change *pb.Change) *pb.Change {
-	if v := change.GetTableVersion(); v != nil {
-		return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_TableVersion{TableVersion: &pb.TableVersion{
-			TableId: v.TableId, Version: v.Version, SchemaVersion: v.SchemaVersion, TimeMicros: v.TimeMicros, User: v.User, Change: v.Change,
-		}}}
-	}
-	tab := change.GetTable()
-	shown := api.WithoutSecrets(tab)
-	if shown == tab {
-		return change
-	}
-	return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_Table{Table: shown}}
-}
-
 // ProposePartitions implements api.Controller.
 func (c *Controller) ProposePartitions(ctx context.Context, r *pb.ProposePartitionsRequest) (*pb.ApplyResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.offsets.pauseIfRepartitioned(ctx, r); err != nil {
+	if err := c.offsets.PauseIfRepartitioned(ctx, r); err != nil {
 		return nil, err
 	}
-	return c.cluster.propose(ctx, &pb.Command{
+	return c.cluster.Propose(ctx, &pb.Command{
 		TimeMicros: r.TimeMicros,
 		Body:       &pb.Command_ProposePartitions{ProposePartitions: &pb.ProposePartitions{Request: r}},
 	})
@@ -189,15 +143,15 @@ func (c *Controller) StopPartition(ctx context.Context, r *pb.StopPartitionReque
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	return c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_StopPartition{StopPartition: r}})
+	return c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_StopPartition{StopPartition: r}})
 }
 
 // Propose implements api.Controller.
 func (c *Controller) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
-	res, err := c.cluster.propose(ctx, cmd)
+	res, err := c.cluster.Propose(ctx, cmd)
 	if err == nil && len(cmd.GetUpdateLocks().GetSession().GetWanted()) > 0 {
 		// The broker waits for this index, and watchers are not woken for entries without changes.
-		c.cluster.node.Expect(res.Index)
+		c.cluster.Node.Expect(res.Index)
 	}
 	return res, err
 }
@@ -207,7 +161,7 @@ func (c *Controller) ServeSegments(ctx context.Context, r *pb.ServeSegmentsReque
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	return c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{
+	return c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ServeSegments{ServeSegments: &pb.ServeSegments{
 		InstanceId: r.InstanceId, On: r.On, Off: r.Off,
 	}}})
 }
@@ -217,7 +171,7 @@ func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Comma
 	if err := api.CheckVersion(version); err != nil {
 		return err
 	}
-	res, err := c.cluster.propose(ctx, cmd)
+	res, err := c.cluster.Propose(ctx, cmd)
 	if err != nil {
 		return err
 	}
@@ -226,7 +180,7 @@ func (c *Controller) complete(ctx context.Context, version uint32, cmd *pb.Comma
 
 // PurgeSegments records that the deep store files of deleted segments have been removed.
 func (c *Controller) PurgeSegments(ctx context.Context, r *pb.PurgeSegmentsRequest) (*pb.ApplyResponse, error) {
-	return c.cluster.propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
+	return c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: r}})
 }
 
 var (
@@ -272,4 +226,30 @@ func (c *Controller) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*
 // ReportUnit implements api.Tasks.
 func (c *Controller) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
 	return c.subtasks.ReportUnit(ctx, r)
+}
+
+// ReadUsage implements api.Controller.
+func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.UsageRows, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if err := c.liveness.Current(ctx); err != nil {
+		return nil, err
+	}
+	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage())}, nil
+}
+
+// Define implements api.Controller. It validates a broker's DDL commands and applies them
+// atomically.
+func (c *Controller) Define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if err := c.cluster.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	if len(r.Commands) == 1 && r.Commands[0].GetBeginJob() != nil {
+		return c.gc.Erase(ctx, r, r.Commands[0].GetBeginJob().GetJob())
+	}
+	return c.tables.ApplyDDL(ctx, r)
 }

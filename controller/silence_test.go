@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/streamapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -25,7 +27,7 @@ func testSilence(t *testing.T) {
 	propose(t, n, tab.Id, 0)
 	f := func(when, state, problem string) {
 		t.Helper()
-		var o overview
+		var o clusterapi.Overview
 		n.get(t, "/v1/overview", &o)
 		if o.Servers[0].State != state || !strings.Contains(o.Tables[0].Problem, problem) || (problem == "") != (o.Tables[0].Problem == "") {
 			t.Errorf("%s the server is %s and the problem %q", when, o.Servers[0].State, o.Tables[0].Problem)
@@ -33,7 +35,7 @@ func testSilence(t *testing.T) {
 		if h, _ := n.Health(); (h["instance "+id] != "") != (state == "SILENT") {
 			t.Errorf("%s health says %v", when, h)
 		}
-		var c struct{ Partitions []consumerInfoV1 }
+		var c struct{ Partitions []streamapi.ConsumerInfoV1 }
 		n.get(t, "/v1/tables/events/consuming", &c)
 		if p := c.Partitions[0]; p.State != "UNKNOWN" || p.Server != id || p.LagRecords != -1 || !strings.Contains(p.Error, strings.TrimPrefix(problem, id+" ")) {
 			t.Errorf("%s the partition is %+v", when, p)
@@ -42,9 +44,9 @@ func testSilence(t *testing.T) {
 	f("at first", "ALIVE", "")
 	passed.Add(int64(40 * time.Second))
 	f("after 40 s", "SILENT", id+" has sent no heartbeat for 40s")
-	n.liveness.leases.begin()
+	n.liveness.Leases.Begin()
 	f("under a new leader", "UNKNOWN", "")
-	if o := n.liveness.observed(context.Background())[id]; o.alive {
+	if o := n.liveness.Observed(context.Background())[id]; o.Alive {
 		t.Errorf("%+v", o)
 	}
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
@@ -75,9 +77,9 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 // checkSuggestedStream requests a table suggestion for sampled records.
 func checkSuggestedStream(t *testing.T, n *testNode, s *tester, bad *pb.CheckStreamResponse) {
 	n.Controller.cfg.DataDir = t.TempDir()
-	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, stream map[string]string) (*Suggestion, error) {
+	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, stream map[string]string) (*tableapi.Suggestion, error) {
 		text, err := os.ReadFile(path)
-		return &Suggestion{Schema: encodeJSON(string(text)), Config: encodeJSON(stream), Notes: []string{table}}, err
+		return &tableapi.Suggestion{Schema: jsondoc.EncodeJSON(string(text)), Config: jsondoc.EncodeJSON(stream), Notes: []string{table}}, err
 	}
 	n.http.Config.Handler = n.newHandler() // handlers copy their config
 	const kafka = `{"table":"x","streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}`

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/placement"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -21,10 +22,10 @@ func testStuckPartitionIsMoved(t *testing.T) {
 		t.Helper()
 		seg := consuming(n, tab.Id, 0)
 		if _, err := n.Heartbeat(t.Context(), &pb.HeartbeatRequest{InstanceId: server, Consumers: []*pb.ConsumerReport{
-			{TableId: tab.Id, Segment: seg.Name, State: stateStuck, ShownRows: 7}}}); err != nil {
+			{TableId: tab.Id, Segment: seg.Name, State: placement.StateStuck, ShownRows: 7}}}); err != nil {
 			t.Fatal(err)
 		}
-		if err := n.placement.moveStuck(t.Context()); err != nil {
+		if err := n.placement.MoveStuck(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := consuming(n, tab.Id, 0).Replicas; !slices.Equal(got, want) {

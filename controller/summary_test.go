@@ -3,7 +3,6 @@ package controller
 import (
 	"context"
 	"fmt"
-	"math"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -11,6 +10,9 @@ import (
 	"testing"
 
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -39,7 +41,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 	}
 	tables := func(query, want string) {
 		t.Helper()
-		var got tablePage
+		var got clusterapi.TablePage
 		n.get(t, "/v1/tables?"+query, &got)
 		names := fmt.Sprint(got.Total)
 		for _, tab := range got.Tables {
@@ -62,7 +64,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 
 	segments := func(query string, total, shown int) {
 		t.Helper()
-		var got segmentList
+		var got segmentapi.SegmentList
 		n.get(t, "/v1/tables/events/segments?"+query, &got)
 		if got.Total != total || len(got.Segments) != shown {
 			t.Errorf("%s: %d of %d segments, want %d of %d", query, len(got.Segments), got.Total, shown, total)
@@ -74,7 +76,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 	segments("status=durable", 0, 0)
 	segments("faulty=true", 1, 1) // partition 1 has no report
 
-	var st clusterStatus
+	var st clusterapi.ClusterStatus
 	n.get(t, "/v1/status", &st)
 	if st.Tables != 4 || st.Sums.Rows != 42 || st.Sums.RowsPerSecond != 7 || st.Sums.Freshness != 9 || st.Leader == "" {
 		t.Errorf("status: %+v", st)
@@ -88,7 +90,7 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 		t.Errorf("problems: %+v", st.Problems)
 	}
 
-	var events eventList
+	var events clusterapi.EventList
 	n.get(t, "/v1/events?limit=50", &events)
 	if len(events.Events) < 5 || events.Events[0].Time < events.Events[len(events.Events)-1].Time {
 		t.Errorf("events: %+v", events.Events)
@@ -97,38 +99,6 @@ func testPagesOfTablesAndSegments(t *testing.T) {
 	if len(events.Events) != 1 || events.Events[0].Text != "created" {
 		t.Errorf("events of a table: %+v", events.Events)
 	}
-}
-
-func TestQueryRates(t *testing.T) {
-	text := func(fast, slow, failed int) string {
-		return fmt.Sprintf("# HELP x y\nalluvium_broker_queries_total{result=\"ok\"} 9\nalluvium_broker_queries_total{result=\"42\"} %d\n"+
-			"alluvium_broker_query_phase_seconds_bucket{phase=\"plan\",le=\"0.1\"} 77\n"+
-			"alluvium_broker_query_phase_seconds_bucket{phase=\"total\",le=\"0.1\"} %d\n"+
-			"alluvium_broker_query_phase_seconds_bucket{phase=\"total\",le=\"0.2\"} %d\n"+
-			"alluvium_broker_query_phase_seconds_bucket{phase=\"total\",le=\"+Inf\"} %[3]d\n", failed, fast, fast+slow)
-	}
-	totals := func(fast, slow, failed int) map[string]queryTotals {
-		of, err := readTotals(strings.NewReader(text(fast, slow, failed)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return map[string]queryTotals{"b": of}
-	}
-	f := func(name string, before, now map[string]queryTotals, queries, failed, p50, p99 float64) {
-		t.Helper()
-		s := activitySample{Queries: -1, Failed: -1, P50: -1, P99: -1}
-		s.rates(before, now, 10)
-		for i, got := range []float64{s.Queries, s.Failed, s.P50, s.P99} {
-			if want := []float64{queries, failed, p50, p99}[i]; math.Abs(got-want) > 1e-9 {
-				t.Errorf("%s: %+v, want %v", name, s, []float64{queries, failed, p50, p99})
-				return
-			}
-		}
-	}
-	f("a broker that is new", nil, totals(100, 0, 5), -1, -1, -1, -1)
-	f("half of them slow", totals(100, 0, 5), totals(150, 50, 7), 10, 0.2, 100, 198)
-	f("none", totals(1, 0, 0), totals(1, 0, 0), 0, 0, -1, -1)
-	f("it began anew", totals(500, 0, 0), totals(10, 0, 0), 1, 0, 50, 99)
 }
 
 func TestSuggest(t *testing.T) { testutil.VirtualTime(t, testSuggest) }
@@ -143,9 +113,9 @@ func testSuggest(t *testing.T) {
 		}
 	}
 	f("table=x&file=a.json", "{}", 422, "cannot read files")
-	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, _ map[string]string) (*Suggestion, error) {
+	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, _ map[string]string) (*tableapi.Suggestion, error) {
 		text, err := os.ReadFile(path)
-		return &Suggestion{Schema: text, Config: []byte(`{}`), Notes: []string{table, filepath.Base(path)}}, err
+		return &tableapi.Suggestion{Schema: text, Config: []byte(`{}`), Notes: []string{table, filepath.Base(path)}}, err
 	}
 	n.http.Config.Handler = n.newHandler() // handlers copy their config
 	f("table=x&file=../a.json", `{"a":1}`, 200, `{"schema":{"a":1},"config":{},"notes":["x","sample.json"]}`)

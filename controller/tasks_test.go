@@ -27,7 +27,7 @@ func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 			{Body: &pb.Command_PublishSegment{PublishSegment: &pb.PublishSegmentRequest{InstanceId: "Server_a_1", Segment: name, RowSum: 1}}},
 			{Body: &pb.Command_DurableSegment{DurableSegment: &pb.DurableSegmentRequest{Segment: name, Uri: "u"}}},
 		} {
-			if _, err := n.cluster.propose(t.Context(), cmd); err != nil {
+			if _, err := n.cluster.Propose(t.Context(), cmd); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -151,7 +151,7 @@ func testOrphans(t *testing.T) {
 		t.Fatal(err)
 	}
 	key := func(name string, crc int) string { return fmt.Sprintf("segments/events/%s-%08x.seg", name, crc) }
-	ask := func(keys ...string) string { return strings.Join(n.gc.orphans(n.State(), keys), " ") }
+	ask := func(keys ...string) string { return strings.Join(n.gc.Orphans(n.State(), keys), " ") }
 	if got := ask(key(open, 1), key("gone", 1), "state/x/1.snapshot", "segments/odd", "loads/events/7/s-00000001.seg"); got != key("gone", 1)+" loads/events/7/s-00000001.seg" {
 		t.Errorf("orphans: %s", got)
 	}
@@ -166,15 +166,15 @@ func testOrphans(t *testing.T) {
 	}
 
 	// A backup keeps the files and the ledger of a table that is gone.
-	m, err := n.backups.manifest(t.Context(), tab, true, time.Minute)
+	m, err := n.backups.Manifest(t.Context(), tab, true, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := n.backups.backUp(t.Context(), "b", m)
+	b, err := n.backups.BackUp(t.Context(), "b", m)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := n.tables.deleteTable(t.Context(), tab.Name, ""); err != nil {
+	if err := n.tables.DeleteTable(t.Context(), tab.Name, ""); err != nil {
 		t.Fatal(err)
 	}
 	manifest, _ := deep.Key(b.Uri)

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -22,7 +24,7 @@ func TestUITypes(t *testing.T) { testutil.VirtualTime(t, testUITypes) }
 func testUITypes(t *testing.T) {
 	n := one(t, nil)
 	var doc uiDocument
-	if err := json.Unmarshal(encodeJSON(openAPI(n.routes(), "")), &doc); err != nil {
+	if err := json.Unmarshal(jsondoc.EncodeJSON(httpapi.OpenAPI(n.routes(), "")), &doc); err != nil {
 		t.Fatal(err)
 	}
 	want := doc.typeScript()

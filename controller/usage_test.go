@@ -8,6 +8,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi/placementapi"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
@@ -38,7 +39,7 @@ func testStorageIsCharged(t *testing.T) {
 	base := time.Now().Truncate(time.Hour).Add(-10 * time.Hour)
 	f := func(minutes time.Duration, want ...string) {
 		t.Helper()
-		if _, err := n.usage.chargeStorage(t.Context(), base.Add(minutes*time.Minute)); err != nil {
+		if _, err := n.usage.ChargeStorage(t.Context(), base.Add(minutes*time.Minute)); err != nil {
 			t.Fatal(err)
 		}
 		res, err := n.ReadUsage(t.Context(), &pb.UsageRequest{ProtocolVersion: api.ProtocolVersion})
@@ -61,7 +62,7 @@ func TestDrainPreview(t *testing.T) { testutil.VirtualTime(t, testDrainPreview) 
 
 func testDrainPreview(t *testing.T) {
 	n := one(t, nil)
-	var got drainPreview
+	var got placementapi.DrainPreview
 	n.get(t, "/v1/instances/"+withSegments(t, n)+"/drain", &got)
 	if got.Segments != 2 || got.Bytes != 6000 || got.Alone != 2 || got.FromStream != 2 || got.Written != 0 || len(got.AloneIn) != 1 || len(got.Obstacles) != 1 {
 		t.Errorf("%+v", got)

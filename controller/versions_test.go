@@ -2,7 +2,6 @@ package controller
 
 import (
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -10,27 +9,6 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
-
-func TestCommandLevel(t *testing.T) {
-	st := state.New()
-	put := func(id string, version uint32, build string) {
-		st, _ = st.Apply(st.Index+1, &pb.Command{Version: 1, Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{
-			Instance: &pb.Instance{Id: id, Role: pb.Role_ROLE_CONTROLLER, CommandVersion: version, Build: build}}}})
-	}
-	f := func(want uint32, behind ...string) {
-		t.Helper()
-		level, who := commandLevel(map[string]string{"a": "", "b": "", "c": ""}, "a", st)
-		if level != want || len(behind) > 0 && !slices.Equal(who, behind) {
-			t.Errorf("level %d, behind %q; want %d, %q", level, who, want, behind)
-		}
-	}
-	f(1)
-	put("b", state.CommandVersion+1, "new")
-	put("c", 0, "old")
-	f(1)
-	put("c", state.CommandVersion+1, "new")
-	f(state.CommandVersion, "a")
-}
 
 // A command from a later release is rejected.
 func TestRefusesWhatVotersDoNotKnow(t *testing.T) {
@@ -41,11 +19,11 @@ func testRefusesWhatVotersDoNotKnow(t *testing.T) {
 	n := one(t, nil)
 	index := n.State().Index
 	cmd := &pb.Command{Version: state.CommandVersion + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}
-	res, err := n.cluster.applyHere(t.Context(), cmd)
+	res, err := n.cluster.ApplyHere(t.Context(), cmd)
 	if err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "upgrade "+n.Controller.cfg.ID) {
 		t.Errorf("answer %+v, %v", res, err)
 	}
-	if n.State().Setting("a") != "" || n.State().Index != index || n.cluster.node.Halted() != nil {
+	if n.State().Setting("a") != "" || n.State().Index != index || n.cluster.Node.Halted() != nil {
 		t.Error("the command reached the log")
 	}
 	eventually(t, "registered with the version of its commands", func() bool {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/gc"
 	"github.com/alluviumdb/alluvium/controller/state"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -35,11 +36,11 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 		n := one(t, func(c *Config) { c.DeepStore = deep })
 		wipe := func(want pb.JobStatus, wantError string) {
 			t.Helper()
-			begun, err := n.jobs.beginJob(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
+			begun, err := n.jobs.BeginJob(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			testutil.EventuallyWithin(t, wipeSilence, func() error {
+			testutil.EventuallyWithin(t, gc.WipeSilence, func() error {
 				if job := n.State().Job(begun.Id); job.GetStatus() != want || !strings.Contains(job.GetError(), wantError) {
 					return fmt.Errorf("the job is %v, want status %v", job, want)
 				}

@@ -2,7 +2,38 @@ package controller
 
 import (
 	"net/http"
+	"slices"
 
+	"github.com/alluviumdb/alluvium/controller/auditlog"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/encryption"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/authapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/clusterapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/dashboardapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/loadapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/placementapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/segmentapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/streamapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
+	"github.com/alluviumdb/alluvium/controller/httpapi/taskapi"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/members"
+	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
+	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/subtasks"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/controller/usage"
 	"github.com/alluviumdb/alluvium/internal/audit"
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
@@ -10,63 +41,63 @@ import (
 // wireServices creates the services, lowest layer first. Each receives only what it uses.
 func (c *Controller) wireServices() {
 	cfg := &c.cfg
-	c.cluster = newclusterService(clusterServiceConfig{
+	c.cluster = proposer.NewclusterService(proposer.ClusterServiceConfig{
 		Ctx: c.ctx, BeforeAppend: c.beforeAppend, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
-	c.liveness = newlivenessService(livenessServiceConfig{
+	c.liveness = liveness.NewlivenessService(liveness.LivenessServiceConfig{
 		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
 		ForgetAfter: cfg.ForgetAfter, Now: cfg.Now,
 	})
-	c.members = &membersService{
+	c.members = &members.MembersService{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, ID: cfg.ID,
 		AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC, AdvertiseRaft: cfg.AdvertiseRaft,
 		Peers: cfg.Peers, Others: cfg.Others, Lease: cfg.Lease, Now: cfg.Now,
 	}
-	c.authz = &authzService{Cluster: c.cluster, Demo: cfg.Demo, TableNames: cfg.TableNames}
-	c.gate = auth.NewGate(c.authz, cfg.Secret, c.authz.open)
+	c.authz = &authz.AuthzService{Cluster: c.cluster, Demo: cfg.Demo, TableNames: cfg.TableNames}
+	c.gate = auth.NewGate(c.authz, cfg.Secret, c.authz.Open)
 	c.recorder = audit.NewRecorder(audit.Config{
-		Instance: cfg.ID, Policy: func() *audit.Policy { return auditPolicy(c.State()) },
-		Propose: c.cluster.propose, Reserved: true, Logger: c.log,
+		Instance: cfg.ID, Policy: func() *audit.Policy { return auditlog.AuditPolicy(c.State()) },
+		Propose: c.cluster.Propose, Reserved: true, Logger: c.log,
 	})
 	c.gate.Observe(c.witness)
-	c.proxy = newproxyService(proxyServiceConfig{
+	c.proxy = proxy.NewproxyService(proxy.ProxyServiceConfig{
 		Cluster: c.cluster, Liveness: c.liveness, Gate: c.gate, Secret: cfg.Secret, Dial: cfg.Dial,
 		TableNames: cfg.TableNames,
 	})
-	c.jobs = &jobsService{Cluster: c.cluster, Log: c.log}
-	c.placement = &placementService{
+	c.jobs = &jobs.JobsService{Cluster: c.cluster, Log: c.log}
+	c.placement = &placement.PlacementService{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Log: c.log, Ctx: c.ctx,
 		ReassignedSegments: c.metrics.reassigned, Lease: cfg.Lease, ReassignGrace: cfg.ReassignGrace,
 		Now: cfg.Now,
 	}
-	c.advisor = &advisorService{Cluster: c.cluster, Liveness: c.liveness, Lease: cfg.Lease, Now: cfg.Now}
-	c.reporter = &reporterService{
+	c.advisor = &placement.AdvisorService{Cluster: c.cluster, Liveness: c.liveness, Lease: cfg.Lease, Now: cfg.Now}
+	c.reporter = &status.ReporterService{
 		Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Ctx: c.ctx, Secret: cfg.Secret, Now: cfg.Now,
 	}
-	c.usage = &usageService{
+	c.usage = &usage.UsageService{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
 	}
-	c.boundaries = &boundariesService{
+	c.boundaries = &timeboundary.BoundariesService{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
-	c.tables = &tablesService{
+	c.tables = &tables.TablesService{
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Placement: c.placement, Log: c.log, Ctx: c.ctx,
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,
 	}
-	c.encryption = &encryptionService{
+	c.encryption = &encryption.EncryptionService{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, ID: cfg.ID, DeepStore: cfg.DeepStore, Keys: cfg.Keys,
 		KeyCheck: cfg.KeyCheck, TableNames: cfg.TableNames,
 	}
-	c.archive = &archiveService{
+	c.archive = &recovery.ArchiveService{
 		Cluster: c.cluster, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
 		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, Now: cfg.Now,
 	}
-	c.backups = &backupsService{
+	c.backups = &backups.BackupsService{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, DeepStore: cfg.DeepStore, Now: cfg.Now,
 	}
-	c.loads = newloadsService(loadsServiceConfig{
+	c.loads = loads.NewloadsService(loads.LoadsServiceConfig{
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Usage: c.usage,
 		Boundaries: c.boundaries, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(),
 		Secret: cfg.Secret, DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, LoadExpiry: cfg.LoadExpiry,
@@ -74,33 +105,90 @@ func (c *Controller) wireServices() {
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles,
 	})
-	c.offsets = &offsetsService{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
-	c.gc = &gcService{
+	c.offsets = &offsets.OffsetsService{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
+	c.gc = &gc.GcService{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
 		Lease: cfg.Lease, DeepStore: cfg.DeepStore, RetiredKeep: cfg.RetiredKeep,
 		WholeCommits: cfg.WholeCommits, Now: cfg.Now,
 	}
-	c.subtasks = newsubtasksService(subtasksServiceConfig{
+	c.subtasks = subtasks.NewsubtasksService(subtasks.SubtasksServiceConfig{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Loads: c.loads, GC: c.gc, Log: c.log,
 		Attempts: c.metrics.units, ReplacedSegments: c.metrics.swapped, Lease: cfg.Lease,
 		TasksPeriod: cfg.TasksPeriod, Now: cfg.Now,
 	})
-	c.subtasks.planner.Sealed = c.boundaries.sealedBefore
-	c.auditLog = &auditlogService{
+	c.subtasks.Planner.Sealed = c.boundaries.SealedBefore
+	c.auditLog = &auditlog.AuditlogService{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Recorder: c.recorder, Lease: cfg.Lease,
 		DeepStore: cfg.DeepStore, AuditSinks: cfg.AuditSinks, Now: cfg.Now,
 	}
 }
 
-func (c *Controller) newResolver() *resolveService {
-	return &resolveService{Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz}
+func (c *Controller) newResolver() *httpapi.ResolveService {
+	return &httpapi.ResolveService{Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz}
 }
 
 func (c *Controller) newHandler() http.Handler {
-	server := &serverService{
+	server := &httpapi.ServerService{
 		Cluster: c.cluster, Resolve: c.newResolver(), Log: c.log, Gate: c.gate, Recorder: c.recorder,
 		Requests: c.metrics.requests, RequestSeconds: c.metrics.requestSeconds,
 	}
-	return server.mount(c.routes())
+	return server.Mount(c.routes())
+}
+
+// routes lists the whole HTTP API.
+func (c *Controller) routes() []httpapi.Route {
+	cfg, resolve := &c.cfg, c.newResolver()
+	sqlProxy := &httpapi.SQLService{Proxy: c.proxy, ReadsOnly: cfg.ReadsOnly}
+	rs := slices.Concat(
+		(&tableapi.TableapiService{
+			Cluster: c.cluster, Authz: c.authz, Jobs: c.jobs, Placement: c.placement, Reporter: c.reporter,
+			Boundaries: c.boundaries, Tables: c.tables, Encryption: c.encryption, Backups: c.backups,
+			Resolve: resolve, Log: c.log, UploadDir: c.uploadDir(), DeepStore: cfg.DeepStore, Keys: cfg.Keys,
+			KeyCheck: cfg.KeyCheck, TempFS: cfg.TempFS, Now: cfg.Now, PreviewRecord: cfg.PreviewRecord,
+			RenameColumns: cfg.RenameColumns, Suggest: cfg.Suggest,
+		}).Routes(),
+		(&segmentapi.SegmentapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
+			Resolve: resolve, Log: c.log, Now: cfg.Now,
+		}).Routes(),
+		(&streamapi.StreamapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Reporter: c.reporter, Offsets: c.offsets, Resolve: resolve,
+			Log: c.log, Now: cfg.Now,
+		}).Routes(),
+		(&loadapi.LoadapiService{
+			Cluster: c.cluster, Proxy: c.proxy, Loads: c.loads, Resolve: resolve, DeepStore: cfg.DeepStore,
+		}).Routes(),
+		(&placementapi.PlacementapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Advisor: c.advisor,
+			Resolve: resolve, Now: cfg.Now,
+		}).Routes(),
+		(&taskapi.TaskapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Jobs: c.jobs,
+			Boundaries: c.boundaries, Loads: c.loads, GC: c.gc, Subtasks: c.subtasks, Resolve: resolve, Now: cfg.Now,
+			CheckCondition: cfg.CheckCondition,
+		}).Routes(),
+		(&authapi.AuthapiService{Cluster: c.cluster, Authz: c.authz, Log: c.log, Gate: c.gate}).Routes(),
+		dashboardapi.NewdashboardapiService(dashboardapi.DashboardapiServiceConfig{
+			Cluster: c.cluster, Authz: c.authz, SQL: sqlProxy, Log: c.log, Gate: c.gate, Secret: cfg.Secret,
+			Now: cfg.Now, TableNames: cfg.TableNames, ReadsOnly: cfg.ReadsOnly,
+		}).Routes(),
+		(&clusterapi.ClusterapiService{
+			Cluster: c.cluster, Liveness: c.liveness, Members: c.members, Authz: c.authz, Proxy: c.proxy,
+			Placement: c.placement, Reporter: c.reporter, Tables: c.tables, AuditLog: c.auditLog, Resolve: resolve,
+			SQL: sqlProxy, Log: c.log, Started: c.begun, Health: c.Health, PeriodicTasks: c.periodicTasks, ID: cfg.ID,
+			DataDir: cfg.DataDir, AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC,
+			AdvertiseRaft: cfg.AdvertiseRaft, Demo: cfg.Demo, Version: cfg.Version, Lease: cfg.Lease,
+			LoadExpiry: cfg.LoadExpiry, RetiredKeep: cfg.RetiredKeep, Now: cfg.Now, TableNames: cfg.TableNames,
+			QueryOffset: cfg.QueryOffset,
+		}).Routes(),
+		httpapi.LackingRoutes(),
+	)
+	document := jsondoc.EncodeJSON(httpapi.OpenAPI(rs, c.cfg.Version))
+	for i := range rs {
+		if rs[i].Path == "/openapi.json" {
+			rs[i].Handle = func(*http.Request) (any, error) { return document, nil }
+		}
+	}
+	return rs
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 	"github.com/alluviumdb/alluvium/internal/testutil"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -54,7 +55,7 @@ func (c *archivedCluster) checkRestorable(want uint64) error {
 	if err != nil {
 		return err
 	}
-	f, err := controller.Found(c.t.Context(), "", st, c.deep.Store, nil)
+	f, err := recovery.Found(c.t.Context(), "", st, c.deep.Store, nil)
 	if err != nil {
 		return err
 	}

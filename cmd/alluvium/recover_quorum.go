@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/obs"
 	"github.com/alluviumdb/alluvium/internal/settings"
@@ -63,7 +63,7 @@ If the servers' disks are lost too, use "alluvium restore" instead.`,
 	return destructive("make this the only controller of the cluster and discard all changes after the recovery point", cmd)
 }
 
-func printQuorumRecovery(out io.Writer, rec *controller.QuorumRecovery, dryRun bool) {
+func printQuorumRecovery(out io.Writer, rec *recovery.QuorumRecovery, dryRun bool) {
 	source, point := "this controller", rec.Survivor
 	if rec.Archive.After(point) {
 		source, point = "the deep store", rec.Archive
@@ -87,7 +87,7 @@ func printQuorumRecovery(out io.Writer, rec *controller.QuorumRecovery, dryRun b
 	fmt.Fprintln(out, "Start this controller, restart all servers, brokers and minions, and check /health on each server.")
 }
 
-func formatRecoveryPoint(p controller.RecoveryPoint) string {
+func formatRecoveryPoint(p recovery.RecoveryPoint) string {
 	if p.Index == 0 {
 		return "none"
 	}

@@ -16,7 +16,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/broker/ddl"
 	"github.com/alluviumdb/alluvium/broker/session"
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/settings"
 	"github.com/alluviumdb/alluvium/internal/reference"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/testutil"
@@ -48,7 +48,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 	checkDescribed(t, "data-types", types)
 	checkDescribed(t, "table-options", ddl.OptionNames(), "type", "default")
-	checkDescribed(t, "cluster-settings", controller.SettingNames(), "type", "default")
+	checkDescribed(t, "cluster-settings", settings.SettingNames(), "type", "default")
 	checkFunctionsDescribed(t)
 	for _, e := range loadEntries("sql-statements/*") {
 		checkEntry(t, "sql-statements/*", e, "syntax", "example")

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/node"
 	"github.com/alluviumdb/alluvium/internal/settings"
 )
@@ -104,7 +104,7 @@ func newExport() *cobra.Command {
 const exitRowsMissing = 2
 
 // checkComplete fails with exitRowsMissing if committed rows are not in the deep store.
-func checkComplete(stderr io.Writer, f *controller.Founding) error {
+func checkComplete(stderr io.Writer, f *recovery.Founding) error {
 	rows := f.MissingRows()
 	if rows == 0 {
 		return nil
@@ -113,7 +113,7 @@ func checkComplete(stderr io.Writer, f *controller.Founding) error {
 	return &exitError{exitRowsMissing}
 }
 
-func printFounding(out io.Writer, f *controller.Founding, dir string, dry bool) {
+func printFounding(out io.Writer, f *recovery.Founding, dir string, dry bool) {
 	point := "unknown"
 	if !f.Time.IsZero() {
 		point = f.Time.UTC().Format(time.RFC3339)
@@ -133,7 +133,7 @@ func printFounding(out io.Writer, f *controller.Founding, dir string, dry bool) 
 	}
 }
 
-func printFoundedTable(out io.Writer, t controller.FoundedTable) {
+func printFoundedTable(out io.Writer, t recovery.FoundedTable) {
 	fmt.Fprintf(out, "%s: %s in %s", t.Name, countOf(t.Rows, "row"), countOf(uint64(t.Segments), "sealed segment"))
 	if t.UnsealedRows > 0 {
 		fmt.Fprintf(out, ", %s", countOf(t.UnsealedRows, "unsealed row"))

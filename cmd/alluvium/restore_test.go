@@ -7,16 +7,16 @@ import (
 	"testing"
 	"time"
 
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 )
 
 func TestRestoreReport(t *testing.T) {
-	for name, table := range map[string]controller.FoundedTable{
+	for name, table := range map[string]recovery.FoundedTable{
 		"complete":         {Rows: 5, Segments: 1, UnsealedRows: 2},
 		"missing segments": {MissingSegments: []string{"s"}, MissingSegmentRows: 5},
 		"missing blocks":   {MissingUnsealedRows: 2},
 	} {
-		f := &controller.Founding{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []controller.FoundedTable{table}}
+		f := &recovery.Founding{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []recovery.FoundedTable{table}}
 		var out strings.Builder
 		printFounding(&out, f, "data", false)
 		incomplete := name != "complete"

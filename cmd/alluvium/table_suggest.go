@@ -18,7 +18,7 @@ import (
 
 	"github.com/alluviumdb/alluvium/api"
 	"github.com/alluviumdb/alluvium/broker/ddl"
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/ingest"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/ingest/stream"
@@ -159,7 +159,7 @@ func sampleStream(ctx context.Context, stderr io.Writer, table string, settings 
 	if len(records) == 0 {
 		return "", errors.New("the stream has no records yet")
 	}
-	contents, notes, err := controller.JoinStreamSample(records)
+	contents, notes, err := tableapi.JoinStreamSample(records)
 	if err != nil {
 		return "", err
 	}

@@ -13,7 +13,7 @@ import (
 
 	"github.com/bmatcuk/doublestar/v4"
 
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/loads"
 	"github.com/alluviumdb/alluvium/ingest/file"
 	"github.com/alluviumdb/alluvium/internal/schema"
 	"github.com/alluviumdb/alluvium/internal/vfs"
@@ -24,7 +24,7 @@ import (
 
 // buildFile builds the segments of a file for a controller, which knows neither files nor
 // how segments are made. It returns their names and what was left out: columns that the table lacks, and rows that do not fit.
-func (n *Node) buildFile(ctx context.Context, l *controller.FileLoad) (names, unused []string, err error) {
+func (n *Node) buildFile(ctx context.Context, l *loads.FileLoad) (names, unused []string, err error) {
 	var mu sync.Mutex
 	opt := file.Options{S3: n.s3Options(), FS: n.temp, TempDir: l.Dir, Null: l.Null, Header: l.Header, Unused: func(what string) {
 		mu.Lock()
@@ -69,7 +69,7 @@ func findPartitions(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segm
 }
 
 // inputsOf returns the files of a load, and completes how they are read.
-func (n *Node) inputsOf(ctx context.Context, l *controller.FileLoad, opt *file.Options) (inputs []file.Input, err error) {
+func (n *Node) inputsOf(ctx context.Context, l *loads.FileLoad, opt *file.Options) (inputs []file.Input, err error) {
 	if l.Files == nil {
 		return file.Find(ctx, []string{l.Path}, *opt)
 	}
@@ -102,7 +102,7 @@ func (n *Node) placeOf(s schema.BatchSource) (string, error) {
 }
 
 // findFiles lists the files of a source that a table's config names.
-func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []controller.BatchFile, err error) {
+func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []loads.BatchFile, err error) {
 	place, err := n.placeOf(s)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (n *Node) findFiles(ctx context.Context, s schema.BatchSource) (out []contr
 		if err != nil {
 			return nil, err
 		}
-		out = append(out, controller.BatchFile{Source: s, Path: in.Path, Format: string(in.Format), Version: in.Version, Bytes: in.Bytes, Marks: marks})
+		out = append(out, loads.BatchFile{Source: s, Path: in.Path, Format: string(in.Format), Version: in.Version, Bytes: in.Bytes, Marks: marks})
 	}
 	return out, nil
 }

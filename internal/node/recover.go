@@ -4,8 +4,8 @@ import (
 	"context"
 	"path/filepath"
 
-	"github.com/alluviumdb/alluvium/controller"
 	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 )
 
 // RecoverController makes the damaged log of the lone controller in a data folder
@@ -24,7 +24,7 @@ func RecoverController(ctx context.Context, cfg Config) (*raft.Recovery, error) 
 	if err := markFolder(cfg.DataDir, keys); err != nil {
 		return nil, err
 	}
-	return controller.Recover(controllerDir(cfg.DataDir), box, cfg.Logger)
+	return recovery.Recover(controllerDir(cfg.DataDir), box, cfg.Logger)
 }
 
 // controllerDir is the controller's part of a data folder.

@@ -3,14 +3,14 @@ package node
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/recovery"
 	"github.com/alluviumdb/alluvium/internal/crypt"
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
 // RecoverQuorum prepares cfg.DataDir as the only controller of a cluster that has lost its quorum.
 // See controller.RecoverQuorum.
-func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool) (*controller.QuorumRecovery, error) {
+func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool) (*recovery.QuorumRecovery, error) {
 	unlock, err := lockFolder(cfg.DataDir)
 	if err != nil {
 		return nil, err
@@ -26,7 +26,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool)
 			return nil, err
 		}
 	}
-	recovery := controller.QuorumRecoveryConfig{
+	recovery := recovery.QuorumRecoveryConfig{
 		DataDir: controllerDir(cfg.DataDir), Cluster: cluster, Secret: cfg.Secret, Box: box, DryRun: dryRun, Logger: cfg.Logger,
 	}
 	if cfg.DeepStore != "" {
@@ -37,5 +37,5 @@ func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool)
 		defer deep.Close()
 		recovery.DeepStore = crypt.Store(keys, deep, cfg.Encryption.AcceptClear)
 	}
-	return controller.RecoverQuorum(ctx, recovery)
+	return recovery.RecoverQuorum(ctx, recovery)
 }

@@ -3,12 +3,12 @@ package node
 import (
 	"context"
 
-	"github.com/alluviumdb/alluvium/controller"
+	"github.com/alluviumdb/alluvium/controller/httpapi/tableapi"
 	"github.com/alluviumdb/alluvium/ingest/file"
 )
 
 // suggest proposes a table for a file on behalf of a controller, which knows no files.
-func (n *Node) suggest(ctx context.Context, table, path string, stream map[string]string) (*controller.Suggestion, error) {
+func (n *Node) suggest(ctx context.Context, table, path string, stream map[string]string) (*tableapi.Suggestion, error) {
 	opt := file.Options{S3: n.s3Options(), FS: n.temp}
 	opt.Stores = file.NewStores(opt.S3)
 	defer opt.Stores.Close()
@@ -20,5 +20,5 @@ func (n *Node) suggest(ctx context.Context, table, path string, stream map[strin
 	if err != nil {
 		return nil, err
 	}
-	return &controller.Suggestion{Schema: inf.SchemaJSON, Config: inf.TableJSON, Notes: append([]string{}, inf.Notes...)}, nil
+	return &tableapi.Suggestion{Schema: inf.SchemaJSON, Config: inf.TableJSON, Notes: append([]string{}, inf.Notes...)}, nil
 }

@@ -1,0 +1,323 @@
+package auditlog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/audit/sink"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// AuditlogService archives, reads and forwards the audit log.
+// Set its exported fields before use; options are documented in controller.Config.
+type AuditlogService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+
+	Log        *slog.Logger
+	Recorder   *audit.Recorder
+	Lease      time.Duration
+	DeepStore  objstore.Store // may be nil
+	AuditSinks sink.Options
+	Now        func() time.Time
+
+	auditFaults auditFaults
+}
+
+// Audit blocks move to the deep store once they hold auditRunBytes of text or the oldest reaches
+// auditRunAge. A page holds about half as many bytes, in at most auditPageBlocks blocks.
+const (
+	auditRunBytes   = 8 << 20
+	auditRunAge     = time.Hour
+	auditPageBlocks = 2000
+)
+
+// AuditPolicy returns the audit policy, or nil if auditing is off.
+func AuditPolicy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
+
+// MayAudit rejects a command that enables auditing if there is no deep store or a live broker does
+// not support it.
+func (mgr *AuditlogService) MayAudit(cmd *pb.Command) error {
+	for _, part := range cmd.GetBatch().GetCommands() {
+		if err := mgr.MayAudit(part); err != nil {
+			return err
+		}
+	}
+	if s := cmd.GetPutSetting(); s.GetKey() != audit.SettingEvents || s.Deleted || s.Value == "none" {
+		return nil
+	}
+	if mgr.DeepStore == nil {
+		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
+	}
+	for in := range mgr.Cluster.State().Instances() {
+		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && mgr.Liveness.Leases.Silent(in.Id) <= mgr.Lease {
+			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
+		}
+	}
+	return nil
+}
+
+// auditFaults maps a health component to its last error message.
+type auditFaults struct{ sync.Map }
+
+const AuditStore = "audit trail"
+
+func ReceiverComponent(name string) string { return "audit receiver " + name }
+
+func (mgr *AuditlogService) noteAuditFault(component string, err error) {
+	if err == nil {
+		mgr.auditFaults.Delete(component)
+	} else if _, known := mgr.auditFaults.Swap(component, apierr.OneLine(err)); !known {
+		mgr.Log.Warn(component+" failed; retrying", "err", err)
+	}
+}
+
+// addTo adds the errors to a health report.
+func (f *auditFaults) addTo(health map[string]string) {
+	for component, why := range f.Range {
+		health[component.(string)] = why.(string)
+	}
+}
+
+// KeepAudit archives, expires and forwards the audit log until ctx is done. It runs on the leader.
+func (mgr *AuditlogService) KeepAudit(ctx context.Context) {
+	defer mgr.auditFaults.Clear()
+	senders := auditSenders{}
+	defer senders.stop()
+	for mgr.Cluster.Sleep(ctx, min(jobs.JobPeriod, mgr.Lease/4)) {
+		if mgr.Cluster.State().AuditHead() == nil {
+			continue
+		}
+		mgr.matchSenders(ctx, senders)
+		err := errors.Join(mgr.ArchiveAudit(ctx, auditRunBytes), mgr.ExpireAudit(ctx, mgr.Now()))
+		if ctx.Err() == nil {
+			mgr.noteAuditFault(AuditStore, err)
+		}
+	}
+}
+
+func (mgr *AuditlogService) tendAudit(ctx context.Context, t *pb.TendAudit) error {
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_TendAudit{TendAudit: t}})
+	return err
+}
+
+func auditPrefix(cluster string) string { return "audit/" + cluster + "/" }
+
+// ArchiveAudit moves the blocks that are due to the deep store. Each object is uploaded before the
+// state refers to it.
+func (mgr *AuditlogService) ArchiveAudit(ctx context.Context, runBytes uint64) error {
+	for {
+		st := mgr.Cluster.State()
+		blocks := dueAudit(st, runBytes, mgr.Now())
+		if len(blocks) == 0 {
+			return nil
+		}
+		if mgr.DeepStore == nil {
+			return errNoAuditStore
+		}
+		run, data, err := joinAudit(blocks)
+		if err != nil {
+			return err
+		}
+		run.Object = fmt.Sprintf("%s%020d-%020d.zst", auditPrefix(st.ClusterID), run.First, run.Last)
+		if err := mgr.DeepStore.Put(ctx, run.Object, bytes.NewReader(data), int64(len(data))); err != nil {
+			return fmt.Errorf("%s: %w", run.Object, err)
+		}
+		if err := mgr.tendAudit(ctx, &pb.TendAudit{Archived: run}); err != nil {
+			return err
+		}
+	}
+}
+
+var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the audit log: this controller has no deep store (--deep-store)")
+
+// dueAudit returns the blocks for the next object, or nil until the size or age threshold is
+// reached.
+func dueAudit(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
+	size := uint64(0)
+	for b := range st.AuditBlocks(st.AuditHead().GetArchived() + 1) {
+		blocks = append(blocks, b)
+		if size += b.TextBytes; size >= runBytes {
+			return blocks
+		}
+	}
+	if len(blocks) > 0 && now.Sub(time.UnixMicro(blocks[0].ChainedMicros)) >= auditRunAge {
+		return blocks
+	}
+	return nil
+}
+
+// joinAudit merges consecutive blocks and returns the result with its compressed data.
+func joinAudit(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err error) {
+	run = &pb.AuditBlock{First: blocks[0].First, Prev: blocks[0].Prev, MinMicros: blocks[0].MinMicros}
+	var entries []byte
+	for _, b := range blocks {
+		if entries, err = audit.Unpack(entries, b.Data); err != nil {
+			return nil, nil, err
+		}
+		run.Last, run.Hash, run.ChainedMicros = b.Last, b.Hash, b.ChainedMicros
+		run.MinMicros, run.MaxMicros = min(run.MinMicros, b.MinMicros), max(run.MaxMicros, b.MaxMicros)
+	}
+	data = audit.Pack(entries)
+	run.Bytes, run.TextBytes = uint64(len(data)), uint64(len(entries))
+	return run, data, nil
+}
+
+// ExpireAudit deletes archived objects that exceed the age or size limit. It first records the
+// deletion in the audit log.
+func (mgr *AuditlogService) ExpireAudit(ctx context.Context, now time.Time) error {
+	st := mgr.Cluster.State()
+	p, stored := audit.Read(st.Setting), int64(st.AuditHead().GetStoredBytes())
+	var gone []*pb.AuditBlock
+	why := audit.SettingRetention
+	for b := range st.AuditBlocks(0) {
+		old := now.Sub(time.UnixMicro(b.ChainedMicros)) > p.Retention
+		if b.Object == "" || !old && stored <= p.MaxBytes {
+			break
+		}
+		if !old {
+			why = audit.SettingMaxBytes
+		}
+		gone, stored = append(gone, b), stored-int64(b.Bytes)
+	}
+	if len(gone) == 0 {
+		return nil
+	}
+	if mgr.DeepStore == nil {
+		return errNoAuditStore
+	}
+	last := gone[len(gone)-1]
+	if err := mgr.Recorder.Require(audit.Entry{Kind: audit.Trail, Action: "retention", Outcome: audit.OK, Count: int64(last.Last - gone[0].First + 1),
+		Detail: fmt.Sprintf("entries up to %s were removed because of %s", audit.Link{Seq: last.Last, Hash: last.Hash}, why)}); err != nil {
+		return err
+	}
+	if err := mgr.tendAudit(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
+		return err
+	}
+	return mgr.sweepAudit(ctx, path.Dir(last.Object)+"/", last.Last)
+}
+
+// sweepAudit deletes the objects under prefix whose first entry is at most upTo, including
+// leftovers of an interrupted leader.
+func (mgr *AuditlogService) sweepAudit(ctx context.Context, prefix string, upTo uint64) error {
+	var keys []string
+	end := fmt.Sprintf("%s%020d", prefix, upTo+1)
+	err := mgr.DeepStore.List(ctx, prefix, func(o objstore.Info) error {
+		if o.Key < end && strings.HasSuffix(o.Key, ".zst") {
+			keys = append(keys, o.Key)
+		}
+		return nil
+	})
+	for _, key := range keys {
+		err = errors.Join(err, mgr.DeepStore.Delete(ctx, key))
+	}
+	return err
+}
+
+// ReadAudit returns a page of audit blocks after catching up with the leader.
+func (mgr *AuditlogService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if err := mgr.Cluster.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	page, size := &pb.AuditPage{}, uint64(0)
+	for _, b := range auditWithin(mgr.Cluster.State(), r) {
+		b, err := mgr.auditData(ctx, b)
+		if err != nil {
+			return nil, err
+		}
+		page.Blocks = append(page.Blocks, b)
+		if size += b.TextBytes; size >= auditRunBytes/2 || len(page.Blocks) == auditPageBlocks {
+			break
+		}
+	}
+	return page, nil
+}
+
+// auditWithin returns the blocks that overlap the requested range, in the requested order.
+func auditWithin(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
+	for b := range st.AuditBlocks(r.From) {
+		if b.First > r.To {
+			break
+		}
+		if b.MaxMicros >= r.MinMicros && b.MinMicros <= r.MaxMicros {
+			out = append(out, b)
+		}
+	}
+	if r.Backwards {
+		slices.Reverse(out)
+	}
+	return out
+}
+
+// auditData returns b with its data, which it reads from the deep store if necessary.
+func (mgr *AuditlogService) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
+	if b.Object == "" {
+		return b, nil
+	}
+	if mgr.DeepStore == nil {
+		return nil, errNoAuditStore
+	}
+	b = proto.CloneOf(b)
+	in, err := mgr.DeepStore.Get(ctx, b.Object)
+	if err == nil {
+		defer in.Close()
+		b.Data, err = io.ReadAll(io.LimitReader(in, int64(b.Bytes)))
+	}
+	switch {
+	case errors.Is(err, objstore.ErrNotFound):
+		return nil, apierr.NotFound("%s, which holds audit log entries %d to %d, is missing from the deep store", b.Object, b.First, b.Last)
+	case err != nil:
+		return nil, api.Errorf(http.StatusBadGateway, "%s: %v", b.Object, err)
+	}
+	return b, nil
+}
+
+// AuditLines returns a page of entries, starting at from or at the oldest retained entry, and the
+// number of the first one. It verifies them against the hashes in the state.
+func (mgr *AuditlogService) AuditLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
+	size := uint64(0)
+	for b := range mgr.Cluster.State().AuditBlocks(from) {
+		if b, err = mgr.auditData(ctx, b); err != nil {
+			return 0, nil, err
+		}
+		some, err := audit.Lines(b)
+		if err != nil {
+			return 0, nil, err
+		}
+		if lines == nil {
+			first = max(from, b.First)
+			some = some[first-b.First:]
+		}
+		lines = append(lines, some...)
+		if size += b.TextBytes; size >= auditRunBytes/2 {
+			break
+		}
+	}
+	return first, lines, nil
+}
+
+// AuditHealth adds archiving and forwarding errors to a health report.
+func (mgr *AuditlogService) AuditHealth(h map[string]string) { mgr.auditFaults.addTo(h) }

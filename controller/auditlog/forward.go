@@ -1,0 +1,128 @@
+package auditlog
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/audit/sink"
+)
+
+// The timeout for sending one page, and the backoff after a failure.
+const (
+	sendTimeout = 30 * time.Second
+	sendPause   = 2 * time.Second
+)
+
+// auditSenders holds the forwarding goroutines by receiver name.
+type auditSenders map[string]*auditSender
+
+type auditSender struct {
+	address string
+	stop    func() // cancels the goroutine and waits for it
+}
+
+func (all auditSenders) stop() {
+	for _, s := range all {
+		s.stop()
+	}
+}
+
+// AuditReceivers returns the addresses of the configured receivers by name.
+func AuditReceivers(st *state.State) map[string]string {
+	out := map[string]string{}
+	for key, address := range st.Settings() {
+		if name, ok := strings.CutPrefix(key, audit.SendPrefix); ok {
+			out[name] = address
+		}
+	}
+	return out
+}
+
+// matchSenders starts and stops senders to match the settings.
+func (mgr *AuditlogService) matchSenders(ctx context.Context, senders auditSenders) {
+	st := mgr.Cluster.State()
+	wanted := AuditReceivers(st)
+	for name, s := range senders {
+		if wanted[name] != s.address {
+			s.stop()
+			delete(senders, name)
+			mgr.noteAuditFault(ReceiverComponent(name), nil)
+		}
+	}
+	for name := range st.AuditHead().GetSent() {
+		if wanted[name] == "" {
+			_ = mgr.tendAudit(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
+		}
+	}
+	for name, address := range wanted {
+		if senders[name] != nil {
+			continue
+		}
+		own, cancel := context.WithCancel(ctx)
+		done := make(chan struct{})
+		senders[name] = &auditSender{address, func() { cancel(); <-done }}
+		go func() {
+			defer close(done)
+			mgr.keepSending(own, name, address)
+		}()
+	}
+}
+
+// keepSending forwards the audit log to one receiver until ctx is done. Its position is stored in
+// the cluster state, so delivery is at least once across leader changes.
+func (mgr *AuditlogService) keepSending(ctx context.Context, name, address string) {
+	for {
+		err := mgr.sendTo(ctx, name, address)
+		if ctx.Err() != nil {
+			return
+		}
+		mgr.noteAuditFault(ReceiverComponent(name), err)
+		mgr.Cluster.Sleep(ctx, sendPause)
+	}
+}
+
+// sendTo sends until something fails.
+func (mgr *AuditlogService) sendTo(ctx context.Context, name, address string) error {
+	target, err := sink.Parse(address)
+	if err != nil {
+		return fmt.Errorf("the destination address %w", err)
+	}
+	to, err := target.Open(ctx, mgr.Cluster.State().ClusterID, mgr.AuditSinks)
+	if err != nil {
+		return err
+	}
+	defer to.Close()
+	for {
+		goal := mgr.Cluster.State().AuditHead().GetLast()
+		for mgr.Cluster.State().AuditHead().GetSent()[name] < goal {
+			if err := mgr.sendPage(ctx, name, to); err != nil {
+				return err
+			}
+			mgr.noteAuditFault(ReceiverComponent(name), nil)
+		}
+		if !mgr.Cluster.Sleep(ctx, target.Pause()) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (mgr *AuditlogService) sendPage(ctx context.Context, name string, to sink.Sink) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	first, lines, err := mgr.AuditLines(ctx, mgr.Cluster.State().AuditHead().GetSent()[name]+1)
+	if err != nil {
+		return err
+	}
+	if len(lines) == 0 {
+		return fmt.Errorf("audit log entries expired before they could be sent")
+	}
+	if err := to.Send(ctx, first, lines); err != nil {
+		return err
+	}
+	return mgr.tendAudit(ctx, &pb.TendAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
+}

@@ -1,0 +1,149 @@
+package authz
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// AuthzService checks privileges against the cluster state, and implements auth.Accounts.
+// Set its exported fields before use; options are documented in controller.Config.
+type AuthzService struct {
+	Cluster *proposer.ClusterService
+
+	Demo       bool
+	TableNames func(sql string) ([]string, error)
+
+	models models
+}
+
+// Account implements auth.Accounts.
+func (az *AuthzService) Account(user string) (auth.Account, bool) {
+	return access.Account(az.Cluster.State().User(user), time.Now())
+}
+
+// Open reports whether loopback requests need no password.
+func (az *AuthzService) Open() bool {
+	return az.Demo && az.Cluster.Synced() && !hasUsers(az.Cluster.State())
+}
+
+func hasUsers(st *state.State) bool {
+	for u := range st.Users() {
+		if access.Closes(u) {
+			return true
+		}
+	}
+	return false
+}
+
+// Require returns a 403 error unless the caller has a cluster privilege.
+func (az *AuthzService) Require(ctx context.Context, a access.Action) error {
+	switch {
+	case auth.IsAdmin(ctx) || az.Rights(ctx).Can(a):
+		return nil
+	case a == access.Administer:
+		return api.Errorf(http.StatusForbidden, "permission denied: user %q is not an administrator", auth.User(ctx))
+	}
+	return Forbidden(ctx, "the %s privilege", a)
+}
+
+func Forbidden(ctx context.Context, format string, args ...any) error {
+	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(ctx))...)
+}
+
+// MayChangeRole returns an error unless the caller may replace old with next. old is nil to create
+// a role, and next is nil to drop one.
+func (az *AuthzService) MayChangeRole(ctx context.Context, old, next *pb.User) error {
+	if err := az.Rights(ctx).MayChangeRole(old, next); err != nil && !auth.IsAdmin(ctx) {
+		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(ctx), err)
+	}
+	return nil
+}
+
+// Rights returns the caller's privileges.
+func (az *AuthzService) Rights(ctx context.Context) *access.Rights {
+	return az.models.of(az.Cluster.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
+}
+
+// models caches the access model of the most recently used state.
+type models struct {
+	mu    sync.Mutex
+	state *state.State
+	model *access.Model
+}
+
+func (m *models) of(st *state.State) *access.Model {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.state != st {
+		m.state, m.model = st, access.New(st.Users(), st.Objects(), m.model)
+	}
+	return m.model
+}
+
+// Protected returns the object on which a table's privileges are granted. name may have a type
+// suffix.
+func Protected(st *state.State, name string) (access.Object, bool) {
+	raw, _ := schema.SplitTableName(name)
+	return ProtectedTable(st.TablesNamed(raw))
+}
+
+// ProtectedTable returns the privilege object of a table or hybrid pair, REALTIME first.
+func ProtectedTable(halves []*pb.Table) (o access.Object, ok bool) {
+	if len(halves) == 0 {
+		return o, false
+	}
+	space, name := schema.SplitSchema(halves[0].Name)
+	o = access.Object{Kind: access.Table, ID: min(halves[0].Id, halves[len(halves)-1].Id), Name: name, Schema: cmp.Or(space, schema.PublicSchema)}
+	if def, err := api.DecodeTable(halves[0]); err == nil {
+		o.Tenant = cmp.Or(def.Config.ServerTenant, schema.DefaultTenant)
+	}
+	return o, true
+}
+
+// MadeOf returns the transitive source tables of the materialized view in table store. Their
+// policies also apply to it.
+func (az *AuthzService) MadeOf(store uint32) (from []access.Object) {
+	st, ids := az.Cluster.State(), []uint32{store}
+	for o := range st.Objects() {
+		var view struct{ Store uint32 }
+		if state.GrantedKind(o) == access.Table && slices.Contains(o.Uses, store) && json.Unmarshal(o.Definition, &view) == nil && view.Store == store {
+			ids = append(ids, o.Uses...)
+		}
+	}
+	tables := lookup.TablesBelow(st, ids, 0)
+	for i := 0; i < len(tables); i++ {
+		if o, ok := ProtectedTable(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
+			from = append(from, o)
+		}
+		if def, err := api.DecodeTable(tables[i]); err == nil && lookup.ViewQuery(def.Config) != "" {
+			sources := lookup.SourcesOfQuery(az.TableNames, st, tables[i], lookup.ViewQuery(def.Config))
+			tables = append(tables, slices.DeleteFunc(sources, func(t *pb.Table) bool { return slices.Contains(tables, t) })...)
+		}
+	}
+	return from
+}
+
+// Superuser implements auth.Accounts.
+func (az *AuthzService) Superuser(p *auth.Principal) bool {
+	return access.Superuser(az.Cluster.State().User, p)
+}
+
+// Model returns the access model of st.
+func (az *AuthzService) Model(st *state.State) *access.Model { return az.models.of(st) }
+
+// Disabled implements auth.Accounts.
+func (az *AuthzService) Disabled(name string) bool { return az.Cluster.State().User(name).GetNoLogin() }

@@ -1,0 +1,322 @@
+package backups
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// BackupsService creates and restores manifests.
+// Set its exported fields before use; options are documented in controller.Config.
+type BackupsService struct {
+	Cluster *proposer.ClusterService
+	Tables  *tables.TablesService
+
+	Log       *slog.Logger
+	DeepStore objstore.Store // may be nil
+	Now       func() time.Time
+}
+
+const (
+	// maxManifestBytes limits a manifest, which is a single protobuf message. A segment with twenty
+	// columns takes about 1 KB.
+	maxManifestBytes = 2000 << 20
+	// manifestPause is how often AwaitState checks the state.
+	manifestPause = 50 * time.Millisecond
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Manifest seals a table, waits up to limit for its segments to reach the deep store, and returns
+// their manifest.
+func (mgr *BackupsService) Manifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
+	if tab.Temporal || mgr.Cluster.State().OtherHalf(tab) != nil {
+		if err := mgr.Cluster.AllKnow("backups, clones and branches of temporal and hybrid tables", knowsAncestors); err != nil {
+			return nil, err
+		}
+	}
+	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_SealTable{SealTable: &pb.SealTable{TableId: tab.Id, LeaveStream: sealedOnly}}})
+	if err != nil {
+		return nil, err
+	}
+	seal := &pb.Seal{}
+	if err := proto.Unmarshal(res.Result, seal); err != nil {
+		return nil, err
+	}
+	st, ok := mgr.AwaitState(ctx, limit, func(st *state.State) bool { return st.Awaited(seal) == nil })
+	if !ok {
+		seg, hint := st.Awaited(seal), "see system.segments for the cause"
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			hint = "if the stream is unavailable, use sealedOnly (--sealed-only) to include only sealed segments"
+		}
+		return nil, api.Errorf(http.StatusGatewayTimeout, "segment %s is still %s after %v and is not in the deep store: %s", seg.Name, lookup.StatusName(seg), limit, hint)
+	}
+	m, err := st.Manifest(seal)
+	if size := proto.Size(m); err == nil && size > maxManifestBytes {
+		return nil, apierr.Invalid("the manifest of table %q is %d MiB, which exceeds the limit of %d MiB: merge its segments first",
+			tab.Name, size>>20, maxManifestBytes>>20)
+	}
+	return m, err
+}
+
+// AwaitState polls until wanted is true or limit has passed. It returns the last state and whether
+// wanted was true.
+func (mgr *BackupsService) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	for {
+		st := mgr.Cluster.State()
+		if ok := wanted(st); ok || ctx.Err() != nil {
+			return st, ok
+		}
+		time.Sleep(manifestPause)
+	}
+}
+
+// FilesOf returns the files of a manifest, their live rows and their size in bytes.
+func FilesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
+	for _, seg := range slices.Concat(m.GetSegments(), m.GetOffline().GetSegments()) {
+		if seg.Uri == "" {
+			continue
+		}
+		files = append(files, &pb.Segment{FileOf: seg.FileOf, Uri: seg.Uri})
+		rows, size = rows+seg.Rows, size+seg.Bytes
+		for _, d := range seg.Dead {
+			rows -= d.Count
+		}
+	}
+	return files, rows, size
+}
+
+// BackUp uploads a manifest and registers a backup that pins its files. The manifest contains
+// column minimums and maximums, so it is encrypted like the segments.
+func (mgr *BackupsService) BackUp(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
+	var e schema.Encryption
+	for _, half := range state.Halves(m) {
+		def, err := api.DecodeTable(half.Table)
+		if err != nil {
+			return nil, err
+		}
+		e = cmp.Or(e, def.Config.Encryption)
+	}
+	raw, err := proto.Marshal(m)
+	if err != nil {
+		return nil, err
+	}
+	key := fmt.Sprintf("backups/%s-%d.manifest", name, mgr.Now().UnixNano())
+	if _, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, bytes.NewReader(raw), int64(len(raw)), e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key)); err != nil {
+		return nil, api.Errorf(http.StatusBadGateway, "could not write the manifest to the deep store: %v", err)
+	}
+	files, rows, size := FilesOf(m)
+	b := &pb.Backup{Name: name, Table: lookup.TypedName(m.Table), Lineage: m.Table.Lineage, Uri: mgr.DeepStore.URI(key),
+		Crc: crc32.Checksum(raw, castagnoli), Rows: rows, Bytes: size}
+	if m.Offline != nil {
+		b.Table, b.OfflineLineage = m.Table.Name, m.Offline.Table.Lineage
+	}
+	// If the command is rejected, orphan deletion removes the manifest.
+	if err := mgr.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_PutBackup{PutBackup: &pb.PutBackup{Backup: b, Files: files}}}); err != nil {
+		return nil, err
+	}
+	mgr.Log.Info("backup created", "backup", name, "table", b.Table, "segments", len(files))
+	return mgr.Cluster.State().Backup(name), nil
+}
+
+// ErrManifestLost marks a permanent failure to read a manifest.
+var ErrManifestLost = errors.New("backup manifest is missing or corrupt")
+
+// ReadManifest reads the manifest of a backup.
+func (mgr *BackupsService) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
+	key, err := mgr.DeepStore.Key(b.Uri)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrManifestLost, err)
+	}
+	r, err := mgr.DeepStore.Get(ctx, key)
+	if errors.Is(err, objstore.ErrNotFound) {
+		return nil, fmt.Errorf("%w: %w", ErrManifestLost, err)
+	} else if err != nil {
+		return nil, err
+	}
+	defer r.Close()
+	raw, err := io.ReadAll(io.LimitReader(r, maxManifestBytes))
+	if err != nil {
+		return nil, err
+	}
+	if crc := crc32.Checksum(raw, castagnoli); crc != b.Crc {
+		return nil, fmt.Errorf("%w: %s has checksum %08x, expected %08x", ErrManifestLost, b.Uri, crc, b.Crc)
+	}
+	m := &pb.Manifest{}
+	return m, proto.Unmarshal(raw, m)
+}
+
+// DefinitionsOf returns the definitions of a manifest's one or two tables under a new name. configs
+// is nil, one replacement config, or an object with configs by table type.
+func (mgr *BackupsService) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
+	byType, err := configsByType(m, configs)
+	if err != nil {
+		return nil, err
+	}
+	var list []*tables.Definition
+	for _, half := range state.Halves(m) {
+		d, err := mgr.definitionOf(ctx, half, name, byType[half.Table.Type])
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, d)
+	}
+	return list, mgr.Tables.CheckTogether(list)
+}
+
+func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
+	if configs == nil || string(configs) == "null" {
+		return nil, nil
+	}
+	var doc struct {
+		TableType         string
+		Realtime, Offline json.RawMessage
+	}
+	switch err := json.Unmarshal(configs, &doc); {
+	case m.Offline == nil:
+		return map[string][]byte{m.Table.Type: configs}, nil
+	case err == nil && (doc.Realtime != nil || doc.Offline != nil):
+		return map[string][]byte{m.Table.Type: doc.Realtime, m.Offline.Table.Type: doc.Offline}, nil
+	case err == nil && (doc.TableType == m.Table.Type || doc.TableType == m.Offline.Table.Type):
+		return map[string][]byte{doc.TableType: configs}, nil
+	}
+	return nil, apierr.Invalid(`table config: for a hybrid table, specify a tableType or use {"REALTIME": …, "OFFLINE": …}`)
+}
+
+// definitionOf returns the definition of a manifest's table under a new name. A non-nil config
+// replaces the original. Stream secrets come from a table of the same lineage.
+func (mgr *BackupsService) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
+	was, err := api.DecodeTable(m.Table)
+	if err != nil {
+		return nil, err
+	}
+	if config == nil {
+		config = m.Table.ConfigJson
+	}
+	if config, err = schema.RenameTable(config, name); err != nil {
+		return nil, apierr.Invalid("table config: %v", err)
+	}
+	schemaJSON, err := schema.RenameSchema(m.Table.SchemaJson, name)
+	if err != nil {
+		return nil, err
+	}
+	var secrets schema.Secrets
+	for tab := range mgr.Cluster.State().Tables() {
+		if api.Lineage(tab) == m.Table.Lineage && (secrets == nil || tab.Name == m.Table.Name) {
+			secrets = api.TableSecrets(tab)
+		}
+	}
+	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
+		return nil, apierr.Invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", apierr.OneLine(err))
+	}
+	d, err := mgr.Tables.ReadTableWith(secrets, config, schemaJSON)
+	if err != nil {
+		return nil, err
+	}
+	if d.Typ != was.Type {
+		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Typ, was.Type)
+	}
+	if (d.Config.Temporal != nil) != m.Table.Temporal {
+		return nil, apierr.Invalid("table config: temporalConfig must be set if and only if the source table is temporal")
+	}
+	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Typ, d.Config), mgr.Tables.CheckAdded(ctx, &schema.TableConfig{}, d.Config))
+}
+
+// Adopt atomically creates the tables in list with the segments of a manifest. words describes the
+// change in the version history.
+func (mgr *BackupsService) Adopt(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
+	err := mgr.Cluster.AllKnow("tables that share files", proposer.KnowsSharedFiles)
+	if err == nil && m.Table.Temporal {
+		err = mgr.Cluster.AllKnow("temporal tables that share history", knowsAncestors)
+	}
+	if err != nil {
+		return err
+	}
+	adopt, all := &pb.AdoptManifest{Table: list[0].Name, Manifest: m, Change: words}, &pb.Batch{}
+	if list[0].Config.Stream != nil && !consume {
+		adopt.Pause = words
+	}
+	for _, d := range list {
+		all.Commands = append(all.Commands, tables.CreateCommand(d, true))
+	}
+	all.Commands = append(all.Commands, &pb.Command{Body: &pb.Command_AdoptManifest{AdoptManifest: adopt}})
+	if err := mgr.Cluster.ProposeLarge(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: all}}); err != nil {
+		return err
+	}
+	mgr.Log.Info("table created", "table", adopt.Table, "as", words)
+	return nil
+}
+
+// Served reports whether every visible segment of a table has a serving replica.
+func Served(st *state.State, name string) bool {
+	for _, tab := range st.TablesNamed(name) {
+		for seg := range st.TableSegments(tab.Id) {
+			if api.Visible(seg) && len(seg.Serving) == 0 {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// Relatives names the backups and other tables that may hold rows of a table.
+func Relatives(st *state.State, tab *pb.Table) (out []string) {
+	lineage := api.Lineage(tab)
+	for b := range st.Backups() {
+		if b.Lineage == lineage || b.OfflineLineage == lineage {
+			out = append(out, "backup "+b.Name)
+		}
+	}
+	for other := range st.Tables() {
+		if other.Id != tab.Id && api.Lineage(other) == lineage {
+			out = append(out, "table "+other.Name)
+		}
+	}
+	return out
+}
+
+// Ownerless returns a predicate for deep store keys that matches manifests without a backup, and
+// file ledgers without a table or backup.
+func Ownerless(st *state.State) func(key string) bool {
+	lineages, manifests := map[string]bool{}, []string{}
+	for tab := range st.Tables() {
+		lineages[api.Lineage(tab)] = true
+	}
+	for b := range st.Backups() {
+		lineages[b.Lineage], manifests = true, append(manifests, b.Uri)
+	}
+	return func(key string) bool {
+		if rest, ok := strings.CutPrefix(key, api.LedgerPrefix); ok {
+			lineage, _, below := strings.Cut(rest, "/")
+			return below && !lineages[lineage]
+		}
+		return strings.HasPrefix(key, "backups/") && strings.HasSuffix(key, ".manifest") &&
+			!slices.ContainsFunc(manifests, func(uri string) bool { return strings.HasSuffix(uri, "/"+key) })
+	}
+}
+
+func knowsAncestors(in *pb.Instance) bool { return in.CommandVersion >= state.WithAncestors }

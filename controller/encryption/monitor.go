@@ -1,0 +1,305 @@
+package encryption
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/awsconf"
+	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// EncryptionService tracks the status of encryption keys and locks tables accordingly.
+// Set its exported fields before use; options are documented in controller.Config.
+type EncryptionService struct {
+	Cluster *proposer.ClusterService
+	Tables  *tables.TablesService
+
+	Log        *slog.Logger
+	ID         string
+	DeepStore  objstore.Store // may be nil
+	Keys       *keyring.Ring  // may be nil
+	KeyCheck   time.Duration
+	TableNames func(sql string) ([]string, error)
+
+	keys keySurvey
+}
+
+// The leader polls every key that a table depends on. While the key provider denies a key, its
+// tables are locked (disabled), so that no query reads cached plaintext and no rows are ingested
+// that could not be written. An unreachable provider changes nothing.
+
+const (
+	// keysAtOnce limits concurrent key checks. keyProbeTime is the timeout for probing an
+	// S3-managed key.
+	keysAtOnce   = 8
+	keyProbeTime = 10 * time.Second
+)
+
+// keySurvey caches the keys of tables and their status. mu is held during calls to key providers.
+type keySurvey struct {
+	mu     sync.Mutex
+	of     *state.State // the state that tables reflects
+	tables map[uint32]*keysOfTable
+
+	heard sync.Map // keyring.Status by key
+}
+
+// keysOfTable lists the keys that one table uses.
+type keysOfTable struct {
+	Uses []api.KeyUse
+	// changed is when the table's key last changed, as computed for the definition version below.
+	changed int64
+	version uint32
+}
+
+// needs returns the keys that the table requires for queries and ingestion.
+func (t *keysOfTable) needs(clusterKey string) (keys []string) {
+	if clusterKey != "" { // it encrypts unsealed SQL writes
+		keys = append(keys, clusterKey)
+	}
+	for _, u := range t.Uses {
+		if u.Key != "" && (u.Current || u.Segments > 0) {
+			keys = append(keys, u.Key)
+		}
+	}
+	return keys
+}
+
+// follow brings the cache up to st. It scans only the segments of changed, encrypted tables.
+func (s *keySurvey) follow(st *state.State, clusterKey string) {
+	before, filled := s.of, map[uint32]bool{} // tables whose segments have changed
+	if before == nil {
+		before, s.tables = state.New(), map[uint32]*keysOfTable{}
+	}
+	for _, id := range st.ChangedTables(before) {
+		filled[id] = true
+	}
+	s.of = st
+	maps.DeleteFunc(s.tables, func(id uint32, _ *keysOfTable) bool { return st.Table(id) == nil })
+	for tab := range st.Tables() {
+		id, was := tab.Id, s.tables[tab.Id]
+		if tab == before.Table(id) && (was == nil || !filled[id]) {
+			continue
+		}
+		e := api.Encryption(tab.ConfigJson)
+		if clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != api.TableLocked {
+			continue
+		}
+		t := &keysOfTable{Uses: api.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version}
+		if was != nil && was.version == tab.Version {
+			t.changed = was.changed
+		} else {
+			t.changed = tasks.KeyChangedAt(st, tab)
+		}
+		s.tables[id] = t
+	}
+}
+
+func (s *keySurvey) status(key string) keyring.Status {
+	heard, _ := s.heard.Load(key)
+	status, _ := heard.(keyring.Status)
+	return status
+}
+
+// SurveyKeys rechecks the keys whose status is older than fresh. It returns the keys by table ID,
+// and the state that they reflect.
+func (mon *EncryptionService) SurveyKeys(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*keysOfTable) {
+	s := &mon.keys
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.follow(mon.Cluster.State(), mon.Keys.ClusterKey())
+	wanted := map[string]*pb.Segment{} // by key, a segment that uses it, or nil
+	if key := mon.Keys.ClusterKey(); key != "" {
+		wanted[key] = nil
+	}
+	for _, t := range s.tables {
+		for _, u := range t.Uses {
+			if u.Key != "" && (u.Current || u.Segments > 0) {
+				wanted[u.Key] = cmp.Or(wanted[u.Key], u.Newest)
+			}
+		}
+	}
+	for key := range s.heard.Range {
+		if _, ok := wanted[key.(string)]; !ok {
+			s.heard.Delete(key)
+		}
+	}
+	var g errgroup.Group
+	g.SetLimit(keysAtOnce)
+	for key, seg := range wanted {
+		if time.Since(s.status(key).Checked) >= fresh {
+			g.Go(func() error {
+				if status := mon.askKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
+					s.heard.Store(key, status)
+				}
+				return nil
+			})
+		}
+	}
+	g.Wait() // the goroutines return no errors
+	return s.of, maps.Clone(s.tables)
+}
+
+// askKey returns the status of a key, or the zero value if it cannot be checked.
+func (mon *EncryptionService) askKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
+	switch ofS3 := strings.HasPrefix(key, api.S3Key); {
+	case !ofS3 && mon.Keys != nil:
+		return mon.Keys.Check(ctx, key)
+	case !ofS3 || seg == nil || mon.DeepStore == nil:
+		return keyring.Status{}
+	}
+	// Only S3 may have access to the key, so read one byte of a segment.
+	ctx, cancel := context.WithTimeout(ctx, keyProbeTime)
+	defer cancel()
+	object, err := mon.DeepStore.Key(seg.Uri)
+	if err == nil {
+		err = mon.DeepStore.GetRange(ctx, object, 0, make([]byte, 1))
+	}
+	was, now := mon.keys.status(key), time.Now()
+	status := keyring.Status{Key: key, State: keyring.Usable, Since: now, Checked: now}
+	if err != nil {
+		status.State = keyring.Unreachable
+		if awsconf.KindOf(err) == awsconf.KeyUnusable {
+			status.State = keyring.Disabled
+		}
+		status.Err = &keyring.Error{Key: key, State: status.State, Err: err}
+	}
+	if status.State == was.State {
+		status.Since = was.Since
+	}
+	return status
+}
+
+// LacksKey reports whether the cluster is encrypted but this controller has no cluster key, as
+// happens during a rollout. It then cannot check keys and must not archive the state.
+func (mon *EncryptionService) LacksKey() bool {
+	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
+	return encrypts && mon.Keys == nil
+}
+
+// KeepKeys calls FollowKeys periodically until ctx is done. It runs on the leader.
+func (mon *EncryptionService) KeepKeys(ctx context.Context) {
+	for pause := min(mon.KeyCheck, jobs.JobPeriod); mon.Cluster.Sleep(ctx, pause); pause = mon.KeyCheck {
+		if err := mon.FollowKeys(ctx); err != nil && ctx.Err() == nil {
+			mon.Log.Warn("could not apply key status to tables; retrying", "err", err)
+		}
+	}
+}
+
+// FollowKeys checks all keys, locks or unlocks tables accordingly, and propagates keys to
+// materialized views.
+func (mon *EncryptionService) FollowKeys(ctx context.Context) (err error) {
+	if mon.LacksKey() {
+		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", mon.ID)
+	}
+	st, tables := mon.SurveyKeys(ctx, 0)
+	if len(tables) == 0 {
+		return nil
+	}
+	views := mon.viewSources(st)
+	for _, id := range slices.Sorted(maps.Keys(tables)) {
+		tab, needed := st.Table(id), tables[id].needs(mon.Keys.ClusterKey())
+		for _, source := range views[id] {
+			if keys := tables[source.Id]; keys != nil {
+				needed = append(needed, keys.needs("")...)
+			}
+		}
+		if lock := mon.lockOf(tab, needed); lock != nil {
+			_, failed := mon.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}})
+			if err = errors.Join(err, failed); failed == nil && lock.Disabled {
+				mon.Log.Error("table locked: encryption key is unavailable", "table", tab.Name, "reason", lock.Reason)
+			} else if failed == nil {
+				mon.Log.Info("table unlocked: encryption keys are available", "table", tab.Name)
+			}
+		} else if end := endsForKey(st, tab, tables[id].changed); end != nil {
+			_, failed := mon.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: end}})
+			err = errors.Join(err, failed)
+		}
+	}
+	return errors.Join(err, mon.followSources(ctx, views))
+}
+
+// lockOf returns the command that locks or unlocks a table, or nil if no change is needed.
+func (mon *EncryptionService) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
+	was := tab.Disabled
+	if was != nil && was.Code != api.TableLocked {
+		return nil
+	}
+	for _, key := range needed {
+		switch s := mon.keys.status(key); {
+		case s.State.Locks() && key == was.GetKey() && string(s.State) == was.KeyState:
+			return nil
+		case s.State.Locks():
+			return &pb.DisableTable{TableId: tab.Id, Disabled: true, Reason: s.Err.Error(), Key: key, KeyState: string(s.State)}
+		}
+	}
+	if was == nil || slices.Contains(needed, was.Key) && mon.keys.status(was.Key).State == keyring.Unreachable {
+		return nil
+	}
+	return &pb.DisableTable{TableId: tab.Id, Key: was.Key}
+}
+
+// endsForKey returns the command that seals consuming segments older than the table's key, whose
+// local files still need the old key. It returns nil if there are none.
+func endsForKey(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegments {
+	if changed == 0 || tab.Disabled != nil {
+		return nil
+	}
+	end := &pb.CommitSegments{TableId: tab.Id}
+	for seg := range st.TableSegments(tab.Id) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && seg.CreatedMicros < changed && len(seg.CommitJobs) == 0 {
+			end.Partitions = append(end.Partitions, seg.Partition)
+		}
+	}
+	if len(end.Partitions) == 0 {
+		return nil
+	}
+	return end
+}
+
+// KeyHealth adds key errors to a health report.
+func (mon *EncryptionService) KeyHealth(h map[string]string) {
+	mon.Keys.Health(h)
+	for key, heard := range mon.keys.heard.Range {
+		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.Leads() && strings.HasPrefix(s.Key, api.S3Key) {
+			h["key "+key.(string)] = s.Err.Error()
+		}
+	}
+	if _, err := api.ClusterKey(mon.Cluster.State().Instances()); err != nil {
+		h["cluster key"] = err.Error()
+	}
+}
+
+// CheckEncrypts rejects an instance whose encryption setting differs from the cluster's.
+// Controllers are exempt, so that a key can be rolled out one controller at a time.
+func (mon *EncryptionService) CheckEncrypts(in *pb.Instance) error {
+	if in.GetRole() == pb.Role_ROLE_CONTROLLER {
+		return nil
+	}
+	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
+	if err := api.CheckEncrypts(encrypts || mon.Keys != nil, in.GetId(), in.GetClusterKey() != ""); err != nil {
+		return api.Errorf(http.StatusPreconditionFailed, "%v", err)
+	}
+	return nil
+}
+
+// KeyStatus returns the cached status of a key, or the zero value.
+func (mon *EncryptionService) KeyStatus(key string) keyring.Status { return mon.keys.status(key) }

@@ -1,0 +1,100 @@
+package encryption
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A materialized view must not stay readable after a source table's key is revoked. It is therefore
+// locked with its sources, and inherits the key of one of them.
+
+// viewSources returns the transitive source tables of materialized views, by the ID of the table
+// that stores the view.
+func (mon *EncryptionService) viewSources(st *state.State) map[uint32][]*pb.Table {
+	out := map[uint32][]*pb.Table{}
+	for o := range st.Objects() {
+		var def struct{ Store uint32 }
+		if o.Kind == "materialized view" && json.Unmarshal(o.Definition, &def) == nil && st.Table(def.Store) != nil {
+			out[def.Store] = lookup.TablesBelow(st, o.Uses, def.Store)
+		}
+	}
+	for tab := range st.Tables() {
+		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) { // avoids decoding
+			continue
+		}
+		if def := lookup.LoadsFiles(tab); def != nil && lookup.ViewQuery(def.Config) != "" {
+			out[tab.Id] = lookup.SourcesOfQuery(mon.TableNames, st, tab, lookup.ViewQuery(def.Config))
+		}
+	}
+	return out
+}
+
+// keyGiver returns the table whose key a view should use, or nil for no key. It returns the view
+// itself if its key matches a source, or if no source ever had that key, which means that an
+// administrator chose it.
+func keyGiver(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.Table) {
+	var none schema.Encryption
+	own := api.Encryption(view.ConfigJson)
+	for _, tab := range sources {
+		switch e := api.Encryption(tab.ConfigJson); {
+		case e == none:
+		case e == own:
+			return view
+		case first == nil:
+			first = tab
+		}
+	}
+	if own == none {
+		return cmp.Or(first, view)
+	}
+	for _, tab := range sources {
+		for v := range st.TableVersions(tab.Id) {
+			if api.Encryption(v.ConfigJson) == own {
+				return first
+			}
+		}
+	}
+	return view
+}
+
+// followSources calls InheritKey for each unlocked view.
+func (mon *EncryptionService) followSources(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
+	for _, id := range slices.Sorted(maps.Keys(views)) {
+		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
+			err = errors.Join(err, mon.InheritKey(ctx, view, views[id]))
+		}
+	}
+	return err
+}
+
+// InheritKey sets a view's encryption key from its source tables.
+func (mon *EncryptionService) InheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
+	giver := keyGiver(mon.Cluster.State(), view, sources)
+	if giver == view {
+		return nil
+	}
+	config := struct{ EncryptionConfig tables.KeyChange }{tables.KeyChange{Key: new(""), Mode: new(""), KMSKeyID: new("")}}
+	if giver != nil {
+		err = json.Unmarshal(giver.ConfigJson, &config)
+	}
+	if err == nil {
+		err = mon.Tables.ChangeKey(ctx, view, config.EncryptionConfig, "the tables of the view")
+	}
+	if err != nil {
+		return fmt.Errorf("could not encrypt view %q with the key of its source tables: %w", view.Name, err)
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package gc
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// runCommits is the number of commits in one archived run.
+const runCommits = 4096
+
+// KeepCommits archives old temporal commits until ctx is done. It runs on the leader.
+func (c *GcService) KeepCommits(ctx context.Context) {
+	for c.Cluster.Sleep(ctx, min(jobs.JobPeriod, c.Lease/4)) {
+		if err := c.ArchiveCommits(ctx, c.WholeCommits); err != nil && ctx.Err() == nil {
+			c.Log.Warn("could not archive old commits", "err", err)
+			c.Cluster.Sleep(ctx, loads.LoadsPeriod)
+		}
+	}
+}
+
+// ArchiveCommits packs old commits into runs, leaving at least keep unpacked. It uploads the
+// records before it proposes. The object key is deterministic, so a retry overwrites the leftover
+// of an interrupted attempt.
+func (c *GcService) ArchiveCommits(ctx context.Context, keep int) error {
+	for {
+		before, list := c.Cluster.State().OldCommits(min(runCommits, keep), keep)
+		if len(list) == 0 {
+			return nil
+		}
+		if err := c.Liveness.AllKnowHorizons(); err != nil {
+			return err
+		}
+		run, records, err := api.PackCommits(before, list)
+		if err != nil {
+			return err
+		}
+		cmd := &pb.ArchiveCommits{Run: run, Records: records}
+		if deep := c.DeepStore; deep != nil {
+			run.Object, cmd.Records = commitsKey(c.Cluster.State().ClusterID, run), nil
+			if err := deep.Put(ctx, run.Object, bytes.NewReader(records), int64(len(records))); err != nil {
+				return fmt.Errorf("%s: %w", run.Object, err)
+			}
+			if err := ctx.Err(); err != nil { // leadership was lost
+				return err
+			}
+		}
+		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ArchiveCommits{ArchiveCommits: cmd}}); err != nil {
+			return err
+		}
+	}
+}
+
+// commitsKey returns the deep store key of a run's records.
+func commitsKey(cluster string, r *pb.CommitRun) string {
+	return fmt.Sprintf("commits/%s/%016x-%016x-%x", cluster, r.First, r.Last, r.Hash[:8])
+}
+
+// ReadCommits implements api.Controller.
+func (c *GcService) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	run, records := c.Cluster.State().CommitRecords(r.GetFirst())
+	switch {
+	case run == nil: // the caller may have a newer state
+		return nil, api.Errorf(http.StatusServiceUnavailable, "no archive of old commits begins with commit %d", r.GetFirst())
+	case run.Object == "":
+		return &pb.CommitRecords{First: run.First, Data: records}, nil
+	case c.DeepStore == nil:
+		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot read archived commits: this controller has no deep store (--deep-store)")
+	}
+	in, err := c.DeepStore.Get(ctx, run.Object)
+	if err == nil {
+		defer in.Close()
+		records, err = io.ReadAll(in)
+	}
+	switch {
+	case errors.Is(err, objstore.ErrNotFound):
+		return nil, apierr.NotFound("%s is missing from the deep store", run.Object)
+	case err != nil:
+		return nil, api.Errorf(http.StatusServiceUnavailable, "%s: %v", run.Object, err)
+	}
+	return &pb.CommitRecords{First: run.First, Data: records}, nil
+}

@@ -1,0 +1,125 @@
+package gc
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// Purge removes the records of deleted segments that their servers have processed. before is the
+// result of the previous call, or nil.
+func (c *GcService) Purge(ctx context.Context, before *state.State) (*state.State, error) {
+	st := c.Cluster.State()
+	if before == nil {
+		return st, nil
+	}
+	observed := c.Liveness.Observed(ctx)
+	names, left := purgeable(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
+	for _, seg := range left {
+		if c.DeepStore == nil {
+			break // left to a leader that has one
+		}
+		if err := c.deleteObject(ctx, seg); err != nil {
+			return before, err
+		}
+		names = append(names, seg.Name)
+	}
+	for len(names) > 0 {
+		n := min(len(names), maxSegmentsPerCommand)
+		if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PurgeSegments{PurgeSegments: &pb.PurgeSegmentsRequest{Segments: names[:n]}}}); err != nil {
+			return before, err
+		}
+		names = names[n:]
+	}
+	return st, nil
+}
+
+// purgeable returns the segments that were deleted in before and whose remaining servers have all
+// applied that state. Segments in left have lost a server, so their deep store object may still
+// exist.
+func purgeable(before, now *state.State, observed map[string]liveness.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
+	stillThere := map[string]bool{}
+	for seg := range now.Deleted() {
+		stillThere[seg.Name] = true
+	}
+	for seg := range before.Deleted() {
+		seen, alone := stillThere[seg.Name], len(seg.Replicas) == 0
+		for _, id := range seg.Replicas {
+			if now.Instance(id) == nil || gone(id) {
+				alone = true
+				continue
+			}
+			o := observed[id]
+			seen = seen && o.Alive && o.Beat.GetAppliedIndex() >= before.Index
+		}
+		switch {
+		case !seen:
+		case alone:
+			left = append(left, seg)
+		default:
+			names = append(names, seg.Name)
+		}
+	}
+	return names, left
+}
+
+// deleteObject deletes a segment's file from the deep store on behalf of a lost server.
+func (c *GcService) deleteObject(ctx context.Context, seg *pb.Segment) error {
+	key, err := c.DeepStore.Key(seg.Uri)
+	if err != nil {
+		c.Log.Warn("file of deleted segment is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
+		return nil
+	}
+	return c.DeepStore.Delete(ctx, key)
+}
+
+// maxSegmentsPerCommand keeps deletion commands small.
+const maxSegmentsPerCommand = 1000
+
+// snapshotRetention is how long segments of a table stay for snapshots once they were replaced,
+// truncated or deleted.
+func (c *GcService) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
+	if def, err := api.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
+		return *def.Config.SnapshotRetention
+	}
+	return settings.DurationSetting(st, settings.SettingSnapshots, settings.DurationSetting(st, settings.SettingRetiredKeep, c.RetiredKeep))
+}
+
+// purgedKeep is how long files with purged rows are retained for running queries.
+const purgedKeep = time.Minute
+
+// DropRetired deletes replaced, truncated and deleted segments after their snapshot retention.
+func (c *GcService) DropRetired(ctx context.Context) error {
+	st := c.Cluster.State()
+	oldest := map[uint32]int64{} // by table
+	byTable := map[uint32][]string{}
+	for seg := range st.RetiredSegments() {
+		if _, known := oldest[seg.TableId]; !known {
+			keep := c.snapshotRetention(st, st.Table(seg.TableId))
+			if purges(st, seg.TableId) {
+				keep = min(keep, purgedKeep)
+			}
+			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
+		}
+		// Until its retirement is archived, a restore needs the segment's file.
+		if seg.RetiredMicros <= oldest[seg.TableId] && c.Archive.IsArchived(seg.RetiredIndex) {
+			byTable[seg.TableId] = append(byTable[seg.TableId], seg.Name)
+		}
+	}
+	for id, names := range byTable {
+		for part := range slices.Chunk(names, maxSegmentsPerCommand) {
+			cmd := &pb.DeleteSegments{TableId: id, Segments: part, Reason: "replaced"}
+			if _, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DeleteSegments{DeleteSegments: cmd}}); err != nil {
+				return err
+			}
+		}
+		c.Log.Info("replaced segments dropped", "table", st.Table(id).GetName(), "segments", len(names))
+	}
+	return nil
+}

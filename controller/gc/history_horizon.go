@@ -1,0 +1,105 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// horizonStep rate-limits automatic horizon moves, because each one is a commit. Tables with a
+// short retention move more often.
+const horizonStep = 24 * time.Hour
+
+// KeepHorizons moves the history horizons of temporal tables according to RETAIN.
+func (c *GcService) KeepHorizons(ctx context.Context) error {
+	st := c.Cluster.State()
+	if tasks.Stopped(st, schema.TaskForget) {
+		return nil
+	}
+	var errs []error
+	for tab := range st.Tables() {
+		if !tab.Temporal || tab.Pending != nil || tab.Disabled != nil {
+			continue
+		}
+		to, err := dueHorizon(st, tab, c.Now())
+		if err == nil && to != nil {
+			w := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Horizon: to}}, Info: &pb.CommitInfo{Message: "RETAIN"}}
+			_, err = c.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_CommitWrites{CommitWrites: w}})
+		}
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
+}
+
+// dueHorizon returns a table's next horizon, or nil if no move is due.
+func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, error) {
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	to, old := api.DueHorizon(def, now, st), tab.Horizon
+	if to == nil {
+		return nil, nil
+	}
+	next := api.NextHorizon(old, to, tab.Id, st.Objects())
+	switch {
+	case next == nil:
+		return nil, nil
+	case old != nil && now.Sub(time.UnixMicro(st.PastCommit(old.Number).Micros)) < min(horizonStep, retainedLeast(def.Temporal())/20):
+		return nil, nil
+	case !to.HasValid && keepsPins(old, next) && !st.Changed(tab.Id, old.GetCommit(), to.Commit): // nothing would expire
+		return nil, nil
+	}
+	return to, nil
+}
+
+// keepsPins reports whether next retains all pins (tags and holds) of old.
+func keepsPins(old, next *pb.Horizon) bool {
+	for _, p := range old.GetPins() {
+		if !slices.ContainsFunc(next.Pins, func(n *pb.Pin) bool { return proto.Equal(n, p) }) {
+			return false
+		}
+	}
+	return true
+}
+
+// retainedLeast returns the shorter of the system-time and valid-time retention periods.
+func retainedLeast(t *schema.Temporal) time.Duration {
+	least, now := time.Duration(1<<62), time.Unix(0, 0)
+	for _, p := range []schema.Period{t.RetainSystem, t.RetainValid} {
+		if !p.Forever() {
+			least = min(least, now.Sub(p.Before(now)))
+		}
+	}
+	return least
+}
+
+// EndForgotten seals consuming segments that contain expired history, because tasks read only
+// sealed segments.
+func (c *GcService) EndForgotten(ctx context.Context, st *state.State) error {
+	var errs []error
+	for tab := range st.Tables() {
+		h := tab.Horizon
+		if h == nil || tab.TaskMarks[schema.TaskForget] == strconv.FormatUint(h.Number, 10) {
+			continue
+		}
+		_, seg := tasks.Past(st, tab.Id, h.Written)
+		set := st.PastCommit(h.Number).Index
+		if seg.GetStatus() == pb.SegmentStatus_SEGMENT_CONSUMING && !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > set }) {
+			_, err := c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id}}})
+			errs = append(errs, err)
+		}
+	}
+	return errors.Join(errs...)
+}

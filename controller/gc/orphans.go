@@ -1,0 +1,46 @@
+package gc
+
+import (
+	"regexp"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// objectOf matches the key of a segment file, capturing the load ID, if any, and the segment name.
+var objectOf = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)-[0-9a-f]{8}\.seg$`)
+
+// Orphans returns the keys of unreferenced segment files, manifests and ledgers. It never returns
+// keys of other forms, uploads in progress, or files that servers will delete.
+func (c *GcService) Orphans(st *state.State, keys []string) (out []string) {
+	if len(keys) == 0 || c.DeepStore == nil {
+		return nil
+	}
+	leaving := map[string]bool{}
+	for seg := range st.Deleted() {
+		leaving[seg.Name] = true
+	}
+	alone := backups.Ownerless(st)
+	for _, key := range keys {
+		if alone(key) {
+			out = append(out, key)
+		}
+		m := objectOf.FindStringSubmatch(key)
+		if m == nil || leaving[m[2]] || st.Lent(key) {
+			continue
+		}
+		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil && st.Load(id).GetStatus() == pb.LoadStatus_LOAD_OPEN {
+			continue
+		}
+		seg := st.Segment(m[2])
+		if seg != nil && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+			continue // the upload may be about to be recorded
+		}
+		if have, err := c.DeepStore.Key(seg.GetUri()); seg == nil || err == nil && have != key {
+			out = append(out, key)
+		}
+	}
+	return out
+}

@@ -1,0 +1,258 @@
+package gc
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A purge job locks its table, so that no merge moves rows meanwhile. It seals the consuming
+// segments, runs tasks that rewrite all segments without the rows, and finishes when the old files
+// are deleted.
+const KindPurge = api.JobPurge
+
+// PurgeParameters holds the parameters of a purge job.
+type PurgeParameters struct {
+	Where string `json:"where"`
+	Now   int64  `json:"nowMicros"`
+	// Written is the row count of a temporal table at the time of ERASE. Later rows are not erased.
+	Written uint64 `json:"written,omitempty"`
+	// Erasure also discards the stored contents of rejected records, which no predicate can match.
+	Erasure bool `json:"erasure,omitempty"`
+}
+
+// purgeProgress is the progress of a purge job.
+type purgeProgress struct {
+	Phase  string `json:"phase"` // SEALING, REWRITING or DELETING
+	Detail string `json:"detail,omitempty"`
+	Rows   uint64 `json:"rowsPurged"`
+	// HeldBy are the backups, clones and branches that may still have the rows.
+	HeldBy []string `json:"heldBy,omitempty"`
+}
+
+// CheckPurgeOfKeys rejects purging an upsert or dedup table if purged values could survive or
+// reappear.
+func (c *GcService) CheckPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
+	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
+	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
+		feature := "partial upserts"
+		if !u.Partial {
+			feature = "several comparison columns"
+		}
+		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
+	}
+	return c.Cluster.AllKnowErasure("purges of upsert and dedup tables")
+}
+
+// Erase begins the job of an ERASE that a broker has checked.
+func (c *GcService) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
+	tab := c.Cluster.State().Table(asked.TableId)
+	if tab == nil || !tab.Temporal {
+		return nil, apierr.NotFound("temporal table with id %d does not exist", asked.TableId)
+	}
+	job := &pb.Job{Kind: KindPurge, TableId: tab.Id, Subject: tab.Name, Owner: r.User, Parameters: asked.Parameters, Locks: []string{tasks.Lock(tab.Id)}}
+	job, err := c.BeginAlone(ctx, job)
+	if err != nil {
+		return nil, err
+	}
+	return &pb.DefineResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
+}
+
+// BeginAlone cancels the automatic tasks that hold a job's locks, and then starts the job.
+func (c *GcService) BeginAlone(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+	for other := range c.Cluster.State().Jobs() {
+		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
+			if err := c.Jobs.SteerTasks(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return c.Jobs.BeginJob(ctx, job)
+}
+
+// HoldersOf returns what may still have rows of a table after a purge: its backups, clones and
+// branches, and other clusters in the deep store, for which files are kept.
+func (c *GcService) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
+	holders := backups.Relatives(st, tab)
+	if c.DeepStore == nil {
+		return holders
+	}
+	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
+	if err != nil {
+		c.Log.Warn("could not list the clusters in the deep store", "err", err)
+		return append(holders, "any other cluster in the deep store (could not be checked)")
+	}
+	for _, id := range others {
+		holders = append(holders, "cluster "+id)
+	}
+	return holders
+}
+
+// purges reports whether a table has an open purge job. A purge invalidates older snapshots, so
+// only running queries need the retired files.
+func purges(st *state.State, table uint32) bool {
+	for job := range st.Jobs() {
+		if job.Kind == KindPurge && job.TableId == table && state.JobOpen(job) {
+			return true
+		}
+	}
+	return false
+}
+
+// PurgeStep is the step of jobs that purge rows.
+func (c *GcService) PurgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	tab := st.Table(job.TableId)
+	if tab == nil {
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table no longer exists"}, nil
+	}
+	p := purgeProgress{HeldBy: c.HoldersOf(ctx, st, tab)}
+	seen, open, failed := map[string]bool{}, "", ""
+	for part := range st.Jobs() {
+		if part.Parent != job.Number {
+			continue
+		}
+		units, plan, err := tasks.UnitsOf(st, part)
+		if err != nil {
+			return nil, err
+		}
+		if state.JobOpen(part) {
+			open = fmt.Sprintf("%d of %d subtasks are complete", part.Done, part.Total)
+		} else if part.Status != pb.JobStatus_JOB_DONE {
+			failed = fmt.Sprintf("%s %s: %s", part.Id, strings.ToLower(state.JobStatusName(part.Status)), part.Error)
+		}
+		for i := range units {
+			var found struct {
+				Rows   uint64 `json:"rowsPurged"`
+				Erased uint64 `json:"rows"` // of api.Removed
+			}
+			if json.Unmarshal(units[i].Result, &found) == nil {
+				p.Rows += found.Rows + found.Erased
+			}
+			for _, name := range plan.Units[i].Replaces {
+				seen[name] = seen[name] || units[i].Status == tasks.Done
+			}
+		}
+	}
+	switch {
+	case failed != "":
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: failed + "; some rows may remain, so retry the purge", Progress: job.Progress}, nil
+	case open != "":
+		p.Phase, p.Detail = "REWRITING", open
+		return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
+	}
+	todo, waits, err := c.Purgeable(ctx, st, job, seen)
+	switch {
+	case err != nil:
+		return nil, err
+	case waits != "":
+		p.Phase, p.Detail = "SEALING", waits
+	case len(todo) > 0:
+		p.Phase = "REWRITING"
+		part, err := purgeTask(tab, job, todo)
+		if err != nil {
+			return nil, err
+		}
+		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent holds the table lock
+		if _, err := c.Jobs.BeginJob(ctx, part); err != nil {
+			return nil, err
+		}
+	default:
+		p.Phase, p.Detail = "DELETING", undeleted(st, job)
+		if p.Detail == "" {
+			return purgeNote(job, p, pb.JobStatus_JOB_DONE), nil
+		}
+	}
+	return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
+}
+
+// purgeTask returns the task that rewrites segs. In upsert and temporal tables rows supersede each
+// other, so a whole partition is one subtask.
+func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) {
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	kind, plan := schema.TaskPurge, tasks.Plan{}
+	switch {
+	case tab.Temporal:
+		kind, plan.Units = schema.TaskErase, []tasks.Unit{tasks.Together(tab.Id, segs, job.Parameters)}
+	case def.Config.Replaces():
+		of := map[uint32][]*pb.Segment{}
+		for _, seg := range segs {
+			of[seg.Partition] = append(of[seg.Partition], seg)
+		}
+		for _, partition := range slices.Sorted(maps.Keys(of)) {
+			plan.Units = append(plan.Units, tasks.Together(tab.Id, of[partition], job.Parameters))
+		}
+	default:
+		plan.Units = tasks.Rewrite(tab.Id, segs, job.Parameters)
+	}
+	return tasks.Job(kind, tab, job.Owner, plan)
+}
+
+// purgeNote returns the job update for p, or nil if nothing changed.
+func purgeNote(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob {
+	raw, err := json.Marshal(p)
+	if err != nil || status == pb.JobStatus_JOB_RUNNING && string(raw) == string(job.Progress) {
+		return nil
+	}
+	return &pb.AdvanceJob{Progress: raw, Status: status, Total: 1, Done: map[pb.JobStatus]uint64{pb.JobStatus_JOB_DONE: 1}[status]}
+}
+
+// Purgeable returns the segments that may still hold purged rows, because they predate the job or
+// were re-ingested. It seals consuming segments; waits describes a segment that is not ready.
+func (c *GcService) Purgeable(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
+	ends, temporal := false, st.Table(job.TableId).GetTemporal()
+	how := PurgeParameters{}
+	if err := json.Unmarshal(job.Parameters, &how); err != nil {
+		return nil, "", fmt.Errorf("invalid parameters of job %s: %w", job.Id, err)
+	}
+	for seg := range st.TableSegments(job.TableId) {
+		there := seg.CreatedMicros <= job.CreatedMicros || seg.Rereads != ""
+		made := seg.EndReason == "task" && seg.CommittedMicros > job.CreatedMicros
+		if temporal { // row numbers are immune to clock skew and cover rows that no segment had yet
+			there, made = seg.FirstSeq < how.Written, seg.EndReason == "task" && seg.Load > job.Number
+		}
+		switch {
+		case !api.Visible(seg) || !there || made || seen[seg.Name]:
+		case seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING:
+			waits = "segment " + seg.Name + " is being sealed"
+			ends = ends || !slices.ContainsFunc(seg.CommitJobs, func(asked uint64) bool { return asked > job.Number })
+		case seg.Status != pb.SegmentStatus_SEGMENT_DURABLE:
+			waits = "segment " + seg.Name + " is being uploaded to the deep store"
+		case seg.Rows > 0 || how.Erasure && seg.Rejected > 0 || temporal && api.Numbers(seg) > 0: // earlier removals must be reported again
+			todo = append(todo, seg)
+		}
+	}
+	if ends {
+		_, err = c.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: job.TableId}}})
+	}
+	return todo, waits, err
+}
+
+// undeleted describes a remaining file with purged rows, or returns "".
+func undeleted(st *state.State, job *pb.Job) string {
+	for seg := range st.RetiredSegments() {
+		if seg.TableId == job.TableId {
+			return "segment " + seg.Name + " is retained for queries that started before it was replaced"
+		}
+	}
+	for seg := range st.Deleted() {
+		if seg.TableId == job.TableId {
+			return "the files of segment " + seg.Name + " are being deleted"
+		}
+	}
+	return ""
+}

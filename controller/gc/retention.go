@@ -1,0 +1,200 @@
+package gc
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/recovery"
+	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// GcService deletes expired and purged data.
+// Set its exported fields before use; options are documented in controller.Config.
+type GcService struct {
+	Cluster    *proposer.ClusterService
+	Liveness   *liveness.LivenessService
+	Jobs       *jobs.JobsService
+	Placement  *placement.PlacementService
+	Boundaries *timeboundary.BoundariesService
+	Archive    *recovery.ArchiveService
+
+	Log             *slog.Logger
+	Ctx             context.Context // cancelled at shutdown
+	ExpiredSegments prometheus.Counter
+	ID              string
+	Lease           time.Duration
+	DeepStore       objstore.Store // may be nil
+	RetiredKeep     time.Duration
+	WholeCommits    int
+	Now             func() time.Time
+
+	doubts   atomic.Pointer[doubts]
+	wipedLog atomic.Uint64
+}
+
+// Expire deletes the segments whose rows are all past their table's retention, and counts the
+// segments that cannot expire.
+func (c *GcService) Expire(ctx context.Context) error {
+	st := c.Cluster.State()
+	doubtful := doubts{}
+	for tab := range st.Tables() {
+		def, err := api.DecodeTable(tab)
+		if err != nil || def.Config.Retention == 0 {
+			continue
+		}
+		names, kept := Expired(st, def, c.Now(), st.Setting(settings.SettingDoubtful))
+		doubtful.add(tab.Name, kept)
+		if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
+			return err
+		}
+		if len(names) > 0 {
+			if err := c.expireNoted(ctx, st, tab, names); err != nil {
+				return err
+			}
+		}
+	}
+	if old := c.doubts.Swap(&doubtful); doubtful.segments > 0 && (old == nil || old.segments != doubtful.segments) {
+		c.Log.Warn("retention cannot expire some segments", "segments", doubtful.segments, "first", doubtful.first)
+	}
+	return nil
+}
+
+// doubts summarizes the segments that the last retention pass could not expire.
+type doubts struct {
+	segments int
+	first    string // table and reason of the first one
+}
+
+func (d *doubts) add(table string, kept []string) {
+	if len(kept) > 0 && d.first == "" {
+		d.first = table + ": " + kept[0]
+	}
+	d.segments += len(kept)
+}
+
+// count returns the number of segments. d may be nil.
+func (d *doubts) count() int {
+	if d == nil {
+		return 0
+	}
+	return d.segments
+}
+
+// health is the text for /health.
+func (d *doubts) health() string {
+	if d.count() == 0 {
+		return "ok"
+	}
+	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", d.segments, d.first, settings.SettingDoubtful)
+}
+
+// Expired returns the committed segments that are past retention, and a reason for each segment
+// that cannot expire.
+func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string) (names, kept []string) {
+	oldest := now.Add(-def.Config.Retention).UnixMicro()
+	// Upsert and dedup partitions expire in order. Otherwise superseded rows could reappear.
+	together, stays := def.Config.Together(), map[uint32]bool{}
+	blocked := map[uint32]bool{} // partitions blocked by a reported segment
+	for seg := range st.TableSegments(def.ID) {
+		if seg.Status != pb.SegmentStatus_SEGMENT_COMMITTED && seg.Status != pb.SegmentStatus_SEGMENT_DURABLE {
+			continue
+		}
+		if !api.Visible(seg) {
+			continue // staged or retired
+		}
+		expires, doubt := judge(def, seg, oldest, doubtful)
+		doubt = cmp.Or(doubt, api.RetentionObstacle(def, seg, now.UnixMicro()))
+		switch {
+		case together && stays[seg.Partition]:
+			if expires && blocked[seg.Partition] {
+				kept = append(kept, "an older segment of the partition cannot be expired")
+			}
+		case expires:
+			names = append(names, seg.Name)
+		case doubt != "":
+			kept = append(kept, doubt)
+			stays[seg.Partition], blocked[seg.Partition] = true, true
+		default:
+			stays[seg.Partition] = true
+		}
+	}
+	return names, kept
+}
+
+// judge reports whether a segment is older than oldest and, if not, why its timestamps are
+// implausible.
+func judge(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
+	doubt = api.DoubtfulTimes(def, seg)
+	if newest, ok := ageOf(def, seg, doubt != "", doubtful); ok && newest < oldest {
+		return true, ""
+	}
+	if doubtful == settings.DoubtfulDelete {
+		doubt = ""
+	}
+	return false, doubt
+}
+
+// ageOf returns the time in microseconds from which retention counts, or false if the segment never
+// expires. That is normally its newest row. Without a time range it is the seal time, and if only
+// the minimum is implausible, no earlier than the arrival.
+func ageOf(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
+	oldest, newest, ok := api.SegmentTimes(def, seg)
+	arrived := api.Arrived(seg)
+	switch {
+	case !ok:
+		return seg.EndedMicros, def.Schema.Index(def.Config.TimeColumn) >= 0 && seg.EndedMicros > 0
+	case !doubt || doubtful == settings.DoubtfulDelete:
+		return newest, true
+	case doubtful == settings.DoubtfulArrival:
+		return arrived, arrived > 0
+	case api.PossibleTime(newest) && !api.PossibleTime(oldest):
+		return max(newest, arrived), arrived > 0
+	}
+	return 0, false
+}
+
+// OldestFirst rejects deleting a segment of an upsert or dedup table before the older ones in its
+// partition, because superseded rows would reappear.
+func OldestFirst(st *state.State, tab *pb.Table, names []string) error {
+	def, err := api.DecodeTable(tab)
+	if err != nil || !def.Config.Together() {
+		return err
+	}
+	goes, stays := map[string]bool{}, map[uint32]string{}
+	for _, name := range names {
+		goes[name] = true
+	}
+	for seg := range st.TableSegments(tab.Id) {
+		switch older := stays[seg.Partition]; {
+		case !api.Visible(seg):
+		case !goes[seg.Name]:
+			stays[seg.Partition] = seg.Name
+		case older != "":
+			return apierr.Conflict("cannot delete segment %s before the older segment %s, because superseded rows would reappear: delete both, or send records with deleteRecordColumn set", seg.Name, older)
+		}
+	}
+	return nil
+}
+
+// RetentionHealth describes the segments that cannot expire, or returns "ok".
+func (c *GcService) RetentionHealth() string { return c.doubts.Load().health() }
+
+// NumUnexpirable returns the number of segments that the last retention pass could not expire.
+func (c *GcService) NumUnexpirable() int { return c.doubts.Load().count() }

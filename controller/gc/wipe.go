@@ -1,0 +1,136 @@
+package gc
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// After a purge, row bytes can remain in files that tables share: write blocks, the Raft log, its
+// snapshots and the archive. During a wipe job, every instance cleans its own files and the leader
+// waits for their reports. Completion is soft state, so an instance that restarts repeats its part.
+
+// WipeSilence is how long a wipe waits for an unresponsive instance.
+const WipeSilence = 2 * time.Minute
+
+// wipeProgress lists what a wipe is waiting for.
+type wipeProgress struct {
+	Waiting []string `json:"waitingFor"`
+}
+
+// WipeStep is the step of a wipe.
+func (c *GcService) WipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	var all []string
+	for _, m := range c.Cluster.Node.Members() {
+		all = append(all, m.ID)
+	}
+	for in := range st.Instances() {
+		if in.Role == pb.Role_ROLE_SERVER && !in.Removed && !lookup.NeverStarted(in) {
+			all = append(all, in.Id)
+		}
+	}
+	observed, next := c.Liveness.Observed(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
+	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].Beat.GetWiped() >= job.Number })
+	for _, id := range waiting {
+		if c.Liveness.Leases.Silent(id) > WipeSilence {
+			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
+		}
+	}
+	if c.DeepStore != nil {
+		if next.Total++; c.Archive.LastArchiveWipe() < job.Number {
+			waiting = append(waiting, "the state in the deep store")
+		}
+	}
+	if next.Total++; deletesOwnerless(st) {
+		waiting = append(waiting, "the files of deleted backups and tables")
+	}
+	if next.Done = next.Total - uint64(len(waiting)); len(waiting) == 0 {
+		if err := c.finishWipe(ctx, st, next); err != nil {
+			return nil, err
+		}
+	}
+	var err error
+	next.Progress, err = json.Marshal(wipeProgress{waiting})
+	if next.Status == pb.JobStatus_JOB_STATUS_UNSPECIFIED && string(next.Progress) == string(job.Progress) {
+		return nil, err
+	}
+	return next, err
+}
+
+// finishWipe sets the outcome of a wipe that every instance has completed. The wipe fails if the deep
+// store has another cluster's state, because purges have then kept the files that it refers to.
+func (c *GcService) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
+	next.Status = pb.JobStatus_JOB_DONE
+	if c.DeepStore == nil {
+		return nil
+	}
+	others, err := archive.OtherClusters(ctx, c.DeepStore, st.ClusterID)
+	if err != nil {
+		return fmt.Errorf("could not list the clusters in the deep store: %w", err)
+	}
+	if len(others) > 0 {
+		next.Status = pb.JobStatus_JOB_FAILED
+		next.Error = fmt.Sprintf("purged rows may remain in files that are kept for other clusters in the deep store (%s): "+
+			"if those clusters no longer exist, delete their directories under state/, run OrphanDeletionTask and retry", strings.Join(others, ", "))
+	}
+	return nil
+}
+
+// deletesOwnerless reports whether files of deleted backups or tables remain. No purge waits for
+// such files.
+func deletesOwnerless(st *state.State) bool {
+	for file := range st.Deleted() {
+		if st.Table(file.TableId) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// Erases reports whether a purge or wipe job is open, and so waiting for file deletions.
+func Erases(st *state.State) bool {
+	for job := range st.Jobs() {
+		if (job.Kind == api.JobPurge || job.Kind == api.JobWipe) && state.JobOpen(job) {
+			return true
+		}
+	}
+	return false
+}
+
+// KeepWiped wipes the local Raft log for each wipe job, until shutdown. It waits one period between
+// sealing and deleting, so that followers can fetch the entries.
+func (c *GcService) KeepWiped() {
+	var sealed struct{ job, index uint64 }
+	for c.Cluster.Sleep(c.Ctx, jobs.JobPeriod) {
+		var err error
+		switch job := api.WantedWipe(c.Cluster.State().Jobs()).GetNumber(); {
+		case job <= c.wipedLog.Load():
+		case job > sealed.job:
+			if sealed.index, err = c.Cluster.Node.Seal(); err == nil {
+				sealed.job = job
+			}
+		default:
+			if err = c.Cluster.Node.Wipe(sealed.index); err == nil {
+				c.wipedLog.Store(sealed.job)
+			}
+		}
+		if err != nil && !errors.Is(err, raft.ErrNotYet) && c.Ctx.Err() == nil {
+			c.Log.Warn("could not wipe the log; retrying", "err", err)
+		}
+	}
+}
+
+// LastLogWipe returns the number of the last wipe job that the local log has completed.
+func (c *GcService) LastLogWipe() uint64 { return c.wipedLog.Load() }

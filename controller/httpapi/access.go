@@ -1,0 +1,63 @@
+package httpapi
+
+import (
+	"cmp"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+// By default, a mutating route requires OPERATE and any other route requires MONITOR, on the
+// cluster or on the table in its path. A new route is therefore closed to ordinary users.
+
+// forEverybody lists the paths that any user may read: names, columns, broker addresses and the
+// user's own objects.
+var forEverybody = setOf(
+	"/sql", "/version", "/openapi.json", "/cluster/info", "/databases", "/v1/session", "/auth/verify", "/auth/verify/v2", "/queries",
+	"/tables", "/tables/{table}/schema", "/tables/livebrokers", "/tables/{table}/livebrokers", "/tables/{table}/instances", "/tableConfigs",
+	"/schemas", "/schemas/{schema}", "/schemas/fieldSpec", "/schemas/info", "/brokers/tables", "/brokers/tables/{table}",
+	"/v2/brokers/tables", "/v2/brokers/tables/{table}", "/users", "/users/{user}", "/v1/roles", "/v1/roles/{role}", "/v1/policies",
+	"/v1/dashboards", "/v1/dashboards/{dashboard}", "/v1/savedQueries", "/v2/brokers/tenants/{tenant}", "/logicalTables",
+)
+
+// withValues lists the paths that return row values and so require unrestricted SELECT.
+var withValues = setOf("/segments/{table}/{segment}")
+
+// actions overrides OPERATE for routes that can bypass row-level security or change privileges.
+var actions = map[string]access.Action{
+	"POST /cluster/configs": access.Administer, "DELETE /cluster/configs/{name}": access.Administer, "POST /v1/apply": access.Administer,
+	"POST /v1/state/export": access.Administer, "POST /v1/controllers/{id}": access.Administer, "POST /v1/suggest/stream": access.Administer,
+	"POST /v1/backups/{backup}/restore": access.Administer, "POST /v1/tables/{table}/clone": access.Administer,
+	"POST /v1/tables/{table}/branch": access.Administer, "POST /ingestFromURI": access.Administer,
+	"POST /v1/tables/{table}/purge": access.Erase, "POST /v1/wipe": access.Erase,
+	"POST /users": access.Administer, "DELETE /users/{user}": access.Roles,
+}
+
+// ofOneTable lists the operations for which OPERATE on the table is enough.
+var ofOneTable = setOf(
+	"pauseConsumption", "resumeConsumption", "pauseTopicConsumption", "resumeTopicConsumption", "forceCommit", "offsets", "rebalance",
+	"reload", "reset", "state", "timeBoundary", "backup",
+)
+
+func setOf(items ...string) map[string]bool {
+	set := make(map[string]bool, len(items))
+	for _, item := range items {
+		set[item] = true
+	}
+	return set
+}
+
+// permitted rejects callers who lack a route's privilege.
+func (a *httpAPI) permitted(rt *Route, next http.Handler) http.Handler {
+	need := cmp.Or(rt.Needs, actions[rt.Method+" "+rt.Path])
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !auth.IsAdmin(r.Context()) {
+			if err := a.srv.Resolve.Refusal(r, rt, need); err != nil {
+				WriteError(w, err)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}

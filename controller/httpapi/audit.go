@@ -1,0 +1,191 @@
+package httpapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/auditlog"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+const AuditEntriesPath = "/v1/audit/entries"
+
+// kind returns a route's audit category and whether permitted calls are recorded.
+func (rt *Route) kind() (kind audit.Kind, recorded bool) {
+	has := func(words ...string) bool {
+		return slices.ContainsFunc(strings.Split(rt.Path, "/"), func(part string) bool { return slices.Contains(words, part) })
+	}
+	changes := rt.Method != http.MethodGet && !rt.Asks && !rt.Public || rt.Path == "/periodictask/run"
+	switch {
+	case has("audit"):
+		return audit.Trail, rt.Path == AuditEntriesPath
+	case has("users", "roles", "grants", "policies", "tokens", "links"):
+		return audit.Rights, changes
+	case has("purge", "wipe", "erase", "erasures"):
+		return audit.Erasure, changes
+	case definitionPaths[rt.Path] || rt.Path == "/v1/apply":
+		return audit.DDL, changes
+	}
+	return audit.Admin, changes
+}
+
+// steers reports whether a route can change the audit settings. Such calls are recorded whatever
+// the policy selects.
+func (rt *Route) steers() bool {
+	return rt.Method != http.MethodGet && (strings.HasPrefix(rt.Path, "/cluster/configs") || rt.Path == "/v1/apply")
+}
+
+// definitionPaths lists the HTTP equivalents of CREATE, ALTER and DROP TABLE.
+var definitionPaths = map[string]bool{
+	"/tables": true, "/tables/{table}": true, "/schemas": true, "/schemas/{schema}": true, "/tableConfigs": true, "/tableConfigs/{table}": true,
+}
+
+// call is the audit state of a request.
+type call struct {
+	entry audit.Entry
+	begun bool // authorized; entry lacks only the outcome
+}
+
+type callKey struct{}
+
+// audited records the outcome of a call before the response is sent. It wraps authentication, so
+// that it sees rejections.
+func (srv *ServerService) audited(rt *Route, next http.Handler) http.Handler {
+	kind, _ := rt.kind()
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if auditlog.AuditPolicy(srv.Cluster.State()) == nil && !rt.steers() {
+			next.ServeHTTP(w, r)
+			return
+		}
+		at := &call{entry: audit.Entry{At: time.Now(), Kind: kind, Action: rt.Method + " " + rt.Path, Client: r.RemoteAddr, Application: r.UserAgent()}}
+		if name := r.PathValue("table"); name != "" {
+			at.entry.Tables = []string{name}
+		}
+		answer := &answerHook{ResponseWriter: w, before: func(status int) { srv.conclude(at, r, status) }}
+		next.ServeHTTP(answer, r.WithContext(context.WithValue(auth.Expect(r.Context(), &at.entry.User), callKey{}, at)))
+		answer.once(http.StatusOK)
+	})
+}
+
+// conclude records the outcome of a call.
+func (srv *ServerService) conclude(at *call, r *http.Request, status int) {
+	e := at.entry
+	e.Code, e.Outcome, e.At, e.Micros = strconv.Itoa(status), audit.OK, time.Now(), time.Since(e.At).Microseconds()
+	switch {
+	case status == http.StatusForbidden:
+		e.Outcome = audit.Refused
+	case status >= http.StatusBadRequest:
+		e.Outcome = audit.Failed
+	}
+	switch {
+	case at.begun && (e.ID != "" || auditlog.AuditPolicy(srv.Cluster.State()) != nil): // the call may have turned the audit on, or off
+		_ = srv.Recorder.Keep(e) // the call has already run; the entry stays queued
+	case !at.begun && status == http.StatusForbidden && e.User != "":
+		e.Statement = audit.Clip(shownAddress(r.URL), maxRefusedAddress)
+		srv.Recorder.Turned(e)
+	}
+}
+
+const maxRefusedAddress = 512
+
+// announced makes an audit entry durable before the handler runs, so that no change goes
+// unrecorded.
+func (srv *ServerService) announced(rt *Route, next http.Handler) http.Handler {
+	if _, recorded := rt.kind(); !recorded {
+		return next
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		at, ok := r.Context().Value(callKey{}).(*call)
+		p := auditlog.AuditPolicy(srv.Cluster.State())
+		if !ok || !rt.steers() && !p.Records(at.entry.Kind, at.entry.User) {
+			next.ServeHTTP(w, r)
+			return
+		}
+		at.entry.Statement = shownAddress(r.URL)
+		if !rt.File && at.entry.Kind != audit.Erasure { // an erasure's predicate identifies the data subject
+			at.entry.Statement += shownBody(r)
+		}
+		if p != nil && at.entry.Kind != audit.Trail {
+			at.entry.ID, at.entry.Outcome = srv.Recorder.NewID(), audit.Begun
+			if err := srv.Recorder.Require(at.entry); err != nil {
+				WriteError(w, api.Errorf(http.StatusServiceUnavailable, "request was not executed: %v", err))
+				return
+			}
+		}
+		at.begun = true
+		next.ServeHTTP(w, r)
+	})
+}
+
+// shownAddress returns the path and query without secrets.
+func shownAddress(u *url.URL) string {
+	query := u.Query()
+	for name, values := range query {
+		if slices.ContainsFunc(values, func(v string) bool { return audit.IsSecret(name, v) }) {
+			query.Set(name, "hidden")
+		}
+	}
+	return (&url.URL{Path: u.Path, RawQuery: query.Encode()}).String()
+}
+
+// maxShownBody limits the body that is scanned for secrets.
+const maxShownBody = 256 << 10
+
+// shownBody returns the request body without secrets, and leaves r.Body readable. A non-JSON body
+// cannot be redacted and is omitted.
+func shownBody(r *http.Request) string {
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxShownBody))
+	r.Body = struct {
+		io.Reader
+		io.Closer
+	}{io.MultiReader(bytes.NewReader(body), r.Body), r.Body}
+	if len(body) == 0 {
+		return ""
+	}
+	shown, _, bad := schema.HideSecrets(body)
+	var short bytes.Buffer
+	if errors.Join(err, bad) != nil || json.Compact(&short, shown) != nil {
+		return " (body is too long or is not JSON)"
+	}
+	return " " + short.String()
+}
+
+// answerHook calls a function before the first byte of the response.
+type answerHook struct {
+	http.ResponseWriter
+	before func(status int)
+}
+
+func (h *answerHook) once(status int) {
+	if f := h.before; f != nil {
+		h.before = nil
+		f(status)
+	}
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (h *answerHook) WriteHeader(status int) {
+	h.once(status)
+	h.ResponseWriter.WriteHeader(status)
+}
+
+// Write implements http.ResponseWriter.
+func (h *answerHook) Write(b []byte) (int, error) {
+	h.once(http.StatusOK)
+	return h.ResponseWriter.Write(b)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (h *answerHook) Unwrap() http.ResponseWriter { return h.ResponseWriter }

@@ -1,0 +1,30 @@
+package authapi
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+// AuthapiService implements this package's routes.
+// Set its exported fields before use; options are documented in controller.Config.
+type AuthapiService struct {
+	Cluster *proposer.ClusterService
+	Authz   *authz.AuthzService
+
+	Log  *slog.Logger
+	Gate *auth.Gate
+}
+
+// Routes returns the routes of this package.
+func (h *AuthapiService) Routes() []httpapi.Route {
+	return slices.Concat(
+		h.userRoutes(),
+		h.roleRoutes(),
+		h.sessionRoutes(),
+	)
+}

@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// LatestHeader with LatestValue requests a linearizable read. Without it, a controller responds
+// from its local state, even when partitioned.
+const (
+	LatestHeader = "Alluvium-Read"
+	LatestValue  = "latest"
+)
+
+// latest catches up with the leader if the request asks for a linearizable read.
+func (a *httpAPI) latest(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get(LatestHeader) == LatestValue {
+			if err := a.srv.Cluster.CatchUp(r.Context()); err != nil {
+				WriteError(w, err)
+				return
+			}
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// informedTime limits the best-effort catch-up before a change.
+const informedTime = time.Second
+
+// informed keeps a stale follower from rejecting a valid change. Without a leader the request
+// proceeds: it either fails by itself or repairs the cluster.
+func (a *httpAPI) informed(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if srv := a.srv; srv.Cluster.Node != nil && !srv.Cluster.Leads() {
+			ctx, cancel := context.WithTimeout(r.Context(), informedTime)
+			if index, err := srv.Cluster.LatestIndex(ctx); err == nil {
+				srv.Cluster.Node.WaitIndex(ctx, index) // best effort
+			}
+			cancel()
+		}
+		next.ServeHTTP(w, r)
+	})
+}

@@ -1,0 +1,99 @@
+package clusterapi
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/auditlog"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/audit"
+)
+
+func (h *ClusterapiService) auditRoutes() []httpapi.Route {
+	return []httpapi.Route{
+		{Method: "GET", Path: "/v1/audit", Summary: "Get the audit log status: policy, first and last entry, and receivers",
+			Needs: access.Audit, Out: auditStatus{}, Handle: h.getAudit},
+		{Method: "GET", Path: httpapi.AuditEntriesPath, Summary: "Read a page of the audit log, one hash-chained entry per line; empty after the last entry",
+			Params: [][2]string{{"from", "number of the first entry; default: the oldest retained entry"}}, Needs: access.Audit, Records: true, Raw: h.getAuditEntries},
+	}
+}
+
+type auditStatus struct {
+	Events []string `json:"events"` // empty if auditing is off
+	Mode   string   `json:"mode"`
+	// First and Last are 0 without entries; Hash is that of the last.
+	First uint64 `json:"first"`
+	Last  uint64 `json:"last"`
+	Hash  string `json:"hash"`
+	// HeldBytes are in the controllers' state, StoredBytes in the deep store.
+	HeldBytes     uint64          `json:"heldBytes"`
+	StoredBytes   uint64          `json:"storedBytes"`
+	MaxBytes      int64           `json:"maxBytes"`
+	RetentionDays float64         `json:"retentionDays"`
+	Fault         string          `json:"fault,omitempty"`
+	Receivers     []auditReceiver `json:"receivers"`
+}
+
+type auditReceiver struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	Sent    uint64 `json:"sent"` // last delivered entry
+	Fault   string `json:"fault,omitempty"`
+}
+
+func (h *ClusterapiService) getAudit(r *http.Request) (any, error) {
+	if err := h.Cluster.CatchUp(r.Context()); err != nil {
+		return nil, err
+	}
+	st := h.Cluster.State()
+	p, head, faults := audit.Read(st.Setting), st.AuditHead(), h.leaderHealth(r.Context())
+	out := auditStatus{
+		Events: []string{}, Mode: cmp.Or(st.Setting(audit.SettingMode), "strict"), Last: head.GetLast(), Hash: head.GetHash(),
+		HeldBytes: head.GetHeldBytes(), StoredBytes: head.GetStoredBytes(), MaxBytes: p.MaxBytes, RetentionDays: p.Retention.Hours() / 24,
+		Fault: faults[auditlog.AuditStore], Receivers: []auditReceiver{},
+	}
+	for _, k := range p.Kinds {
+		out.Events = append(out.Events, string(k))
+	}
+	for b := range st.AuditBlocks(0) {
+		out.First = b.First
+		break
+	}
+	receivers := auditlog.AuditReceivers(st)
+	for _, name := range slices.Sorted(maps.Keys(receivers)) {
+		out.Receivers = append(out.Receivers, auditReceiver{name, receivers[name], head.GetSent()[name], faults[auditlog.ReceiverComponent(name)]})
+	}
+	return out, nil
+}
+
+// leaderHealth returns the leader's last health report, or nil if the leader is unreachable.
+func (h *ClusterapiService) leaderHealth(ctx context.Context) map[string]string {
+	return h.Liveness.Observed(ctx)[h.Cluster.Node.Leader()].Beat.GetHealth()
+}
+
+func (h *ClusterapiService) getAuditEntries(w http.ResponseWriter, r *http.Request) {
+	from, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("from"), "0"), 10, 64)
+	if err != nil {
+		httpapi.WriteError(w, apierr.Invalid(`parameter "from" must be an entry number`))
+		return
+	}
+	var lines [][]byte
+	if err = h.Cluster.CatchUp(r.Context()); err == nil {
+		_, lines, err = h.AuditLog.AuditLines(r.Context(), from)
+	}
+	if err != nil {
+		httpapi.WriteError(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Cache-Control", "no-store")
+	for _, line := range lines {
+		w.Write(append(line, '\n')) // an error means that the client is gone
+	}
+}

@@ -1,0 +1,77 @@
+package clusterapi
+
+import (
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+)
+
+func (h *ClusterapiService) controllerRoutes() []httpapi.Route {
+	return []httpapi.Route{
+		{Method: "GET", Path: "/v1/controllers", Out: controllerList{}, Summary: "List controllers and their status: leader, voter, catching up or waiting to be added", Handle: h.getControllers},
+		{Method: "POST", Path: "/v1/controllers/{id}", Out: controllerList{}, Summary: "Add a waiting controller as a voter, optionally replacing another controller",
+			Params: [][2]string{{"replaces", "controller to remove once the new one is a voter"}}, Handle: h.postController},
+		{Method: "DELETE", Path: "/v1/controllers/{id}", Out: controllerList{}, Summary: "Remove a controller; rejected if the remaining controllers would have no quorum", Handle: h.deleteController},
+		{Method: "POST", Path: "/v1/state/export", Summary: "Export the cluster state as JSON Lines", Records: true,
+			Params: [][2]string{{"secrets", "if true, include stream secrets and password verifiers"}}, Raw: h.exportState},
+	}
+}
+
+// exportState writes the state as text.
+func (h *ClusterapiService) exportState(w http.ResponseWriter, r *http.Request) {
+	secrets, err := httpapi.BoolParam(r, "secrets", false)
+	if err == nil {
+		err = h.Cluster.CatchUp(r.Context())
+	}
+	if err != nil {
+		httpapi.WriteError(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/x-ndjson")
+	w.Header().Set("Cache-Control", "no-store")
+	if err := h.Cluster.State().Export(w, secrets); err != nil {
+		h.Log.Warn("state export was incomplete", "err", err)
+		panic(http.ErrAbortHandler) // a truncated response must not look complete
+	}
+}
+
+type controllerList struct {
+	Status      string           `json:"status,omitempty"`
+	Controllers []controllerInfo `json:"controllers"`
+	Warnings    []string         `json:"warnings"`
+}
+
+type controllerInfo struct {
+	ID    string `json:"id"`
+	State string `json:"state"`
+	Alive bool   `json:"alive"`
+	Index uint64 `json:"index"`
+	Raft  string `json:"raftAddress"`
+	HTTP  string `json:"httpAddress"`
+	Build string `json:"version"`
+}
+
+func (h *ClusterapiService) getControllers(r *http.Request) (any, error) {
+	return h.controllerList(r, &pb.ControllersRequest{})
+}
+
+func (h *ClusterapiService) postController(r *http.Request) (any, error) {
+	return h.controllerList(r, &pb.ControllersRequest{Add: r.PathValue("id"), Remove: r.URL.Query().Get("replaces")})
+}
+
+func (h *ClusterapiService) deleteController(r *http.Request) (any, error) {
+	return h.controllerList(r, &pb.ControllersRequest{Remove: r.PathValue("id")})
+}
+
+func (h *ClusterapiService) controllerList(r *http.Request, ask *pb.ControllersRequest) (any, error) {
+	res, err := h.Members.Controllers(r.Context(), ask)
+	if err != nil {
+		return nil, err
+	}
+	out := controllerList{Status: res.Status, Controllers: []controllerInfo{}, Warnings: append([]string{}, res.Warnings...)}
+	for _, m := range res.Controllers {
+		out.Controllers = append(out.Controllers, controllerInfo{ID: m.Id, State: m.State, Alive: m.Alive, Index: m.Index, Raft: m.RaftAddr, HTTP: m.HttpAddr, Build: m.Build})
+	}
+	return out, nil
+}

@@ -1,0 +1,146 @@
+package dashboardapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// docAuthor is stored in the definition of a dashboard or saved query, next to its own fields.
+type docAuthor struct {
+	// Author is the owner's login when the owner last saved the document. It is stored only if the
+	// owner has no role in the cluster state, for example for a user of an identity provider.
+	Author *auth.Principal `json:"author,omitempty"`
+	// RoleID is the access.ID of the owner. A later role of the same name does not own the document.
+	RoleID string `json:"roleId,omitempty"`
+}
+
+// storedDashboard is the definition of a dashboard in the cluster state.
+type storedDashboard struct {
+	dashboard.Dashboard
+	docAuthor
+}
+
+// storedQuery is the definition of a saved query in the cluster state.
+type storedQuery struct {
+	dashboard.Panel
+	docAuthor
+}
+
+// readDashboard decodes a dashboard, which was validated when it was saved.
+func readDashboard(o *pb.SQLObject) (*dashboard.Dashboard, error) {
+	d := &dashboard.Dashboard{}
+	return d, json.Unmarshal(o.Definition, d)
+}
+
+func storedAuthor(o *pb.SQLObject) docAuthor {
+	var stored docAuthor
+	_ = json.Unmarshal(o.Definition, &stored) // an unreadable document has no queries to run
+	return stored
+}
+
+// ownsDoc reports whether a user owns a document.
+func (h *dashboardapiService) ownsDoc(user string, o *pb.SQLObject) bool {
+	return user != "" && user == o.Owner && storedAuthor(o).RoleID == access.ID(h.Cluster.State().User(user))
+}
+
+// authorOf returns the user whose privileges limit the queries of a document. If the owner has been
+// dropped, that is a principal without any privileges.
+func (h *dashboardapiService) authorOf(o *pb.SQLObject) *auth.Principal {
+	switch author := storedAuthor(o).Author; {
+	case author != nil:
+		return author
+	case h.ownsDoc(o.Owner, o):
+		return &auth.Principal{User: o.Owner}
+	}
+	return &auth.Principal{}
+}
+
+// nextAuthor returns the author to store when the caller replaces old, which may be nil. An edit by
+// an administrator keeps the author, because the document still contains the owner's SQL.
+func (h *dashboardapiService) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
+	p := auth.PrincipalOf(r.Context())
+	if old != nil && !h.ownsDoc(p.User, old) {
+		return storedAuthor(old)
+	}
+	next := docAuthor{RoleID: access.ID(h.Cluster.State().User(p.User))}
+	if p.Trusted || p.External {
+		next.Author = &auth.Principal{User: p.User, Trusted: p.Trusted, External: p.External, Roles: p.Roles}
+	}
+	return next
+}
+
+// readsOnlyHeader returns the value of api.ReadsOnlyHeader for the panels that a user runs.
+func (h *dashboardapiService) readsOnlyHeader(user string, o *pb.SQLObject) string {
+	if h.ownsDoc(user, o) {
+		return "1"
+	}
+	return strings.TrimSpace(string(jsondoc.EncodeJSON(h.authorOf(o))))
+}
+
+// maySee reports whether the caller may list and open a document with the given panels. Its owner
+// and users who monitor the cluster may. Other users may if an administrator wrote the document and
+// they can read every table that it names.
+func (h *dashboardapiService) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
+	rights := h.Authz.Rights(r.Context())
+	if h.mayChange(r, o) || rights.Can(access.Monitor) {
+		return true
+	}
+	if h.TableNames == nil || !rights.Model().Of(h.authorOf(o)).Superuser() {
+		return false
+	}
+	namesTable := false
+	for _, p := range panels {
+		text, _, err := dashboard.Bind(p.SQL)
+		if err != nil {
+			return false
+		}
+		names, err := h.TableNames(text)
+		if err != nil || slices.ContainsFunc(names, func(name string) bool { return !readsNamed(h.Cluster.State(), rights, name) }) {
+			return false
+		}
+		namesTable = namesTable || len(names) > 0
+	}
+	return namesTable
+}
+
+// readsNamed reports whether there is a table or view with an unqualified name, and whether rights
+// include SELECT on the relations of that name in all schemas.
+func readsNamed(st *state.State, rights *access.Rights, name string) bool {
+	name, _ = schema.SplitTableName(name)
+	matches := func(raw string) bool {
+		_, own := schema.SplitSchema(raw)
+		return strings.EqualFold(own, name)
+	}
+	var found []access.Object
+	for tab := range st.Tables() {
+		if matches(tab.Name) {
+			o, _ := authz.ProtectedTable(st.TablesNamed(tab.Name))
+			found = append(found, o)
+		}
+	}
+	for o := range st.Objects() {
+		if state.GrantedKind(o) == access.Table && matches(o.Name) {
+			found = append(found, access.Object{Kind: access.Table, ID: o.Id})
+		}
+	}
+	return len(found) > 0 && !slices.ContainsFunc(found, func(o access.Object) bool { return !rights.OnAnyColumn(o).Has(access.Select) })
+}
+
+// shownOwner names the owner of a document in an error message.
+func (h *dashboardapiService) shownOwner(r *http.Request, o *pb.SQLObject) string {
+	if h.Authz.Rights(r.Context()).SeesRole(o.Owner) {
+		return o.Owner
+	}
+	return "another user"
+}

@@ -1,0 +1,266 @@
+package dashboardapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+// The object kinds of user documents. Any user may create one; only its owner and administrators
+// may change it.
+const (
+	kindDashboard = "dashboard"
+	kindQuery     = "saved query"
+)
+
+// maxKept limits the documents of one kind, which are all held in memory.
+const maxKept = 1000
+
+func (h *dashboardapiService) dashboardRoutes() []httpapi.Route {
+	const (
+		one     = "/v1/dashboards/{dashboard}"
+		queries = "/v1/savedQueries"
+	)
+	version := [][2]string{{"version", "expected current version; 0 means that the object must not exist; default: overwrite any version"}}
+	return []httpapi.Route{
+		{Method: "GET", Path: "/v1/dashboards", Summary: "List dashboards, without their queries", Out: dashboardList{}, Handle: h.listDashboards},
+		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: keptDashboard{}, Handle: h.getDashboard},
+		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", Own: true, Params: version,
+			In: dashboard.Dashboard{}, Out: keptDashboard{}, Handle: h.putDashboard},
+		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", Own: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
+		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept",
+			Asks: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
+		{Method: "POST", Path: one + "/links", Summary: "Create an expiring link that gives read-only access to a dashboard without a login", Own: true,
+			In: linkRequest{}, Out: DashboardLink{}, Handle: h.linkDashboard},
+		{Method: "GET", Path: "/v1/shared/{token}", Summary: "Get a shared dashboard", Public: true, Out: sharedDashboard{}, Handle: h.getShared},
+		{Method: "POST", Path: "/v1/shared/{token}/panels/{panel}", Summary: "Run a panel's query on a shared dashboard", Public: true, In: dashboard.Selection{}, Records: true, Raw: h.runShared},
+		{Method: "GET", Path: queries, Summary: "List saved queries", Out: queryList{}, Handle: h.listQueries},
+		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", Own: true, Params: version,
+			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
+		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", Own: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
+		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", Own: true,
+			In: tokenRequest{}, Out: madeToken{}, Handle: h.makeToken},
+	}
+}
+
+// keptInfo is the metadata common to all documents.
+type keptInfo struct {
+	Name    string `json:"name"`
+	Owner   string `json:"owner"`
+	Version uint32 `json:"version"`
+	// Mine is true if the caller may change the document.
+	Mine bool `json:"mine"`
+}
+
+func (h *dashboardapiService) infoOfDoc(r *http.Request, o *pb.SQLObject) keptInfo {
+	return keptInfo{o.Name, o.Owner, o.Version, h.mayChange(r, o)}
+}
+
+func (h *dashboardapiService) mayChange(r *http.Request, o *pb.SQLObject) bool {
+	return auth.IsAdmin(r.Context()) || h.ownsDoc(auth.User(r.Context()), o)
+}
+
+type keptDashboard struct {
+	keptInfo
+	dashboard.Dashboard
+}
+
+type listedDashboard struct {
+	keptInfo
+	Title  string `json:"title"`
+	Panels int    `json:"panels"`
+}
+
+type dashboardList struct {
+	Dashboards []listedDashboard `json:"dashboards"`
+}
+
+type savedQuery struct {
+	keptInfo
+	dashboard.Panel
+}
+
+type queryList struct {
+	Queries []savedQuery `json:"queries"`
+}
+
+// docs returns the documents of a kind by name.
+func (h *dashboardapiService) docs(kind string) (out []*pb.SQLObject) {
+	for o := range h.Cluster.State().Objects() {
+		if o.Kind == kind {
+			out = append(out, o)
+		}
+	}
+	slices.SortFunc(out, func(a, b *pb.SQLObject) int { return cmp.Compare(strings.ToLower(a.Name), strings.ToLower(b.Name)) })
+	return out
+}
+
+// doc returns a document, nil if there is none.
+func (h *dashboardapiService) doc(kind, name string) *pb.SQLObject {
+	for o := range h.Cluster.State().Objects() {
+		if o.Kind == kind && strings.EqualFold(o.Name, name) {
+			return o
+		}
+	}
+	return nil
+}
+
+// docName excludes dots, which would place the object in a SQL schema.
+var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
+
+// putDoc creates or replaces a document.
+func (h *dashboardapiService) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
+	if !docName.MatchString(name) {
+		return nil, apierr.Invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)
+	}
+	old := h.doc(kind, name)
+	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: jsondoc.EncodeJSON(doc(h.nextAuthor(r, old)))}
+	put := &pb.PutObject{Object: next}
+	switch {
+	case old != nil && !h.mayChange(r, old):
+		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, h.shownOwner(r, old))
+	case old != nil:
+		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
+		put.ExpectedVersion = old.Version
+	case len(h.docs(kind)) >= maxKept:
+		return nil, apierr.Conflict("cannot save more than %d objects of this type (%s): delete some first", maxKept, kind)
+	}
+	if text := r.URL.Query().Get("version"); text != "" {
+		version, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return nil, apierr.Invalid("version must be a number, not %q", text)
+		}
+		if uint32(version) != old.GetVersion() {
+			return nil, apierr.Conflict("%s %q was modified concurrently (version %d, expected %d)", kind, name, old.GetVersion(), version)
+		}
+	}
+	res, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutObject{PutObject: put}})
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.SQLObject{}
+	return out, proto.Unmarshal(res.Result, out)
+}
+
+// deleteDoc returns a handler that deletes the document named by the path parameter part.
+func (h *dashboardapiService) deleteDoc(kind, part string) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		o := h.doc(kind, r.PathValue(part))
+		switch {
+		case o == nil:
+			return nil, apierr.NotFound("%s %q does not exist", kind, r.PathValue(part))
+		case !h.mayChange(r, o):
+			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, h.shownOwner(r, o))
+		}
+		if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
+			return nil, err
+		}
+		return httpapi.Changed("Deleted "+kind+" "+o.Name, nil), nil
+	}
+}
+
+func (h *dashboardapiService) listDashboards(r *http.Request) (any, error) {
+	out := dashboardList{[]listedDashboard{}}
+	for _, o := range h.docs(kindDashboard) {
+		d, err := readDashboard(o)
+		if err != nil {
+			return nil, err
+		}
+		if h.maySee(r, o, d.Panels...) {
+			out.Dashboards = append(out.Dashboards, listedDashboard{h.infoOfDoc(r, o), d.Title, len(d.Panels)})
+		}
+	}
+	return out, nil
+}
+
+// dashboardOf returns the dashboard that a path names, if the caller may see it.
+func (h *dashboardapiService) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
+	if o := h.doc(kindDashboard, r.PathValue("dashboard")); o != nil {
+		if d, err := readDashboard(o); err != nil || h.maySee(r, o, d.Panels...) {
+			return o, d, err
+		}
+	}
+	return nil, nil, apierr.NotFound("dashboard %q does not exist", r.PathValue("dashboard"))
+}
+
+func (h *dashboardapiService) getDashboard(r *http.Request) (any, error) {
+	o, d, err := h.dashboardOf(r)
+	if err != nil {
+		return nil, err
+	}
+	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
+}
+
+func (h *dashboardapiService) putDashboard(r *http.Request) (any, error) {
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	d, err := dashboard.Parse(body)
+	if err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	for i, p := range d.Panels {
+		if !h.readsOnly(p.SQL) {
+			return nil, apierr.Invalid("panel %d (%s): dashboard queries must be read-only", i+1, p.Title)
+		}
+	}
+	o, err := h.putDoc(r, kindDashboard, r.PathValue("dashboard"), func(a docAuthor) any { return storedDashboard{*d, a} })
+	if err != nil {
+		return nil, err
+	}
+	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
+}
+
+// readsOnly reports whether a panel's query is known to be read-only.
+func (h *dashboardapiService) readsOnly(sql string) bool {
+	text, _, err := dashboard.Bind(sql)
+	return err == nil && h.ReadsOnly != nil && h.ReadsOnly(text)
+}
+
+func (h *dashboardapiService) listQueries(r *http.Request) (any, error) {
+	out := queryList{[]savedQuery{}}
+	for _, o := range h.docs(kindQuery) {
+		q := savedQuery{keptInfo: h.infoOfDoc(r, o)}
+		if err := json.Unmarshal(o.Definition, &q.Panel); err != nil {
+			return nil, err
+		}
+		if h.maySee(r, o, q.Panel) {
+			out.Queries = append(out.Queries, q)
+		}
+	}
+	return out, nil
+}
+
+func (h *dashboardapiService) putQuery(r *http.Request) (any, error) {
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var p dashboard.Panel
+	if err = dashboard.Decode(body, &p); err == nil {
+		err = p.Check()
+	}
+	if err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	o, err := h.putDoc(r, kindQuery, r.PathValue("name"), func(a docAuthor) any { return storedQuery{p, a} })
+	if err != nil {
+		return nil, err
+	}
+	return savedQuery{h.infoOfDoc(r, o), p}, nil
+}

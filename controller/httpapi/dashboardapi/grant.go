@@ -1,0 +1,77 @@
+package dashboardapi
+
+import (
+	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+// grant is the capability that a link carries: one action on behalf of a user, until it expires.
+type grant struct {
+	user, what string
+	until      time.Time
+	// login is set for an API token; nil means the user's full privileges.
+	login *auth.Login
+}
+
+// grants signs and verifies stateless link tokens with the cluster secret. Changing the user's
+// password or dropping the user revokes them.
+type grants struct {
+	accounts auth.Accounts
+	secret   string
+	// open reports whether authentication is off.
+	open func() bool
+}
+
+const grantPrefix = "grant"
+
+func (g *grants) token(x grant) string {
+	b64 := base64.RawURLEncoding.EncodeToString
+	claim := strings.Join([]string{grantPrefix, b64([]byte(x.user)), b64([]byte(x.what)), strconv.FormatInt(x.until.Unix(), 36)}, ".")
+	account, _ := g.accounts.Account(x.user)
+	return claim + "." + b64(g.prove(account, claim))
+}
+
+// prove derives a separate key, so that session tokens and link tokens are not interchangeable.
+func (g *grants) prove(account auth.Account, claim string) []byte {
+	sum := func(key []byte, text string) []byte {
+		h := hmac.New(sha256.New, key)
+		h.Write([]byte(text)) // never fails
+		return h.Sum(nil)
+	}
+	// Without a password, only the ID distinguishes the account from a later one of the same name.
+	return sum(sum([]byte(g.secret), "grant key of "+cmp.Or(account.Verifier, account.ID)), claim)
+}
+
+// read checks a token and returns its grant. The token of an unknown user is valid only while
+// authentication is off.
+func (g *grants) read(token string) (x grant, err error) {
+	bad := api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
+	parts := strings.Split(token, ".")
+	if len(parts) != 5 || parts[0] != grantPrefix {
+		return x, bad
+	}
+	user, err1 := base64.RawURLEncoding.DecodeString(parts[1])
+	what, err2 := base64.RawURLEncoding.DecodeString(parts[2])
+	until, err3 := strconv.ParseInt(parts[3], 36, 64)
+	proof, err4 := base64.RawURLEncoding.DecodeString(parts[4])
+	if err1 != nil || err2 != nil || err3 != nil || err4 != nil {
+		return x, bad
+	}
+	account, known := g.accounts.Account(string(user))
+	switch {
+	case !known && !g.open(), !hmac.Equal(proof, g.prove(account, strings.Join(parts[:4], "."))):
+		return x, bad
+	case time.Now().Unix() >= until:
+		return x, api.Errorf(http.StatusForbidden, "the link has expired: request a new link")
+	}
+	return grant{user: string(user), what: string(what), until: time.Unix(until, 0)}, nil
+}

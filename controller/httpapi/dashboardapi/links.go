@@ -1,0 +1,222 @@
+package dashboardapi
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+// runPanel runs a panel's query with the privileges that both the caller and its author have.
+func (h *dashboardapiService) runPanel(w http.ResponseWriter, r *http.Request) {
+	o, d, err := h.dashboardOf(r)
+	if err == nil {
+		err = h.bindPanel(r, auth.User(r.Context()), o, d)
+	}
+	if err != nil {
+		httpapi.WriteError(w, err)
+		return
+	}
+	h.SQL.ProxySQL(w, r)
+}
+
+// bindPanel rewrites a panel request into a SQL request in the PostgreSQL dialect. Filter values
+// are bound as parameters, never interpolated.
+func (h *dashboardapiService) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
+	n, err := strconv.Atoi(r.PathValue("panel"))
+	if err != nil || n < 0 || n >= len(d.Panels) {
+		return apierr.NotFound("the dashboard has no panel %q", r.PathValue("panel"))
+	}
+	var chosen dashboard.Selection
+	if body, err := httpapi.ReadBody(r); err != nil {
+		return err
+	} else if err := dashboard.Decode(body, &chosen); err != nil {
+		return apierr.Invalid("%v", err)
+	}
+	text, names, err := dashboard.Bind(d.Panels[n].SQL)
+	if err != nil {
+		return apierr.Invalid("%v", err)
+	}
+	values, err := d.Values(names, chosen, h.Now())
+	if err != nil {
+		return apierr.Invalid("%v", err)
+	}
+	if !h.readsOnly(d.Panels[n].SQL) {
+		return apierr.Invalid("dashboard queries must be read-only")
+	}
+	r.Body = io.NopCloser(bytes.NewReader(jsondoc.EncodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
+	r.URL.RawQuery = ""
+	r.Header.Set("Content-Type", "application/json")
+	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(user, o)) // views and functions can hide writes
+	return nil
+}
+
+// Bounds of links.
+const (
+	maxLinkHours = 366 * 24
+	// Links are public, so their queries have a timeout and a concurrency limit per controller.
+	linkTime    = 30 * time.Second
+	linkQueries = 8
+	// linkRows is the Accept header that limits rows and hides the SQL in errors. Older brokers
+	// support only JSON.
+	linkRows = "application/vnd.alluvium.rows; rows=20000; statement=hidden, application/json"
+)
+
+type linkRequest struct {
+	Hours int `json:"hours"`
+}
+
+type DashboardLink struct {
+	// Path is the address at this controller. It may be embedded in other pages.
+	Path  string    `json:"path"`
+	Token string    `json:"token"`
+	Until time.Time `json:"until"`
+}
+
+// grantOf returns the scope of a link: the dashboard and a digest of its current queries.
+func grantOf(o *pb.SQLObject, d *dashboard.Dashboard) string {
+	return "dashboard " + strconv.FormatUint(uint64(o.Id), 10) + " " + d.Digest()
+}
+
+func (h *dashboardapiService) linkDashboard(r *http.Request) (any, error) {
+	o, d, err := h.dashboardOf(r)
+	if err != nil {
+		return nil, err
+	}
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var req linkRequest
+	if err := dashboard.Decode(body, &req); err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	user := auth.User(r.Context())
+	_, known := h.Authz.Account(user)
+	switch {
+	case !h.mayChange(r, o):
+		return nil, api.Errorf(http.StatusForbidden, "dashboard %q can be shared only by its owner, %s", o.Name, o.Owner)
+	case req.Hours < 1 || req.Hours > maxLinkHours:
+		return nil, apierr.Invalid("hours must be between 1 and %d, not %d", maxLinkHours, req.Hours)
+	case auth.PrincipalOf(r.Context()).Token:
+		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
+	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.Open():
+		return nil, apierr.Invalid("only cluster users can create links: log in as a cluster user, or create a token for the dashboard")
+	}
+	until := h.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
+	token := h.grants().token(grant{user: user, what: grantOf(o, d), until: until})
+	h.Log.Info("dashboard shared", "dashboard", o.Name, "until", until, "by", user)
+	return DashboardLink{httpapi.SharedPages + token, token, until}, nil
+}
+
+func (h *dashboardapiService) grants() *grants { return &grants{h.Authz, h.Secret, h.Authz.Open} }
+
+// shared returns the dashboard of a link. The link is invalid once the queries have changed.
+func (h *dashboardapiService) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
+	if !h.Cluster.Synced() {
+		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")
+	}
+	g, err := h.readLink(r)
+	if err != nil {
+		return nil, nil, g, err
+	}
+	id, _, _ := strings.Cut(strings.TrimPrefix(g.what, "dashboard "), " ")
+	n, _ := strconv.ParseUint(id, 10, 32)
+	o := h.Cluster.State().Object(uint32(n))
+	if o.GetKind() == kindDashboard {
+		if d, err := readDashboard(o); err == nil && grantOf(o, d) == g.what {
+			return o, d, g, nil
+		}
+	}
+	return nil, nil, g, api.Errorf(http.StatusForbidden, "the dashboard was deleted or its queries have changed: request a new link")
+}
+
+// readLink verifies the token in the request path.
+func (h *dashboardapiService) readLink(r *http.Request) (grant, error) {
+	token := r.PathValue("token")
+	if !auth.IsToken(token) {
+		return h.grants().read(token)
+	}
+	l, what, err := h.Gate.Linked(r, token)
+	if err != nil {
+		return grant{}, api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
+	}
+	return grant{user: l.Principal.User, what: what, until: l.Until, login: l}, nil
+}
+
+// sharedDashboard is a dashboard without its queries.
+type sharedDashboard struct {
+	Title          string             `json:"title"`
+	RefreshSeconds int                `json:"refreshSeconds"`
+	TimeRange      string             `json:"timeRange,omitempty"`
+	Filters        []dashboard.Filter `json:"filters"`
+	Panels         []sharedPanel      `json:"panels"`
+	Until          time.Time          `json:"until"`
+}
+
+type sharedPanel struct {
+	Title string `json:"title"`
+	View  string `json:"view"`
+	Wide  bool   `json:"wide"`
+	dashboard.Display
+}
+
+func (h *dashboardapiService) getShared(r *http.Request) (any, error) {
+	_, d, g, err := h.shared(r)
+	if err != nil {
+		return nil, err
+	}
+	out := sharedDashboard{d.Title, d.RefreshSeconds, d.TimeRange, d.Filters, []sharedPanel{}, g.until.UTC()}
+	for _, p := range d.Panels {
+		out.Panels = append(out.Panels, sharedPanel{p.Title, p.View, p.Wide, p.Display})
+	}
+	return out, nil
+}
+
+// runShared runs a panel's query as the link's creator.
+func (h *dashboardapiService) runShared(w http.ResponseWriter, r *http.Request) {
+	o, d, g, err := h.shared(r)
+	if err == nil {
+		err = h.bindPanel(r, g.user, o, d)
+	}
+	if err != nil {
+		httpapi.WriteError(w, err)
+		return
+	}
+	select {
+	case h.linked <- struct{}{}:
+		defer func() { <-h.linked }()
+	default:
+		httpapi.WriteError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for shared dashboards: try again shortly"))
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), linkTime)
+	defer cancel()
+	r = r.WithContext(ctx)
+	r.Header.Set("Authorization", h.credentialsOf(g))
+	r.Header.Set("Accept", linkRows)
+	h.SQL.ProxySQL(w, r)
+}
+
+// credentialsOf returns the Authorization header for the queries of a link.
+func (h *dashboardapiService) credentialsOf(g grant) string {
+	if g.login != nil {
+		return h.Gate.Vouch(g.login)
+	}
+	token := h.Gate.Session(g.user, time.Now().Add(time.Minute))
+	if token == "" && h.Authz.Open() {
+		token = h.Secret // authentication is off
+	}
+	return "Bearer " + token
+}

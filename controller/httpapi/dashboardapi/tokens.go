@@ -1,0 +1,75 @@
+package dashboardapi
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/auth"
+)
+
+const defaultTokenSeconds = 900
+
+type tokenRequest struct {
+	Seconds int32 `json:"seconds,omitempty"`
+	// Subject, Roles and Attributes are for administrators, see auth.TokenRequest.
+	Subject    string            `json:"subject,omitempty"`
+	Roles      []string          `json:"roles,omitempty"`
+	Attributes map[string]string `json:"attributes,omitempty"`
+	// Filters holds SQL predicates by table name.
+	Filters map[string]string `json:"filters,omitempty"`
+	// Dashboard restricts the token to viewing one dashboard.
+	Dashboard string `json:"dashboard,omitempty"`
+}
+
+type madeToken struct {
+	Token string    `json:"token"`
+	User  string    `json:"user"`
+	Until time.Time `json:"until"`
+	// Path is the address of the dashboard at this controller. It may be embedded in other pages.
+	Path string `json:"path,omitempty"`
+}
+
+func (h *dashboardapiService) makeToken(r *http.Request) (any, error) {
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var doc tokenRequest
+	if err := dashboard.Decode(body, &doc); err != nil { // a misspelt "filters" must not give a token without them
+		return nil, apierr.Invalid("%v", err)
+	}
+	req := auth.TokenRequest{Life: time.Duration(cmp.Or(doc.Seconds, defaultTokenSeconds)) * time.Second,
+		Subject: doc.Subject, Roles: doc.Roles, Attributes: access.Attributes(doc.Attributes), Filters: doc.Filters}
+	if doc.Dashboard != "" {
+		r.SetPathValue("dashboard", doc.Dashboard)
+		o, d, err := h.dashboardOf(r)
+		if err != nil {
+			return nil, err
+		}
+		req.Only = grantOf(o, d)
+	}
+	token, l, err := h.Gate.Mint(auth.LoginOf(r.Context()), req)
+	if errors.Is(err, auth.ErrNotAllowed) {
+		return nil, api.Errorf(http.StatusForbidden, "%v", err)
+	} else if err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	for _, role := range doc.Roles { // checked after Mint, so that only administrators can probe role names
+		if !h.Authz.Rights(r.Context()).Model().Exists(role) {
+			return nil, apierr.Invalid("role %q does not exist", role)
+		}
+	}
+	out := madeToken{Token: token, User: l.Principal.User, Until: l.Until.UTC()}
+	if req.Only != "" {
+		out.Path = httpapi.SharedPages + token
+	}
+	h.Log.Info("token created", "for", out.User, "until", out.Until, "by", auth.User(r.Context()))
+	return out, nil
+}

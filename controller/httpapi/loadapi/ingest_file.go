@@ -1,0 +1,127 @@
+package loadapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"mime"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+)
+
+// ingestRoutes returns the routes that build segments on the controller. Large loads should use
+// alluvium ingest.
+func (h *LoadapiService) ingestRoutes() []httpapi.Route {
+	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
+		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
+	return []httpapi.Route{
+		{Method: "POST", Path: "/ingestFromFile", Summary: "Load a file, sent as a single form part, into an OFFLINE table", Params: common, File: true, Out: httpapi.Change{}, Handle: h.ingestFromFile},
+		{Method: "POST", Path: "/ingestFromURI", Summary: "Load a file from S3 into an OFFLINE table", Params: append(common, [2]string{"sourceURIStr", "s3://bucket/key"}), Out: httpapi.Change{}, Handle: h.ingestFromURI},
+	}
+}
+
+// fileLoadOf reads table and options of a request.
+func (h *LoadapiService) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, error) {
+	if h.Loads.BuildFile == nil {
+		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
+	}
+	q := r.URL.Query()
+	tab, err := lookup.OfflineTable(h.Cluster.State(), q.Get("tableNameWithType"))
+	if err != nil {
+		return nil, nil, err
+	}
+	load := &loads.FileLoad{}
+	if load.Table, err = api.DecodeTable(tab); err != nil {
+		return nil, nil, err
+	}
+	options := map[string]string{}
+	if text := q.Get("batchConfigMapStr"); text != "" {
+		if err := json.Unmarshal([]byte(text), &options); err != nil {
+			return nil, nil, apierr.Invalid("parameter batchConfigMapStr must be a JSON object with string values: %s", jsontext.Explain(err))
+		}
+	}
+	return tab, load, load.Options(options)
+}
+
+func (h *LoadapiService) ingestFromFile(r *http.Request) (any, error) {
+	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
+	tab, load, err := h.fileLoadOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); !strings.HasPrefix(kind, "multipart/") {
+		return nil, apierr.Invalid("the file must be sent as a form part, as in curl -F file=@data.json")
+	}
+	form, err := r.MultipartReader()
+	if err != nil {
+		return nil, apierr.Invalid("could not read form: %v", err)
+	}
+	part, err := form.NextPart()
+	if err != nil {
+		return nil, apierr.Invalid("the form has no file part: %v", err)
+	}
+	f, done, err := h.Loads.TakeIn(r.Context(), part)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	load.Path = f.Path
+	if load.Format == "" { // infer it from the original file name
+		load.Path += "-" + filepath.Base(part.FileName())
+		if err := os.Link(f.Path, load.Path); err != nil {
+			return nil, err
+		}
+		defer os.Remove(load.Path)
+	}
+	return h.ingest(r, tab, load, fmt.Sprintf("file-%08x-%d", f.Crc, f.Size))
+}
+
+func (h *LoadapiService) ingestFromURI(r *http.Request) (any, error) {
+	tab, load, err := h.fileLoadOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if load.Path = r.URL.Query().Get("sourceURIStr"); !strings.HasPrefix(load.Path, "s3://") {
+		return nil, apierr.Invalid("parameter sourceURIStr must be an s3:// URI, not %q: local files cannot be read through the API", load.Path)
+	}
+	return h.ingest(r, tab, load, "uri-"+proposer.NewKey())
+}
+
+// ingest builds a file's segments and commits them atomically. key makes retries idempotent.
+func (h *LoadapiService) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, key string) (any, error) {
+	ctx := r.Context()
+	l, err := h.Loads.BeginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
+	if err != nil {
+		return nil, err
+	}
+	if l.Status == pb.LoadStatus_LOAD_COMMITTED {
+		return httpapi.Changed("The file was already loaded into table: "+lookup.TypedName(tab)+" by load "+strconv.FormatUint(l.Id, 10), nil), nil
+	}
+	if l.TableVersion > tab.Version { // The segments would lack a column that ALTER TABLE has just filled.
+		const reason = "the table was changed while the file was being received"
+		h.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
+		return nil, apierr.Conflict("%s: send the file again", reason)
+	}
+	l, names, unused, err := h.Loads.BuildLoad(ctx, tab, l, load)
+	if err != nil {
+		return nil, err
+	}
+	for i, text := range unused { // hide the temporary path
+		if !strings.HasPrefix(load.Path, "s3://") {
+			unused[i] = strings.ReplaceAll(text, load.Path, "the file")
+		}
+	}
+	return httpapi.Changed(fmt.Sprintf("Successfully ingested %d rows into table: %s as segments: %s", l.Rows, lookup.TypedName(tab), apierr.FirstOf(names, 5)), unused), nil
+}

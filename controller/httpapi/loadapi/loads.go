@@ -1,0 +1,350 @@
+package loadapi
+
+import (
+	"encoding/binary"
+	"encoding/hex"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strconv"
+	"time"
+
+	"google.golang.org/protobuf/encoding/protojson"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+)
+
+func (h *LoadapiService) loadRoutes() []httpapi.Route {
+	const table = "/v1/tables/{table}"
+	const loads, one = table + "/loads", table + "/loads/{load}"
+	return []httpapi.Route{
+		{Method: "GET", Path: table + "/definition", Summary: "Get a table definition with its versions and column ids", Out: json.RawMessage{}, Handle: h.tableDefinition},
+		{Method: "GET", Path: loads, Summary: "List the batch loads of a table", Out: loadList{}, Handle: h.listLoads},
+		{Method: "POST", Path: loads, Summary: "Start a batch load, or return the existing load with the same key", In: beginRequest{}, Out: LoadInfo{}, Handle: h.postLoad},
+		{Method: "POST", Path: table + "/loadedFiles", Summary: "Check which files have already been loaded into a table", In: fileList{}, Out: knownFiles{}, Handle: h.loadedFiles},
+		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: LoadInfo{}, Handle: h.getLoad},
+		{Method: "PUT", Path: one + "/segments/{segment}", Summary: "Stage a segment: servers load it, but it is not yet visible to queries", File: true,
+			Params: [][2]string{{"crc", "CRC32C of the file in hexadecimal, checked on arrival"}}, Out: stagedSegment{}, Handle: h.putStaged},
+		{Method: "POST", Path: one + "/commit", Summary: "Commit a batch load, making all staged segments visible atomically",
+			Params: [][2]string{
+				{"segments", "expected number of segments; the commit fails if a different number is staged"},
+				{"timeout", "how long to wait for the servers to load them, such as 30s"}}, Out: LoadInfo{}, Handle: h.postCommit},
+		{Method: "DELETE", Path: one, Summary: "Abort a batch load and discard its segments",
+			Params: [][2]string{{"reason", "reason, stored with the load"}}, Out: LoadInfo{}, Handle: h.deleteLoad},
+	}
+}
+
+// LoadInfo is a load as the API shows it.
+type LoadInfo struct {
+	ID         uint64          `json:"id"`
+	Table      string          `json:"table"`
+	Key        string          `json:"key"`
+	Mode       string          `json:"mode"`
+	From       *int64          `json:"from,omitempty"` // in the time column's own unit
+	To         *int64          `json:"to,omitempty"`
+	Status     string          `json:"status"`
+	Segments   uint64          `json:"segments"`
+	Rows       uint64          `json:"rows"`
+	Bytes      uint64          `json:"bytes"`
+	Replaced   uint64          `json:"replaced"`
+	Version    uint32          `json:"tableVersion"`            // when the load began
+	Format     uint32          `json:"segmentFormat,omitempty"` // format version to build
+	Superseded bool            `json:"superseded,omitempty"`
+	Reason     string          `json:"reason,omitempty"`
+	Created    int64           `json:"createdMillis"`
+	Touched    int64           `json:"touchedMillis"`
+	Finished   int64           `json:"finishedMillis,omitempty"`
+	Staged     []stagedSegment `json:"stagedSegments,omitempty"`
+	// Waiting lists what blocks the commit of an open load.
+	Waiting []string `json:"waiting,omitempty"`
+}
+
+type stagedSegment struct {
+	Name     string   `json:"name"`
+	CRC      uint32   `json:"crc"`
+	Rows     uint64   `json:"rows"`
+	Bytes    uint64   `json:"bytes"`
+	Replicas []string `json:"replicas"`
+}
+
+var loadModes = map[pb.LoadMode]string{
+	pb.LoadMode_LOAD_APPEND: "append", pb.LoadMode_LOAD_REPLACE_ALL: "replace", pb.LoadMode_LOAD_REPLACE_RANGE: "replace-range",
+	pb.LoadMode_LOAD_REREAD: "reread",
+}
+
+func loadInfoOf(tab *pb.Table, l *pb.Load) LoadInfo {
+	const prefix = len("LOAD_")
+	info := LoadInfo{
+		ID: l.Id, Table: tab.Name, Key: l.Key, Mode: loadModes[l.Mode], Status: l.Status.String()[prefix:], Segments: l.Segments,
+		Rows: l.Rows, Bytes: l.Bytes, Replaced: l.Replaced, Version: l.TableVersion, Superseded: l.Superseded, Reason: l.Reason,
+		Created: l.CreatedMicros / 1000, Touched: l.TouchedMicros / 1000, Finished: l.FinishedMicros / 1000,
+	}
+	if l.Mode == pb.LoadMode_LOAD_REPLACE_RANGE {
+		info.From, info.To = &l.FromTime, &l.ToTime
+	}
+	return info
+}
+
+func stagedOf(s *pb.Segment) stagedSegment {
+	return stagedSegment{Name: s.Name, CRC: s.Crc, Rows: s.Rows, Bytes: s.Bytes, Replicas: append([]string{}, s.Replicas...)}
+}
+
+// tableDefinition returns the pb.Table that a client needs to build segments.
+func (h *LoadapiService) tableDefinition(r *http.Request) (any, error) {
+	if err := h.Cluster.CatchUp(r.Context()); err != nil { // clients must not build from a stale definition
+		return nil, err
+	}
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := protojson.Marshal(api.WithoutSecrets(tab))
+	return json.RawMessage(raw), err
+}
+
+type loadList struct {
+	Table string     `json:"table"`
+	Loads []LoadInfo `json:"loads"`
+}
+
+func (h *LoadapiService) listLoads(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	out := []LoadInfo{}
+	for l := range h.Cluster.State().TableLoads(tab.Id) {
+		out = append(out, loadInfoOf(tab, l))
+	}
+	return loadList{tab.Name, out}, nil
+}
+
+// beginRequest is the body of a request to begin a load.
+type beginRequest struct {
+	Key   string   `json:"key"`
+	Mode  string   `json:"mode"`
+	From  string   `json:"from,omitempty"`
+	To    string   `json:"to,omitempty"`
+	Files []string `json:"files,omitempty"` // see fileHashes
+	Again bool     `json:"again,omitempty"` // allow files that were already loaded
+}
+
+// fileHashes parses file IDs of 32 hex digits: a hash of the location, then a hash of location and
+// content.
+func fileHashes(names []string) ([]uint64, error) {
+	out := make([]uint64, 0, 2*len(names))
+	for _, n := range names {
+		raw, err := hex.DecodeString(n)
+		if err != nil || len(raw) != 16 {
+			return nil, apierr.Invalid("a file id must be 32 hexadecimal digits, not %q", n)
+		}
+		out = append(out, binary.BigEndian.Uint64(raw), binary.BigEndian.Uint64(raw[8:]))
+	}
+	return out, nil
+}
+
+type fileList struct {
+	Files []string `json:"files"` // see fileHashes
+}
+
+// knownFiles has the load status of each file, and the loads involved.
+type knownFiles struct {
+	Files []string   `json:"files"`
+	Loads []LoadInfo `json:"loads"`
+}
+
+func (h *LoadapiService) loadedFiles(r *http.Request) (any, error) {
+	if err := h.Cluster.CatchUp(r.Context()); err != nil {
+		return nil, err
+	}
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	var req fileList
+	raw, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(raw, &req); err != nil {
+		return nil, apierr.Invalid("request body must be JSON with a list of files: %s", jsontext.Explain(err))
+	}
+	hashes, err := fileHashes(req.Files)
+	if err != nil {
+		return nil, err
+	}
+	words := [...]string{state.FileNew: "new", state.FileLoaded: "loaded", state.FileChanged: "changed"}
+	states, loads, seen := make([]string, 0, len(req.Files)), []LoadInfo{}, map[uint64]bool{}
+	for _, f := range h.Cluster.State().LoadedFiles(tab.Id, hashes) {
+		states = append(states, words[f.State])
+		if f.State == state.FileLoaded && !seen[f.Load] {
+			seen[f.Load] = true
+			loads = append(loads, loadInfoOf(tab, h.Cluster.State().Load(f.Load)))
+		}
+	}
+	return knownFiles{states, loads}, nil
+}
+
+func (h *LoadapiService) postLoad(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var req beginRequest
+	if err := json.Unmarshal(raw, &req); err != nil {
+		return nil, apierr.Invalid(`request body must be JSON with the fields "key", "mode", "from" and "to": %s`, jsontext.Explain(err))
+	}
+	b, err := req.command(tab)
+	if err != nil {
+		return nil, err
+	}
+	l, err := h.Loads.BeginLoad(r.Context(), b)
+	if err != nil {
+		return nil, err
+	}
+	return h.withStaged(tab, l), nil
+}
+
+// command turns a request into the command to begin a load.
+func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
+	b := &pb.BeginLoad{TableId: tab.Id, Key: q.Key}
+	for mode, name := range loadModes {
+		if name == q.Mode && mode != pb.LoadMode_LOAD_REREAD { // only an offset move starts a reread
+			b.Mode = mode
+		}
+	}
+	if b.Mode == pb.LoadMode_LOAD_MODE_UNSPECIFIED {
+		return nil, apierr.Invalid("mode must be append, replace or replace-range, not %q", q.Mode)
+	}
+	var err error
+	if b.Files, err = fileHashes(q.Files); err != nil {
+		return nil, err
+	}
+	b.Again = q.Again
+	ranged := b.Mode == pb.LoadMode_LOAD_REPLACE_RANGE
+	if ranged != (q.From != "" && q.To != "") || !ranged && (q.From != "" || q.To != "") {
+		return nil, apierr.Invalid(`"from" and "to" are both required with mode replace-range, and are not allowed with other modes`)
+	}
+	if !ranged {
+		return b, nil
+	}
+	b.FromTime, b.ToTime, err = loads.LoadRange(tab, q.From, q.To)
+	return b, err
+}
+
+// load returns the load that a request names.
+func (h *LoadapiService) load(r *http.Request) (*pb.Table, *pb.Load, error) {
+	list, err := h.Resolve.Tables(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	id, err := strconv.ParseUint(r.PathValue("load"), 10, 64)
+	if err != nil {
+		return nil, nil, apierr.Invalid("load id must be a number, not %q", r.PathValue("load"))
+	}
+	l := h.Cluster.State().Load(id)
+	if l == nil { // this follower may be stale
+		if err := h.Cluster.CatchUp(r.Context()); err != nil {
+			return nil, nil, err
+		}
+		l = h.Cluster.State().Load(id)
+	}
+	for _, tab := range list {
+		if l != nil && l.TableId == tab.Id {
+			return tab, l, nil
+		}
+	}
+	return nil, nil, apierr.NotFound("table %q has no load %d", list[0].Name, id)
+}
+
+// withStaged shows a load with its segments.
+func (h *LoadapiService) withStaged(tab *pb.Table, l *pb.Load) LoadInfo {
+	info := loadInfoOf(tab, l)
+	info.Format = api.SegmentFormat(h.Cluster.State().Instances())
+	for seg := range h.Cluster.State().LoadSegments(l) {
+		info.Staged = append(info.Staged, stagedOf(seg))
+	}
+	return info
+}
+
+func (h *LoadapiService) getLoad(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
+	if err != nil {
+		return nil, err
+	}
+	out := h.withStaged(tab, l)
+	if l.Status == pb.LoadStatus_LOAD_OPEN {
+		out.Waiting = h.Loads.WaitingFor(r.Context(), l)
+	}
+	return out, nil
+}
+
+func (h *LoadapiService) putStaged(r *http.Request) (any, error) {
+	// Drain the body on errors, so that a client that is still sending receives the response.
+	defer io.Copy(io.Discard, r.Body)
+	tab, l, err := h.load(r)
+	if err != nil {
+		return nil, err
+	}
+	var crc *uint32
+	if text := r.URL.Query().Get("crc"); text != "" {
+		n, err := strconv.ParseUint(text, 16, 32)
+		if err != nil {
+			return nil, apierr.Invalid("parameter crc must be a hexadecimal number, not %q", text)
+		}
+		sum := uint32(n)
+		crc = &sum
+	}
+	seg, err := h.Loads.Stage(r.Context(), tab, l, r.PathValue("segment"), crc, r.Body)
+	if err != nil {
+		return nil, err
+	}
+	return stagedOf(seg), nil
+}
+
+func (h *LoadapiService) postCommit(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
+	if err != nil {
+		return nil, err
+	}
+	segments, err := strconv.ParseUint(r.URL.Query().Get("segments"), 10, 64)
+	if err != nil {
+		return nil, apierr.Invalid("parameter segments must be the number of segments in the load, not %q", r.URL.Query().Get("segments"))
+	}
+	wait := loads.DefaultCommitWait
+	if text := r.URL.Query().Get("timeout"); text != "" {
+		if wait, err = time.ParseDuration(text); err != nil || wait < 0 || wait > loads.MaxCommitWait {
+			return nil, apierr.Invalid("parameter timeout must be a duration up to %v, not %q", loads.MaxCommitWait, text)
+		}
+	}
+	l, err = h.Loads.CommitLoad(r.Context(), l, segments, wait)
+	if err != nil {
+		return nil, err
+	}
+	return loadInfoOf(tab, l), nil
+}
+
+func (h *LoadapiService) deleteLoad(r *http.Request) (any, error) {
+	tab, l, err := h.load(r)
+	if err != nil {
+		return nil, err
+	}
+	reason := r.URL.Query().Get("reason")
+	if reason == "" {
+		reason = "aborted manually"
+	}
+	if l, err = h.Loads.AbortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
+		return nil, err
+	}
+	return loadInfoOf(tab, l), nil
+}

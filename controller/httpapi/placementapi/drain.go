@@ -1,0 +1,155 @@
+package placementapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// DrainPreview is what a server holds, and what depends on it.
+type DrainPreview struct {
+	Segments int    `json:"segments"`
+	Bytes    uint64 `json:"bytes"` // sealed segments only
+	// Alone counts the segments without another live replica. Losing the server would make queries
+	// on the tables in AloneIn fail.
+	Alone   int      `json:"alone"`
+	AloneIn []string `json:"aloneIn"`
+	// FromStream and Written count the Alone segments that are not in the deep store. The former
+	// can be re-ingested while the stream retains them. The latter hold SQL writes, which can be
+	// lost with the disk.
+	FromStream int `json:"fromStream"`
+	Written    int `json:"written"`
+	// Obstacles lists the reasons why a drain would be rejected.
+	Obstacles []string `json:"obstacles"`
+}
+
+func (h *PlacementapiService) previewDrain(r *http.Request) (any, error) {
+	in, err := h.server(r)
+	if err != nil {
+		return nil, err
+	}
+	st, observed := h.Cluster.State(), h.Liveness.Observed(r.Context())
+	out := DrainPreview{AloneIn: []string{}, Obstacles: append([]string{}, h.homeless(r.Context(), in.Id)...)}
+	elsewhere := func(id string) bool { return id != in.Id && observed[id].Alive }
+	for seg := range st.SegmentsOf(in.Id) {
+		out.Segments, out.Bytes = out.Segments+1, out.Bytes+seg.Bytes
+		if !api.Visible(seg) || slices.ContainsFunc(seg.Replicas, elsewhere) {
+			continue
+		}
+		out.Alone++
+		out.AloneIn = append(out.AloneIn, st.Table(seg.TableId).GetName())
+		switch {
+		case seg.Status == pb.SegmentStatus_SEGMENT_DURABLE:
+		case seg.Partition == api.WritePartition:
+			out.Written++
+		default:
+			out.FromStream++
+		}
+	}
+	slices.Sort(out.AloneIn)
+	out.AloneIn = slices.Compact(out.AloneIn)
+	return out, nil
+}
+
+// server returns the instance of a request, which must be a server.
+func (h *PlacementapiService) server(r *http.Request) (*pb.Instance, error) {
+	in, err := h.instance(r)
+	if err == nil && in.Role != pb.Role_ROLE_SERVER {
+		return nil, apierr.Invalid("instance %s is not a server and holds no segments", in.Id)
+	}
+	return in, err
+}
+
+// drainInstance begins to empty a server, unless some segments have nowhere to go.
+func (h *PlacementapiService) drainInstance(r *http.Request) (any, error) {
+	in, err := h.server(r)
+	if err != nil {
+		return nil, err
+	}
+	if j := h.drainOf(in.Id); j != nil {
+		return httpapi.JobInfoOf(j), nil // idempotent
+	}
+	if left := h.homeless(r.Context(), in.Id); len(left) > 0 {
+		return nil, apierr.Conflict("instance %s cannot be drained: %s", in.Id, strings.Join(left, "; "))
+	}
+	// Use one command: a server marked as draining without a job would never drain.
+	yes := true
+	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: []*pb.Command{
+		tuneCommand(&pb.TuneInstance{Id: in.Id, Draining: &yes}),
+		{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: balance.Drain(in.Id, httpapi.Requester(r))}}},
+	}}}})
+	j := h.lastDrain(in.Id)
+	if err == nil || errors.Is(err, api.ErrConflict) && state.JobOpen(j) { // a concurrent request won
+		return httpapi.JobInfoOf(j), nil
+	}
+	return nil, err
+}
+
+// drainOf returns the open job that drains a server, nil if there is none.
+func (h *PlacementapiService) drainOf(id string) *pb.Job {
+	if j := h.lastDrain(id); state.JobOpen(j) {
+		return j
+	}
+	return nil
+}
+
+// lastDrain returns the latest job that drains or drained a server, nil if there is none.
+func (h *PlacementapiService) lastDrain(id string) (last *pb.Job) {
+	for j := range h.Cluster.State().Jobs() {
+		if j.Kind == balance.KindDrain && j.Subject == id && j.Number > last.GetNumber() {
+			last = j
+		}
+	}
+	return last
+}
+
+// homeless describes the tables whose segments cannot be moved off a server.
+func (h *PlacementapiService) homeless(ctx context.Context, id string) []string {
+	st := h.Cluster.State()
+	cluster := h.Placement.Survey(ctx, st)
+	var out []string
+	for tab := range st.Tables() {
+		if st.Held(tab.Id, id) == (state.Held{}) {
+			continue
+		}
+		rules, err := assign.RulesOf(tab)
+		if err != nil {
+			out = append(out, fmt.Sprintf("could not read the config of table %q: %v", lookup.TypedName(tab), err))
+			continue
+		}
+		if p := cluster.Table(rules, assign.Scope{From: id, Consuming: true}, h.Now().UnixMicro()); p.Stuck > 0 {
+			out = append(out, fmt.Sprintf("%d segments of table %q cannot be moved: no other server with tag %s can host them", p.Stuck, lookup.TypedName(tab), rules.Classes[0].Tag))
+		}
+	}
+	return out
+}
+
+func (h *PlacementapiService) undrainInstance(r *http.Request) (any, error) {
+	in, err := h.instance(r)
+	if err != nil {
+		return nil, err
+	}
+	if j := h.drainOf(in.Id); j != nil {
+		if _, err := h.Jobs.SteerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
+			return nil, err
+		}
+	}
+	no := false
+	if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Instance "+in.Id+" is accepting segments again", nil), nil
+}

@@ -1,0 +1,255 @@
+package placementapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+func (h *PlacementapiService) rebalanceRoutes() []httpapi.Route {
+	const one = "/tables/{table}/rebalance"
+	params := [][2]string{
+		{"type", "realtime or offline"}, {"dryRun", "if true, only report what would move"},
+		{"includeConsuming", "if false, do not move consuming segments"},
+		{"minAvailableReplicas", "accepted for Pinot compatibility; a replica is removed only when all others are serving"},
+		{"batchSizePerServer", "maximum number of segments that a server receives concurrently"},
+		{"externalViewStabilizationTimeoutInMs", "how long to wait for a new replica to start serving"},
+	}
+	return []httpapi.Route{
+		{Method: "POST", Path: one, Summary: "Rebalance the segments of a table across its servers", Params: params, Out: pinotRebalance{}, Handle: h.postRebalance},
+		{Method: "DELETE", Path: one, Summary: "Cancel the rebalance of a table", Params: params[:1], Out: []string{}, Handle: h.cancelRebalance},
+		{Method: "GET", Path: "/rebalanceStatus/{job}", Summary: "Get the progress of a rebalance", Out: map[string]any{}, Handle: h.rebalanceStatus},
+		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table by id", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.tableJobs},
+		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: preview{}, Handle: h.previewRebalance},
+	}
+}
+
+// preview is what a rebalance would do.
+type preview struct {
+	Table   string          `json:"table"`
+	Moves   []moveInfo      `json:"moves"`
+	Bytes   int64           `json:"bytes"`
+	Servers []serverPreview `json:"servers"`
+	Checks  []checkInfo     `json:"checks"`
+}
+
+type moveInfo struct {
+	Segment string   `json:"segment"`
+	From    []string `json:"from"`
+	To      []string `json:"to"`
+	Bytes   int64    `json:"bytes"`
+}
+
+type serverPreview struct {
+	ID       string `json:"id"`
+	Pool     string `json:"pool"`
+	Before   int    `json:"segmentsBefore"`
+	After    int    `json:"segmentsAfter"`
+	Receives int    `json:"segmentsToReceive"`
+	Bytes    int64  `json:"bytesToReceive"`
+}
+
+type checkInfo struct {
+	Name    string `json:"name"`
+	OK      bool   `json:"ok"`
+	Message string `json:"message,omitempty"`
+}
+
+// previewOf plans a rebalance of a table and changes nothing.
+func (h *PlacementapiService) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*preview, error) {
+	rules, err := assign.RulesOf(tab)
+	if err != nil {
+		return nil, err
+	}
+	st := h.Cluster.State()
+	cluster := h.Placement.Survey(ctx, st)
+	rules = rules.With(rules.Divided(cluster))
+	p := cluster.Table(rules, assign.Scope{Even: true, Consuming: !keepConsuming}, h.Now().UnixMicro())
+	out := &preview{Table: lookup.TypedName(tab), Moves: []moveInfo{}, Bytes: p.Bytes(), Servers: []serverPreview{}}
+	receives := map[string]*serverPreview{}
+	for in := range st.Instances() {
+		if p.Before[in.Id] > 0 || p.After[in.Id] > 0 {
+			receives[in.Id] = &serverPreview{ID: in.Id, Pool: in.Pool, Before: p.Before[in.Id], After: p.After[in.Id]}
+		}
+	}
+	for i := range p.Moves {
+		m := &p.Moves[i]
+		out.Moves = append(out.Moves, moveInfo{m.Segment.Name, append([]string{}, m.Segment.Replicas...), m.To, m.Bytes * int64(len(m.Added))})
+		for _, id := range m.Added {
+			receives[id].Receives++
+			receives[id].Bytes += m.Bytes
+		}
+	}
+	for _, s := range receives {
+		out.Servers = append(out.Servers, *s)
+	}
+	slices.SortFunc(out.Servers, func(a, b serverPreview) int { return cmp.Compare(a.ID, b.ID) })
+	out.Checks = checksOf(rules.Check(cluster), p, cluster.Gone())
+	return out, nil
+}
+
+func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
+	check := func(name string, ok bool, format string, args ...any) checkInfo {
+		if ok {
+			return checkInfo{Name: name, OK: true}
+		}
+		return checkInfo{Name: name, Message: fmt.Sprintf(format, args...)}
+	}
+	return []checkInfo{
+		check("servers", rules == "", "%s", rules),
+		check("copies", p.Short == 0, "%d segments would remain under-replicated: no server has capacity for them", p.Short),
+		check("placement", p.Stuck == 0, "%d segments would remain misplaced: no other server can host them", p.Stuck),
+		check("files", p.Later == 0, "%d segments will move after their files are built", p.Later),
+		check("silent servers", len(gone) == 0, "these servers are treated as lost: %s", strings.Join(gone, ", ")),
+	}
+}
+
+func (h *PlacementapiService) previewRebalance(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	consuming, err := httpapi.BoolParam(r, "includeConsuming", true)
+	if err != nil {
+		return nil, err
+	}
+	p, err := h.previewOf(r.Context(), tab, !consuming)
+	if err != nil {
+		return nil, err
+	}
+	return *p, nil
+}
+
+type rebalanceRequest struct {
+	params   balance.Params
+	dryRun   bool
+	warnings []string
+}
+
+// idleOptions lists the Pinot rebalance parameters that have no effect.
+var idleOptions = map[string][2]string{ // name -> value that needs no warning, reason
+	"downtime":                              {"false", "the table always stays available"},
+	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},
+	"bootstrap":                             {"false", "segments are moved only when necessary"},
+	"reassignInstances":                     {"true", "servers are always selected by the table's tags"},
+	"minimizeDataMovement":                  {"ENABLE", "segments are moved only when necessary"},
+	"updateTargetTier":                      {"*", ""},
+	"preChecks":                             {"*", ""},
+	"lowDiskMode":                           {"false", "new replicas are added before old ones are removed"},
+	"diskUtilizationThreshold":              {"-1", "a tenth of each disk is always kept free"},
+	"externalViewCheckIntervalInMs":         {"1000", "servers report when they are ready"},
+	"heartbeatIntervalInMs":                 {"*", ""},
+	"heartbeatTimeoutInMs":                  {"*", ""},
+	"maxAttempts":                           {"*", ""},
+	"retryInitialDelayInMs":                 {"*", ""},
+	"forceCommit":                           {"false", "consuming segments are moved without being committed"},
+	"forceCommitBatchSize":                  {"*", ""},
+	"forceCommitBatchStatusCheckIntervalMs": {"*", ""},
+	"forceCommitBatchStatusCheckTimeoutMs":  {"*", ""},
+}
+
+func readRebalance(r *http.Request, replication int) (*rebalanceRequest, error) {
+	q, out := r.URL.Query(), &rebalanceRequest{}
+	consuming, err := httpapi.BoolParam(r, "includeConsuming", true)
+	if err == nil {
+		out.dryRun, err = httpapi.BoolParam(r, "dryRun", false)
+	}
+	if err != nil {
+		return nil, err
+	}
+	out.params.KeepConsuming = !consuming
+	for name, into := range map[string]func(int64){
+		"batchSizePerServer":                   func(n int64) { out.params.Moves = int(n) },
+		"externalViewStabilizationTimeoutInMs": func(n int64) { out.params.TimeoutMillis = n },
+		"minAvailableReplicas": func(n int64) {
+			if n > int64(replication) {
+				err = apierr.Invalid("minAvailableReplicas is %d, but must not exceed the table's replication of %d", n, replication)
+			}
+		},
+	} {
+		if v := q.Get(name); v != "" {
+			n, perr := strconv.ParseInt(v, 10, 64)
+			if perr != nil {
+				return nil, apierr.Invalid("parameter %s must be an integer, not %q", name, v)
+			}
+			into(max(n, 0))
+		}
+	}
+	out.warnings = idleWarnings(q)
+	return out, err
+}
+
+func idleWarnings(q url.Values) []string {
+	out := []string{}
+	for name := range q {
+		idle, known := idleOptions[name]
+		if v := q.Get(name); known && idle[0] != "*" && !strings.EqualFold(v, idle[0]) {
+			out = append(out, fmt.Sprintf("%s=%s has no effect: %s", name, v, idle[1]))
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+func (h *PlacementapiService) postRebalance(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	rules, err := assign.RulesOf(tab)
+	if err != nil {
+		return nil, err
+	}
+	req, err := readRebalance(r, rules.Replication)
+	if err != nil {
+		return nil, err
+	}
+	p, err := h.previewOf(r.Context(), tab, req.params.KeepConsuming)
+	if err != nil {
+		return nil, err
+	}
+	res := pinotResult(p, rules.Replication)
+	res.Warnings = req.warnings
+	if req.dryRun {
+		res.Status, res.Description = "DONE", "Dry-run mode"
+		return *res, nil
+	}
+	job, err := h.Placement.StartRebalance(r.Context(), balance.Rebalance(tab, &req.params, httpapi.Requester(r)))
+	if err != nil {
+		return nil, err
+	}
+	if res.JobID = job.Id; len(p.Moves) == 0 {
+		res.Status, res.Description = "NO_OP", "Table is already balanced"
+	}
+	return *res, nil
+}
+
+func (h *PlacementapiService) cancelRebalance(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	ids := []string{}
+	for j := range h.Cluster.State().Jobs() {
+		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && state.JobOpen(j) {
+			if _, err := h.Jobs.SteerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(httpapi.Requester(r), "an operator")); err != nil {
+				return nil, err
+			}
+			ids = append(ids, j.Id)
+		}
+	}
+	return ids, nil
+}

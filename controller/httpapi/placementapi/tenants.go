@@ -1,0 +1,223 @@
+package placementapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A tenant is a tag: it exists as long as an instance carries it or a table names it.
+
+func (h *PlacementapiService) tenantRoutes() []httpapi.Route {
+	const one = "/tenants/{tenant}"
+	role := [][2]string{{"type", "server or broker"}}
+	return []httpapi.Route{
+		{Method: "POST", Path: "/tenants", Summary: "Create a tenant from untagged instances", Body: true, Out: httpapi.Change{}, Handle: h.postTenant},
+		{Method: "PUT", Path: "/tenants", Summary: "Resize a tenant", Body: true, Out: httpapi.Change{}, Handle: h.postTenant},
+		{Method: "GET", Path: one, Summary: "List the instances of a tenant", Params: role, Out: tenantMembers{}, Handle: h.tenantInstances},
+		{Method: "GET", Path: one + "/metadata", Summary: "List the instances of a tenant by type", Params: role, Out: map[string]any{}, Handle: h.tenantMetadata},
+		{Method: "GET", Path: one + "/tables", Summary: "List the tables of a tenant", Params: role, Out: httpapi.TableList{}, Handle: h.tenantTables},
+		{Method: "DELETE", Path: one, Summary: "Delete a tenant by untagging its instances; rejected if a table uses it", Params: role, Out: httpapi.Change{}, Handle: h.deleteTenant},
+		{Method: "POST", Path: one + "/rebalance", Summary: "Rebalance all tables of a tenant",
+			Params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, Out: map[string]any{}, Handle: h.rebalanceTenant},
+		{Method: "GET", Path: one + "/rebalanceJobs", Summary: "List the rebalances of a tenant", Out: []httpapi.JobInfo{}, Handle: h.tenantJobs},
+		{Method: "GET", Path: "/tenants/rebalanceStatus/{job}", Word: true, Summary: "Get the progress of a tenant rebalance", Out: map[string]any{}, Handle: h.tenantRebalanceStatus},
+		{Method: "DELETE", Path: "/tenants/rebalance/{job}", Summary: "Cancel the rebalance of a tenant", Out: httpapi.Change{}, Handle: h.cancelTenantRebalance},
+	}
+}
+
+func (h *PlacementapiService) postTenant(r *http.Request) (any, error) {
+	b, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	doc, tunes, err := h.Placement.PlanTenant(b, nil)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.tune(r.Context(), tunes...); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed(fmt.Sprintf("Successfully created or updated tenant %s with %d more instances", doc.Name, len(tunes)), nil), nil
+}
+
+type tenantMembers struct {
+	Name    string   `json:"tenantName"`
+	Servers []string `json:"ServerInstances"`
+	Brokers []string `json:"BrokerInstances"`
+}
+
+func (h *PlacementapiService) tenantInstances(r *http.Request) (any, error) {
+	name, err := h.Resolve.KnownTenant(r)
+	if err != nil {
+		return nil, err
+	}
+	out := tenantMembers{Name: name, Servers: []string{}, Brokers: []string{}}
+	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "broker" {
+		out.Servers = lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
+	}
+	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "server" {
+		out.Brokers = lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
+	}
+	return out, nil
+}
+
+func (h *PlacementapiService) tenantMetadata(r *http.Request) (any, error) {
+	name, err := h.Resolve.KnownTenant(r)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]any{
+		"tenantName": name, "BrokerInstances": lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
+		"OfflineServerInstances":  lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
+		"RealtimeServerInstances": lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
+	}, nil
+}
+
+func (h *PlacementapiService) tenantTables(r *http.Request) (any, error) {
+	name, err := h.Resolve.KnownTenant(r)
+	if err != nil {
+		return nil, err
+	}
+	tables := []string{}
+	for _, tab := range lookup.TablesOfTenant(h.Cluster.State(), name, strings.ToLower(r.URL.Query().Get("type"))) {
+		tables = append(tables, lookup.TypedName(tab))
+	}
+	return httpapi.TableList{tables}, nil
+}
+
+func (h *PlacementapiService) deleteTenant(r *http.Request) (any, error) {
+	name, err := h.Resolve.KnownTenant(r)
+	if err != nil {
+		return nil, err
+	}
+	kind := strings.ToLower(r.URL.Query().Get("type"))
+	if kind != "server" && kind != "broker" {
+		return nil, apierr.Invalid("parameter type must be server or broker, not %q", kind)
+	}
+	if used := lookup.TablesOfTenant(h.Cluster.State(), name, kind); len(used) > 0 {
+		return nil, apierr.Conflict("tenant %q has %d tables, including %s: move them to another tenant first", name, len(used), lookup.TypedName(used[0]))
+	}
+	role := map[string]pb.Role{"server": pb.Role_ROLE_SERVER, "broker": pb.Role_ROLE_BROKER}[kind]
+	var tunes []*pb.TuneInstance
+	for in := range h.Cluster.State().Instances() {
+		if in.Role == role && slices.Contains(assign.Tenants(in), name) {
+			rest := slices.DeleteFunc(slices.Clone(in.Tags), func(tag string) bool { return assign.TenantOf(tag) == name })
+			tunes = append(tunes, &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: rest}})
+		}
+	}
+	if err := h.tune(r.Context(), tunes...); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully deleted tenant "+name, nil), nil
+}
+
+func (h *PlacementapiService) rebalanceTenant(r *http.Request) (any, error) {
+	name, err := h.Resolve.KnownTenant(r)
+	if err != nil {
+		return nil, err
+	}
+	req, err := readRebalance(r, 1)
+	if err != nil {
+		return nil, err
+	}
+	p := placement.TenantParams{AtOnce: 1, Each: req.params}
+	if v := r.URL.Query().Get("degreeOfParallelism"); v != "" {
+		if p.AtOnce, err = strconv.Atoi(v); err != nil || p.AtOnce < 1 {
+			return nil, apierr.Invalid("degreeOfParallelism must be a positive integer, not %q", v)
+		}
+	}
+	results := map[string]any{}
+	for _, tab := range lookup.TablesOfTenant(h.Cluster.State(), name, "server") {
+		p.Tables = append(p.Tables, tab.Id)
+		one, err := h.previewOf(r.Context(), tab, p.Each.KeepConsuming)
+		if err != nil {
+			return nil, err
+		}
+		res := pinotResult(one, 0)
+		results[lookup.TypedName(tab)] = map[string]any{"status": res.Status, "rebalanceSummaryResult": res.Summary, "preChecksResult": res.Checks}
+	}
+	out := map[string]any{"jobId": nil, "rebalanceTableResults": results, "warnings": req.warnings}
+	if req.dryRun {
+		return out, nil
+	}
+	params, err := json.Marshal(p)
+	if err != nil {
+		return nil, err
+	}
+	job, err := h.Jobs.BeginJob(r.Context(), &pb.Job{Kind: balance.KindTenant, Subject: name, Owner: httpapi.Requester(r), Parameters: params,
+		Total: uint64(len(p.Tables)), Locks: []string{"tenant/" + name}})
+	if err != nil {
+		return nil, err
+	}
+	out["jobId"] = job.Id
+	return out, nil
+}
+
+func (h *PlacementapiService) tenantJobs(r *http.Request) (any, error) {
+	name, err := h.Resolve.KnownTenant(r)
+	if err != nil {
+		return nil, err
+	}
+	out := []httpapi.JobInfo{}
+	for j := range h.Cluster.State().Jobs() {
+		if j.Kind == balance.KindTenant && j.Subject == name {
+			out = append(out, httpapi.JobInfoOf(j))
+		}
+	}
+	return out, nil
+}
+
+func (h *PlacementapiService) tenantRebalanceStatus(r *http.Request) (any, error) {
+	j, err := h.tenantJob(r)
+	if err != nil {
+		return nil, err
+	}
+	tables := map[string]string{}
+	for part := range h.Cluster.State().Jobs() {
+		if part.Parent == j.Number {
+			tables[part.Subject] = pinotStatus(part)
+		}
+	}
+	return map[string]any{
+		"timeElapsedSinceStartInSeconds": (h.Now().UnixMicro() - j.CreatedMicros) / 1_000_000,
+		"tenantRebalanceProgressStats": map[string]any{
+			"tableStatusMap": tables, "totalTables": j.Total, "remainingTables": j.Total - j.Done, "startTimeMs": j.CreatedMicros / 1000,
+			"completionStatusMsg": j.Error,
+		},
+		"job": httpapi.JobInfoOf(j),
+	}, nil
+}
+
+// tenantJob returns the rebalance of a tenant that a request names.
+func (h *PlacementapiService) tenantJob(r *http.Request) (*pb.Job, error) {
+	j := h.Cluster.State().Job(r.PathValue("job"))
+	if j.GetKind() != balance.KindTenant {
+		return nil, apierr.NotFound("tenant rebalance %q does not exist", r.PathValue("job"))
+	}
+	return j, nil
+}
+
+func (h *PlacementapiService) cancelTenantRebalance(r *http.Request) (any, error) {
+	j, err := h.tenantJob(r)
+	if err != nil {
+		return nil, err
+	}
+	j, err = h.Jobs.SteerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+httpapi.Requester(r))
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully cancelled tenant rebalance job "+j.Id, nil), nil
+}

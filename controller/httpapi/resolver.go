@@ -1,0 +1,186 @@
+package httpapi
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// ResolveService finds the objects that a request names. Missing objects are 404 errors.
+// Set its exported fields before use; options are documented in controller.Config.
+type ResolveService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+	Authz    *authz.AuthzService
+}
+
+// Refusal returns an error if a non-administrator may not call a route. A nonzero need overrides
+// the default privilege.
+func (rs *ResolveService) Refusal(r *http.Request, rt *Route, need access.Action) error {
+	rights := rs.Authz.Rights(r.Context())
+	table, ofTable := authz.Protected(rs.Cluster.State(), r.PathValue("table"))
+	switch reads := !rt.changes(); {
+	case need != 0:
+	case rt.Own && len(rights.Filters()) > 0:
+		need = access.Administer
+	case rt.Own, rt.Asks, reads && forEverybody[rt.Path]:
+		return nil
+	case reads && withValues[rt.Path]:
+		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(rs.Authz.MadeOf(table.ID), rights.Restricted) {
+			return nil
+		}
+		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
+	case reads && ofTable:
+		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
+		if rights.SeesFigures(table) && !slices.ContainsFunc(rs.Authz.MadeOf(table.ID), hidden) {
+			return nil
+		}
+		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
+	case reads:
+		need = access.Monitor
+	case ofTable && ofOneTable[rt.Path[strings.LastIndex(rt.Path, "/")+1:]] && len(rights.Filters()) == 0 && rights.On(table, 0).Has(access.Operate):
+		return nil
+	default:
+		need = access.Operate
+	}
+	return rs.Authz.Require(r.Context(), need)
+}
+
+// Tables returns the table in the request path, or both tables of a hybrid pair, REALTIME first.
+func (rs *ResolveService) Tables(r *http.Request) ([]*pb.Table, error) {
+	name := r.PathValue("table")
+	raw, typ := schema.SplitTableName(name)
+	list := rs.Cluster.State().TablesNamed(raw)
+	if typ != "" {
+		list = ofType(list, string(typ))
+	}
+	if len(list) == 0 {
+		return nil, apierr.NotFound("table %q does not exist%s", name, apierr.DidYouMean(raw, lookup.TableNames(rs.Cluster.State(), "")))
+	}
+	if want := r.URL.Query().Get("type"); want != "" {
+		if list = ofType(list, want); len(list) == 0 {
+			return nil, apierr.NotFound("table %q of type %s does not exist", name, strings.ToUpper(want))
+		}
+	}
+	return list, nil
+}
+
+func ofType(list []*pb.Table, typ string) (out []*pb.Table) {
+	for _, tab := range list {
+		if strings.EqualFold(tab.Type, typ) {
+			out = append(out, tab)
+		}
+	}
+	return out
+}
+
+// Table returns the table in the request path. For a hybrid pair it is the REALTIME table, unless
+// HalfRules selects the other.
+func (rs *ResolveService) Table(r *http.Request) (*pb.Table, error) {
+	list, err := rs.Tables(r)
+	if err != nil {
+		return nil, err
+	}
+	return list[0], nil
+}
+
+// ForTable adapts a handler that needs the table in the request path.
+func (rs *ResolveService) ForTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		tab, err := rs.Table(r)
+		if err != nil {
+			return nil, err
+		}
+		return f(r, tab)
+	}
+}
+
+// Hybrid returns the OFFLINE table of the hybrid table in the request path.
+func (rs *ResolveService) Hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
+	if _, err := rs.Tables(r); err != nil {
+		return nil, nil, err
+	}
+	raw, _ := schema.SplitTableName(r.PathValue("table"))
+	list := rs.Cluster.State().TablesNamed(raw)
+	if len(list) < 2 {
+		return nil, nil, apierr.NotFound("table %s isn't a hybrid table: it has no %s table", raw, map[string]string{"REALTIME": "OFFLINE", "OFFLINE": "REALTIME"}[list[0].Type])
+	}
+	def, err := api.DecodeTable(list[1])
+	return list[1], def, err
+}
+
+// Segment returns the segment that a request names.
+func (rs *ResolveService) Segment(r *http.Request) (*pb.Table, *pb.Segment, error) {
+	list, err := rs.Tables(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	name := r.PathValue("segment")
+	for _, tab := range list {
+		if s := loads.SegmentCalled(rs.Cluster.State(), tab, name); s != nil {
+			return tab, s, nil
+		}
+	}
+	return nil, nil, apierr.NotFound("table %q has no segment %q", list[0].Name, name)
+}
+
+// Streamed returns the REALTIME table in the request path. For a disabled table, only GET is
+// allowed.
+func (rs *ResolveService) Streamed(r *http.Request) (*pb.Table, error) {
+	tab, err := rs.Table(r)
+	switch {
+	case err != nil:
+	case tab.Type != string(schema.Realtime):
+		err = apierr.Invalid("table %q is an OFFLINE table and has no stream", tab.Name)
+	case tab.Disabled != nil && r.Method != http.MethodGet:
+		err = apierr.Invalid("%s: enable it first", api.Paused(tab.Name, tab.Disabled))
+	}
+	return tab, err
+}
+
+// Broker is a broker's address in Pinot's format.
+type Broker struct {
+	Instance string `json:"instanceName"`
+	Host     string `json:"host"`
+	Port     uint32 `json:"port"`
+}
+
+// BrokersOf returns the brokers of a tenant in the state that the request asks
+// for: ONLINE, OFFLINE, or any.
+func (rs *ResolveService) BrokersOf(r *http.Request, tenant string) []Broker {
+	want := r.URL.Query().Get("state")
+	observed := rs.Liveness.Observed(r.Context())
+	out := []Broker{}
+	for in := range rs.Cluster.State().Instances() {
+		if in.Role != pb.Role_ROLE_BROKER || !assign.Carries(in, assign.BrokerTag(tenant)) {
+			continue
+		}
+		if up := observed[in.Id].Serves(); want == "ONLINE" && !up || want == "OFFLINE" && up {
+			continue
+		}
+		out = append(out, Broker{in.Id, in.Host, in.Port})
+	}
+	return out
+}
+
+// KnownTenant returns the tenant of a request, which must have an instance or a table.
+func (rs *ResolveService) KnownTenant(r *http.Request) (string, error) {
+	name := r.PathValue("tenant")
+	known := append(lookup.Tenants(rs.Cluster.State(), pb.Role_ROLE_SERVER), lookup.Tenants(rs.Cluster.State(), pb.Role_ROLE_BROKER)...)
+	if !slices.Contains(known, name) && len(lookup.TablesOfTenant(rs.Cluster.State(), name, "")) == 0 {
+		return "", apierr.NotFound("tenant %q does not exist%s", name, apierr.DidYouMean(name, known))
+	}
+	return name, nil
+}

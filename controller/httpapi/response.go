@@ -1,0 +1,89 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+func WriteJSON(w http.ResponseWriter, status int, v any, log *slog.Logger) {
+	var body []byte
+	var err error
+	if raw, ok := v.(json.RawMessage); ok {
+		body = raw
+	} else if body, err = json.Marshal(v); err != nil {
+		log.Error("could not encode response", "err", err)
+		WriteError(w, err)
+		return
+	}
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(status)
+	w.Write(body) // an error means that the client is gone
+}
+
+func WriteError(w http.ResponseWriter, err error) {
+	var e *api.Error
+	if !errors.As(err, &e) {
+		e = &api.Error{Code: http.StatusInternalServerError, Message: err.Error()}
+	}
+	body, _ := json.Marshal(apierr.Error{Code: e.Code, Error: e.Message}) // cannot fail for these types
+	w.Header().Set("Content-Type", "application/json")
+	w.Header().Set("Cache-Control", "no-store")
+	w.WriteHeader(e.Code)
+	w.Write(body)
+}
+
+// Change is Pinot's response to a successful change, plus warnings.
+type Change struct {
+	Status       string         `json:"status"`
+	Warnings     []string       `json:"warnings"`
+	Unrecognized map[string]any `json:"unrecognizedProperties"`
+}
+
+func Changed(status string, warnings []string) Change {
+	if warnings == nil {
+		warnings = []string{}
+	}
+	return Change{Status: status, Warnings: slices.Compact(warnings), Unrecognized: map[string]any{}}
+}
+
+type TableList struct {
+	Tables []string `json:"tables"`
+}
+
+// JobInfo is the API representation of a job.
+type JobInfo struct {
+	ID         string          `json:"id"`
+	Kind       string          `json:"kind"`
+	Subject    string          `json:"subject"`
+	Status     string          `json:"status"`
+	Owner      string          `json:"owner"` // "" for the cluster itself
+	Done       uint64          `json:"done"`
+	Total      uint64          `json:"total"`
+	Error      string          `json:"error,omitempty"`
+	Created    int64           `json:"createdMillis"`
+	Changed    int64           `json:"changedMillis"`
+	Finished   int64           `json:"finishedMillis"` // 0 while it is open
+	Parent     uint64          `json:"parent,omitempty"`
+	Parameters json.RawMessage `json:"parameters,omitempty"`
+	Progress   json.RawMessage `json:"progress,omitempty"`
+}
+
+func JobInfoOf(j *pb.Job) JobInfo {
+	return JobInfo{
+		ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: state.JobStatusName(j.Status), Owner: j.Owner, Done: j.Done, Total: j.Total,
+		Error: j.Error, Created: j.CreatedMicros / 1000, Changed: j.ChangedMicros / 1000, Finished: j.FinishedMicros / 1000,
+		Parent: j.Parent, Parameters: j.Parameters, Progress: j.Progress,
+	}
+}
+
+// ClusterName is what Pinot's clients see as the name of the cluster.
+const ClusterName = "alluvium"

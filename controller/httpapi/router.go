@@ -1,0 +1,271 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/ui"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/invariants"
+)
+
+// ServerService holds the dependencies of the middleware that wraps every route.
+// Set its exported fields before use; options are documented in controller.Config.
+type ServerService struct {
+	Cluster *proposer.ClusterService
+	Resolve *ResolveService
+
+	Log            *slog.Logger
+	Gate           *auth.Gate
+	Recorder       *audit.Recorder
+	Requests       *prometheus.CounterVec   // by route and status
+	RequestSeconds *prometheus.HistogramVec // by route
+
+}
+
+const (
+	// MaxBodyBytes limits the body of a request that is not a file upload.
+	MaxBodyBytes = 8 << 20
+	// maxUploadPause is the idle timeout of an upload, which occupies one of a few slots.
+	maxUploadPause = time.Minute
+)
+
+// Route describes one operation. Routing, authorization and the OpenAPI document all derive from
+// it.
+type Route struct {
+	Method, Path string
+	// Word marks a path with a literal where another route has a wildcard, which ServeMux rejects
+	// as a conflict.
+	Word    bool
+	Summary string
+	// Lacks is the message of a Pinot operation that returns 501. Such routes are omitted from
+	// OpenAPI.
+	Lacks string
+	// Params are query parameters, name and description.
+	Params [][2]string
+	// In and Out are zero values of the request and response types.
+	In, Out any
+	// Body marks an untyped JSON request body, and File an uploaded file.
+	Body, File bool
+	// Download marks a file response, and Redirects a 302 response.
+	Download, Redirects bool
+	// Public routes need no credentials. SelfService routes check ownership in the handler.
+	// ReadOnly routes have no side effects, whatever their method.
+	Public, Own, Asks bool
+	// Needs overrides the default privilege; see access.go.
+	Needs access.Action
+	// Text marks a plain text response, and Records a JSON Lines response.
+	Text, Records bool
+	// Raw writes the response itself. Otherwise the result of Handle is encoded as JSON.
+	Raw    http.HandlerFunc
+	Handle func(r *http.Request) (any, error)
+}
+
+// changes reports whether an operation changes state, or makes a server use addresses and secrets
+// from the request.
+func (rt *Route) changes() bool { return rt.Method != http.MethodGet && !rt.Own && !rt.Asks }
+
+// httpAPI dispatches requests to routes.
+type httpAPI struct {
+	srv        *ServerService
+	mux, words *http.ServeMux // the second mux has the Literal routes
+}
+
+func (srv *ServerService) Mount(routes []Route) http.Handler {
+	a := &httpAPI{srv: srv, mux: http.NewServeMux(), words: http.NewServeMux()}
+	for i := range routes {
+		a.add(&routes[i])
+	}
+	page := ui.Handler()
+	a.mux.Handle("GET /{$}", page)
+	a.mux.Handle("GET /ui/", page)
+	return secureHeaders(auth.SameSite(srv.Gate.Cookies(a)))
+}
+
+// add mounts a route behind authentication and metrics.
+func (a *httpAPI) add(rt *Route) {
+	a.srv.onHalves(rt)
+	h := a.srv.announced(rt, rt.handler(a.srv.Log))
+	switch {
+	case rt.Public:
+	case rt.changes():
+		h = a.syncedOnly(a.srv.Gate.Users(a.informed(a.permitted(rt, h))))
+	default:
+		h = a.syncedOnly(a.srv.Gate.Users(a.latest(a.permitted(rt, h))))
+	}
+	mux := a.mux
+	if rt.Word {
+		mux = a.words
+	}
+	mux.Handle(rt.Method+" "+rt.Path, a.measured(rt.Method+" "+rt.Path, a.srv.audited(rt, h)))
+}
+
+// find returns the mux that matches a request, or nil. A pattern that ends in a literal wins over
+// one that ends in a job ID, because a table may have any name.
+func (a *httpAPI) find(r *http.Request) *http.ServeMux {
+	_, pattern := a.mux.Handler(r)
+	if pattern != "" && !strings.HasSuffix(pattern, "}") {
+		return a.mux
+	}
+	if _, word := a.words.Handler(r); word != "" {
+		return a.words
+	}
+	if pattern != "" {
+		return a.mux
+	}
+	return nil
+}
+
+// handler returns the route's handler with its body bounded.
+func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		limit := int64(MaxBodyBytes)
+		if rt.File {
+			limit = loads.MaxSegmentBytes
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
+		if rt.File {
+			r.Body = &moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: maxUploadPause}
+		}
+		if rt.Lacks != "" {
+			WriteError(w, api.Errorf(http.StatusNotImplemented, "%s", rt.Lacks))
+			return
+		}
+		if rt.Raw != nil {
+			rt.Raw(w, r)
+			return
+		}
+		v, err := rt.Handle(r)
+		if err != nil {
+			WriteError(w, err)
+			return
+		}
+		if _, raw := v.(json.RawMessage); invariants.Enabled && !raw && rt.Out != nil && reflect.TypeOf(v) != reflect.TypeOf(rt.Out) {
+			WriteError(w, fmt.Errorf("%s %s returned %T but is documented to return %T", rt.Method, rt.Path, v, rt.Out))
+			return
+		}
+		WriteJSON(w, http.StatusOK, v, log)
+	}
+}
+
+// syncedOnly returns 503 until the controller has caught up, because an incomplete state would
+// report existing users and tables as missing.
+func (a *httpAPI) syncedOnly(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !a.srv.Cluster.Synced() {
+			if err := a.srv.Cluster.Halted(); err != nil {
+				WriteError(w, err)
+				return
+			}
+			WriteError(w, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet"))
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// measured counts requests by route and status.
+func (a *httpAPI) measured(name string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		start := time.Now()
+		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
+		next.ServeHTTP(rec, r)
+		a.srv.Requests.WithLabelValues(name, strconv.Itoa(rec.status)).Inc()
+		a.srv.RequestSeconds.WithLabelValues(name).Observe(time.Since(start).Seconds())
+	})
+}
+
+// statusRecorder captures the response status.
+type statusRecorder struct {
+	http.ResponseWriter
+	status int
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (r *statusRecorder) WriteHeader(status int) {
+	r.status = status
+	r.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap lets http.ResponseController reach the connection.
+func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter }
+
+var methods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodPatch}
+
+// ServeHTTP implements http.Handler. Unmatched requests get a JSON error.
+func (a *httpAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if mux := a.find(r); mux != nil {
+		mux.ServeHTTP(w, r)
+		return
+	}
+	if path, slash := strings.CutSuffix(r.URL.Path, "/"); slash && path != "" { // some Pinot clients append a slash
+		r = r.Clone(r.Context())
+		r.URL.Path, r.URL.RawPath = path, ""
+		a.ServeHTTP(w, r)
+		return
+	}
+	var allowed []string
+	for _, m := range methods {
+		other := *r
+		other.Method = m
+		if a.find(&other) != nil {
+			allowed = append(allowed, m)
+		}
+	}
+	if len(allowed) == 0 {
+		WriteError(w, api.Errorf(http.StatusNotFound, "path %s not found", r.URL.Path))
+		return
+	}
+	w.Header().Set("Allow", strings.Join(allowed, ", "))
+	WriteError(w, api.Errorf(http.StatusMethodNotAllowed, "method %s is not allowed for %s; allowed methods: %s", r.Method, r.URL.Path, strings.Join(allowed, ", ")))
+}
+
+// secureHeaders sets the content security policy and related headers.
+func secureHeaders(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h, frames := w.Header(), "'none'"
+		if strings.HasPrefix(r.URL.Path, SharedPages) {
+			frames = "*" // browsers send no session cookie from a cross-site frame
+		}
+		h.Set("Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; "+
+			"img-src 'self' data:; font-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors "+frames)
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Referrer-Policy", "no-referrer")
+		next.ServeHTTP(w, r)
+	})
+}
+
+// moving is a request body whose reads fail after an idle period.
+type moving struct {
+	io.ReadCloser
+	conn  *http.ResponseController
+	pause time.Duration
+}
+
+// Read implements io.Reader. It clears the deadline at the end of the body, because an expired
+// deadline would cancel the request context.
+func (m *moving) Read(p []byte) (int, error) {
+	m.conn.SetReadDeadline(time.Now().Add(m.pause)) // an error means that the connection has no deadlines
+	n, err := m.ReadCloser.Read(p)
+	if err != nil {
+		m.conn.SetReadDeadline(time.Time{})
+	}
+	return n, err
+}
+
+// SharedPages is the path prefix of shared dashboards, the only pages that may be framed.
+const SharedPages = "/ui/shared/"

@@ -1,0 +1,45 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
+)
+
+// A stalled body fails the read without cancelling the request.
+func TestStalledUpload(t *testing.T) {
+	got := make(chan error, 2)
+	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, err := io.ReadAll(&moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: 50 * time.Millisecond})
+		got <- err
+		time.Sleep(100 * time.Millisecond)
+		got <- r.Context().Err()
+	})
+	srv := &httptest.Server{Listener: memnet.Listen(), Config: &http.Server{Handler: handler}}
+	srv.Start()
+	defer srv.Close()
+	f := func(length int, fails bool) {
+		t.Helper()
+		conn, err := memnet.Dial(t.Context(), srv.Listener.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		fmt.Fprintf(conn, "PUT / HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\nabc", length)
+		if err := <-got; fails != errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("%d bytes: %v", length, err)
+		}
+		if err := <-got; !fails && err != nil {
+			t.Errorf("the request ended with its body: %v", err)
+		}
+	}
+	f(10, true)
+	f(3, false)
+}

@@ -1,0 +1,322 @@
+package segmentapi
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *SegmentapiService) segmentRoutes() []httpapi.Route {
+	typ := [][2]string{{"type", "realtime or offline"}}
+	const table, segments = "/tables/{table}", "/segments/{table}"
+	return []httpapi.Route{
+		{Method: "GET", Path: table + "/size", Summary: "Get the size of a table", Out: tableSize{}, Handle: h.tableSize},
+		{Method: "GET", Path: table + "/idealstate", Summary: "Get the desired placement of each segment (ideal state)", Params: typ, Out: statesByType{}, Handle: h.idealState},
+		{Method: "GET", Path: table + "/externalview", Summary: "Get the actual placement of each segment (external view)", Params: typ, Out: statesByType{}, Handle: h.externalView},
+		{Method: "GET", Path: table + "/consumingSegmentsInfo", Summary: "Get the offsets and lag of consuming segments", Out: consumingSegments{}, Handle: h.consumingInfo},
+		{Method: "GET", Path: segments, Summary: "List the segments of a table", Params: typ, Out: []map[string][]string{}, Handle: h.listSegments},
+		{Method: "GET", Path: segments + "/servers", Summary: "List segments by server", Params: typ, Out: []serverSegments{}, Handle: h.segmentServers},
+		{Method: "GET", Path: segments + "/{segment}/metadata", Summary: "Get the metadata of a segment", Out: map[string]string{}, Handle: h.segmentMetadata},
+		{Method: "DELETE", Path: segments + "/{segment}", Summary: "Delete a sealed segment", Out: httpapi.Change{}, Handle: h.removeSegment,
+			Params: [][2]string{{"lost", "if true, abandon a segment whose rows are unrecoverable and record the gap"}}},
+		{Method: "GET", Path: "/v1/tables/{table}/segments", Summary: "List the segments of a table with their desired and observed state", Out: SegmentList{}, Handle: h.v1Segments,
+			Params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
+				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
+	}
+}
+
+// helixState is Pinot's word for a segment's desired state.
+func helixState(s *pb.Segment) string {
+	if s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return "CONSUMING"
+	}
+	return "ONLINE"
+}
+
+type segmentSize struct {
+	Reported  uint64 `json:"reportedSizeInBytes"`
+	Estimated uint64 `json:"estimatedSizeInBytes"`
+}
+
+// segmentSizes sums up the segments of one type.
+type segmentSizes struct {
+	Reported  uint64                 `json:"reportedSizeInBytes"`
+	Estimated uint64                 `json:"estimatedSizeInBytes"`
+	Missing   int                    `json:"missingSegments"`
+	Segments  map[string]segmentSize `json:"segments"`
+}
+
+type tableSize struct {
+	Table     string        `json:"tableName"`
+	Reported  uint64        `json:"reportedSizeInBytes"`
+	Estimated uint64        `json:"estimatedSizeInBytes"`
+	Realtime  *segmentSizes `json:"realtimeSegments"`
+	Offline   *segmentSizes `json:"offlineSegments"`
+}
+
+func (h *SegmentapiService) tableSize(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	reported := liveness.ReportsOf(h.Liveness.Observed(r.Context()))
+	var total uint64
+	segs := map[string]segmentSize{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if !api.Visible(s) {
+			continue
+		}
+		size := s.Bytes
+		for _, rep := range reported[s.Name] {
+			size = max(size, rep.Report.Bytes)
+		}
+		total += size
+		segs[s.Name] = segmentSize{size, size}
+	}
+	part := &segmentSizes{total, total, 0, segs}
+	out := tableSize{Table: tab.Name, Reported: total, Estimated: total}
+	if tab.Type == string(schema.Realtime) {
+		out.Realtime = part
+	} else {
+		out.Offline = part
+	}
+	return out, nil
+}
+
+// segmentStates are the states of segments by instance.
+type segmentStates map[string]map[string]string
+
+// statesByType is Pinot's shape with one entry per table type.
+type statesByType struct {
+	Offline  *segmentStates `json:"OFFLINE"`
+	Realtime *segmentStates `json:"REALTIME"`
+}
+
+func byType(tab *pb.Table, v segmentStates) statesByType {
+	if tab.Type == string(schema.Realtime) {
+		return statesByType{Realtime: &v}
+	}
+	return statesByType{Offline: &v}
+}
+
+func (h *SegmentapiService) idealState(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	return byType(tab, h.idealStates(tab)), nil
+}
+
+// idealStates returns the desired placement of a table's segments.
+func (h *SegmentapiService) idealStates(tab *pb.Table) segmentStates {
+	view := segmentStates{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		view[s.Name] = map[string]string{}
+		for _, in := range s.Replicas {
+			view[s.Name][in] = helixState(s)
+		}
+	}
+	return view
+}
+
+// observedState is Pinot's word for a reported state.
+func observedState(s string) string {
+	switch s {
+	case "CONSUMING", "ONLINE", "ERROR":
+		return s
+	case "BUILDING":
+		return "ONLINE" // its rows are served while the file is built
+	}
+	return "OFFLINE"
+}
+
+func (h *SegmentapiService) externalView(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	return byType(tab, h.externalStates(r, tab)), nil
+}
+
+// externalStates returns the placement that servers report.
+func (h *SegmentapiService) externalStates(r *http.Request, tab *pb.Table) segmentStates {
+	reported := liveness.ReportsOf(h.Liveness.Observed(r.Context()))
+	view := segmentStates{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		for _, rep := range reported[s.Name] {
+			if view[s.Name] == nil {
+				view[s.Name] = map[string]string{}
+			}
+			view[s.Name][rep.Instance] = observedState(rep.Report.State)
+		}
+	}
+	return view
+}
+
+// consumingSegments is Pinot's ConsumingSegmentsInfoMap.
+type consumingSegments struct {
+	Silent     int                       `json:"serversFailingToRespond"`
+	Unreadable int                       `json:"serversUnparsableRespond"`
+	Segments   map[string][]consumerInfo `json:"_segmentToConsumingInfoMap"`
+}
+
+// consumerInfo is a server's report on a consuming segment. Its maps are keyed by partition.
+type consumerInfo struct {
+	Server  string            `json:"serverName"`
+	State   string            `json:"consumerState"`
+	Offsets map[string]string `json:"partitionToOffsetMap"`
+	Info    offsetInfo        `json:"partitionOffsetInfo"`
+}
+
+type offsetInfo struct {
+	Current map[string]string `json:"currentOffsetsMap"`
+	Latest  map[string]string `json:"latestUpstreamOffsetMap"`
+	Lag     map[string]string `json:"recordsLagMap"`
+	LagTime map[string]string `json:"availabilityLagMsMap"`
+}
+
+func (h *SegmentapiService) consumingInfo(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	info, failing := map[string][]consumerInfo{}, map[string]bool{}
+	observed := h.Liveness.Observed(r.Context())
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			continue
+		}
+		info[s.Name] = []consumerInfo{}
+		for _, id := range s.Replicas {
+			if !observed[id].Alive {
+				failing[id] = true
+			}
+		}
+	}
+	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
+		info[con.Report.Segment] = append(info[con.Report.Segment], consumerInfoOfPinot(con))
+	}
+	return consumingSegments{Silent: len(failing), Segments: info}, nil
+}
+
+func consumerInfoOfPinot(con liveness.ConsumerOf) consumerInfo {
+	p := strconv.Itoa(int(con.Report.Partition))
+	one := func(v string) map[string]string { return map[string]string{p: v} }
+	return consumerInfo{con.Server, con.Report.State, one(con.Report.OffsetText), offsetInfo{
+		Current: one(con.Report.OffsetText), Latest: one(con.Report.HighWatermarkText),
+		Lag: one(strconv.FormatInt(con.Report.LagRecords, 10)), LagTime: one(strconv.FormatInt(con.Report.LagMillis, 10)),
+	}}
+}
+
+func (h *SegmentapiService) listSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	names := []string{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if api.Visible(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return []map[string][]string{{tab.Type: names}}, nil
+}
+
+type serverSegments struct {
+	Table    string              `json:"tableName"`
+	Segments map[string][]string `json:"serverToSegmentsMap"`
+}
+
+func (h *SegmentapiService) segmentServers(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	servers := map[string][]string{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		for _, in := range s.Replicas {
+			servers[in] = append(servers[in], s.Name)
+		}
+	}
+	return []serverSegments{{lookup.TypedName(tab), servers}}, nil
+}
+
+func (h *SegmentapiService) segmentMetadata(r *http.Request) (any, error) {
+	tab, s, err := h.Resolve.Segment(r)
+	if err != nil {
+		return nil, err
+	}
+	return metadataOf(tab, s), nil
+}
+
+// metadataOf describes a segment by Pinot's keys.
+func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
+	num := func(n int64) string { return strconv.FormatInt(n, 10) }
+	m := map[string]string{
+		"segment.name":                    s.Name,
+		"segment.table.name":              lookup.TypedName(tab),
+		"segment.realtime.status":         map[bool]string{true: "IN_PROGRESS", false: "DONE"}[helixState(s) == "CONSUMING"],
+		"segment.alluvium.status":         lookup.StatusName(s),
+		"segment.creation.time":           num(s.CreatedMicros / 1000),
+		"segment.realtime.startOffset":    s.StartOffsetText,
+		"segment.realtime.endOffset":      s.EndOffsetText,
+		"segment.total.docs":              strconv.FormatUint(s.Rows, 10),
+		"segment.crc":                     strconv.FormatUint(uint64(s.Crc), 10),
+		"segment.size.in.bytes":           strconv.FormatUint(s.Bytes, 10),
+		"segment.download.url":            s.Uri,
+		"segment.alluvium.first.seq":      strconv.FormatUint(s.FirstSeq, 10),
+		"segment.alluvium.schema.version": strconv.Itoa(int(s.SchemaVersion)),
+	}
+	if s.HasTime {
+		m["segment.start.time"], m["segment.end.time"] = num(s.MinTime), num(s.MaxTime)
+	}
+	return m
+}
+
+// giveUpWrites resumes a table without the SQL writes that its servers have reported as lost. The
+// segment's other rows remain.
+func (h *SegmentapiService) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
+	p := h.Cluster.State().Partition(tab.Id, api.WritePartition)
+	if p.GetStop().GetSegment() != s.Name {
+		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
+	}
+	cmd := &pb.ResumePartitions{TableId: tab.Id, Partitions: []uint32{p.Id}, From: schema.ResumeLast}
+	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}}); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
+}
+
+func (h *SegmentapiService) removeSegment(r *http.Request) (any, error) {
+	tab, s, err := h.Resolve.Segment(r)
+	if err != nil {
+		return nil, err
+	}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: []string{s.Name}, Reason: "deleted manually", Keep: true}
+	if del.Lost, err = httpapi.BoolParam(r, "lost", false); err != nil {
+		return nil, err
+	}
+	if del.Lost && s.Partition == api.WritePartition && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+		return h.giveUpWrites(r.Context(), tab, s)
+	}
+	if del.Lost {
+		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
+	} else if err := gc.OldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
+		return nil, err
+	}
+	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Segment "+s.Name+" deleted", nil), nil
+}

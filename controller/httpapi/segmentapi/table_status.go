@@ -1,0 +1,375 @@
+package segmentapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *SegmentapiService) statusRoutes() []httpapi.Route {
+	const table, segments = "/tables/{table}", "/segments/{table}"
+	typ := [][2]string{{"type", "realtime or offline"}}
+	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
+		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"}}
+	return []httpapi.Route{
+		{Method: "GET", Path: table + "/status", Summary: "Get the ingestion status of a table", Params: typ, Out: tableStatus{}, Handle: h.tableStatus},
+		{Method: "GET", Path: table + "/stats", Summary: "Get the creation time of a table", Params: typ, Out: tableStats{}, Handle: h.tableStats},
+		{Method: "GET", Path: table + "/segmentsStatus", Summary: "List segments by whether all, some or none of their replicas are serving", Params: typ,
+			Out: []segmentStatus{}, Handle: h.segmentsStatus},
+		{Method: "GET", Path: "/debug/tables/{table}", Summary: "List the errors of a table by segment and server", Out: []tableDebug{},
+			Params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, Handle: h.debugTable},
+		{Method: "GET", Path: "/debug/segments/{table}/{segment}", Summary: "Get the status of a segment on each server", Out: []serverState{}, Handle: h.debugSegment},
+		{Method: "GET", Path: segments + "/metadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.allSegmentMetadata},
+		{Method: "GET", Path: segments + "/zkmetadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.allSegmentMetadata},
+		{Method: "GET", Path: segments + "/select", Summary: "List the segments with rows in a time range", Params: span, Out: []map[string][]string{}, Handle: h.selectSegments},
+		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: httpapi.Change{}, Handle: h.deleteChosen},
+		{Method: "GET", Path: segments + "/crc", Summary: "Get the checksums of the sealed segments of a table", Out: map[string]string{}, Handle: h.segmentChecksums},
+		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: httpapi.Change{}, Handle: h.deleteSegments},
+		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: httpapi.Change{}, Handle: h.deleteAllSegments},
+		{Method: "GET", Path: table + "/badLLCSegmentsPerPartition", Summary: "List segments that no server is serving, by partition", Out: map[string][]string{}, Handle: h.unservedByPartition},
+	}
+}
+
+type tableStatus struct {
+	Ingestion ingestionStatus `json:"ingestionStatus"`
+}
+
+type ingestionStatus struct {
+	State string `json:"ingestionState" enum:"HEALTHY,UNHEALTHY"`
+	Error string `json:"errorMessage"`
+}
+
+func ingestionOf(problem string) ingestionStatus {
+	if problem != "" {
+		return ingestionStatus{"UNHEALTHY", problem}
+	}
+	return ingestionStatus{State: "HEALTHY"}
+}
+
+func (h *SegmentapiService) tableStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	return tableStatus{ingestionOf(h.Reporter.ProblemOf(h.Cluster.State(), tab, status.StreamFaultsOf(h.Liveness.Observed(r.Context()))))}, nil
+}
+
+type tableStats struct {
+	Offline  *tableCreation `json:"OFFLINE,omitempty"`
+	Realtime *tableCreation `json:"REALTIME,omitempty"`
+}
+
+type tableCreation struct {
+	Time string `json:"creationTime"`
+}
+
+func (h *SegmentapiService) tableStats(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	made := &tableCreation{time.UnixMicro(tab.CreatedMicros).UTC().Format(time.RFC3339)}
+	if tab.Type == string(schema.Realtime) {
+		return tableStats{Realtime: made}, nil
+	}
+	return tableStats{Offline: made}, nil
+}
+
+type segmentStatus struct {
+	Segment string `json:"segmentName"`
+	Status  string `json:"segmentStatus" enum:"GOOD,PARTIAL,BAD,UPDATING"`
+}
+
+// serverState is the desired and the reported state of a replica.
+type serverState struct {
+	Server   string `json:"serverName"`
+	Ideal    string `json:"idealState"`
+	External string `json:"externalView"`
+	Error    string `json:"errorInfo,omitempty"`
+}
+
+// statesOf returns a segment's replicas and its status: GOOD, UPDATING, PARTIAL or BAD.
+func statesOf(s *pb.Segment, reports []liveness.ObservedReport, observed map[string]liveness.Observation) (out []serverState, status string) {
+	out = []serverState{}
+	served, loading := 0, false
+	for _, id := range s.Replicas {
+		st := serverState{Server: id, Ideal: helixState(s), External: "OFFLINE"}
+		if !observed[id].Alive {
+			st.Error = "the server is not sending heartbeats"
+		}
+		for _, rep := range reports {
+			if rep.Instance == id {
+				st.External, st.Error = observedState(rep.Report.State), rep.Report.Error
+				loading = loading || rep.Report.State == "LOADING"
+			}
+		}
+		if st.External == "ONLINE" || st.External == "CONSUMING" {
+			served++
+		}
+		out = append(out, st)
+	}
+	switch {
+	case served == len(s.Replicas) && served > 0:
+		return out, "GOOD"
+	case loading:
+		return out, "UPDATING"
+	case served > 0:
+		return out, "PARTIAL"
+	}
+	return out, "BAD"
+}
+
+func (h *SegmentapiService) segmentsStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	observed := h.Liveness.Observed(r.Context())
+	reported := liveness.ReportsOf(observed)
+	out := []segmentStatus{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if api.Visible(s) {
+			_, status := statesOf(s, reported[s.Name], observed)
+			out = append(out, segmentStatus{s.Name, status})
+		}
+	}
+	return out, nil
+}
+
+func (h *SegmentapiService) debugSegment(r *http.Request) (any, error) {
+	_, seg, err := h.Resolve.Segment(r)
+	if err != nil {
+		return nil, err
+	}
+	observed := h.Liveness.Observed(r.Context())
+	states, _ := statesOf(seg, liveness.ReportsOf(observed)[seg.Name], observed)
+	return states, nil
+}
+
+type segmentDebug struct {
+	Segment string        `json:"segmentName"`
+	Servers []serverState `json:"serverState"`
+}
+
+// tableDebug is Pinot's TableDebugInfo.
+type tableDebug struct {
+	Table     string          `json:"tableName"`
+	Segments  int             `json:"numSegments"`
+	Servers   int             `json:"numServers"`
+	Brokers   int             `json:"numBrokers"`
+	Ingestion ingestionStatus `json:"ingestionStatus"`
+	Bytes     uint64          `json:"tableSizeInBytes"`
+	Details   []segmentDebug  `json:"segmentDebugInfos"`
+}
+
+func (h *SegmentapiService) debugTable(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	all := r.URL.Query().Get("verbosity") > "0"
+	observed := h.Liveness.Observed(r.Context())
+	reported := liveness.ReportsOf(observed)
+	info := h.Reporter.TableInfo(tab, reported)
+	out := tableDebug{Table: lookup.TypedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.BrokersOf(r, api.BrokerTenant(tab))),
+		Ingestion: ingestionOf(cmp.Or(h.Reporter.ProblemOf(h.Cluster.State(), tab, status.StreamFaultsOf(observed)), status.Unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
+	servers := map[string]bool{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if !api.Visible(s) {
+			continue
+		}
+		states, status := statesOf(s, reported[s.Name], observed)
+		for _, st := range states {
+			servers[st.Server] = true
+		}
+		if all || status != "GOOD" {
+			out.Details = append(out.Details, segmentDebug{s.Name, states})
+		}
+	}
+	out.Servers = len(servers)
+	return []tableDebug{out}, nil
+}
+
+func (h *SegmentapiService) allSegmentMetadata(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]map[string]string{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if api.Visible(s) {
+			out[s.Name] = metadataOf(tab, s)
+		}
+	}
+	return out, nil
+}
+
+// chosen returns the visible segments that overlap the requested time range or, if whole is set,
+// are contained in it.
+func (h *SegmentapiService) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segment, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, nil, err
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, nil, err
+	}
+	from, to := int64(math.MinInt64), int64(math.MaxInt64)
+	for name, at := range map[string]*int64{"startTimestamp": &from, "endTimestamp": &to} {
+		if text := r.URL.Query().Get(name); text != "" {
+			ms, err := strconv.ParseInt(text, 10, 64)
+			if err != nil || ms > math.MaxInt64/1000 || ms < math.MinInt64/1000 {
+				return nil, nil, apierr.Invalid("parameter %s must be a number of milliseconds, not %q", name, text)
+			}
+			*at = ms * 1000
+		}
+	}
+	var out []*pb.Segment
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		oldest, newest, known := api.SegmentTimes(def, s)
+		if api.Visible(s) && known && newest >= from && oldest < to && (!whole || oldest >= from && newest < to) {
+			out = append(out, s)
+		}
+	}
+	return tab, out, nil
+}
+
+func (h *SegmentapiService) selectSegments(r *http.Request) (any, error) {
+	whole, err := httpapi.BoolParam(r, "excludeOverlapping", false)
+	if err != nil {
+		return nil, err
+	}
+	tab, list, err := h.chosen(r, whole)
+	if err != nil {
+		return nil, err
+	}
+	names := []string{}
+	for _, s := range list {
+		names = append(names, s.Name)
+	}
+	return []map[string][]string{{tab.Type: names}}, nil
+}
+
+// deleteChosen deletes segments by time. It requires a bound, to avoid emptying the table by
+// accident.
+func (h *SegmentapiService) deleteChosen(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
+		return nil, apierr.Invalid("startTimestamp or endTimestamp is missing")
+	}
+	if v, err := httpapi.BoolParam(r, "excludeOverlapping", true); err != nil || !v {
+		return nil, apierr.Invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
+	}
+	tab, list, err := h.chosen(r, true)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, s := range list {
+		if lookup.HasFile(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return h.dropSegments(r, tab, names)
+}
+
+func (h *SegmentapiService) segmentChecksums(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]string{}
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if api.Visible(s) && lookup.HasFile(s) {
+			out[s.Name] = metadataOf(tab, s)["segment.crc"]
+		}
+	}
+	return out, nil
+}
+
+func (h *SegmentapiService) deleteSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	b, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	if err := json.Unmarshal(b, &names); err != nil {
+		return nil, apierr.Invalid("request body must be a list of names: %s", jsontext.Explain(err))
+	}
+	for i, name := range names {
+		s := loads.SegmentCalled(h.Cluster.State(), tab, name)
+		if s == nil {
+			return nil, apierr.NotFound("table %q has no segment %q; nothing was deleted", tab.Name, name)
+		}
+		names[i] = s.Name
+	}
+	return h.dropSegments(r, tab, names)
+}
+
+func (h *SegmentapiService) deleteAllSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for s := range h.Cluster.State().TableSegments(tab.Id) {
+		if api.Visible(s) && lookup.HasFile(s) {
+			names = append(names, s.Name)
+		}
+	}
+	return h.dropSegments(r, tab, names)
+}
+
+// dropSegments deletes segments atomically.
+func (h *SegmentapiService) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
+	if err := gc.OldestFirst(h.Cluster.State(), tab, names); err != nil {
+		return nil, err
+	}
+	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}}); err != nil {
+		return nil, err
+	}
+	h.Log.Info("segments deleted manually", "table", tab.Name, "segments", len(names))
+	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), nil), nil
+}
+
+func (h *SegmentapiService) unservedByPartition(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Streamed(r)
+	if err != nil {
+		return nil, err
+	}
+	observed := h.Liveness.Observed(r.Context())
+	reported := liveness.ReportsOf(observed)
+	out := map[string][]string{}
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
+		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {
+			if _, status := statesOf(seg, reported[seg.Name], observed); status == "BAD" && api.Visible(seg) {
+				id := strconv.Itoa(int(p.Id))
+				out[id] = append(out[id], seg.Name)
+			}
+		}
+	}
+	return out, nil
+}

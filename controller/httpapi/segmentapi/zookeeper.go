@@ -1,0 +1,241 @@
+package segmentapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+)
+
+// Pinot's tools read ZooKeeper through the controller. These routes emulate its paths and records
+// from the cluster state.
+
+func (h *SegmentapiService) zkRoutes() []httpapi.Route {
+	path := [][2]string{{"path", "such as /" + httpapi.ClusterName + "/IDEALSTATES/events_REALTIME"}}
+	return []httpapi.Route{
+		{Method: "GET", Path: "/zk/get", Summary: "Get the data that Pinot would store at a ZooKeeper path", Params: path, Out: zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
+		{Method: "GET", Path: "/zk/ls", Summary: "List the children of a path", Params: path, Out: []string{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.names(), nil })},
+		{Method: "GET", Path: "/zk/getChildren", Summary: "Get the data of the children of a path", Params: path, Out: []zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) {
+			out := []zkRecord{}
+			for _, child := range n.children {
+				out = append(out, child.read())
+			}
+			return out, nil
+		})},
+		{Method: "GET", Path: "/zk/stat", Summary: "Get the data size and child count of a path", Params: path, Out: zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.stat(), nil })},
+		{Method: "GET", Path: "/zk/lsl", Summary: "List the children of a path with their sizes", Params: path, Out: map[string]zkStat{}, Handle: h.atPath(func(n *zkNode) (any, error) {
+			out := map[string]zkStat{}
+			for name, child := range n.children {
+				out[name] = child.stat()
+			}
+			return out, nil
+		})},
+	}
+}
+
+// zkRecord is a ZNRecord, as Helix writes it.
+type zkRecord struct {
+	ID     string                       `json:"id"`
+	Simple map[string]string            `json:"simpleFields"`
+	Maps   map[string]map[string]string `json:"mapFields"`
+	Lists  map[string][]string          `json:"listFields"`
+}
+
+type zkStat struct {
+	Bytes    int `json:"dataLength"`
+	Children int `json:"numChildren"`
+}
+
+// zkNode is a lazily evaluated znode. Nil functions mean no children or no data.
+type zkNode struct {
+	name   string
+	list   func() []string
+	open   func(name string) *zkNode // returns nil for a missing child
+	record func(out *zkRecord)
+}
+
+func (n *zkNode) names() []string {
+	if n.list == nil {
+		return []string{}
+	}
+	return slices.Sorted(slices.Values(n.list()))
+}
+
+func (n *zkNode) child(name string) *zkNode {
+	if n.open == nil {
+		return nil
+	}
+	child := n.open(name)
+	if child != nil {
+		child.name = name
+	}
+	return child
+}
+
+// children iterates over the children, skipping any that were deleted after the listing.
+func (n *zkNode) children(yield func(string, *zkNode) bool) {
+	for _, name := range n.names() {
+		if child := n.child(name); child != nil && !yield(name, child) {
+			return
+		}
+	}
+}
+
+func (n *zkNode) read() zkRecord {
+	out := zkRecord{n.name, map[string]string{}, map[string]map[string]string{}, map[string][]string{}}
+	if n.record != nil {
+		n.record(&out)
+	}
+	return out
+}
+
+func (n *zkNode) stat() zkStat {
+	s := zkStat{Children: len(n.names())}
+	if n.record != nil {
+		s.Bytes = len(jsondoc.EncodeJSON(n.read()))
+	}
+	return s
+}
+
+// atPath finds the node that a request names.
+func (h *SegmentapiService) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		path := cmp.Or(strings.TrimSpace(r.URL.Query().Get("path")), "/")
+		if !strings.HasPrefix(path, "/") || path != "/" && strings.HasSuffix(path, "/") {
+			return nil, apierr.Invalid("parameter path: %q must begin with / and not end with it", path)
+		}
+		node := zkFolder(map[string]*zkNode{httpapi.ClusterName: h.zkCluster(r)})
+		for _, name := range strings.FieldsFunc(path, func(r rune) bool { return r == '/' }) {
+			if node = node.child(name); node == nil {
+				return nil, apierr.NotFound("path %s not found", path)
+			}
+		}
+		return f(node)
+	}
+}
+
+// zkFolder returns a node with fixed children.
+func zkFolder(below map[string]*zkNode) *zkNode {
+	return &zkNode{
+		list: func() []string { return slices.Collect(maps.Keys(below)) },
+		open: func(name string) *zkNode { return below[name] },
+	}
+}
+
+// zkCluster returns the root of the emulated Helix tree.
+func (h *SegmentapiService) zkCluster(r *http.Request) *zkNode {
+	return zkFolder(map[string]*zkNode{
+		"CONFIGS": zkFolder(map[string]*zkNode{
+			"CLUSTER":     zkFolder(map[string]*zkNode{httpapi.ClusterName: {record: func(out *zkRecord) { maps.Copy(out.Simple, maps.Collect(h.Cluster.State().Settings())) }}}),
+			"PARTICIPANT": h.zkInstances(nil),
+		}),
+		"EXTERNALVIEW":  h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.externalStates(r, tab)) }),
+		"IDEALSTATES":   h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.idealStates(tab)) }),
+		"INSTANCES":     h.zkInstances(nil),
+		"LIVEINSTANCES": h.zkInstances(h.Liveness.Observed(r.Context())),
+		"PROPERTYSTORE": zkFolder(map[string]*zkNode{
+			"CONFIGS":  zkFolder(map[string]*zkNode{"TABLE": h.zkTables(zkConfig)}),
+			"SCHEMAS":  h.zkSchemas(),
+			"SEGMENTS": h.zkTables(h.zkSegments),
+		}),
+	})
+}
+
+// zkTables has a node for each table.
+func (h *SegmentapiService) zkTables(of func(*pb.Table) *zkNode) *zkNode {
+	return &zkNode{list: func() []string { return lookup.TypedNames(h.Cluster.State()) }, open: func(name string) *zkNode {
+		for tab := range h.Cluster.State().Tables() {
+			if lookup.TypedName(tab) == name {
+				return of(tab)
+			}
+		}
+		return nil
+	}}
+}
+
+func zkConfig(tab *pb.Table) *zkNode {
+	return &zkNode{record: func(out *zkRecord) {
+		var parts map[string]json.RawMessage
+		json.Unmarshal(api.WithoutSecrets(tab).ConfigJson, &parts) // validated when it was stored
+		for key, raw := range parts {
+			text := string(raw)
+			json.Unmarshal(raw, &text) // non-strings stay JSON, as in Pinot
+			out.Simple[key] = text
+		}
+	}}
+}
+
+func (h *SegmentapiService) zkSegments(tab *pb.Table) *zkNode {
+	return &zkNode{
+		list: func() []string {
+			var names []string
+			for seg := range h.Cluster.State().TableSegments(tab.Id) {
+				names = append(names, seg.Name)
+			}
+			return names
+		},
+		open: func(name string) *zkNode {
+			seg := h.Cluster.State().Segment(name)
+			if seg == nil || seg.TableId != tab.Id {
+				return nil
+			}
+			return &zkNode{record: func(out *zkRecord) { out.Simple = metadataOf(tab, seg) }}
+		},
+	}
+}
+
+func zkStates(states segmentStates) *zkNode {
+	return &zkNode{record: func(out *zkRecord) {
+		out.Maps = states
+		out.Simple["NUM_PARTITIONS"] = strconv.Itoa(len(states))
+		out.Simple["STATE_MODEL_DEF_REF"] = "SegmentOnlineOfflineStateModel"
+	}}
+}
+
+func (h *SegmentapiService) zkSchemas() *zkNode {
+	return &zkNode{list: func() []string { return lookup.SchemaNames(h.Cluster.State()) }, open: func(name string) *zkNode {
+		s := h.Cluster.State().Schema(name)
+		if s == nil {
+			return nil
+		}
+		return &zkNode{record: func(out *zkRecord) { out.Simple["schemaJSON"] = string(s.Json) }}
+	}}
+}
+
+// zkInstances has a child for each instance or, if observed is not nil, each live instance.
+func (h *SegmentapiService) zkInstances(observed map[string]liveness.Observation) *zkNode {
+	there := func(in *pb.Instance) bool { return in != nil && (observed == nil || observed[in.Id].Alive) }
+	return &zkNode{
+		list: func() []string {
+			var ids []string
+			for in := range h.Cluster.State().Instances() {
+				if there(in) {
+					ids = append(ids, in.Id)
+				}
+			}
+			return ids
+		},
+		open: func(id string) *zkNode {
+			in := h.Cluster.State().Instance(id)
+			if !there(in) {
+				return nil
+			}
+			return &zkNode{record: func(out *zkRecord) {
+				out.Simple["HELIX_HOST"], out.Simple["HELIX_PORT"] = in.Host, strconv.Itoa(int(in.Port))
+				out.Simple["HELIX_ENABLED"] = strconv.FormatBool(!in.Draining)
+				out.Lists["TAG_LIST"] = append([]string{}, in.Tags...)
+			}}
+		},
+	}
+}

@@ -1,0 +1,383 @@
+package streamapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/offsets"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// consumptionRoutes returns the routes that control ingestion. They store the desired state, which
+// the consumers of all replicas watch.
+func (h *StreamapiService) consumptionRoutes() []httpapi.Route {
+	const one = "/tables/{table}"
+	comment := [2]string{"comment", "reason, shown by pauseStatus"}
+	topics := [2]string{"topicIndices", "accepted for Pinot compatibility; must be 0"}
+	from := [2]string{"consumeFrom", "lastConsumed (default), smallest, largest, a timestamp or offset:<position>; rewinding re-ingests and replaces rows"}
+	parts := [2]string{"partitions", "comma-separated list, such as 0,3; default: all"}
+	return []httpapi.Route{
+		{Method: "POST", Path: one + "/pauseConsumption", Summary: "Seal the consuming segments and pause ingestion", Out: pauseStatus{},
+			Params: [][2]string{comment}, Handle: h.pauseConsumption},
+		{Method: "POST", Path: one + "/resumeConsumption", Summary: "Resume a paused table or stopped partitions", Out: pauseStatus{},
+			Params: [][2]string{from, parts}, Handle: h.resumeConsumption},
+		{Method: "POST", Path: one + "/pauseTopicConsumption", Summary: "Pause ingestion from the table's topic; same as pauseConsumption", Out: pauseStatus{},
+			Params: [][2]string{topics, comment}, Handle: h.ofTopic(h.pauseConsumption)},
+		{Method: "POST", Path: one + "/resumeTopicConsumption", Summary: "Resume ingestion from the table's topic; same as resumeConsumption", Out: pauseStatus{},
+			Params: [][2]string{topics, from}, Handle: h.ofTopic(h.resumeConsumption)},
+		{Method: "GET", Path: one + "/pauseStatus", Summary: "Get the pause status of a table and its consuming segments", Out: pauseStatus{}, Handle: h.getPauseStatus},
+		{Method: "POST", Path: one + "/forceCommit", Summary: "Seal consuming segments now", Out: forceCommit{}, Handle: h.forceCommit,
+			Params: [][2]string{parts, {"segments", "consuming segment names, as an alternative to partitions"},
+				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
+		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Word: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
+		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
+			In: moveRequest{}, Out: offsets.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
+	}
+}
+
+// pauseStatus is Pinot's PauseStatusDetails plus a description.
+type pauseStatus struct {
+	PauseFlag         bool     `json:"pauseFlag"`
+	ConsumingSegments []string `json:"consumingSegments"` // still consuming, or holding unsealed rows
+	ReasonCode        string   `json:"reasonCode,omitempty"`
+	Comment           string   `json:"comment,omitempty"`
+	Timestamp         string   `json:"timestamp,omitempty"`
+	User              string   `json:"user,omitempty"`
+	Description       string   `json:"description"`
+}
+
+// ofTopic adapts a table handler to Pinot's per-topic endpoint.
+func (h *StreamapiService) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
+	return func(r *http.Request) (any, error) {
+		if v := r.URL.Query().Get("topicIndices"); strings.Trim(v, " 0,") != "" {
+			return nil, apierr.Invalid("parameter topicIndices must be 0, not %q", v)
+		}
+		return f(r)
+	}
+}
+
+func (h *StreamapiService) pauseConsumption(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Streamed(r)
+	if err != nil {
+		return nil, err
+	}
+	cmd := &pb.PauseTable{TableId: tab.Id, Paused: true, Reason: r.URL.Query().Get("comment"), Code: state.PauseByHand}
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
+		return nil, err
+	}
+	h.Log.Info("consumption paused", "table", tab.Name, "reason", cmd.Reason)
+	return h.pauseStatusOf(r.Context(), tab.Id), nil
+}
+
+func (h *StreamapiService) getPauseStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Streamed(r)
+	if err != nil {
+		return nil, err
+	}
+	return h.pauseStatusOf(r.Context(), tab.Id), nil
+}
+
+// pauseStatusOf returns a table's pause status. A segment stops counting as consuming once all its
+// live replicas have paused.
+func (h *StreamapiService) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
+	st := h.Cluster.State()
+	tab := st.Table(tableID)
+	rests := api.Resting(tab)
+	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
+	observed := h.Liveness.Observed(ctx)
+	resting := map[string]bool{} // by segment and server
+	feeding := false             // whether a server commits stream records to the write partition
+	for _, con := range liveness.ConsumersOf(observed, tableID) {
+		r := con.Report
+		stopped := r.State == "PAUSED" || r.State == "STOPPED_GAP"
+		resting[r.Segment+" "+con.Server] = stopped
+		feeding = feeding || r.Segment == "" && !stopped && r.State != "ENDED"
+	}
+	reads := func(seg *pb.Segment) bool { // whether a replica may still append rows
+		if seg.Partition == api.WritePartition && out.PauseFlag && tab.Disabled == nil {
+			return feeding // A pause of the stream does not stop SQL writes.
+		}
+		return !out.PauseFlag || slices.ContainsFunc(seg.Replicas, func(id string) bool { return !resting[seg.Name+" "+id] && observed[id].Alive })
+	}
+	for seg := range st.TableSegments(tableID) {
+		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING && reads(seg) {
+			out.ConsumingSegments = append(out.ConsumingSegments, seg.Name)
+		}
+	}
+	if out.PauseFlag {
+		out.ReasonCode, out.Comment, out.User = cmp.Or(rests.Code, state.PauseByHand), rests.Reason, rests.User
+		out.Timestamp = time.UnixMicro(rests.TimeMicros).UTC().Format(time.RFC3339)
+		out.Description = api.Paused(tab.Name, rests)
+	}
+	return out
+}
+
+// resumeConsumption resumes a paused table or stopped partitions. With consumeFrom, a paused
+// table's offsets are moved first.
+func (h *StreamapiService) resumeConsumption(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Streamed(r)
+	if err != nil {
+		return nil, err
+	}
+	from, err := schema.ParseResume(r.URL.Query().Get("consumeFrom"))
+	if err != nil {
+		return nil, apierr.Invalid("parameter consumeFrom: %v", err)
+	}
+	wanted, err := partitionNumbers(r.URL.Query().Get("partitions"))
+	if err != nil {
+		return nil, err
+	}
+	if tab.Pause != nil {
+		return h.endPause(r.Context(), tab, from, wanted)
+	}
+	stopped, err := h.resumeStopped(r.Context(), tab, from, wanted)
+	if err != nil {
+		return nil, err
+	}
+	out := h.pauseStatusOf(r.Context(), tab.Id)
+	out.Description = "table " + tab.Name + " has no stopped partitions; nothing was changed"
+	if len(stopped) > 0 {
+		out.Description = fmt.Sprintf("partitions %s resume from %s; skipped records are listed in system.ingestion_gaps", strings.Join(stopped, ", "), from)
+	}
+	return out, nil
+}
+
+// resumeStopped requests that stopped partitions resume, and returns their names.
+func (h *StreamapiService) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
+	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
+		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
+		if p.Stop != nil && p.Id != api.WritePartition && (len(wanted) == 0 || slices.Contains(wanted, p.Id)) {
+			names, cmd.Partitions = append(names, p.Name), append(cmd.Partitions, p.Id)
+		}
+	}
+	if len(names) == 0 {
+		return nil, nil
+	}
+	_, err = h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ResumePartitions{ResumePartitions: cmd}})
+	return names, err
+}
+
+func (h *StreamapiService) endPause(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
+	if len(wanted) > 0 {
+		return nil, apierr.Invalid("parameter partitions: table %q is paused, and its partitions cannot be resumed individually", tab.Name)
+	}
+	note := ""
+	if from != schema.ResumeLast {
+		plan, err := h.Offsets.MoveOffsets(ctx, tab, h.running(tab, from), false)
+		if err != nil {
+			return nil, err
+		}
+		note = fmt.Sprintf(", %d partitions from %s", len(plan.Moves), from)
+	}
+	if _, err := h.resumeStopped(ctx, tab, from, nil); err != nil {
+		return nil, err
+	}
+	cmd := &pb.PauseTable{TableId: tab.Id}
+	if _, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
+		return nil, err
+	}
+	h.Log.Info("consumption resumed", "table", tab.Name, "from", from)
+	out := h.pauseStatusOf(ctx, tab.Id)
+	out.Description = "resumed ingestion of table " + tab.Name + note
+	return out, nil
+}
+
+// running maps each active partition to the position at.
+func (h *StreamapiService) running(tab *pb.Table, at string) map[uint32]string {
+	out := map[uint32]string{}
+	if fed := h.Offsets.FedPartitions(tab); len(fed) > 0 {
+		for id, p := range fed {
+			if !p.Done {
+				out[id] = at
+			}
+		}
+		return out
+	}
+	for p := range h.Cluster.State().TablePartitions(tab.Id) {
+		if p.Stop == nil && p.Opened && !p.Done {
+			out[p.Id] = at
+		}
+	}
+	return out
+}
+
+func partitionNumbers(list string) ([]uint32, error) {
+	var out []uint32
+	for _, text := range httpapi.SplitList(list) {
+		n, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return nil, apierr.Invalid("parameter partitions: %q is not a partition number", text)
+		}
+		out = append(out, uint32(n))
+	}
+	return out, nil
+}
+
+// moveRequest is the body of a request to move offsets.
+type moveRequest struct {
+	// To is smallest, largest, a timestamp or offset:<position>.
+	To         string   `json:"to,omitempty"`
+	Partitions []uint32 `json:"partitions,omitempty"` // default: all
+	// Offsets overrides To by partition.
+	Offsets map[string]string `json:"offsets,omitempty"`
+}
+
+func (h *StreamapiService) postOffsets(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Streamed(r)
+	if err != nil {
+		return nil, err
+	}
+	dryRun, err := httpapi.BoolParam(r, "dryRun", false)
+	if err != nil {
+		return nil, err
+	}
+	var req moveRequest
+	if err := httpapi.ReadJSON(r, &req); err != nil {
+		return nil, err
+	}
+	wanted, err := h.positions(tab, &req)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := h.Offsets.MoveOffsets(r.Context(), tab, wanted, dryRun)
+	if err != nil {
+		return nil, err
+	}
+	return *plan, nil
+}
+
+// positions returns the requested position of each partition.
+func (h *StreamapiService) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
+	out := map[uint32]string{}
+	put := func(id uint32, at string) error {
+		at, err := schema.ParseResume(at)
+		switch {
+		case err != nil:
+			return apierr.Invalid("partition %d: %v", id, err)
+		case at == schema.ResumeLast:
+			return apierr.Invalid("partition %d: specify a position other than lastConsumed", id)
+		case h.Offsets.FedPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
+			return apierr.NotFound("table %q has no partition %d", tab.Name, id)
+		}
+		out[id] = at
+		return nil
+	}
+	if req.To != "" && len(req.Partitions) == 0 {
+		for id := range h.running(tab, req.To) {
+			if err := put(id, req.To); err != nil {
+				return nil, err
+			}
+		}
+	}
+	for _, id := range req.Partitions {
+		if err := put(id, req.To); err != nil {
+			return nil, err
+		}
+	}
+	for text, at := range req.Offsets {
+		id, err := strconv.ParseUint(text, 10, 32)
+		if err != nil {
+			return nil, apierr.Invalid("offsets: %q is not a partition number", text)
+		}
+		if err := put(uint32(id), at); err != nil {
+			return nil, err
+		}
+	}
+	if len(out) == 0 {
+		return nil, apierr.Invalid(`no position specified: use, for example, {"to":"smallest"} or {"offsets":{"0":"offset:1000"}}`)
+	}
+	return out, nil
+}
+
+type forceCommit struct {
+	Status   string   `json:"forceCommitStatus"`
+	Job      string   `json:"forceCommitJobId"`
+	Stored   string   `json:"jobMetaZKWriteStatus"`
+	Warnings []string `json:"warnings"`
+}
+
+func (h *StreamapiService) forceCommit(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err == nil && h.Cluster.State().Partition(tab.Id, api.WritePartition) == nil {
+		tab, err = h.Resolve.Streamed(r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	q := r.URL.Query()
+	parts, err := partitionNumbers(q.Get("partitions"))
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range httpapi.SplitList(q.Get("segments")) {
+		seg := h.Cluster.State().Segment(name)
+		if seg == nil || seg.TableId != tab.Id || seg.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
+			return nil, apierr.NotFound("table %q has no consuming segment %q", tab.Name, name)
+		}
+		parts = append(parts, seg.Partition)
+	}
+	out := forceCommit{Status: "SUCCESS", Stored: "SUCCESS", Warnings: []string{}}
+	if q.Get("batchSize") != "" {
+		out.Warnings = append(out.Warnings, "batchSize: has no effect: servers build segments one at a time")
+	}
+	now := h.Now()
+	res, err := h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), TimeMicros: now.UnixMicro(),
+		Body: &pb.Command_CommitSegments{CommitSegments: &pb.CommitSegments{TableId: tab.Id, Partitions: parts}}})
+	if err != nil {
+		return nil, err
+	}
+	out.Job = fmt.Sprintf("forceCommit.%d.%d.%d", tab.Id, res.Index, now.UnixMilli())
+	return out, nil
+}
+
+type commitStatus struct {
+	Job       string   `json:"jobId"`
+	Type      string   `json:"jobType"`
+	Table     string   `json:"tableName"`
+	Submitted string   `json:"submissionTimeMs"`
+	Segments  []string `json:"segmentsForceCommitted"`
+	Total     int      `json:"totalSegmentsToBeCommitted"`
+	Left      int      `json:"numberOfSegmentsYetToBeCommitted"`
+	Waiting   []string `json:"segmentsYetToBeCommitted"`
+}
+
+// forceCommitStatus needs no stored job: the job ID contains the log index, which the affected
+// segments record.
+func (h *StreamapiService) forceCommitStatus(r *http.Request) (any, error) {
+	id := r.PathValue("jobId")
+	var table uint32
+	var index uint64
+	var millis int64
+	if n, err := fmt.Sscanf(id, "forceCommit.%d.%d.%d", &table, &index, &millis); n != 3 || err != nil {
+		return nil, apierr.NotFound("forceCommit job %q does not exist", id)
+	}
+	tab := h.Cluster.State().Table(table)
+	if tab == nil {
+		return nil, apierr.NotFound("forceCommit job %q does not exist: its table was deleted", id)
+	}
+	out := commitStatus{Job: id, Type: "FORCE_COMMIT", Table: lookup.TypedName(tab), Submitted: strconv.FormatInt(millis, 10),
+		Segments: []string{}, Waiting: []string{}}
+	for _, seg := range h.Cluster.State().CommitJob(table, index) {
+		out.Segments = append(out.Segments, seg.Name)
+		if !lookup.HasFile(seg) {
+			out.Waiting = append(out.Waiting, seg.Name)
+		}
+	}
+	out.Total, out.Left = len(out.Segments), len(out.Waiting)
+	return out, nil
+}

@@ -1,0 +1,72 @@
+package streamapi
+
+import (
+	"net/http"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/ledger"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+type auditDoc struct {
+	Table      string             `json:"table"`
+	Partitions []ledger.Partition `json:"partitions"`
+	// HidesRows is true if queries can return fewer rows than the segments store, because rows
+	// supersede others or lie before the time boundary of a hybrid table.
+	HidesRows bool `json:"hidesRows,omitempty"`
+}
+
+func (h *StreamapiService) v1Audit(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	if tab.Type == string(schema.Offline) {
+		return nil, apierr.Invalid("table %q is an OFFLINE table and has no stream offsets to verify", tab.Name)
+	}
+	st := h.Cluster.State()
+	var gaps []*pb.Gap
+	for g := range st.Gaps() {
+		if g.TableId == tab.Id {
+			gaps = append(gaps, g)
+		}
+	}
+	segs := slices.DeleteFunc(slices.Collect(st.TableSegments(tab.Id)), func(s *pb.Segment) bool { return !api.Visible(s) || !api.InPlace(tab.Type, s) })
+	parts := ledger.Check(segs, gaps)
+	for i := range parts {
+		if stop := st.Partition(tab.Id, parts[i].Partition).GetStop(); stop != nil {
+			parts[i].Faults = append(parts[i].Faults, ledger.StoppedFault+stop.Reason)
+		}
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	return auditDoc{Table: tab.Name, Partitions: append([]ledger.Partition{}, parts...), HidesRows: def.Config.Together() || st.OtherHalf(tab) != nil}, nil
+}
+
+type gapInfo struct {
+	Table     string `json:"table"`
+	Partition uint32 `json:"partition"`
+	From      string `json:"from"`
+	To        string `json:"to"`
+	Missing   int64  `json:"missing"`
+	Time      int64  `json:"timeMillis"`
+	Reason    string `json:"reason"`
+}
+
+type gapList struct {
+	Gaps []gapInfo `json:"gaps"`
+}
+
+func (h *StreamapiService) v1Gaps(*http.Request) (any, error) {
+	st := h.Cluster.State()
+	out := []gapInfo{}
+	for g := range st.Gaps() {
+		out = append(out, gapInfo{st.Table(g.TableId).GetName(), g.Partition, g.FromText, g.ToText, g.Missing, g.TimeMicros / 1000, api.GapReason(g)})
+	}
+	return gapList{out}, nil
+}

@@ -1,0 +1,451 @@
+package tableapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// ApplyDocument is one document of a set that describes the cluster: Pinot's schema,
+// table config or both together, tenant, role, or {"clusterConfigs": {…}}.
+type ApplyDocument struct {
+	// Source names the document's origin in messages.
+	Source   string          `json:"source"`
+	Document json.RawMessage `json:"document"`
+}
+
+type ApplyRequest struct {
+	Documents []ApplyDocument `json:"documents"`
+}
+
+// The actions that apply can take on an object.
+const (
+	applyNone   = "none"
+	applyCreate = "create"
+	applyChange = "change"
+	applyDelete = "delete"
+)
+
+// AppliedThing is the planned or executed action on one object.
+type AppliedThing struct {
+	Kind        string               `json:"kind" enum:"table,schema,setting,tenant,role"`
+	Name        string               `json:"name"`
+	Source      string               `json:"source,omitempty"`
+	Action      string               `json:"action" enum:"none,create,change,delete"`
+	Differences []jsondoc.Difference `json:"differences"`
+	Warnings    []string             `json:"warnings"`
+	Note        string               `json:"note,omitempty"`
+}
+
+type ApplyResult struct {
+	DryRun  bool           `json:"dryRun"`
+	Changed bool           `json:"changed"` // in a dry run, whether anything would change
+	Things  []AppliedThing `json:"things"`
+}
+
+// described indexes the submitted documents by kind and name.
+type described struct {
+	schemas, tables, settings, tenants, roles map[string]ApplyDocument
+
+	any  struct{ schemas, tables, settings bool }
+	errs []error
+}
+
+// describe classifies documents. Defining an object twice is an error.
+func describe(docs []ApplyDocument) *described {
+	d := &described{schemas: map[string]ApplyDocument{}, tables: map[string]ApplyDocument{}, settings: map[string]ApplyDocument{},
+		tenants: map[string]ApplyDocument{}, roles: map[string]ApplyDocument{}}
+	for _, doc := range docs {
+		if err := d.add(doc); err != nil {
+			d.errs = append(d.errs, fmt.Errorf("%s: %w", doc.Source, err))
+		}
+	}
+	return d
+}
+
+func (d *described) add(doc ApplyDocument) error {
+	var head struct {
+		SchemaName *string                    `json:"schemaName"`
+		TableName  *string                    `json:"tableName"`
+		TableType  string                     `json:"tableType"`
+		Schema     json.RawMessage            `json:"schema"`
+		Realtime   json.RawMessage            `json:"realtime"`
+		Offline    json.RawMessage            `json:"offline"`
+		Settings   map[string]json.RawMessage `json:"clusterConfigs"`
+		Tenant     *string                    `json:"tenantName"`
+		RoleName   *string                    `json:"roleName"`
+		Role       string                     `json:"tenantRole"`
+	}
+	if err := json.Unmarshal(doc.Document, &head); err != nil {
+		return errors.New(jsontext.Explain(err))
+	}
+	part := func(b json.RawMessage) ApplyDocument { return ApplyDocument{doc.Source, b} }
+	switch {
+	case head.Settings != nil:
+		d.any.settings = true
+		for name, value := range head.Settings {
+			if err := once(d.settings, name, part(value)); err != nil {
+				return err
+			}
+		}
+		return nil
+	case head.Tenant != nil:
+		return once(d.tenants, strings.ToLower(head.Role)+" "+*head.Tenant, doc)
+	case head.RoleName != nil:
+		return once(d.roles, *head.RoleName, doc)
+	case head.SchemaName != nil:
+		d.any.schemas = true
+		return once(d.schemas, *head.SchemaName, doc)
+	case head.TableName == nil:
+		return errors.New("is not a schema (schemaName), table config (tableName), tenant (tenantName), role (roleName) or clusterConfigs document")
+	}
+	d.any.tables = true
+	name, typ := schema.SplitTableName(*head.TableName)
+	if jsondoc.Present(head.Schema) == nil {
+		return once(d.tables, name+"_"+strings.ToUpper(cmp.Or(string(typ), head.TableType)), doc)
+	}
+	d.any.schemas = true
+	errs := []error{once(d.schemas, name, part(head.Schema))}
+	for typ, config := range map[schema.TableType]json.RawMessage{schema.Realtime: jsondoc.Present(head.Realtime), schema.Offline: jsondoc.Present(head.Offline)} {
+		if config != nil {
+			errs = append(errs, once(d.tables, name+"_"+string(typ), part(config)))
+		}
+	}
+	if len(errs) == 1 {
+		return errors.New(`field "realtime" or "offline" is missing`)
+	}
+	return errors.Join(errs...)
+}
+
+// tableNames returns the raw names of the described tables.
+func (d *described) tableNames() []string {
+	var out []string
+	for name := range d.tables {
+		out = append(out, name[:strings.LastIndexByte(name, '_')])
+	}
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+func once(m map[string]ApplyDocument, name string, doc ApplyDocument) error {
+	if old, twice := m[name]; twice {
+		return fmt.Errorf("%s is also defined in %s", name, old.Source)
+	}
+	m[name] = doc
+	return nil
+}
+
+// applyPlan holds the commands that bring the cluster to the submitted state.
+type applyPlan struct {
+	h      *TableapiService
+	drop   bool // allow dropping columns
+	things []AppliedThing
+	cmds   []*pb.Command
+	errs   []error
+	// roleDocs are applied after cmds.
+	roleDocs     []*authz.RoleDoc
+	changesRoles bool
+}
+
+func (p *applyPlan) add(t AppliedThing, cmd *pb.Command) {
+	if t.Differences == nil {
+		t.Differences = []jsondoc.Difference{}
+	}
+	t.Warnings = append([]string{}, t.Warnings...)
+	p.things = append(p.things, t)
+	if cmd != nil {
+		p.cmds = append(p.cmds, cmd)
+	}
+}
+
+// fail records an error, so that all errors can be reported together.
+func (p *applyPlan) fail(doc ApplyDocument, err error) {
+	p.errs = append(p.errs, fmt.Errorf("%s: %w", doc.Source, err))
+}
+
+// plan compares the documents with the cluster state.
+func (p *applyPlan) plan(r *http.Request, d *described) {
+	p.tenants(d)
+	tables := d.tableNames()
+	for _, name := range tables {
+		p.table(r, name, d)
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.schemas)) {
+		if !slices.Contains(tables, name) {
+			p.schema(r, name, d.schemas[name])
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.settings)) {
+		p.setting(name, d.settings[name])
+	}
+	p.roles(d)
+}
+
+// describedTable is a parsed table config.
+type describedTable struct {
+	*tables.Definition
+	doc ApplyDocument
+	tab *pb.Table // the existing table, or nil
+}
+
+// table plans the table configs of one name, and the schema if it was submitted. Existing tables
+// come first, because a table that completes a hybrid pair inherits the other's schema.
+func (p *applyPlan) table(r *http.Request, name string, docs *described) {
+	var there, fresh []describedTable
+	for _, typ := range []string{"REALTIME", "OFFLINE", ""} {
+		doc, ok := docs.tables[name+"_"+typ]
+		if !ok {
+			continue
+		}
+		d, err := p.h.Tables.ReadTable(doc.Document, docs.schemas[name].Document)
+		if err != nil {
+			p.fail(doc, err)
+			return
+		}
+		t := describedTable{d, doc, p.h.Cluster.State().TableOfType(name, string(d.Typ))}
+		if t.tab != nil {
+			err = p.h.checkNewStream(r, t.tab, d)
+			there = append(there, t)
+		} else {
+			err = cmp.Or(p.h.checkStream(r, d), p.h.Tables.CheckNew(r.Context(), d))
+			fresh = append(fresh, t)
+		}
+		if err != nil {
+			p.fail(doc, err)
+			return
+		}
+	}
+	list := append(there, fresh...)
+	var defs []*tables.Definition
+	for _, t := range list {
+		defs = append(defs, t.Definition)
+	}
+	if err := p.h.Tables.CheckTogether(defs); err != nil {
+		p.fail(list[0].doc, err)
+		return
+	}
+	for i, t := range there {
+		l := tables.LiveChange{Drop: p.drop, Words: "applied from " + t.doc.Source}
+		if i+1 < len(there) {
+			l.Other = there[i+1].Definition
+		}
+		p.redefine(r.Context(), AppliedThing{Kind: "table", Name: t.Table(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, l, i > 0)
+	}
+	for _, t := range fresh {
+		p.add(AppliedThing{Kind: "table", Name: t.Table(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
+	}
+}
+
+// redefine plans a change to an existing table. done means that the command for the other table of
+// a hybrid pair already covers it.
+func (p *applyPlan) redefine(ctx context.Context, thing AppliedThing, doc ApplyDocument, tab *pb.Table, d *tables.Definition, l tables.LiveChange, done bool) {
+	cmd, err := p.h.Tables.Redefine(ctx, tab, d, l)
+	if err == nil {
+		thing.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
+	}
+	if err != nil {
+		p.fail(doc, err)
+		return
+	}
+	if thing.Action = applyNone; cmd != nil && (len(thing.Differences) > 0 || !done && l.Other == nil) {
+		thing.Action = applyChange
+	}
+	if done {
+		cmd = nil
+	}
+	p.add(thing, cmd)
+}
+
+// schema plans a schema that comes without a table config.
+func (p *applyPlan) schema(r *http.Request, name string, doc ApplyDocument) {
+	d, err := tables.ReadSchema(doc.Document)
+	if err != nil {
+		p.fail(doc, err)
+		return
+	}
+	st := p.h.Cluster.State()
+	thing := AppliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
+	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either table of a hybrid pair
+		if d, err = p.h.Tables.ReadTable(tab.ConfigJson, doc.Document); err != nil {
+			p.fail(doc, err)
+			return
+		}
+		p.redefine(r.Context(), thing, doc, tab, d, tables.LiveChange{Drop: p.drop, Words: "applied from " + doc.Source}, false)
+		return
+	}
+	old := st.Schema(name)
+	thing.Action = applyCreate
+	if old != nil {
+		if thing.Differences, err = jsondoc.DiffJSON("schema", old.Json, doc.Document); err != nil {
+			p.fail(doc, err)
+			return
+		}
+		if thing.Action = applyChange; len(thing.Differences) == 0 {
+			thing.Action = applyNone
+			p.add(thing, nil)
+			return
+		}
+	}
+	p.add(thing, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
+		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: lookup.ColumnNames(d.Schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tables.TableKeys(d.Schema, nil)}}})
+}
+
+// tenants plans tagging the instances that tenants lack. Tenants are never shrunk or pruned,
+// because their tables may need the instances.
+func (p *applyPlan) tenants(d *described) {
+	var taken []string
+	for _, name := range slices.Sorted(maps.Keys(d.tenants)) {
+		doc := d.tenants[name]
+		_, tunes, err := p.h.Placement.PlanTenant(doc.Document, taken)
+		if err != nil {
+			p.fail(doc, err)
+			continue
+		}
+		thing := AppliedThing{Kind: "tenant", Name: name, Source: doc.Source, Action: applyNone}
+		var cmd *pb.Command
+		if len(tunes) > 0 {
+			thing.Action = applyChange
+			cmd = &pb.Command{Body: &pb.Command_TuneInstances{TuneInstances: &pb.TuneInstances{Instances: tunes}}}
+		}
+		for _, t := range tunes {
+			taken = append(taken, t.Id)
+			thing.Differences = append(thing.Differences, jsondoc.Difference{Path: t.Id + ".tags", To: jsondoc.EncodeJSON(t.Tags.Tags)})
+		}
+		p.add(thing, cmd)
+	}
+}
+
+func (p *applyPlan) setting(name string, doc ApplyDocument) {
+	value := strings.Trim(string(doc.Document), `"`)
+	if doc.Document[0] == '"' {
+		if err := json.Unmarshal(doc.Document, &value); err != nil {
+			p.fail(doc, err)
+			return
+		}
+	}
+	if err := settings.CheckSetting(name, value); err != nil {
+		p.fail(doc, err)
+		return
+	}
+	old := p.h.Cluster.State().Setting(name)
+	thing := AppliedThing{Kind: "setting", Name: name, Source: doc.Source, Action: applyChange}
+	switch old {
+	case value:
+		thing.Action = applyNone
+		p.add(thing, nil)
+		return
+	case "":
+		thing.Action = applyCreate
+		thing.Differences = []jsondoc.Difference{{Path: name, To: jsondoc.EncodeJSON(value)}}
+	default:
+		thing.Differences = []jsondoc.Difference{{Path: name, From: jsondoc.EncodeJSON(old), To: jsondoc.EncodeJSON(value)}}
+	}
+	p.add(thing, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
+}
+
+// prune plans the deletion of objects that no document defines. Only the kinds that appear in the
+// documents are pruned, so a directory of settings deletes no tables.
+func (p *applyPlan) prune(d *described) {
+	st := p.h.Cluster.State()
+	if d.any.tables {
+		for tab := range st.Tables() {
+			if _, kept := d.tables[lookup.TypedName(tab)]; kept {
+				continue
+			}
+			drop := &pb.DeleteTable{Name: tab.Name}
+			if st.OtherHalf(tab) != nil {
+				drop.Type = tab.Type
+			}
+			info := p.h.Reporter.TableInfo(tab, nil)
+			p.add(AppliedThing{Kind: "table", Name: lookup.TypedName(tab), Action: applyDelete, Note: fmt.Sprintf("with %d segments, %d sealed rows", info.Segments, info.Rows)},
+				&pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: drop}})
+		}
+	}
+	if d.any.schemas {
+		tables := d.tableNames()
+		for s := range st.Schemas() {
+			_, kept := d.schemas[s.Name]
+			if kept || slices.Contains(tables, s.Name) || !d.any.tables && st.TableByName(s.Name) != nil {
+				continue
+			}
+			p.add(AppliedThing{Kind: "schema", Name: s.Name, Action: applyDelete},
+				&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: s.Name}}})
+		}
+	}
+	if d.any.settings {
+		for name, value := range st.Settings() {
+			if _, kept := d.settings[name]; !kept && !api.InternalSetting(name) {
+				p.add(AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []jsondoc.Difference{{Path: name, From: jsondoc.EncodeJSON(value)}}},
+					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
+			}
+		}
+	}
+}
+
+// commit applies the plan atomically, and then the role changes in a second log entry.
+func (p *applyPlan) commit(ctx context.Context) error {
+	if err := p.h.Cluster.ProposeTogether(ctx, p.cmds); err != nil {
+		return err
+	}
+	if len(p.cmds) > 0 {
+		p.h.Log.Info("documents applied", "changes", len(p.cmds))
+	}
+	return p.commitRoles(ctx)
+}
+
+// postApply reconciles the cluster with the submitted documents. It is idempotent.
+func (h *TableapiService) postApply(r *http.Request) (any, error) {
+	var flags [3]bool
+	for i, name := range []string{"dryRun", "prune", "force"} {
+		var err error
+		if flags[i], err = httpapi.BoolParam(r, name, false); err != nil {
+			return nil, err
+		}
+	}
+	var req ApplyRequest
+	if err := httpapi.ReadJSON(r, &req); err != nil {
+		return nil, err
+	}
+	d := describe(req.Documents)
+	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, things: []AppliedThing{}}
+	p.plan(r, d)
+	if err := errors.Join(p.errs...); err != nil {
+		return nil, api.Errorf(http.StatusBadRequest, "nothing was changed: %s", apierr.OneLine(err))
+	}
+	if flags[1] {
+		p.prune(d)
+	}
+	if !flags[0] {
+		if err := p.commit(r.Context()); err != nil {
+			return nil, err
+		}
+	}
+	return ApplyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Things: p.things}, nil
+}
+
+func (h *TableapiService) applyRoutes() []httpapi.Route {
+	return []httpapi.Route{{Method: "POST", Path: "/v1/apply", Summary: "Apply schemas, table configs, roles and clusterConfigs atomically",
+		In: ApplyRequest{}, Out: ApplyResult{}, Handle: h.postApply, Params: [][2]string{
+			{"dryRun", "if true, show the differences without applying them"},
+			{"prune", "if true, delete objects that no document defines, for the kinds of object that appear in the documents"},
+			{"force", "if true, allow dropping columns from live tables"},
+		}}}
+}

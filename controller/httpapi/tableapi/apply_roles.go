@@ -1,0 +1,72 @@
+package tableapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+)
+
+// roles plans role changes against the state that the rest of the plan produces. Roles are never
+// pruned, because they may have been created with SQL.
+func (p *applyPlan) roles(d *described) {
+	if len(d.roles) == 0 || len(p.errs) > 0 {
+		return
+	}
+	names := slices.Sorted(maps.Keys(d.roles))
+	for _, name := range names {
+		doc, dec := &authz.RoleDoc{}, json.NewDecoder(bytes.NewReader(d.roles[name].Document))
+		dec.DisallowUnknownFields()
+		if err := dec.Decode(doc); err != nil {
+			p.fail(d.roles[name], apierr.Invalid("%s", jsontext.Explain(err)))
+			return
+		}
+		p.roleDocs = append(p.roleDocs, doc)
+	}
+	before, err := p.h.Tables.Supposing(p.h.Cluster.State(), p.cmds)
+	var cmds []*pb.Command
+	if err == nil {
+		cmds, err = before.Commands(p.roleDocs...)
+	}
+	after := before
+	if err == nil {
+		after, err = p.h.Tables.Supposing(before.State, cmds)
+	}
+	if err != nil {
+		p.fail(d.roles[names[0]], err)
+		return
+	}
+	all := func(string) bool { return true }
+	old, next := before.Docs(all), after.Docs(all)
+	for _, name := range names {
+		thing := AppliedThing{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
+		if old[name] != nil {
+			thing.Action = applyChange
+			thing.Differences, _ = jsondoc.DiffJSON("", jsondoc.EncodeJSON(old[name]), jsondoc.EncodeJSON(next[name])) // both are JSON
+			if before.User(name).ScramVerifier != after.User(name).ScramVerifier {
+				thing.Note = "with a different password"
+			} else if len(thing.Differences) == 0 {
+				thing.Action = applyNone
+			}
+		}
+		p.add(thing, nil)
+	}
+	p.changesRoles = len(cmds) > 0
+}
+
+// commitRoles needs its own log entry, because grants refer to table IDs that the first entry
+// assigns.
+func (p *applyPlan) commitRoles(ctx context.Context) error {
+	cmds, err := p.h.Authz.RoleState(p.h.Cluster.State()).Commands(p.roleDocs...)
+	if err != nil {
+		return err
+	}
+	return p.h.Cluster.ProposeTogether(ctx, cmds)
+}

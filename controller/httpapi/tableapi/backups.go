@@ -1,0 +1,251 @@
+package tableapi
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *TableapiService) backupRoutes() []httpapi.Route {
+	const one = "/v1/backups/{backup}"
+	return []httpapi.Route{
+		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
+		{Method: "POST", Path: "/v1/tables/{table}/backup", Summary: "Back up a table", In: backupRequest{}, Out: backupInfo{}, Handle: h.Resolve.ForTable(h.postBackup)},
+		{Method: "DELETE", Path: one, Summary: "Delete a backup and the files that only it references", Out: httpapi.Change{}, Handle: h.deleteBackup},
+		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: restoreRequest{}, Out: copyInfo{}, Handle: h.restoreBackup},
+		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
+			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloning("clone", false))},
+		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Branch a table from its current rows; the branch continues to consume the stream",
+			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloning("branch", true))},
+	}
+}
+
+type backupRequest struct {
+	Name string `json:"name,omitempty"` // default: table name and timestamp
+	// SealedOnly excludes consuming stream segments.
+	SealedOnly bool `json:"sealedOnly,omitempty"`
+	// WaitSeconds limits the wait for segment uploads.
+	WaitSeconds uint32 `json:"waitSeconds,omitempty"`
+}
+
+type cloneRequest struct {
+	Name        string          `json:"name"`
+	TableConfig json.RawMessage `json:"tableConfig,omitempty"` // replaces the source's config
+	SealedOnly  bool            `json:"sealedOnly,omitempty"`
+	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
+}
+
+type restoreRequest struct {
+	Name        string          `json:"name,omitempty"` // default: the original table name
+	TableConfig json.RawMessage `json:"tableConfig,omitempty"`
+	Paused      bool            `json:"paused,omitempty"` // do not consume the stream
+	WaitSeconds uint32          `json:"waitSeconds,omitempty"`
+}
+
+type backupInfo struct {
+	Name     string `json:"name"`
+	Table    string `json:"table"`
+	Created  int64  `json:"createdMillis"`
+	User     string `json:"user"`
+	Segments int    `json:"segments"`
+	Rows     uint64 `json:"rows"`
+	Bytes    uint64 `json:"bytes"`
+	Manifest string `json:"manifest"`
+}
+
+type backupList struct {
+	Backups []backupInfo `json:"backups"`
+}
+
+// copyInfo describes a restored, cloned or branched table.
+type copyInfo struct {
+	Table    string   `json:"table"`
+	Segments int      `json:"segments"`
+	Rows     uint64   `json:"rows"`
+	Bytes    uint64   `json:"bytes"`
+	Paused   bool     `json:"paused"`
+	Served   bool     `json:"served"` // false if servers were still loading at the timeout
+	Warnings []string `json:"warnings"`
+}
+
+func backupInfoOf(b *pb.Backup) backupInfo {
+	return backupInfo{b.GetName(), b.GetTable(), b.GetTimeMicros() / 1000, b.GetUser(), len(b.GetFiles()), b.GetRows(), b.GetBytes(), b.GetUri()}
+}
+
+func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
+
+// readManifestRequest reads a body that may be empty, for an operation that needs the deep store.
+func (h *TableapiService) readManifestRequest(r *http.Request, into any) error {
+	if h.DeepStore == nil {
+		return apierr.ErrNoDeepStore()
+	}
+	raw, err := io.ReadAll(r.Body)
+	if err != nil {
+		return apierr.Invalid("could not read request body: %v", err)
+	}
+	in := json.NewDecoder(bytes.NewReader(raw))
+	in.DisallowUnknownFields()
+	if err := in.Decode(into); err != nil && !errors.Is(err, io.EOF) {
+		return apierr.Invalid("invalid request body: %s", jsontext.Explain(err))
+	}
+	return nil
+}
+
+func (h *TableapiService) listBackups(*http.Request) (any, error) {
+	out := backupList{Backups: []backupInfo{}}
+	for b := range h.Cluster.State().Backups() {
+		out.Backups = append(out.Backups, backupInfoOf(b))
+	}
+	return out, nil
+}
+
+func (h *TableapiService) postBackup(r *http.Request, tab *pb.Table) (any, error) {
+	var req backupRequest
+	if err := h.readManifestRequest(r, &req); err != nil {
+		return nil, err
+	}
+	name := cmp.Or(req.Name, notInBackupName.ReplaceAllString(tab.Name, "_")+"-"+h.Now().UTC().Format("20060102T150405Z"))
+	switch {
+	case notInBackupName.MatchString(name) || strings.HasPrefix(name, ".") || len(name) > maxBackupName:
+		return nil, apierr.Invalid("invalid backup name %q: use up to %d letters, digits, underscores, hyphens and periods, not starting with a period", name, maxBackupName)
+	case h.Cluster.State().Backup(name) != nil:
+		return nil, apierr.Conflict("backup %q already exists", name)
+	}
+	m, err := h.Backups.Manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
+	if err != nil {
+		return nil, err
+	}
+	b, err := h.Backups.BackUp(r.Context(), name, m)
+	return backupInfoOf(b), err
+}
+
+func (h *TableapiService) backupOf(r *http.Request) (*pb.Backup, error) {
+	st, name := h.Cluster.State(), r.PathValue("backup")
+	if b := st.Backup(name); b != nil {
+		return b, nil
+	}
+	var names []string
+	for b := range st.Backups() {
+		names = append(names, b.Name)
+	}
+	return nil, apierr.NotFound("backup %q does not exist%s", name, apierr.DidYouMean(name, names))
+}
+
+func (h *TableapiService) deleteBackup(r *http.Request) (any, error) {
+	b, err := h.backupOf(r)
+	if err != nil {
+		return nil, err
+	}
+	if h.DeepStore == nil {
+		return nil, apierr.ErrNoDeepStore()
+	}
+	var warnings []string
+	m, err := h.Backups.ReadManifest(r.Context(), b)
+	if errors.Is(err, backups.ErrManifestLost) || errors.Is(err, objstore.ErrRefused) { // its key may be permanently lost
+		warnings = append(warnings, fmt.Sprintf("%v; its files remain until an OrphanDeletionTask removes them", err))
+	} else if err != nil {
+		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
+	}
+	files, _, _ := backups.FilesOf(m)
+	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteBackup{DeleteBackup: &pb.DeleteBackup{Name: b.Name, Uri: b.Uri, Files: files}}}
+	if err := h.Cluster.ProposeLarge(r.Context(), cmd); err != nil {
+		return nil, err
+	}
+	h.Log.Info("backup deleted", "backup", b.Name, "by", httpapi.Requester(r))
+	return httpapi.Changed("Backup "+b.Name+" deleted", warnings), nil
+}
+
+func (h *TableapiService) restoreBackup(r *http.Request) (any, error) {
+	b, err := h.backupOf(r)
+	if err != nil {
+		return nil, err
+	}
+	var req restoreRequest
+	if err := h.readManifestRequest(r, &req); err != nil {
+		return nil, err
+	}
+	then, _ := schema.SplitTableName(b.Table)
+	req.Name = cmp.Or(req.Name, then)
+	if err := h.checkFreeName(req.Name); err != nil {
+		return nil, err
+	}
+	m, err := h.Backups.ReadManifest(r.Context(), b)
+	if err != nil {
+		return nil, api.Errorf(http.StatusBadGateway, "backup %s: %v", b.Name, err)
+	}
+	return h.copyTable(r, m, req, "restored from backup "+b.Name)
+}
+
+// cloning returns the operation that makes a clone or a branch.
+func (h *TableapiService) cloning(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
+	return func(r *http.Request, tab *pb.Table) (any, error) {
+		var req cloneRequest
+		if err := h.readManifestRequest(r, &req); err != nil {
+			return nil, err
+		}
+		if err := h.checkFreeName(req.Name); err != nil {
+			return nil, err
+		}
+		m, err := h.Backups.Manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
+		if err != nil {
+			return nil, err
+		}
+		return h.copyTable(r, m, restoreRequest{req.Name, req.TableConfig, !consume, req.WaitSeconds}, "a "+kind+" of "+tab.Name)
+	}
+}
+
+// checkFreeName validates the target name before the source is sealed.
+func (h *TableapiService) checkFreeName(name string) error {
+	if err := schema.CheckTableName(name); err != nil {
+		return apierr.Invalid("invalid name for the new table: %v", err)
+	}
+	if taken := h.Cluster.State().TablesNamed(name); len(taken) > 0 {
+		return apierr.Conflict("table %q already exists: drop or rename it, or choose another name", taken[0].Name)
+	}
+	return nil
+}
+
+// copyTable creates a table from a manifest and waits until it is served.
+func (h *TableapiService) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
+	list, err := h.Backups.DefinitionsOf(r.Context(), m, req.Name, req.TableConfig)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.Backups.Adopt(r.Context(), list, m, words, !req.Paused); err != nil {
+		return nil, err
+	}
+	files, rows, size := backups.FilesOf(m)
+	out := copyInfo{Table: list[0].Table(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
+	if len(list) > 1 {
+		out.Table = req.Name
+	}
+	for _, d := range list {
+		if d.Config.Retention > 0 {
+			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.Table()))
+		}
+	}
+	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return backups.Served(st, req.Name) })
+	return out, nil
+}
+
+const maxBackupName = 200
+
+var notInBackupName = regexp.MustCompile(`[^\w.-]`)

@@ -1,0 +1,65 @@
+package tableapi
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/backups"
+	"github.com/alluviumdb/alluvium/controller/encryption"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// TableapiService implements this package's routes.
+// Set its exported fields before use; options are documented in controller.Config.
+type TableapiService struct {
+	Cluster    *proposer.ClusterService
+	Authz      *authz.AuthzService
+	Jobs       *jobs.JobsService
+	Placement  *placement.PlacementService
+	Reporter   *status.ReporterService
+	Boundaries *timeboundary.BoundariesService
+	Tables     *tables.TablesService
+	Encryption *encryption.EncryptionService
+	Backups    *backups.BackupsService
+	Resolve    *httpapi.ResolveService
+
+	Log           *slog.Logger
+	UploadDir     string
+	DeepStore     objstore.Store // may be nil
+	Keys          *keyring.Ring  // may be nil
+	KeyCheck      time.Duration
+	TempFS        vfs.FS
+	Now           func() time.Time
+	PreviewRecord func(t *schema.Table, record []byte) (rows []map[string]string, rejection string, err error)
+	RenameColumns schema.ExpressionRenamer
+	Suggest       func(ctx context.Context, table, path string, stream map[string]string) (*Suggestion, error)
+}
+
+// Routes returns the routes of this package.
+func (h *TableapiService) Routes() []httpapi.Route {
+	return slices.Concat(
+		h.schemaRoutes(),
+		h.tableRoutes(),
+		h.backupRoutes(),
+		h.suggestRoutes(),
+		h.versionRoutes(),
+		h.applyRoutes(),
+		h.boundaryRoutes(),
+		h.disableRoutes(),
+		h.keyRoutes(),
+		h.logicalRoutes(),
+	)
+}

@@ -1,0 +1,197 @@
+package tableapi
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/dashboard"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/internal/access"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Suggestion is a table definition inferred from sample rows.
+type Suggestion struct {
+	// Schema and Config are Pinot's documents. The latter is that of an OFFLINE table, or of a
+	// REALTIME one for a stream.
+	Schema json.RawMessage `json:"schema"`
+	Config json.RawMessage `json:"config"`
+	// Notes explains the inferred choices.
+	Notes []string `json:"notes"`
+	// Sample has the beginnings of the first records of a stream.
+	Sample []string `json:"sample,omitempty"`
+}
+
+// streamToSuggest asks for a proposal for the records of a stream.
+type streamToSuggest struct {
+	Table string `json:"table"`
+	// StreamConfigs has the same keys as in a table config.
+	StreamConfigs map[string]string `json:"streamConfigs"`
+}
+
+func (h *TableapiService) suggestRoutes() []httpapi.Route {
+	return []httpapi.Route{
+		{Method: "POST", Path: "/v1/tables/{table}/preview", Summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
+			Asks: true, Needs: access.Monitor, In: recordToPreview{}, Out: recordPreview{}, Handle: h.previewRecord},
+		{Method: "POST", Path: "/v1/suggest", Summary: "Suggest a schema, time column and indexes from a file or the first part of one", File: true, Out: Suggestion{}, Handle: h.suggest,
+			Params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
+				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},
+		{Method: "POST", Path: "/v1/suggest/stream", Summary: "Suggest a table definition from the first records of a stream", In: streamToSuggest{}, Out: Suggestion{}, Handle: h.suggestStream},
+	}
+}
+
+const (
+	// maxSampleBytes limits an uploaded sample.
+	maxSampleBytes = 64 << 20
+	// sampledRecords is the sample size for a stream.
+	sampledRecords = 5000
+	// The response includes shownRecords records, truncated to shownBytes each.
+	shownRecords, shownBytes = 5, 2000
+)
+
+func (h *TableapiService) suggest(r *http.Request) (any, error) {
+	q := r.URL.Query()
+	uri, table := q.Get("uri"), q.Get("table")
+	switch {
+	case table == "":
+		return nil, apierr.Invalid("parameter table is required")
+	case uri == "":
+		return h.suggestFor(r.Context(), table, q.Get("file"), r.Body, nil)
+	case !strings.HasPrefix(uri, "s3://"):
+		return nil, apierr.Invalid("parameter uri must be an s3:// URI, not %q: local files cannot be read through the API", uri)
+	}
+	return h.suggestFrom(r.Context(), table, uri, nil)
+}
+
+func (h *TableapiService) suggestStream(r *http.Request) (any, error) {
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var of streamToSuggest
+	if err := dashboard.Decode(body, &of); err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	config := api.StreamTable(of.Table, of.StreamConfigs)
+	if _, _, _, _, err := schema.ParsePinotTable(config); err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	res, err := h.Tables.AskStream(r.Context(), config, sampledRecords)
+	switch {
+	case err != nil:
+		return nil, err
+	case res.Error != "":
+		return nil, apierr.Invalid("%s", res.Error)
+	case len(res.Sample) == 0:
+		return nil, apierr.Invalid("%s", strings.Join(append(res.Warnings, "the stream returned no records: produce some records, or send a sample file to POST /v1/suggest"), "; "))
+	}
+	lines, notes, err := JoinStreamSample(res.Sample)
+	if err != nil {
+		return nil, apierr.Invalid("%v", err)
+	}
+	out, err := h.suggestFor(r.Context(), of.Table, "records.json", bytes.NewReader(lines), of.StreamConfigs)
+	out.Notes = append(out.Notes, notes...)
+	for _, record := range res.Sample[:min(len(res.Sample), shownRecords)] {
+		out.Sample = append(out.Sample, string(record[:min(len(record), shownBytes)]))
+	}
+	return out, err
+}
+
+// JoinStreamSample returns the records that are JSON objects or arrays as the contents of one JSON
+// file, from which a schema can be inferred. It skips other records, which ingestion would reject,
+// and reports them in notes. It fails if no record remains.
+func JoinStreamSample(records [][]byte) (contents []byte, notes []string, err error) {
+	var kept [][]byte
+	for _, record := range records {
+		if text := bytes.TrimSpace(record); json.Valid(text) && (text[0] == '{' || text[0] == '[') {
+			kept = append(kept, text)
+		}
+	}
+	switch skipped := len(records) - len(kept); {
+	case len(kept) == 0:
+		return nil, nil, errors.New("no sampled record is a JSON object: a schema can be inferred only from JSON records")
+	case skipped > 0:
+		notes = []string{fmt.Sprintf("Skipped %d of the %d sampled records because they are not JSON objects.", skipped, len(records))}
+	}
+	return bytes.Join(kept, []byte("\n")), notes, nil
+}
+
+func (h *TableapiService) suggestFor(ctx context.Context, table, file string, sample io.Reader, stream map[string]string) (Suggestion, error) {
+	path, done, err := h.sample(file, sample)
+	if err != nil {
+		return Suggestion{}, err
+	}
+	defer done()
+	return h.suggestFrom(ctx, table, path, stream)
+}
+
+func (h *TableapiService) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
+	if h.Suggest == nil {
+		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot read files")
+	}
+	out, err := h.Suggest(ctx, table, path, stream)
+	if err != nil {
+		return Suggestion{}, apierr.Invalid("%s", strings.ReplaceAll(err.Error(), path, sampleName(path)))
+	}
+	return *out, nil
+}
+
+// sampleName is what errors call a file or an address.
+func sampleName(path string) string {
+	if strings.HasPrefix(path, "s3://") {
+		return path
+	}
+	return "the file"
+}
+
+// sample writes a temporary file, which done removes. It preserves the extension, which determines
+// the format.
+func (h *TableapiService) sample(name string, from io.Reader) (path string, done func(), err error) {
+	if err := os.MkdirAll(h.UploadDir, 0o700); err != nil {
+		return "", nil, err
+	}
+	dir, err := os.MkdirTemp(h.UploadDir, "sample-*")
+	if err != nil {
+		return "", nil, err
+	}
+	defer func() {
+		if err != nil {
+			os.RemoveAll(dir)
+		}
+	}()
+	path = filepath.Join(dir, "sample"+endOfName(name))
+	f, err := h.TempFS.Create(path)
+	if err != nil {
+		return "", nil, err
+	}
+	n, err := io.Copy(f, io.LimitReader(from, maxSampleBytes+1))
+	if closeErr := f.Close(); err == nil {
+		err = closeErr
+	}
+	switch {
+	case err != nil:
+		return "", nil, apierr.Invalid("could not read file: %v", err)
+	case n == 0:
+		return "", nil, apierr.Invalid("the file is empty")
+	case n > maxSampleBytes:
+		return "", nil, api.Errorf(http.StatusRequestEntityTooLarge, "send at most the first %d MB of the file", maxSampleBytes>>20)
+	}
+	return path, func() { os.RemoveAll(dir) }, nil
+}
+
+// endOfName returns the last two extensions of a file's name, as in .csv.gz.
+func endOfName(name string) string {
+	name = filepath.Base(name)
+	last := filepath.Ext(name)
+	return filepath.Ext(strings.TrimSuffix(name, last)) + last
+}

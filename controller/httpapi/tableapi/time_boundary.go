@@ -1,0 +1,89 @@
+package tableapi
+
+import (
+	"fmt"
+	"net/http"
+	"strconv"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *TableapiService) boundaryRoutes() []httpapi.Route {
+	const path = "/tables/{table}/timeBoundary"
+	return []httpapi.Route{
+		{Method: "GET", Path: path, Summary: "Get the time boundary of a hybrid table", Out: boundaryInfo{}, Handle: h.getBoundary},
+		{Method: "POST", Path: path, Summary: "Set the time boundary of a hybrid table to the newest row of its OFFLINE table", Out: httpapi.Change{}, Handle: h.postBoundary,
+			Params: [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}}},
+		{Method: "DELETE", Path: path, Summary: "Reset the time boundary of a hybrid table so that it advances with loaded files", Out: httpapi.Change{}, Handle: h.deleteBoundary},
+	}
+}
+
+type boundaryInfo struct {
+	Column string `json:"timeColumn"`
+	Value  string `json:"timeValue"` // inclusive end of the OFFLINE range; "" if unset
+	Fixed  bool   `json:"fixed"`     // pinned by an operator
+	Moved  int64  `json:"movedMillis"`
+}
+
+func (h *TableapiService) getBoundary(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	if tab.Type == string(schema.Realtime) && h.Cluster.State().OtherHalf(tab) != nil {
+		tab = h.Cluster.State().OtherHalf(tab)
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	out := boundaryInfo{Column: def.Config.TimeColumn}
+	if b := tab.Boundary; b != nil {
+		out.Value, out.Fixed, out.Moved = api.BoundaryText(def, b), b.Fixed, b.MovedMicros/1000
+	}
+	return out, nil
+}
+
+func (h *TableapiService) postBoundary(r *http.Request) (any, error) {
+	tab, def, err := h.Resolve.Hybrid(r)
+	if err != nil {
+		return nil, err
+	}
+	var at *int64
+	if text := r.URL.Query().Get("time"); text != "" {
+		n, err := boundaryTime(&def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)], text)
+		if err != nil {
+			return nil, apierr.Invalid("parameter time: %v", err)
+		}
+		at = &n
+	}
+	b, err := h.Boundaries.FixBoundary(r.Context(), tab, at)
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed(fmt.Sprintf("Time boundary successfully updated to: %s", api.BoundaryText(def, b)), nil), nil
+}
+
+// boundaryTime parses a boundary. Columns with a date format such as 20260131 accept only that
+// format.
+func boundaryTime(f *schema.Field, text string) (int64, error) {
+	if !f.Type.IsTime() && f.Format.Kind == schema.FormatSimpleDate {
+		return strconv.ParseInt(text, 10, 64)
+	}
+	return loads.TimeOf(f, text)
+}
+
+func (h *TableapiService) deleteBoundary(r *http.Request) (any, error) {
+	tab, _, err := h.Resolve.Hybrid(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := h.Boundaries.FreeBoundary(r.Context(), tab); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Time boundary successfully deleted: it now advances with loaded files", nil), nil
+}

@@ -1,0 +1,247 @@
+package tableapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/tables"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *TableapiService) versionRoutes() []httpapi.Route {
+	const table = "/v1/tables/{table}"
+	dryRun := [2]string{"dryRun", "if true, show the differences without applying them"}
+	return []httpapi.Route{
+		{Method: "GET", Path: table + "/versions", Summary: "List the versions of a table definition, with author and time", Out: versionList{}, Handle: h.tableVersions},
+		{Method: "GET", Path: table + "/versions/{version}", Summary: "Get a version of a table definition", Out: versionDoc{}, Handle: h.tableVersion},
+		{Method: "GET", Path: table + "/diff", Summary: "Compare two versions of a table definition", Out: versionDiff{}, Handle: h.diffVersions,
+			Params: [][2]string{{"from", "version number; default: the previous version"}, {"to", "version number; default: the current version"}}},
+		{Method: "POST", Path: table + "/rollback", Summary: "Roll a table back to an earlier definition", Out: versionDiff{}, Handle: h.rollback,
+			Params: [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun}},
+		{Method: "POST", Path: table + "/columns/{column}/rename", Summary: "Rename a column of a live table, including references in its config", Out: versionDiff{}, Handle: h.renameColumn,
+			Params: [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun}},
+	}
+}
+
+// versionInfo is a definition without its documents.
+type versionInfo struct {
+	Version       uint32 `json:"version"`
+	SchemaVersion uint32 `json:"schemaVersion"`
+	Time          int64  `json:"timeMillis"`
+	User          string `json:"user"` // "" for the cluster itself, or unknown
+	Change        string `json:"change"`
+}
+
+type versionList struct {
+	Table    string        `json:"table"`
+	Current  uint32        `json:"current"`
+	Versions []versionInfo `json:"versions"`
+}
+
+type versionDoc struct {
+	versionInfo
+	Schema json.RawMessage `json:"schema"`
+	Config json.RawMessage `json:"config"`
+}
+
+// versionDiff describes a planned or applied change of a table definition.
+type versionDiff struct {
+	Status      string               `json:"status"`
+	Table       string               `json:"table"`
+	From        uint32               `json:"from"`
+	To          uint32               `json:"to"` // 0 in a dry run
+	DryRun      bool                 `json:"dryRun"`
+	Differences []jsondoc.Difference `json:"differences"`
+	Warnings    []string             `json:"warnings"`
+}
+
+func infoOfVersion(v *pb.TableVersion) versionInfo {
+	return versionInfo{v.Version, v.SchemaVersion, v.TimeMicros / 1000, v.User, v.Change}
+}
+
+func (h *TableapiService) tableVersions(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	out := versionList{Table: tab.Name, Current: tab.Version, Versions: []versionInfo{}}
+	for v := range h.Cluster.State().TableVersions(tab.Id) {
+		out.Versions = append(out.Versions, infoOfVersion(v))
+	}
+	return out, nil
+}
+
+// definitionAt returns a version of a table definition, or version def if number is "".
+func (h *TableapiService) definitionAt(tab *pb.Table, number string, def uint32) (*pb.TableVersion, error) {
+	n := uint64(def)
+	if number != "" {
+		var err error
+		if n, err = strconv.ParseUint(number, 10, 32); err != nil {
+			return nil, apierr.Invalid("version must be a number, not %q", number)
+		}
+	}
+	if v := h.Cluster.State().TableVersion(tab.Id, uint32(n)); v != nil {
+		return v, nil
+	}
+	if uint32(n) == tab.Version {
+		return &pb.TableVersion{TableId: tab.Id, Version: tab.Version, SchemaVersion: tab.SchemaVersion, TimeMicros: tab.CreatedMicros,
+			SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, nil
+	}
+	return nil, apierr.NotFound("version %d of table %q does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
+}
+
+// shownConfig returns a version's config without secrets. Older releases stored them inline.
+func shownConfig(v *pb.TableVersion) ([]byte, error) {
+	shown, _, err := schema.HideSecrets(v.ConfigJson)
+	return shown, err
+}
+
+func (h *TableapiService) tableVersion(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	v, err := h.definitionAt(tab, r.PathValue("version"), 0)
+	if err != nil {
+		return nil, err
+	}
+	config, err := shownConfig(v)
+	if err != nil {
+		return nil, err
+	}
+	return versionDoc{infoOfVersion(v), v.SchemaJson, config}, nil
+}
+
+func (h *TableapiService) diffVersions(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	q := r.URL.Query()
+	to, err := h.definitionAt(tab, q.Get("to"), tab.Version)
+	if err != nil {
+		return nil, err
+	}
+	from, err := h.definitionAt(tab, q.Get("from"), max(to.Version, 2)-1)
+	if err != nil {
+		return nil, err
+	}
+	config, err := shownConfig(to)
+	if err != nil {
+		return nil, err
+	}
+	out := versionDiff{Status: "compared", Table: tab.Name, From: from.Version, To: to.Version, Warnings: []string{}}
+	out.Differences, err = diffDefinition(from, to.SchemaJson, config)
+	return out, err
+}
+
+// diffDefinition compares a definition with the documents of another one.
+func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]jsondoc.Difference, error) {
+	shown, err := shownConfig(from)
+	if err != nil {
+		return nil, err
+	}
+	a, err := jsondoc.DiffJSON("schema", from.SchemaJson, schemaJSON)
+	if err != nil {
+		return nil, err
+	}
+	b, err := jsondoc.DiffJSON("config", shown, configJSON)
+	return append(append([]jsondoc.Difference{}, a...), b...), err
+}
+
+// change returns the differences that a new definition makes, and applies it unless the request is
+// a dry run.
+func (h *TableapiService) change(r *http.Request, tab *pb.Table, d *tables.Definition, l tables.LiveChange) (any, error) {
+	dryRun, err := httpapi.BoolParam(r, "dryRun", false)
+	if err != nil {
+		return nil, err
+	}
+	out := versionDiff{Table: tab.Name, From: tab.Version, DryRun: dryRun, Warnings: append([]string{}, d.Warnings...)}
+	now := &pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}
+	if out.Differences, err = diffDefinition(now, d.SchemaJSON, d.ConfigJSON); err != nil {
+		return nil, err
+	}
+	if l.Other != nil {
+		if other := h.Cluster.State().OtherHalf(tab); other != nil {
+			more, err := jsondoc.DiffJSON(strings.ToLower(other.Type)+".config", api.WithoutSecrets(other).ConfigJson, l.Other.ConfigJSON)
+			if err != nil {
+				return nil, err
+			}
+			out.Differences = append(out.Differences, more...)
+		}
+	}
+	if dryRun {
+		out.Status = "nothing was changed"
+		_, err := h.Tables.Redefine(r.Context(), tab, d, l)
+		return out, err
+	}
+	if err := h.checkNewStream(r, tab, d); err != nil {
+		return nil, err
+	}
+	tab, err = h.Tables.ChangeTable(r.Context(), tab, d, l)
+	if err != nil {
+		return nil, err
+	}
+	out.To, out.Status = tab.Version, "TableConfigs updated for "+tab.Name
+	return out, nil
+}
+
+// rollback reapplies an older definition as a new version. It restores dropped columns with their
+// data, and drops columns added since.
+func (h *TableapiService) rollback(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	v, err := h.definitionAt(tab, r.URL.Query().Get("version"), max(tab.Version, 2)-1)
+	if err != nil {
+		return nil, err
+	}
+	d, err := h.Tables.ReadTable(v.ConfigJson, v.SchemaJson)
+	if err != nil {
+		return nil, err
+	}
+	return h.change(r, tab, d, tables.LiveChange{Drop: true, LikeSchema: v.SchemaVersion, Words: fmt.Sprintf("rollback to version %d", v.Version)})
+}
+
+func (h *TableapiService) renameColumn(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	old, now := r.PathValue("column"), r.URL.Query().Get("to")
+	if now == "" || now == old {
+		return nil, apierr.Invalid(`parameter "to" must be a new name for column %q`, old)
+	}
+	s, _, err := schema.ParsePinotSchema(tab.SchemaJson)
+	switch {
+	case err != nil:
+		return nil, err
+	case s.Index(old) < 0:
+		return nil, apierr.NotFound("schema %q has no column %q%s", s.Name, old, apierr.DidYouMean(old, lookup.ColumnNames(s)))
+	case s.Index(now) >= 0:
+		return nil, apierr.Conflict("schema %q already has a column %q", s.Name, now)
+	}
+	schemaJSON, err := schema.RenameField(tab.SchemaJson, old, now, h.RenameColumns)
+	if err != nil {
+		return nil, err
+	}
+	configJSON, err := schema.RenameInConfig(tab.ConfigJson, old, now, h.RenameColumns)
+	if err != nil {
+		return nil, err
+	}
+	d, err := h.Tables.ReadTable(configJSON, schemaJSON)
+	if err != nil {
+		return nil, err
+	}
+	return h.change(r, tab, d, tables.LiveChange{Renamed: map[string]string{now: old}, Words: fmt.Sprintf("column %s renamed to %s", old, now)})
+}

@@ -1,0 +1,156 @@
+package taskapi
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *TaskapiService) stopTasks(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	if err != nil {
+		return nil, err
+	}
+	kind := r.PathValue("taskType")
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.StoppedTasks(kind), Value: "off"}}}); err != nil {
+		return nil, err
+	}
+	if err := h.Jobs.SteerTasks(r.Context(), jobs, pb.JobStatus_JOB_PAUSED, "the task type was stopped"); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully stopped tasks for task type: "+kind, nil), nil
+}
+
+func (h *TaskapiService) resumeTasks(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	if err != nil {
+		return nil, err
+	}
+	kind := r.PathValue("taskType")
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.StoppedTasks(kind), Deleted: true}}}); err != nil {
+		return nil, err
+	}
+	if err := h.Jobs.SteerTasks(r.Context(), jobs, pb.JobStatus_JOB_RUNNING, ""); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully resumed tasks for task type: "+kind, nil), nil
+}
+
+// forgetTasks removes finished tasks from the history.
+func (h *TaskapiService) forgetTasks(ctx context.Context, jobs []*pb.Job) error {
+	f := &pb.ForgetJobs{}
+	for _, job := range jobs {
+		if now := h.Cluster.State().JobNumbered(job.Number); now != nil && !state.JobOpen(now) {
+			f.Jobs = append(f.Jobs, job.Number)
+		}
+	}
+	_, err := h.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_ForgetJobs{ForgetJobs: f}})
+	return err
+}
+
+func (h *TaskapiService) cleanUpTasks(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	if err == nil {
+		err = h.forgetTasks(r.Context(), jobs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully cleaned up tasks for task type: "+r.PathValue("taskType"), nil), nil
+}
+
+// dropTasks cancels tasks and removes them from the history.
+func (h *TaskapiService) dropTasks(ctx context.Context, jobs []*pb.Job) error {
+	if err := h.Jobs.SteerTasks(ctx, jobs, pb.JobStatus_JOB_CANCELLED, "deleted"); err != nil {
+		return err
+	}
+	return h.forgetTasks(ctx, jobs)
+}
+
+func (h *TaskapiService) deleteTasks(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	if err == nil {
+		err = h.dropTasks(r.Context(), jobs)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully deleted tasks for task type: "+r.PathValue("taskType"), nil), nil
+}
+
+func (h *TaskapiService) deleteTask(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
+	if err == nil {
+		err = h.dropTasks(r.Context(), []*pb.Job{job})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully deleted task: "+r.PathValue("taskName"), nil), nil
+}
+
+// releaseTaskLock cancels the tasks that lock a table, because a lock cannot be released without
+// its job.
+func (h *TaskapiService) releaseTaskLock(r *http.Request) (any, error) {
+	kind := r.URL.Query().Get("taskType")
+	if tasks.ByName(kind) == nil {
+		return nil, apierr.NotFound("unknown task type %q", kind)
+	}
+	r.SetPathValue("table", r.URL.Query().Get("tableNameWithType"))
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	var held []*pb.Job
+	for job := range h.Cluster.State().Jobs() {
+		if state.JobOpen(job) && job.Kind == kind && job.TableId == tab.Id {
+			held = append(held, job)
+		}
+	}
+	if len(held) == 0 {
+		return nil, apierr.NotFound("no task of type %s holds a lock on table %q", kind, lookup.TypedName(tab))
+	}
+	if err := h.Jobs.SteerTasks(r.Context(), held, pb.JobStatus_JOB_CANCELLED, "its lock was forcibly released"); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed("Successfully released the lock on table "+lookup.TypedName(tab)+" for task type: "+kind, nil), nil
+}
+
+// putMoveMark sets the RealtimeToOfflineSegmentsTask watermark after a migration from another
+// cluster.
+func (h *TaskapiService) putMoveMark(r *http.Request) (any, error) {
+	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
+		return nil, apierr.Invalid("a watermark can be set only for %s, not for %s", schema.TaskRealtimeToOffline, kind)
+	}
+	offline, _, err := h.Resolve.Hybrid(r)
+	if err != nil {
+		return nil, err
+	}
+	body, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var mark tasks.MoveMark
+	if json.Unmarshal(body, &mark) != nil || mark.Watermark <= 0 || mark.Watermark > h.Now().UnixMilli() {
+		return nil, apierr.Invalid("watermarkMs must be a time in the past, in milliseconds since 1970")
+	}
+	tab := h.Cluster.State().OtherHalf(offline)
+	if until, moved := tasks.MovedUntil(tab); moved && until != mark.Watermark*1000 {
+		return nil, apierr.Conflict("cannot change the watermark: rows of %s up to time %d have already been moved to the OFFLINE table, so a change would duplicate or lose rows", lookup.TypedName(tab), until/1000)
+	}
+	set := &pb.TaskMark{TableId: tab.GetId(), Type: schema.TaskRealtimeToOffline, Value: fmt.Sprintf(`{"watermarkMs":%d}`, mark.Watermark)}
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), h.Boundaries.KeepBoundaryNow(r.Context(), offline.Id)
+}

@@ -1,0 +1,791 @@
+package taskapi
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// A job is a task to Pinot's clients, Task_<type>_<number>, and a unit a subtask,
+// Task_<type>_<number>_<unit>.
+
+func (h *TaskapiService) pinotTaskRoutes() []httpapi.Route {
+	const kind, byTable, task, sub = "/tasks/{taskType}", "/tasks/{taskType}/{table}", "/tasks/task/{taskName}", "/tasks/subtask/{taskName}"
+	verbosity := [][2]string{{"verbosity", "if above 0, include all subtasks, not only running and failed ones"}}
+	names := [][2]string{{"subtaskNames", "comma-separated subtask names"}}
+	return []httpapi.Route{
+		{Method: "GET", Path: "/tasks/tasktypes", Summary: "List background task types", Out: []string{}, Handle: func(*http.Request) (any, error) { return h.taskTypes(), nil }},
+		{Method: "GET", Path: "/tasks/summary", Summary: "Count running and waiting subtasks by tenant and type", Params: [][2]string{{"tenant", "filter by tenant"}}, Out: taskSummary{}, Handle: h.taskSummary},
+		{Method: "GET", Path: kind + "/state", Summary: "Get the queue state of a task type: IN_PROGRESS or STOPPED", Out: "", Handle: h.taskTypeState},
+		{Method: "GET", Path: kind + "/tasks", Summary: "List the tasks of a type", Out: []string{}, Handle: h.tasksOfType},
+		{Method: "GET", Path: kind + "/tasks/count", Summary: "Count the tasks of a type", Out: 0, Handle: h.countTasks},
+		{Method: "GET", Path: kind + "/taskstates", Summary: "Get the state of each task of a type", Out: map[string]string{}, Handle: h.taskStates},
+		{Method: "GET", Path: kind + "/taskcounts", Summary: "Count the subtasks of each task of a type, by state", Out: map[string]taskCount{}, Handle: h.taskCounts},
+		{Method: "GET", Path: kind + "/debug", Summary: "List the tasks of a type with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
+		{Method: "GET", Path: byTable + "/state", Summary: "Get the state of each task of a type for a table", Out: map[string]string{}, Handle: h.taskStates},
+		{Method: "GET", Path: byTable + "/debug", Summary: "List the tasks of a type for a table, with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
+		{Method: "GET", Path: byTable + "/metadata", Summary: "Get the watermark of a task type for a table", Out: taskNode{}, Handle: h.taskMetadata},
+		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table",
+			In: tasks.MoveMark{}, Out: httpapi.Change{}, Handle: h.putMoveMark},
+		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset the watermark of a task type for a table", Out: httpapi.Change{}, Handle: h.deleteTaskMetadata},
+		{Method: "GET", Path: "/tasks/generator/{table}/{taskType}/debug", Summary: "Get the results of recent task generation runs", Out: []taskGenerator{}, Handle: h.taskGeneration},
+		{Method: "GET", Path: task + "/debug", Summary: "Get a task with its subtasks", Params: verbosity, Out: taskDebug{}, Handle: h.taskDebug},
+		{Method: "GET", Path: task + "/state", Summary: "Get the state of a task", Out: "", Handle: h.taskState},
+		{Method: "GET", Path: task + "/config", Summary: "Get the configs of a task's subtasks", Out: []pinotTaskConfig{}, Handle: h.taskConfigs},
+		{Method: "GET", Path: task + "/runtime/config", Summary: "Get the settings that a task was created with", Out: map[string]string{}, Handle: h.taskRuntime},
+		{Method: "GET", Path: sub + "/state", Summary: "Get the state of each subtask", Out: map[string]string{}, Handle: h.subtaskStates},
+		{Method: "GET", Path: sub + "/config", Summary: "Get the configs of selected subtasks", Params: names, Out: map[string]pinotTaskConfig{}, Handle: h.subtaskConfigs},
+		{Method: "GET", Path: sub + "/progress", Summary: "Get the last reported progress of selected subtasks", Params: names, Out: map[string]string{}, Handle: h.subtaskProgress},
+		{Method: "GET", Path: "/tasks/subtask/workers/progress", Summary: "Get the last reported subtask progress of each worker",
+			Params: [][2]string{{"minionWorkerIds", "comma-separated list to filter by"}, {"subTaskState", "only IN_PROGRESS is supported"}}, Out: map[string]map[string]string{}, Handle: h.workerProgress},
+		{Method: "GET", Path: "/tasks/scheduler/information", Summary: "List task schedules", Out: schedulerInfo{}, Handle: h.schedulerInfo},
+		{Method: "GET", Path: "/tasks/scheduler/jobKeys", Summary: "List the tables and task types that have a schedule", Out: []jobKey{}, Handle: h.schedulerKeys},
+		{Method: "GET", Path: "/tasks/scheduler/jobDetails", Summary: "Get the schedule of a task type for a table", Params: [][2]string{{"tableName", "table name with the _OFFLINE or _REALTIME suffix"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: scheduledJob{}, Handle: h.schedulerDetails},
+		{Method: "POST", Path: "/tasks/schedule", Summary: "Generate and start tasks now", Params: [][2]string{{"taskType", "filter by task type"}, {"tableName", "filter by table"}}, Out: map[string]string{}, Handle: h.scheduleTasks},
+		{Method: "POST", Path: "/tasks/execute", Summary: "Start a task with custom settings", In: adhocTask{}, Out: map[string]string{}, Handle: h.executeTask},
+		{Method: "PUT", Path: kind + "/cleanup", Summary: "Delete the finished tasks of a type", Out: httpapi.Change{}, Handle: h.cleanUpTasks},
+		{Method: "PUT", Path: kind + "/stop", Summary: "Pause all tasks of a type and stop scheduling new ones", Out: httpapi.Change{}, Handle: h.stopTasks},
+		{Method: "PUT", Path: kind + "/resume", Summary: "Resume the tasks of a type", Out: httpapi.Change{}, Handle: h.resumeTasks},
+		{Method: "DELETE", Path: kind, Summary: "Cancel and delete all tasks of a type", Out: httpapi.Change{}, Handle: h.deleteTasks},
+		{Method: "DELETE", Path: task, Summary: "Cancel and delete a task", Out: httpapi.Change{}, Handle: h.deleteTask},
+		{Method: "DELETE", Path: "/tasks/lock/forceRelease", Summary: "Release a task type's lock on a table by canceling the task that holds it",
+			Params: [][2]string{{"tableNameWithType", "table name"}, {"taskType", "task type, such as MergeRollupTask"}}, Out: httpapi.Change{}, Handle: h.releaseTaskLock},
+		{Method: "GET", Path: "/minions/status", Summary: "List minions and their load", Params: [][2]string{{"status", "ONLINE, OFFLINE or DRAINED"}, {"limit", "maximum number of results"}}, Out: minionsStatus{}, Handle: h.minionsStatus},
+	}
+}
+
+func PinotTaskName(job *pb.Job) string { return fmt.Sprintf("Task_%s_%d", job.Kind, job.Number) }
+
+func subtaskName(job *pb.Job, unit int) string { return fmt.Sprintf("%s_%d", PinotTaskName(job), unit) }
+
+// pinotStates are Helix's names of the statuses of jobs.
+var pinotStates = map[pb.JobStatus]string{
+	pb.JobStatus_JOB_RUNNING: "IN_PROGRESS", pb.JobStatus_JOB_PAUSED: "STOPPED", pb.JobStatus_JOB_DONE: "COMPLETED",
+	pb.JobStatus_JOB_FAILED: "FAILED", pb.JobStatus_JOB_CANCELLED: "ABORTED",
+}
+
+// subtaskState is Helix's name of the status of a unit.
+func subtaskState(job *pb.Job, u *tasks.UnitState) string {
+	switch {
+	case u.Status == tasks.Done || u.Status == tasks.Overtook:
+		return "COMPLETED"
+	case u.Status == tasks.Failed:
+		return "TASK_ERROR"
+	case job.Status == pb.JobStatus_JOB_CANCELLED:
+		return "TASK_ABORTED"
+	case job.Status == pb.JobStatus_JOB_PAUSED:
+		return "STOPPED"
+	case u.Status == tasks.Waiting:
+		return "INIT"
+	}
+	return "RUNNING"
+}
+
+// taskType checks the type that a request names.
+func taskType(r *http.Request) (string, error) {
+	kind := r.PathValue("taskType")
+	if tasks.ByName(kind) == nil {
+		return "", apierr.NotFound("unknown task type %q; valid types: %s", kind, strings.Join(tasks.Names(), ", "))
+	}
+	return kind, nil
+}
+
+// tasksFor returns the jobs of the type, and perhaps the table, that a request names.
+func (h *TaskapiService) tasksFor(r *http.Request) ([]*pb.Job, error) {
+	kind, err := taskType(r)
+	if err != nil {
+		return nil, err
+	}
+	var table uint32
+	if r.PathValue("table") != "" {
+		tab, err := h.Resolve.Table(r)
+		if err != nil {
+			return nil, err
+		}
+		table = tab.Id
+	}
+	out := []*pb.Job{}
+	for job := range h.Cluster.State().Jobs() {
+		if job.Kind == kind && (table == 0 || job.TableId == table) {
+			out = append(out, job)
+		}
+	}
+	return out, nil
+}
+
+// taskNamed returns the job that a request names.
+func (h *TaskapiService) taskNamed(r *http.Request) (*pb.Job, error) {
+	name := r.PathValue("taskName")
+	number, err := strconv.ParseUint(name[strings.LastIndexByte(name, '_')+1:], 10, 64)
+	if job := h.Cluster.State().JobNumbered(number); err == nil && job != nil && PinotTaskName(job) == name {
+		return job, nil
+	}
+	return nil, apierr.NotFound("task %q does not exist", name)
+}
+
+func (h *TaskapiService) taskTypeState(r *http.Request) (any, error) {
+	kind, err := taskType(r)
+	if err != nil {
+		return nil, err
+	}
+	if tasks.Stopped(h.Cluster.State(), kind) {
+		return "STOPPED", nil
+	}
+	return "IN_PROGRESS", nil
+}
+
+func (h *TaskapiService) tasksOfType(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	names := []string{}
+	for _, job := range jobs {
+		names = append(names, PinotTaskName(job))
+	}
+	return names, err
+}
+
+func (h *TaskapiService) countTasks(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	return len(jobs), err
+}
+
+func (h *TaskapiService) taskStates(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	out := map[string]string{}
+	for _, job := range jobs {
+		out[PinotTaskName(job)] = pinotStates[job.Status]
+	}
+	return out, err
+}
+
+// taskCount counts subtasks by state.
+type taskCount struct {
+	Total     int `json:"total"`
+	Completed int `json:"completed"`
+	Running   int `json:"running"`
+	Waiting   int `json:"waiting"`
+	Error     int `json:"error"`
+	Unknown   int `json:"unknown"`
+	Dropped   int `json:"dropped"`
+	TimedOut  int `json:"timedOut"`
+	Aborted   int `json:"aborted"`
+}
+
+func (n *taskCount) add(state string) {
+	n.Total++
+	switch state {
+	case "COMPLETED":
+		n.Completed++
+	case "RUNNING":
+		n.Running++
+	case "INIT", "STOPPED":
+		n.Waiting++
+	case "TASK_ERROR":
+		n.Error++
+	case "TASK_ABORTED":
+		n.Aborted++
+	default:
+		n.Unknown++
+	}
+}
+
+func countSubtasks(job *pb.Job, units []tasks.UnitState) (n taskCount) {
+	for i := range units {
+		n.add(subtaskState(job, &units[i]))
+	}
+	return n
+}
+
+func (h *TaskapiService) taskCounts(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	out := map[string]taskCount{}
+	for _, job := range jobs {
+		units, _, err := tasks.UnitsOf(h.Cluster.State(), job)
+		if err != nil {
+			return nil, err
+		}
+		out[PinotTaskName(job)] = countSubtasks(job, units)
+	}
+	return out, err
+}
+
+// taskDebug is a task with its subtasks. Times are as Pinot prints them.
+type taskDebug struct {
+	State     string         `json:"taskState"`
+	Counts    taskCount      `json:"subtaskCount"`
+	Started   string         `json:"startTime,omitempty"`
+	Executing string         `json:"executionStartTime,omitempty"` // of the first subtask
+	Finished  string         `json:"finishTime,omitempty"`
+	Triggered string         `json:"triggeredBy,omitempty"`
+	Subtasks  []subtaskDebug `json:"subtaskInfos,omitempty"`
+}
+
+type subtaskDebug struct {
+	ID       string          `json:"taskId"`
+	State    string          `json:"state"`
+	Started  string          `json:"startTime,omitempty"`
+	Finished string          `json:"finishTime,omitempty"`
+	Worker   string          `json:"participant,omitempty"`
+	Info     string          `json:"info,omitempty"`
+	Config   pinotTaskConfig `json:"taskConfig"`
+}
+
+// pinotTaskConfig is what a subtask is to do.
+type pinotTaskConfig struct {
+	Type    string            `json:"taskType"`
+	Configs map[string]string `json:"configs"`
+}
+
+func pinotTime(millis int64) string {
+	if millis == 0 {
+		return ""
+	}
+	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
+}
+
+func (h *TaskapiService) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
+	all := false
+	if v := r.URL.Query().Get("verbosity"); v != "" {
+		n, err := strconv.Atoi(v)
+		if err != nil {
+			return taskDebug{}, apierr.Invalid("parameter verbosity must be a number, not %q", v)
+		}
+		all = n > 0
+	}
+	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
+	if err != nil {
+		return taskDebug{}, err
+	}
+	out := taskDebug{
+		State: pinotStates[job.Status], Counts: countSubtasks(job, units), Started: pinotTime(job.CreatedMicros / 1000),
+		Finished: pinotTime(job.FinishedMicros / 1000), Triggered: cmp.Or(job.Owner, "CRON_TRIGGER"),
+	}
+	var first int64
+	for i := range units {
+		u := &units[i]
+		if u.Started > 0 && (first == 0 || u.Started < first) {
+			first = u.Started
+		}
+		if state := subtaskState(job, u); all || state == "RUNNING" || state == "TASK_ERROR" {
+			info := u.Error
+			if !h.seesJobValues(r, job) {
+				info = ""
+			}
+			out.Subtasks = append(out.Subtasks, subtaskDebug{ID: subtaskName(job, i), State: state, Started: pinotTime(u.Started), Finished: pinotTime(u.Finished),
+				Worker: u.Worker, Info: info, Config: h.configOf(r, job, &plan.Units[i])})
+		}
+	}
+	out.Executing = pinotTime(first)
+	return out, nil
+}
+
+func (h *TaskapiService) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
+	configs := map[string]string{
+		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(u.Replaces), u.Reads...), ","), "settings": string(u.Settings),
+	}
+	if !h.seesJobValues(r, job) {
+		delete(configs, "settings")
+	}
+	return pinotTaskConfig{Type: job.Kind, Configs: configs}
+}
+
+func (h *TaskapiService) tasksDebug(r *http.Request) (any, error) {
+	jobs, err := h.tasksFor(r)
+	if err != nil {
+		return nil, err
+	}
+	out := map[string]taskDebug{}
+	for _, job := range jobs {
+		if out[PinotTaskName(job)], err = h.debugOf(r, job); err != nil {
+			return nil, err
+		}
+	}
+	return out, nil
+}
+
+func (h *TaskapiService) taskDebug(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
+	if err != nil {
+		return nil, err
+	}
+	return h.debugOf(r, job)
+}
+
+func (h *TaskapiService) taskState(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
+	if err != nil {
+		return nil, err
+	}
+	return pinotStates[job.Status], nil
+}
+
+func (h *TaskapiService) taskConfigs(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := tasks.PlanOf(job)
+	out := []pinotTaskConfig{}
+	for i := range plan.Units {
+		out = append(out, h.configOf(r, job, &plan.Units[i]))
+	}
+	return out, err
+}
+
+func (h *TaskapiService) taskRuntime(r *http.Request) (any, error) {
+	job, err := h.taskNamed(r)
+	if err != nil {
+		return nil, err
+	}
+	plan, err := tasks.PlanOf(job)
+	out := map[string]string{}
+	maps.Copy(out, plan.Settings)
+	return out, err
+}
+
+// eachSubtask calls f with the subtasks that a request names, all without names.
+func (h *TaskapiService) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Unit)) error {
+	job, err := h.taskNamed(r)
+	if err != nil {
+		return err
+	}
+	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
+	if err != nil {
+		return err
+	}
+	var wanted []string
+	if v := r.URL.Query().Get("subtaskNames"); v != "" {
+		wanted = strings.Split(v, ",")
+	}
+	for i := range units {
+		if name := subtaskName(job, i); wanted == nil || slices.Contains(wanted, name) {
+			f(name, job, &units[i], &plan.Units[i])
+		}
+	}
+	return nil
+}
+
+func (h *TaskapiService) subtaskStates(r *http.Request) (any, error) {
+	out := map[string]string{}
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = subtaskState(job, u) })
+}
+
+func (h *TaskapiService) subtaskConfigs(r *http.Request) (any, error) {
+	out := map[string]pinotTaskConfig{}
+	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = h.configOf(r, job, of) })
+}
+
+// said returns the last progress that this controller received for a subtask.
+func (h *TaskapiService) said(u *tasks.UnitState) string {
+	last := h.Subtasks.Units.Last(u.Load)
+	switch {
+	case last.Total > 0:
+		return fmt.Sprintf("%s (%d of %d)", last.Note, last.Done, last.Total)
+	case last.Note != "":
+		return last.Note
+	}
+	return string(u.Status)
+}
+
+func (h *TaskapiService) subtaskProgress(r *http.Request) (any, error) {
+	out := map[string]string{}
+	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = h.said(u) })
+}
+
+// runningUnits calls f for every subtask of every open task.
+func (h *TaskapiService) runningUnits(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
+	st := h.Cluster.State()
+	for job := range st.Jobs() {
+		if tasks.ByName(job.Kind) == nil || !state.JobOpen(job) {
+			continue
+		}
+		units, _, err := tasks.UnitsOf(st, job)
+		if err != nil {
+			return err
+		}
+		for i := range units {
+			f(job, i, &units[i])
+		}
+	}
+	return nil
+}
+
+func (h *TaskapiService) workerProgress(r *http.Request) (any, error) {
+	var wanted []string
+	if v := r.URL.Query().Get("minionWorkerIds"); v != "" {
+		wanted = strings.Split(v, ",")
+	}
+	if s := r.URL.Query().Get("subTaskState"); s != "" && !strings.EqualFold(s, "IN_PROGRESS") {
+		return nil, apierr.Invalid("parameter subTaskState must be IN_PROGRESS, not %q", s)
+	}
+	out := map[string]map[string]string{}
+	return out, h.runningUnits(func(job *pb.Job, i int, u *tasks.UnitState) {
+		if u.Status != tasks.Running || wanted != nil && !slices.Contains(wanted, u.Worker) {
+			return
+		}
+		if out[u.Worker] == nil {
+			out[u.Worker] = map[string]string{}
+		}
+		out[u.Worker][subtaskName(job, i)] = h.said(u)
+	})
+}
+
+// taskSummary counts subtasks at work.
+type taskSummary struct {
+	Running int           `json:"totalRunningTasks"`
+	Waiting int           `json:"totalWaitingTasks"`
+	Tenants []tenantTasks `json:"taskBreakdown"`
+}
+
+type tenantTasks struct {
+	Tenant  string          `json:"tenant"`
+	Running int             `json:"runningTasks"`
+	Waiting int             `json:"waitingTasks"`
+	Types   []tenantTypeRun `json:"taskTypeBreakdown"`
+}
+
+type tenantTypeRun struct {
+	Type    string `json:"taskType"`
+	Running int    `json:"runningCount"`
+	Waiting int    `json:"waitingCount"`
+}
+
+func (h *TaskapiService) taskSummary(r *http.Request) (any, error) {
+	counts := map[[2]string]*tenantTypeRun{}
+	err := h.runningUnits(func(job *pb.Job, _ int, u *tasks.UnitState) {
+		tenant := schema.DefaultTenant
+		if tab := h.Cluster.State().Table(job.TableId); tab != nil {
+			if def, err := api.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
+				tenant = def.Config.ServerTenant
+			}
+		}
+		if want := r.URL.Query().Get("tenant"); u.Status.Over() || want != "" && want != tenant {
+			return
+		}
+		key := [2]string{tenant, job.Kind}
+		if counts[key] == nil {
+			counts[key] = &tenantTypeRun{Type: job.Kind}
+		}
+		if u.Status == tasks.Waiting {
+			counts[key].Waiting++
+		} else {
+			counts[key].Running++
+		}
+	})
+	out := taskSummary{Tenants: []tenantTasks{}}
+	for _, key := range slices.SortedFunc(maps.Keys(counts), func(a, b [2]string) int { return slices.Compare(a[:], b[:]) }) {
+		if n := len(out.Tenants); n == 0 || out.Tenants[n-1].Tenant != key[0] {
+			out.Tenants = append(out.Tenants, tenantTasks{Tenant: key[0]})
+		}
+		t, n := &out.Tenants[len(out.Tenants)-1], counts[key]
+		t.Types = append(t.Types, *n)
+		t.Running, t.Waiting = t.Running+n.Running, t.Waiting+n.Waiting
+		out.Running, out.Waiting = out.Running+n.Running, out.Waiting+n.Waiting
+	}
+	return out, err
+}
+
+func (h *TaskapiService) taskMetadata(r *http.Request) (any, error) {
+	kind, err := taskType(r)
+	if err != nil {
+		return nil, err
+	}
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	out := taskNode{}
+	if mark := tab.TaskMarks[kind]; mark != "" {
+		var fields map[string]json.RawMessage
+		if json.Unmarshal([]byte(mark), &fields) != nil {
+			fields = map[string]json.RawMessage{"mark": json.RawMessage(mark)}
+		}
+		out = taskNode{lookup.TypedName(tab), map[string]string{}}
+		for key, value := range fields {
+			out.Fields[key] = string(value)
+		}
+	}
+	return out, nil
+}
+
+// taskNode is a task watermark in Pinot's format.
+type taskNode struct {
+	Table  string            `json:"id,omitempty"`
+	Fields map[string]string `json:"simpleFields,omitempty"`
+}
+
+func (h *TaskapiService) deleteTaskMetadata(r *http.Request) (any, error) {
+	kind, err := taskType(r)
+	if err != nil {
+		return nil, err
+	}
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: kind}}}); err != nil {
+		return nil, err
+	}
+	return httpapi.Changed(fmt.Sprintf("Successfully deleted metadata for task type: %s from table: %s", kind, lookup.TypedName(tab)), nil), nil
+}
+
+// taskGenerator describes the latest task generation run.
+type taskGenerator struct {
+	Table  string            `json:"tableNameWithType"`
+	Type   string            `json:"taskType"`
+	Runs   []string          `json:"mostRecentSuccessRunTS"`
+	Errors map[string]string `json:"mostRecentErrorRunMessages"` // by time
+}
+
+func (h *TaskapiService) taskGeneration(r *http.Request) (any, error) {
+	kind, err := taskType(r)
+	if err != nil {
+		return nil, err
+	}
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	g := taskGenerator{Table: lookup.TypedName(tab), Type: kind, Runs: []string{}, Errors: map[string]string{}}
+	last := h.Subtasks.Planner.LastLook(kind, tab.Id)
+	switch {
+	case last.At.IsZero(): // this controller has not planned the task
+	case last.Error != "":
+		g.Errors[pinotTime(last.At.UnixMilli())] = last.Error
+	default:
+		g.Runs = append(g.Runs, pinotTime(last.At.UnixMilli()))
+	}
+	return []taskGenerator{g}, nil
+}
+
+// jobKey names a schedule: the table and the type of task.
+type jobKey struct {
+	Name  string `json:"name"`
+	Group string `json:"group"`
+}
+
+type scheduledJob struct {
+	Key      jobKey        `json:"JobKey"`
+	Triggers []cronTrigger `json:"Triggers"`
+}
+
+type cronTrigger struct {
+	Type       string `json:"TriggerType"`
+	Expression string `json:"CronExpression"`
+	Zone       string `json:"TimeZone"`
+	Next       int64  `json:"NextFireTime"` // ms since 1970
+}
+
+type schedulerInfo struct {
+	Name string         `json:"SchedulerName"`
+	Jobs []scheduledJob `json:"JobDetails"`
+}
+
+func (h *TaskapiService) schedules() []scheduledJob {
+	out := []scheduledJob{}
+	for tab := range h.Cluster.State().Tables() {
+		def, err := api.DecodeTable(tab)
+		if err != nil {
+			continue
+		}
+		for _, kind := range slices.Sorted(maps.Keys(def.Config.Tasks)) {
+			when := def.Config.Tasks[kind][schema.TaskSchedule]
+			if s, err := schema.ParseTaskSchedule(when); err == nil {
+				out = append(out, scheduledJob{Key: jobKey{lookup.TypedName(tab), kind},
+					Triggers: []cronTrigger{{"CronTrigger", when, "UTC", s.Next(h.Now()).UnixMilli()}}})
+			}
+		}
+	}
+	return out
+}
+
+func (h *TaskapiService) schedulerInfo(*http.Request) (any, error) {
+	return schedulerInfo{"alluvium", h.schedules()}, nil
+}
+
+func (h *TaskapiService) schedulerKeys(*http.Request) (any, error) {
+	out := []jobKey{}
+	for _, s := range h.schedules() {
+		out = append(out, s.Key)
+	}
+	return out, nil
+}
+
+func (h *TaskapiService) schedulerDetails(r *http.Request) (any, error) {
+	want := jobKey{r.URL.Query().Get("tableName"), r.URL.Query().Get("taskType")}
+	for _, s := range h.schedules() {
+		if s.Key == want {
+			return s, nil
+		}
+	}
+	return nil, apierr.NotFound("table %q has no schedule for task %q", want.Name, want.Group)
+}
+
+// scheduleTasks starts tasks and returns their names by type, omitting types without work.
+func (h *TaskapiService) scheduleTasks(r *http.Request) (any, error) {
+	kind, table := r.URL.Query().Get("taskType"), r.URL.Query().Get("tableName")
+	kinds := []string{kind}
+	if kind == "" {
+		kinds = h.taskTypes()
+	}
+	out := map[string]string{}
+	for _, k := range kinds {
+		names, err := h.scheduleType(r, k, table, kind != "")
+		if err != nil {
+			return nil, err
+		}
+		if len(names) > 0 {
+			out[k] = strings.Join(names, ",")
+		}
+	}
+	return out, nil
+}
+
+func (h *TaskapiService) scheduleType(r *http.Request, kind, table string, named bool) (names []string, err error) {
+	if kind == schema.TaskLoadFiles || kind == schema.TaskMaterializedView {
+		return h.Loads.LoadBatchesNow(r.Context(), kind, table)
+	}
+	t := tasks.ByName(kind)
+	if t == nil || t.Plan == nil {
+		return nil, apierr.NotFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
+	}
+	tables := []string{table}
+	switch {
+	case t.Cluster && (!named || table != ""):
+		return nil, nil // cluster-wide tasks must be requested by name
+	case table == "" && !t.Cluster:
+		tables = nil
+		for tab := range h.Cluster.State().Tables() {
+			tables = append(tables, lookup.TypedName(tab))
+		}
+	}
+	for _, name := range tables {
+		_, scope, err := h.taskScope(r, kind, name, nil)
+		if err != nil {
+			return names, err
+		}
+		if !t.Cluster && scope.Def.Config.Tasks[kind] == nil && (t.Always == nil || !t.Always(scope)) {
+			continue
+		}
+		job, err := tasks.Make(t, scope, httpapi.Requester(r))
+		if err == nil && job != nil {
+			job, err = h.Jobs.BeginJob(r.Context(), job)
+		}
+		switch {
+		case errors.Is(err, api.ErrConflict) && table == "":
+			continue // another task holds the table
+		case err != nil:
+			return names, err
+		case job != nil:
+			names = append(names, PinotTaskName(job))
+		}
+	}
+	return names, nil
+}
+
+// adhocTask is Pinot's request for a task.
+type adhocTask struct {
+	Type    string            `json:"taskType"`
+	Table   string            `json:"tableName"`
+	Name    string            `json:"taskName,omitempty"`
+	Configs map[string]string `json:"taskConfigs"`
+}
+
+func (h *TaskapiService) executeTask(r *http.Request) (any, error) {
+	raw, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var req adhocTask
+	if err := json.Unmarshal(raw, &req); err != nil {
+		return nil, apierr.Invalid("invalid task in request body: %s", jsontext.Explain(err))
+	}
+	if req.Name != "" {
+		return nil, apierr.Invalid("taskName must be omitted: task names are assigned by the cluster")
+	}
+	t, scope, err := h.taskScope(r, req.Type, req.Table, req.Configs)
+	if err != nil {
+		return nil, err
+	}
+	job, err := tasks.Make(t, scope, httpapi.Requester(r))
+	switch {
+	case err != nil:
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
+	case job == nil:
+		return nil, apierr.Invalid("task type %s has no work to do for table %q", req.Type, req.Table)
+	}
+	if job, err = h.Jobs.BeginJob(r.Context(), job); err != nil {
+		return nil, err
+	}
+	return map[string]string{req.Table: PinotTaskName(job)}, nil
+}
+
+// minionsStatus is Pinot's answer about minions.
+type minionsStatus struct {
+	Count   int            `json:"currentMinionCount"`
+	Minions []minionStatus `json:"minionStatus"`
+}
+
+type minionStatus struct {
+	ID      string `json:"instanceId"`
+	Host    string `json:"host"`
+	Port    uint32 `json:"port"`
+	Running int    `json:"runningTaskCount"`
+	Status  string `json:"status"`
+}
+
+func (h *TaskapiService) minionsStatus(r *http.Request) (any, error) {
+	want, limit := strings.ToUpper(r.URL.Query().Get("status")), 0
+	if !slices.Contains([]string{"", "ONLINE", "OFFLINE", "DRAINED"}, want) {
+		return nil, apierr.Invalid("parameter status must be ONLINE, OFFLINE or DRAINED, not %q", want)
+	}
+	if v := r.URL.Query().Get("limit"); v != "" {
+		var err error
+		if limit, err = strconv.Atoi(v); err != nil || limit < 0 {
+			return nil, apierr.Invalid("parameter limit must be an integer, not %q", v)
+		}
+	}
+	working := map[string]int{}
+	if err := h.runningUnits(func(_ *pb.Job, _ int, u *tasks.UnitState) {
+		if u.Status == tasks.Running {
+			working[u.Worker]++
+		}
+	}); err != nil {
+		return nil, err
+	}
+	observed := h.Liveness.Observed(r.Context())
+	out := minionsStatus{Minions: []minionStatus{}}
+	for in := range h.Cluster.State().Instances() {
+		if in.Role != pb.Role_ROLE_MINION {
+			continue
+		}
+		status := "OFFLINE"
+		switch {
+		case in.Draining || observed[in.Id].Beat.GetDraining():
+			status = "DRAINED"
+		case observed[in.Id].Alive:
+			status = "ONLINE"
+		}
+		if (want == "" || want == status) && (limit == 0 || len(out.Minions) < limit) {
+			out.Minions = append(out.Minions, minionStatus{in.Id, in.Host, in.Port, working[in.Id], status})
+		}
+	}
+	out.Count = len(out.Minions)
+	return out, nil
+}

@@ -1,0 +1,143 @@
+package taskapi
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+)
+
+func (h *TaskapiService) postWipe(r *http.Request) (any, error) {
+	if err := h.Cluster.AllKnowErasure("wipes"); err != nil {
+		return nil, err
+	}
+	job, err := h.Jobs.BeginJob(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
+	if err != nil {
+		return nil, err
+	}
+	return httpapi.JobInfoOf(job), nil
+}
+
+// purgeRequest selects rows to delete permanently.
+type purgeRequest struct {
+	Where  string `json:"where"`
+	DryRun bool   `json:"dryRun,omitempty"`
+	// KeptOut means that privacyConfigs already lists the rows as erased. Partial upserts then
+	// cannot copy their values, so the table need not be paused.
+	KeptOut bool `json:"keptOut,omitempty"`
+}
+
+// purgeAnswer holds the job or, for a dry run, the matching row counts.
+type purgeAnswer struct {
+	Job      *httpapi.JobInfo  `json:"job"`
+	Rows     uint64            `json:"rows"`     // dry run only; includes consuming segments
+	Segments map[string]uint64 `json:"segments"` // matching rows by segment
+	// HeldBy are the backups, clones and branches of the table. A purge leaves them as they are.
+	HeldBy []string `json:"heldBy,omitempty"`
+}
+
+func (h *TaskapiService) postPurge(r *http.Request) (any, error) {
+	tab, err := h.Resolve.Table(r)
+	if err != nil {
+		return nil, err
+	}
+	raw, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var req purgeRequest
+	if err := json.Unmarshal(raw, &req); err != nil {
+		return nil, apierr.Invalid("invalid purge request body: %s", jsontext.Explain(err))
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	if def.Config.Temporal != nil {
+		return nil, apierr.Invalid("table %q is temporal: use ERASE FROM %s WHERE … to erase rows by key", tab.Name, tab.Name)
+	}
+	if strings.TrimSpace(req.Where) == "" {
+		return nil, apierr.Invalid(`field "where" is required: specify a predicate for the rows to purge`)
+	}
+	if h.CheckCondition != nil {
+		if err := h.CheckCondition(def, req.Where); err != nil {
+			return nil, apierr.Invalid("where: %v", err)
+		}
+	}
+	if req.DryRun {
+		// The count would answer any question about the table's values.
+		if table, _ := authz.Protected(h.Cluster.State(), tab.Name); !auth.IsAdmin(r.Context()) && !h.Authz.Rights(r.Context()).ReadsWholly(table) {
+			return nil, authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
+		}
+		return h.countMatches(r, tab, req.Where)
+	}
+	if def.Config.Replaces() {
+		if err := h.GC.CheckPurgeOfKeys(tab, def, req.KeptOut); err != nil {
+			return nil, err
+		}
+	}
+	params, err := json.Marshal(gc.PurgeParameters{Where: req.Where, Now: h.Now().UnixMicro(), Erasure: req.KeptOut})
+	if err != nil {
+		return nil, err
+	}
+	job := &pb.Job{Kind: gc.KindPurge, TableId: tab.Id, Subject: tab.Name, Owner: httpapi.Requester(r), Parameters: params, Locks: []string{tasks.Lock(tab.Id)}}
+	if job, err = h.GC.BeginAlone(r.Context(), job); err != nil {
+		return nil, err
+	}
+	info := httpapi.JobInfoOf(job)
+	return purgeAnswer{Job: &info, Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}, nil
+}
+
+// countMatches asks a broker how many rows a purge would delete.
+func (h *TaskapiService) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
+	text := fmt.Sprintf(`SELECT _segment, count(*) FROM %s WHERE (%s
+) GROUP BY _segment LIMIT 1000000`, lookup.QuoteName(lookup.TypedName(tab)), where)
+	body, err := json.Marshal(map[string]string{"sql": text})
+	if err != nil {
+		return nil, err
+	}
+	for _, in := range h.Proxy.BrokersOfQuery(r.Context(), text) {
+		res, err := h.Proxy.AskBroker(r, in.HttpAddr, body)
+		if err != nil {
+			continue
+		}
+		raw, err := io.ReadAll(res.Body)
+		res.Body.Close()
+		var a struct {
+			ResultTable struct {
+				Rows [][2]json.RawMessage `json:"rows"`
+			} `json:"resultTable"`
+			Exceptions []struct {
+				Message string `json:"message"`
+			} `json:"exceptions"`
+		}
+		if err != nil || json.Unmarshal(raw, &a) != nil {
+			continue
+		}
+		if len(a.Exceptions) > 0 {
+			return nil, apierr.Invalid("where: %s", a.Exceptions[0].Message)
+		}
+		out := purgeAnswer{Segments: map[string]uint64{}, HeldBy: h.GC.HoldersOf(r.Context(), h.Cluster.State(), tab)}
+		for _, row := range a.ResultTable.Rows {
+			var name string
+			var n uint64
+			if json.Unmarshal(row[0], &name) == nil && json.Unmarshal(row[1], &n) == nil {
+				out.Segments[name], out.Rows = n, out.Rows+n
+			}
+		}
+		return out, nil
+	}
+	return nil, api.Errorf(http.StatusServiceUnavailable, "no broker is available to count the rows")
+}

@@ -1,0 +1,168 @@
+package taskapi
+
+import (
+	"encoding/json"
+	"net/http"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/httpapi"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/jsontext"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+func (h *TaskapiService) taskRoutes() []httpapi.Route {
+	return append([]httpapi.Route{
+		{Method: "POST", Path: "/v1/tasks", Summary: "Start a background task, or preview it with dryRun", In: taskRequest{}, Out: taskPlan{}, Handle: h.postTask},
+		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate from all files", In: purgeRequest{}, Out: purgeAnswer{}, Handle: h.postPurge},
+		{Method: "POST", Path: "/v1/wipe", Summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", Out: httpapi.JobInfo{}, Handle: h.postWipe},
+		{Method: "GET", Path: "/v1/jobs/{job}/pieces", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.taskPieces},
+	}, h.pinotTaskRoutes()...)
+}
+
+type taskRequest struct {
+	Type  string `json:"type"`
+	Table string `json:"table,omitempty"` // empty for cluster-wide tasks
+	// Settings overrides the table's task config.
+	Settings map[string]string `json:"settings,omitempty"`
+	DryRun   bool              `json:"dryRun,omitempty"`
+}
+
+// taskPlan lists a task's subtasks. Job is nil for a dry run or if there is no work.
+type taskPlan struct {
+	Job    *httpapi.JobInfo `json:"job"`
+	Pieces []taskPiece      `json:"pieces"`
+}
+
+// taskPiece describes a subtask.
+type taskPiece struct {
+	Replaces []string         `json:"replaces"` // segment names
+	Reads    []string         `json:"reads"`
+	Rows     uint64           `json:"rows"`
+	Bytes    uint64           `json:"bytes"`
+	Settings json.RawMessage  `json:"settings,omitempty"`
+	State    *tasks.UnitState `json:"state,omitempty"`
+	Note     string           `json:"note,omitempty"` // the worker's last progress message
+}
+
+func piecesOf(units []tasks.Unit) []taskPiece {
+	out := make([]taskPiece, 0, len(units))
+	for _, u := range units {
+		out = append(out, taskPiece{Replaces: append([]string{}, u.Replaces...), Reads: append([]string{}, u.Reads...), Rows: u.Rows, Bytes: u.Bytes, Settings: u.Settings})
+	}
+	return out
+}
+
+func (h *TaskapiService) postTask(r *http.Request) (any, error) {
+	raw, err := httpapi.ReadBody(r)
+	if err != nil {
+		return nil, err
+	}
+	var req taskRequest
+	if err := json.Unmarshal(raw, &req); err != nil {
+		return nil, apierr.Invalid("invalid task in request body: %s", jsontext.Explain(err))
+	}
+	t, scope, err := h.taskScope(r, req.Type, req.Table, req.Settings)
+	if err != nil {
+		return nil, err
+	}
+	job, err := tasks.Make(t, scope, httpapi.Requester(r))
+	if err != nil {
+		return nil, api.Errorf(http.StatusUnprocessableEntity, "%v", err)
+	}
+	if job == nil {
+		return taskPlan{Pieces: []taskPiece{}}, nil
+	}
+	plan, err := tasks.PlanOf(job)
+	if err != nil {
+		return nil, err
+	}
+	out := taskPlan{Pieces: piecesOf(plan.Units)}
+	if req.DryRun {
+		return out, nil
+	}
+	if job, err = h.Jobs.BeginJob(r.Context(), job); err != nil {
+		return nil, err
+	}
+	info := httpapi.JobInfoOf(job)
+	out.Job = &info
+	return out, nil
+}
+
+// taskScope resolves the type, table and settings of a manually started task.
+func (h *TaskapiService) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
+	t := tasks.ByName(kind)
+	if t == nil || t.Plan == nil {
+		return nil, nil, apierr.NotFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
+	}
+	s := &tasks.Scope{State: h.Cluster.State(), Now: h.Now(), ByHand: true, Settings: schema.TaskConfig{}, Sealed: h.Boundaries.SealedBefore}
+	if t.Cluster != (table == "") {
+		if t.Cluster {
+			return nil, nil, apierr.Invalid("%s applies to the whole cluster and does not accept a table", kind)
+		}
+		return nil, nil, apierr.Invalid("%s requires a table", kind)
+	}
+	if !t.Cluster {
+		r.SetPathValue("table", table)
+		var err error
+		if s.Table, err = h.Resolve.Table(r); err != nil {
+			return nil, nil, err
+		}
+		if s.Def, err = api.DecodeTable(s.Table); err != nil {
+			return nil, nil, err
+		}
+		for k, v := range s.Def.Config.Tasks[kind] {
+			s.Settings[k] = v
+		}
+	}
+	if err := schema.CheckTask(kind, settings); err != nil {
+		return nil, nil, apierr.Invalid("%v", err)
+	}
+	for k, v := range settings {
+		s.Settings[k] = v
+	}
+	return t, s, nil
+}
+
+// taskTypes returns the task types that can be started manually.
+func (h *TaskapiService) taskTypes() (out []string) {
+	for _, name := range tasks.Names() {
+		if tasks.ByName(name).Plan != nil {
+			out = append(out, name)
+		}
+	}
+	return out
+}
+
+func (h *TaskapiService) taskPieces(r *http.Request) (any, error) {
+	id := r.PathValue("job")
+	job := h.Cluster.State().Job(id)
+	if job == nil || tasks.ByName(job.Kind) == nil {
+		return nil, apierr.NotFound("task %q does not exist", id)
+	}
+	info := h.shownJob(r, job)
+	pieces, err := h.piecesNow(job)
+	if !h.seesJobValues(r, job) {
+		for i := range pieces {
+			unit := *pieces[i].State
+			unit.Error = ""
+			pieces[i].Settings, pieces[i].State = nil, &unit
+		}
+	}
+	return taskPlan{Job: &info, Pieces: pieces}, err
+}
+
+func (h *TaskapiService) piecesNow(job *pb.Job) ([]taskPiece, error) {
+	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
+	if err != nil {
+		return nil, err
+	}
+	out := piecesOf(plan.Units)
+	for i := range out {
+		out[i].State, out[i].Note = &units[i], h.Subtasks.Units.Last(units[i].Load).Note
+	}
+	return out, nil
+}

@@ -1,0 +1,46 @@
+package httpapi
+
+import "strings"
+
+// Lacking lists the Pinot operations that return 501, with their alternatives.
+var Lacking = []struct {
+	Why string
+	Ops []string // method and path
+}{
+	{"A materialized view is a table with isMaterializedView set. Use the /tables endpoints to view or delete it.", []string{
+		"GET /materializedViews", "GET /materializedViews/{view}", "DELETE /materializedViews/{view}"}},
+	{"Time series query languages are not supported. Use GROUP BY DATETRUNC(…) in SQL (POST /sql).", []string{
+		"GET /timeseries/api/v1/query_range", "POST /query/timeseries"}},
+	{"Groovy is not supported, so there is no static analyzer to configure.", []string{
+		"GET /cluster/configs/groovy/staticAnalyzerConfig", "POST /cluster/configs/groovy/staticAnalyzerConfig", "GET /cluster/configs/groovy/staticAnalyzerConfig/default"}},
+	{"Each primary key of an upsert table uses about 20 bytes. See the alluvium_server_keys… metrics for actual usage.", []string{"POST /upsert/estimateHeapUsage", "GET /tables/{table}/validDocIdsMetadata"}},
+	{"Copying a table from another cluster is not supported. Send that cluster's GET /tableConfigs/{table} response to POST /tableConfigs, then set the offsets from its GET /tables/{table}/consumerWatermarks with POST /v1/tables/{table}/offsets.",
+		[]string{"POST /tables/{table}/copy"}},
+	{"The config recommender is not supported. Use system.query_stats and EXPLAIN ANALYZE to see what queries read, or alluvium ingest --create to propose a config from files.",
+		[]string{"PUT /tables/recommender"}},
+	{"Pinot's DDL dialect is not supported. Send PostgreSQL-style CREATE TABLE to POST /sql, or Pinot JSON configs to POST /tableConfigs.", []string{"POST /sql/ddl"}},
+	{`Limit workloads with workload queues (lanes), which are cluster settings: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
+		"GET /queryWorkloadConfigs", "POST /queryWorkloadConfigs", "GET /queryWorkloadConfigs/{workload}", "DELETE /queryWorkloadConfigs/{workload}",
+		"GET /queryWorkloadConfigs/instance/{instance}", "POST /queryWorkloadConfigs/refresh"}},
+	{`Limit applications with workload queues (lanes), which are cluster settings: POST /cluster/configs {"alluvium.query.lane.NAME":"application=APP; slots=4; queue=100"}.`, []string{
+		"GET /applicationQuotas", "GET /applicationQuotas/{application}", "POST /applicationQuotas/{application}"}},
+	{"Query rate limits apply per table, not per database. Set quota.maxQueriesPerSecond in the table config.", []string{"GET /databases/{database}/quotas", "POST /databases/{database}/quotas"}},
+	{"A table's quota is shared by all brokers and cannot be disabled on one of them. Change quota.maxQueriesPerSecond in the table config.",
+		[]string{"POST /brokers/instances/{instance}/qps"}},
+	{"Processes log to standard error and have no log files to list or download. Use journalctl or kubectl logs.", []string{
+		"GET /loggers/files", "GET /loggers/download", "GET /loggers/instances", "GET /loggers/instances/{instance}", "GET /loggers/instances/{instance}/download"}},
+	{"ZooKeeper paths are a read-only view of the cluster state. Make changes through /tables, /schemas, /instances and /cluster/configs.",
+		[]string{"POST /zk/create", "PUT /zk/put", "PUT /zk/putChildren", "DELETE /zk/delete"}},
+	{"Servers re-ingest a lost segment from its stream automatically. Use POST /segments/{table}/{segment}/reset to retry immediately.", []string{"POST /segments/reingested"}},
+}
+
+func LackingRoutes() []Route {
+	var out []Route
+	for _, l := range Lacking {
+		for _, op := range l.Ops {
+			method, path, _ := strings.Cut(op, " ")
+			out = append(out, Route{Method: method, Path: path, Lacks: l.Why})
+		}
+	}
+	return out
+}

@@ -1,0 +1,145 @@
+package jsondoc
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+)
+
+// Difference is one difference between two documents. From is nil for an addition, and To for a
+// removal.
+type Difference struct {
+	Path string          `json:"path"`
+	From json.RawMessage `json:"from,omitempty"`
+	To   json.RawMessage `json:"to,omitempty"`
+}
+
+// String formats the difference as one line.
+func (d Difference) String() string {
+	switch {
+	case d.From == nil:
+		return fmt.Sprintf("+ %s: %s", d.Path, d.To)
+	case d.To == nil:
+		return fmt.Sprintf("- %s: %s", d.Path, d.From)
+	}
+	return fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
+}
+
+// DiffJSON compares two JSON documents, ignoring whitespace, key order and null members. Arrays of
+// named objects are matched by name, so an added column is one difference.
+func DiffJSON(path string, from, to []byte) ([]Difference, error) {
+	a, err := decodeJSON(from)
+	if err != nil {
+		return nil, err
+	}
+	b, err := decodeJSON(to)
+	if err != nil {
+		return nil, err
+	}
+	return diffValues(nil, path, a, b), nil
+}
+
+// decodeJSON preserves the text of numbers. An empty document decodes as null.
+func decodeJSON(doc []byte) (v any, err error) {
+	if len(bytes.TrimSpace(doc)) == 0 {
+		return nil, nil
+	}
+	d := json.NewDecoder(bytes.NewReader(doc))
+	d.UseNumber()
+	err = d.Decode(&v)
+	return v, err
+}
+
+func diffValues(out []Difference, path string, a, b any) []Difference {
+	if reflect.DeepEqual(a, b) {
+		return out
+	}
+	left, okA := keyed(a)
+	right, okB := keyed(b)
+	if !okA || !okB {
+		return append(out, Difference{path, EncodeJSON(a), EncodeJSON(b)})
+	}
+	if !sameOrder(a, b) {
+		out = append(out, Difference{path + ".order", EncodeJSON(names(a)), EncodeJSON(names(b))})
+	}
+	keys := maps.Clone(left)
+	maps.Copy(keys, right)
+	for _, k := range slices.Sorted(maps.Keys(keys)) {
+		out = diffValues(out, path+k, left[k], right[k])
+	}
+	return out
+}
+
+// keyed returns the members of an object, or of an array of named objects, by path suffix.
+func keyed(v any) (map[string]any, bool) {
+	out := map[string]any{}
+	switch v := v.(type) {
+	case map[string]any:
+		for k, part := range v {
+			out["."+k] = part
+		}
+		return out, true
+	case []any:
+		for _, part := range v {
+			o, _ := part.(map[string]any)
+			name, ok := o["name"].(string)
+			if key := "[" + name + "]"; !ok || out[key] != nil {
+				return nil, false
+			} else {
+				out[key] = part
+			}
+		}
+		return out, len(v) > 0
+	}
+	return nil, false
+}
+
+// names returns the names of a list of named objects, nil for an object.
+func names(v any) []string {
+	var out []string
+	list, _ := v.([]any)
+	for _, part := range list {
+		name, _ := part.(map[string]any)["name"].(string)
+		out = append(out, name)
+	}
+	return out
+}
+
+// sameOrder reports whether the elements common to two arrays are in the same order.
+func sameOrder(a, b any) bool {
+	left, right := names(a), names(b)
+	common := func(list, other []string) []string {
+		return slices.DeleteFunc(slices.Clone(list), func(n string) bool { return !slices.Contains(other, n) })
+	}
+	return slices.Equal(common(left, right), common(right, left))
+}
+
+func EncodeJSON(v any) json.RawMessage {
+	if v == nil {
+		return nil
+	}
+	raw, err := json.Marshal(v)
+	if err != nil {
+		return nil // callers pass only encodable values
+	}
+	return raw
+}
+
+// SameJSON reports whether two JSON documents have no differences.
+func SameJSON(a, b []byte) bool {
+	if bytes.Equal(a, b) {
+		return true
+	}
+	diff, err := DiffJSON("", a, b)
+	return err == nil && len(diff) == 0
+}
+
+func Present(doc json.RawMessage) json.RawMessage {
+	if len(doc) == 0 || string(doc) == "null" {
+		return nil
+	}
+	return doc
+}

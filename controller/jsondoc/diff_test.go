@@ -1,0 +1,34 @@
+package jsondoc
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestDiffJSON(t *testing.T) {
+	f := func(from, to string, want ...string) {
+		t.Helper()
+		list, err := DiffJSON("", []byte(from), []byte(to))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, d := range list {
+			got = append(got, fmt.Sprint(d))
+		}
+		if strings.Join(got, "\n") != strings.Join(want, "\n") {
+			t.Errorf("%s and %s: %q, want %q", from, to, got, want)
+		}
+	}
+	f(`{"a":1,"b":null}`, ` { "a" : 1 } `)
+	f(`{"a":1,"b":{"c":"x"}}`, `{"a":1.0,"b":{"c":"y","d":true}}`, `~ .a: 1 -> 1.0`, `~ .b.c: "x" -> "y"`, `+ .b.d: true`)
+	f(`{"l":[{"name":"a"},{"name":"b","t":1}]}`, `{"l":[{"name":"b","t":2},{"name":"c"}]}`,
+		`- .l[a]: {"name":"a"}`, `~ .l[b].t: 1 -> 2`, `+ .l[c]: {"name":"c"}`)
+	f(`{"l":[1,2]}`, `{"l":[2,1]}`, `~ .l: [1,2] -> [2,1]`)
+	f(`{"l":[{"name":"a"},{"name":"b"}]}`, `{"l":[{"name":"b"},{"name":"a"}]}`, `~ .l.order: ["a","b"] -> ["b","a"]`)
+	f(``, `{"a":1}`, `+ : {"a":1}`)
+	if _, err := DiffJSON("", []byte("{"), nil); err == nil {
+		t.Error("half a document is compared")
+	}
+}

@@ -1,0 +1,40 @@
+package liveness
+
+import (
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A quick restart is accepted, but a second process on a copied data directory is rejected.
+func TestFolders(t *testing.T) {
+	var f folders
+	now := time.Unix(1000, 0)
+	beat := func(process string, refused bool) {
+		t.Helper()
+		now = now.Add(time.Second)
+		err := f.claim(&pb.HeartbeatRequest{InstanceId: "Server_" + process, Folder: "f", Incarnation: process}, now)
+		if (err != nil) != refused {
+			t.Errorf("%s at %v: %v", process, now.Unix(), err)
+		}
+	}
+	beat("first", false)
+	for range 6 { // killed and started again
+		beat("again", false)
+	}
+	beat("copy", false) // indistinguishable from a restart so far
+	for range 3 {
+		beat("again", false)
+		beat("copy", true)
+	}
+	now = now.Add(time.Minute)
+	beat("copy", false) // the other one is gone
+	now = now.Add(time.Minute)
+	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "x", Folder: "g", Incarnation: "x"}, now); err != nil || len(f.m) != 1 {
+		t.Errorf("%d folders are remembered, %v", len(f.m), err)
+	}
+	if err := f.claim(&pb.HeartbeatRequest{InstanceId: "old"}, now); err != nil {
+		t.Errorf("a server of an older release: %v", err)
+	}
+}

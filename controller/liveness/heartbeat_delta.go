@@ -1,0 +1,38 @@
+package liveness
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// completed expands the delta heartbeat r in place with the segment reports of last, sorted by
+// name. It returns false if r does not directly follow last.
+func completed(last, r *pb.HeartbeatRequest) bool {
+	byName := func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) }
+	if !r.Continued {
+		slices.SortFunc(r.Segments, byName)
+		return true
+	}
+	if last == nil || last.Incarnation != r.Incarnation || last.Number+1 != r.Number {
+		return false
+	}
+	if len(r.Segments) == 0 && len(r.Gone) == 0 {
+		r.Segments = last.Segments
+		return true
+	}
+	all := make(map[string]*pb.SegmentReport, len(last.Segments)+len(r.Segments))
+	for _, s := range last.Segments {
+		all[s.Name] = s
+	}
+	for _, name := range r.Gone {
+		delete(all, name)
+	}
+	for _, s := range r.Segments {
+		all[s.Name] = s
+	}
+	r.Segments, r.Gone = slices.SortedFunc(maps.Values(all), byName), nil
+	return true
+}

@@ -1,0 +1,31 @@
+package liveness
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// Delta heartbeats are merged with the previous report.
+func TestContinuedHeartbeats(t *testing.T) {
+	report := func(name, state string) *pb.SegmentReport { return &pb.SegmentReport{Name: name, State: state} }
+	first := &pb.HeartbeatRequest{Incarnation: "a", Number: 1, Segments: []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")}}
+	if !completed(nil, first) {
+		t.Fatal("a whole heartbeat needs no other")
+	}
+	second := &pb.HeartbeatRequest{Incarnation: "a", Number: 2, Continued: true, Gone: []string{"y"}, Segments: []*pb.SegmentReport{report("x", "ONLINE")}}
+	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Continued: true}
+	if !completed(first, second) || !completed(second, third) {
+		t.Fatal("heartbeats do not continue each other")
+	}
+	for _, r := range []*pb.HeartbeatRequest{second, third} {
+		if len(r.Segments) != 2 || r.Segments[0].State != "ONLINE" || r.Segments[1].Name != "z" {
+			t.Errorf("heartbeat %d has %v", r.Number, r.Segments)
+		}
+	}
+	for what, last := range map[string]*pb.HeartbeatRequest{"unknown": nil, "another one": first, "another process": {Incarnation: "b", Number: 3}} {
+		if completed(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Continued: true}) {
+			t.Errorf("a heartbeat continues one that is %s", what)
+		}
+	}
+}

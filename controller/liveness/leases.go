@@ -1,0 +1,131 @@
+package liveness
+
+import (
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// leases records the last heartbeat of every instance. It is soft state of the leader, and safe for
+// concurrent use.
+type leases struct {
+	lease time.Duration
+	now   func() time.Time
+
+	mu    sync.Mutex // guards the fields below
+	since time.Time  // when this controller began to lead
+	seen  map[string]report
+}
+
+// report is the latest heartbeat of an instance; beat is nil when it only
+// registered.
+type report struct {
+	beat *pb.HeartbeatRequest
+	at   time.Time
+}
+
+func newLeases(lease time.Duration, now func() time.Time) *leases {
+	return &leases{lease: lease, now: now, seen: map[string]report{}}
+}
+
+// Begin discards all heartbeats at the start of a leader's term.
+func (l *leases) Begin() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.since = l.now()
+	l.seen = map[string]report{}
+}
+
+// heard stores a heartbeat. It returns the number that the next delta may build on, or 0 to request
+// a full report.
+func (l *leases) heard(r *pb.HeartbeatRequest) uint64 {
+	l.mu.Lock()
+	last := l.seen[r.InstanceId].beat
+	l.mu.Unlock()
+	next := r.Number
+	if !completed(last, r) {
+		next = 0
+		if last.GetIncarnation() == r.Incarnation {
+			r.Segments = last.GetSegments()
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.seen[r.InstanceId] = report{beat: r, at: l.now()}
+	return next
+}
+
+// Touch renews the lease of an instance that has registered.
+func (l *leases) Touch(id string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	r := l.seen[id]
+	r.at = l.now()
+	l.seen[id] = r
+}
+
+// Silent returns the time since an instance's last heartbeat, or since the start of the term if
+// that is later.
+func (l *leases) Silent(id string) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	last := l.since
+	if r, ok := l.seen[id]; ok && r.at.After(last) {
+		last = r.at
+	}
+	return l.now().Sub(last)
+}
+
+// Alive reports whether an instance has a valid lease and is not draining.
+func (l *leases) Alive(id string) bool {
+	if l.Silent(id) > l.lease {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.seen[id].beat.GetDraining()
+}
+
+// All returns the reports with their age.
+func (l *leases) All() map[string]Observation {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	out := make(map[string]Observation, len(l.seen))
+	now := l.now()
+	for id, r := range l.seen {
+		out[id] = Observe(r.beat, true, now.Sub(r.at), l.lease)
+	}
+	return out
+}
+
+// Leading returns how long this controller has been the leader.
+func (l *leases) Leading() time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.now().Sub(l.since)
+}
+
+// Observation is the leader's view of one instance. The zero value means unknown.
+type Observation struct {
+	Beat  *pb.HeartbeatRequest // nil before the first heartbeat
+	Age   time.Duration        // since the last heartbeat or the start of the term
+	Alive bool
+	State string // see api.InstanceState
+}
+
+func Observe(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
+	return Observation{Beat: beat, Age: age, Alive: heard && age <= lease, State: api.InstanceState(heard, beat.GetDraining(), age, lease)}
+}
+
+// Serves reports whether the instance is alive and not draining.
+func (o Observation) Serves() bool { return o.Alive && !o.Beat.GetDraining() }
+
+// Silence describes the missed heartbeats of an unresponsive instance, or returns "".
+func (o Observation) Silence() string {
+	if o.State != api.InstanceSilent {
+		return ""
+	}
+	return "has sent no heartbeat for " + o.Age.Round(time.Second).String()
+}

@@ -1,0 +1,172 @@
+package liveness
+
+import (
+	"context"
+	"log/slog"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+)
+
+// LivenessServiceConfig holds the dependencies of Tracker. Options are documented in controller.Config.
+type LivenessServiceConfig struct {
+	Cluster *proposer.ClusterService
+
+	Log           *slog.Logger
+	ID            string
+	AdvertiseGRPC string
+	Lease         time.Duration
+	ForgetAfter   time.Duration
+	Now           func() time.Time
+}
+
+// LivenessService receives heartbeats and reports which instances are alive.
+// It is safe for concurrent use.
+type LivenessService struct {
+	LivenessServiceConfig
+	// Leases is meaningful only on the leader.
+	Leases  *leases
+	folders folders
+}
+
+// NewlivenessService returns a Tracker for cfg. It starts no goroutines.
+func NewlivenessService(cfg LivenessServiceConfig) *LivenessService {
+	return &LivenessService{LivenessServiceConfig: cfg, Leases: newLeases(cfg.Lease, cfg.Now)}
+}
+
+// BrokersFor returns the number of live brokers that share a tenant, and thus table quotas, with
+// the broker id, including itself. It returns 0 for other roles.
+func (t *LivenessService) BrokersFor(id string) (n uint32) {
+	st := t.Cluster.State()
+	self := st.Instance(id)
+	if self.GetRole() != pb.Role_ROLE_BROKER {
+		return 0
+	}
+	own := assign.Tenants(self)
+	for inst := range st.Instances() {
+		beside := slices.ContainsFunc(assign.Tenants(inst), func(tenant string) bool { return slices.Contains(own, tenant) })
+		if inst.Role == pb.Role_ROLE_BROKER && (inst == self || beside) && t.Leases.Alive(inst.Id) {
+			n++
+		}
+	}
+	return n
+}
+
+// Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
+func (t *LivenessService) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	if !t.Cluster.Leads() {
+		leader, err := t.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.Status(proposer.Forwarded(ctx), &pb.StatusRequest{})
+		return res, api.FromStatus(err)
+	}
+	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
+		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.Leading().Milliseconds()}
+	for id, o := range t.Leases.All() {
+		beat := o.Beat
+		if beat == nil {
+			beat = &pb.HeartbeatRequest{InstanceId: id}
+		}
+		res.Heartbeats = append(res.Heartbeats, beat)
+		res.HeartbeatAgeMillis = append(res.HeartbeatAgeMillis, o.Age.Milliseconds())
+	}
+	return res, nil
+}
+
+// Observed returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
+// that fails, no instance is alive.
+func (t *LivenessService) Observed(ctx context.Context) map[string]Observation {
+	var out map[string]Observation
+	var leading time.Duration
+	lease := t.Lease
+	if t.Cluster.Leads() {
+		out, leading = t.Leases.All(), t.Leases.Leading()
+	} else if res, err := t.Status(ctx); err == nil {
+		leading, lease = millis(res.LeadingMillis), millis(res.LeaseMillis)
+		out = make(map[string]Observation, len(res.Heartbeats))
+		for i, h := range res.Heartbeats {
+			out[h.InstanceId] = Observe(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
+		}
+	} else {
+		out = map[string]Observation{}
+	}
+	for in := range t.Cluster.State().Instances() {
+		if _, heard := out[in.Id]; !heard {
+			out[in.Id] = Observe(nil, false, leading, lease)
+		}
+	}
+	return out
+}
+
+func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
+
+// Heartbeat records a heartbeat. A follower forwards it to the leader.
+func (t *LivenessService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if t.Cluster.Node == nil || !t.Cluster.Node.IsLeader() {
+		leader, err := t.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.Heartbeat(proposer.Forwarded(ctx), r)
+		return res, api.FromStatus(err)
+	}
+	if err := t.folders.claim(r, t.Now()); err != nil {
+		return nil, err
+	}
+	if err := t.forgetDropped(ctx, r); err != nil {
+		return nil, err
+	}
+	return t.heartbeatHere(r), nil
+}
+
+func (t *LivenessService) heartbeatHere(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
+	known := t.Cluster.State().Instance(r.InstanceId) != nil
+	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.BrokersFor(r.InstanceId)}
+	if known {
+		res.Heard = t.Leases.heard(r)
+	}
+	return res
+}
+
+// AllKnowHorizons returns an error that names a live broker or server without support for history
+// retention.
+func (t *LivenessService) AllKnowHorizons() error {
+	for in := range t.Cluster.State().Instances() {
+		if !api.KnowsHorizons(in) && t.Leases.Silent(in.Id) <= t.Lease {
+			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
+		}
+	}
+	return nil
+}
+
+// StreamCheckTime limits a request about a stream, across all servers tried.
+const StreamCheckTime = 10 * time.Second
+
+// AskServers calls ask on each live server until one call succeeds.
+func (t *LivenessService) AskServers(ctx context.Context, ask func(pb.ServerClient) error) error {
+	observed := t.Observed(ctx)
+	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))
+	for in := range t.Cluster.State().Instances() {
+		if in.Role != pb.Role_ROLE_SERVER || in.GrpcAddr == "" || !observed[in.Id].Alive {
+			continue
+		}
+		conn, dialErr := t.Cluster.Peers.Conn(in.GrpcAddr)
+		if dialErr != nil {
+			return dialErr
+		}
+		if err = api.FromStatus(ask(pb.NewServerClient(conn))); err == nil {
+			return nil
+		}
+	}
+	return err
+}

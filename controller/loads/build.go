@@ -1,0 +1,112 @@
+package loads
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// FileLoad is a request to build segments from files.
+type FileLoad struct {
+	Table *schema.Table
+	Load  string // included in segment names
+	Dir   string // temporary directory for the output
+	// SegmentFormat is the format version that all instances can read.
+	SegmentFormat uint32
+	Path          string // a local path or an s3:// address
+	// Format is the input format; "" infers it from the file name. The CSV options below are
+	// detected if unset.
+	Format    string
+	Delimiter string
+	Header    []string
+	Null      string
+	// Files,, if not nil, is used instead of Path.
+	Files []BatchFile
+	// Name,, if set, puts all rows into one segment with this name.
+	Name string
+	// Emit receives each segment file and removes it.
+	Emit func(ctx context.Context, name, path string, crc uint32) error
+}
+
+// Options applies Pinot's batch config map.
+func (l *FileLoad) Options(values map[string]string) error {
+	known := map[string]func(string){
+		"inputFormat":                       func(v string) { l.Format = strings.ToLower(v) },
+		"recordReader.prop.delimiter":       func(v string) { l.Delimiter = v },
+		"recordReader.prop.nullStringValue": func(v string) { l.Null = v },
+		"recordReader.prop.header":          func(v string) { l.Header = []string{v} },
+		"recordReader.prop.fileFormat":      func(string) {}, // quoting is detected
+		"input.fs.className":                func(string) {}, // implied by the URI
+	}
+	for _, key := range slices.Sorted(maps.Keys(values)) {
+		take, ok := known[key]
+		if !ok {
+			return api.Errorf(http.StatusUnprocessableEntity, "batchConfigMapStr: %q is not supported (supported keys: %s); S3 credentials come from the controller's environment",
+				key, strings.Join(slices.Sorted(maps.Keys(known)), ", "))
+		}
+		take(values[key])
+	}
+	if len(l.Header) == 1 { // the header uses the file's delimiter
+		delimiter := l.Delimiter
+		if delimiter == "" {
+			delimiter = ","
+		}
+		l.Header = strings.Split(l.Header[0], delimiter)
+	}
+	return nil
+}
+
+// BuildLoad builds the segments of an open load and commits it.
+func (mgr *LoadsService) BuildLoad(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
+	if names, unused, err = mgr.stageBuilt(ctx, tab, l, load); err != nil {
+		mgr.AbortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
+		return nil, nil, nil, err
+	}
+	if l, err = mgr.staged(l); err != nil {
+		return nil, nil, nil, err
+	}
+	l, err = mgr.CommitLoad(ctx, l, uint64(len(names)), DefaultCommitWait)
+	return l, names, unused, err
+}
+
+// stageBuilt builds segments and stages them in an open load.
+func (mgr *LoadsService) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
+	if load.Dir, err = os.MkdirTemp(mgr.UploadDir, "build-*"); err != nil {
+		return nil, nil, err
+	}
+	defer os.RemoveAll(load.Dir)
+	load.Load, load.SegmentFormat = strconv.FormatUint(l.Id, 10), api.SegmentFormat(mgr.Cluster.State().Instances())
+	load.Emit = func(ctx context.Context, name, path string, crc uint32) error {
+		defer os.Remove(path)
+		f, err := mgr.TempFS.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		size, err := f.Size()
+		if err != nil {
+			return err
+		}
+		_, err = mgr.stageFile(ctx, tab, l, name, &upload{file: f, Path: path, Size: size, Crc: crc})
+		return err
+	}
+	names, unused, err = mgr.BuildFile(ctx, load)
+	var ours *api.Error
+	switch {
+	case errors.As(err, &ours): // not caused by the file, so keep the status code
+		return nil, nil, api.Errorf(ours.Code, "%v", err)
+	case err != nil:
+		return nil, nil, apierr.Invalid("%v", err)
+	}
+	return names, unused, nil
+}

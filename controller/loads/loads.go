@@ -1,0 +1,322 @@
+package loads
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/encryption"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
+	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/timeboundary"
+	"github.com/alluviumdb/alluvium/controller/usage"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+)
+
+// LoadsServiceConfig holds the dependencies of Manager. Options are documented in controller.Config.
+type LoadsServiceConfig struct {
+	Cluster    *proposer.ClusterService
+	Liveness   *liveness.LivenessService
+	Authz      *authz.AuthzService
+	Proxy      *proxy.ProxyService
+	Usage      *usage.UsageService
+	Boundaries *timeboundary.BoundariesService
+	Encryption *encryption.EncryptionService
+
+	Log              *slog.Logger
+	UploadDir        string
+	Secret           string
+	DeepStore        objstore.Store // may be nil
+	TempFS           vfs.FS
+	LoadExpiry       time.Duration
+	Now              func() time.Time
+	TableNames       func(sql string) ([]string, error)
+	WithDefaultLimit func(sql string, limit int64) string
+	BuildFile        func(ctx context.Context, l *FileLoad) (names, unused []string, err error)
+	FindPartitions   func(fsys vfs.FS, path string, t *schema.Table) (map[uint32]*segment.Partitions, error)
+	OpenFile         func(ctx context.Context, uri string) (io.ReadCloser, error)
+	FindFiles        func(ctx context.Context, s schema.BatchSource) ([]BatchFile, error)
+}
+
+// LoadsService begins, stages, commits and aborts loads.
+// It is safe for concurrent use.
+type LoadsService struct {
+	LoadsServiceConfig
+	uploads chan struct{} // semaphore for uploads
+}
+
+// NewloadsService returns a Manager for cfg. It starts no goroutines.
+func NewloadsService(cfg LoadsServiceConfig) *LoadsService {
+	return &LoadsService{LoadsServiceConfig: cfg, uploads: make(chan struct{}, maxUploads)}
+}
+
+// LoadsPeriod is the interval between checks for expired loads and retired segments.
+const LoadsPeriod = 10 * time.Second
+
+// commitPoll is the initial interval at which a commit polls the servers' reports.
+const commitPoll = 50 * time.Millisecond
+
+// takesFiles rejects a file load into a table that cannot take one, such as a table with key
+// constraints. It sets BesideStream for a REALTIME table.
+func (mgr *LoadsService) takesFiles(b *pb.BeginLoad) error {
+	tab := mgr.Cluster.State().Table(b.TableId)
+	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
+		return nil
+	}
+	def, err := api.DecodeTable(tab)
+	switch {
+	case err != nil:
+	case def.Guarded():
+		return apierr.Invalid("cannot load files into table %q because a file load does not check its key constraints: load a staging table, then run INSERT INTO %s SELECT from the staging table", tab.Name, tab.Name)
+	case def.Type == schema.Offline || tab.Temporal:
+	case !def.Config.Consumes() || def.Config.Replaces():
+		return apierr.Conflict("cannot load files into table %q: it is an upsert or dedup table, or is written with SQL", lookup.TypedName(tab))
+	case b.Mode != pb.LoadMode_LOAD_APPEND:
+		return apierr.Conflict("table %q consumes a stream: files can be appended but cannot replace rows", lookup.TypedName(tab))
+	case tab.TaskMarks[schema.TaskRealtimeToOffline] != "":
+		return apierr.Conflict("cannot load files into table %q: it has moved rows to its OFFLINE table, so older rows loaded now would be invisible; load the files into the OFFLINE table", lookup.TypedName(tab))
+	default:
+		b.BesideStream = true
+	}
+	return nil
+}
+
+func (mgr *LoadsService) BeginLoad(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
+	if mgr.DeepStore == nil {
+		return nil, apierr.ErrNoDeepStore()
+	}
+	if err := mgr.takesFiles(b); err != nil {
+		return nil, err
+	}
+	return mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: b}})
+}
+
+// CommitLoad waits up to wait for servers to load the staged segments, and then makes them visible
+// atomically. segments is the expected count.
+func (mgr *LoadsService) CommitLoad(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
+	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments { // otherwise there is nothing to wait for
+		if err := mgr.awaitStaged(ctx, l, wait); err != nil {
+			return nil, err
+		}
+	}
+	out, err := mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: segments}}})
+	if err == nil {
+		mgr.Log.Info("load committed", "load", l.Id, "segments", out.Segments, "rows", out.Rows, "replaced", out.Replaced)
+	}
+	return out, err
+}
+
+// awaitStaged waits until every staged segment of a load is served by all of
+// its servers that are alive, and by one at least.
+func (mgr *LoadsService) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
+	deadline := mgr.Now().Add(wait)
+	for pause := commitPoll; ; pause = min(2*pause, time.Second) {
+		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observed(ctx))
+		if len(missing) == 0 {
+			return nil
+		}
+		if !mgr.Now().Before(deadline) {
+			more := ""
+			if n := len(missing) - 3; n > 0 {
+				more = fmt.Sprintf(" and %d more", n)
+			}
+			return api.Errorf(http.StatusServiceUnavailable, "nothing was committed because servers have not loaded some segments yet: %s%s",
+				strings.Join(missing[:min(len(missing), 3)], "; "), more)
+		}
+		if !mgr.Cluster.Sleep(ctx, pause) {
+			return api.ErrUnavailable
+		}
+	}
+}
+
+// stagedReports returns what live instances report about the segments of a load, by instance and
+// segment name.
+func stagedReports(st *state.State, l *pb.Load, observed map[string]liveness.Observation) map[string]map[string]*pb.SegmentReport {
+	want := map[string]bool{}
+	for seg := range st.LoadSegments(l) {
+		want[seg.Name] = true
+	}
+	reports := map[string]map[string]*pb.SegmentReport{}
+	for id, o := range observed {
+		if o.Alive {
+			reports[id] = map[string]*pb.SegmentReport{}
+			for _, r := range o.Beat.GetSegments() {
+				if want[r.Name] {
+					reports[id][r.Name] = r
+				}
+			}
+		}
+	}
+	return reports
+}
+
+// Unloaded describes the staged segments of a load that are not served yet.
+func Unloaded(st *state.State, l *pb.Load, observed map[string]liveness.Observation) []string {
+	reports := stagedReports(st, l, observed)
+	var out []string
+	for seg := range st.LoadSegments(l) {
+		if why := missingAt(seg, reports); why != "" {
+			out = append(out, "segment "+seg.Name+" "+why)
+		}
+	}
+	return out
+}
+
+// missingAt returns why a segment is not served yet, or "".
+func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
+	if len(seg.Replicas) == 0 {
+		return "has no server: no live server in the table's tenant has at least a tenth of its disk free"
+	}
+	served := 0
+	for _, id := range seg.Replicas {
+		list, alive := reports[id]
+		switch r := list[seg.Name]; {
+		case !alive:
+		case r.GetState() == "ONLINE":
+			served++
+		case r.GetError() != "":
+			return "failed on " + id + ": " + r.Error
+		default:
+			return "is not loaded on " + id
+		}
+	}
+	if served == 0 {
+		return fmt.Sprintf("has no live server among %v", seg.Replicas)
+	}
+	if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {
+		return "was re-ingested, but its file is not committed yet"
+	}
+	return ""
+}
+
+func (mgr *LoadsService) AbortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error) {
+	l, err := mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: a}})
+	if err == nil && l.Status == pb.LoadStatus_LOAD_ABORTED {
+		mgr.Log.Info("load aborted", "load", l.Id, "reason", l.Reason)
+	}
+	return l, err
+}
+
+func (mgr *LoadsService) ExpireLoads(ctx context.Context) error {
+	st := mgr.Cluster.State()
+	limit := settings.DurationSetting(st, settings.SettingLoadExpiry, mgr.LoadExpiry)
+	oldest := mgr.Now().Add(-limit).UnixMicro()
+	for l := range st.Loads() {
+		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest {
+			continue
+		}
+		reason := fmt.Sprintf("no activity for %v", limit)
+		if _, err := mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason, TouchedMicros: l.TouchedMicros}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// TidyLoads deletes the files of finished loads that were uploaded but never recorded, for example
+// because a controller crashed.
+func (mgr *LoadsService) TidyLoads(ctx context.Context) error {
+	if mgr.DeepStore == nil {
+		return nil
+	}
+	st := mgr.Cluster.State()
+	var done []uint64
+	for l := range st.Loads() {
+		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Tidied {
+			continue
+		}
+		if err := mgr.tidy(ctx, st, l); err != nil {
+			return fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
+		}
+		done = append(done, l.Id)
+	}
+	if len(done) == 0 {
+		return nil
+	}
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_TidyLoads{TidyLoads: &pb.TidyLoads{Loads: done}}})
+	return err
+}
+
+func (mgr *LoadsService) tidy(ctx context.Context, st *state.State, l *pb.Load) error {
+	if l.TableId == 0 {
+		return nil // the load produced no files
+	}
+	// Another cluster may be running a load with the same table name and ID.
+	if others, err := archive.OtherClusters(ctx, mgr.DeepStore, st.ClusterID); err != nil || len(others) > 0 {
+		return err
+	}
+	known := map[string]bool{}
+	know := func(seg *pb.Segment) error {
+		key, err := mgr.DeepStore.Key(seg.Uri)
+		known[key] = true
+		return err
+	}
+	var errs []error
+	for seg := range st.LoadSegments(l) {
+		errs = append(errs, know(seg))
+	}
+	for seg := range st.Deleted() {
+		if len(seg.Replicas) > 0 && seg.Uri != "" {
+			errs = append(errs, know(seg)) // its servers delete it
+		}
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err // an unresolved key could belong to a live segment
+	}
+	var orphans []string
+	err := mgr.DeepStore.List(ctx, LoadPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
+		if !known[i.Key] && !st.Lent(i.Key) {
+			orphans = append(orphans, i.Key)
+		}
+		return nil
+	})
+	for _, key := range orphans {
+		err = errors.Join(err, mgr.DeepStore.Delete(ctx, key))
+	}
+	return err
+}
+
+// LoadFailure describes an error that a live replica reports for a staged segment of a load. It
+// returns "" if there is none.
+func LoadFailure(st *state.State, l *pb.Load, observed map[string]liveness.Observation) string {
+	reports := stagedReports(st, l, observed)
+	for seg := range st.LoadSegments(l) {
+		for _, id := range seg.Replicas {
+			if r := reports[id][seg.Name]; r.GetState() != "ONLINE" && r.GetError() != "" {
+				return fmt.Sprintf("%s cannot load segment %s: %s", id, seg.Name, r.Error)
+			}
+		}
+	}
+	return ""
+}
+
+// Bounds of the time that a commit waits for the servers.
+const (
+	DefaultCommitWait = 30 * time.Second
+	MaxCommitWait     = 10 * time.Minute
+)
+
+// staged returns the current version of a load.
+func (mgr *LoadsService) staged(l *pb.Load) (*pb.Load, error) {
+	if now := mgr.Cluster.State().Load(l.Id); now != nil {
+		return now, nil
+	}
+	return nil, apierr.Conflict("load %d no longer exists: its table was deleted", l.Id)
+}

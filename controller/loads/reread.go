@@ -1,0 +1,49 @@
+package loads
+
+import (
+	"context"
+	"errors"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+)
+
+// maxWaiting limits the reasons that WaitingFor returns.
+const maxWaiting = 10
+
+// WaitingFor lists what blocks the commit of an open load.
+func (mgr *LoadsService) WaitingFor(ctx context.Context, l *pb.Load) []string {
+	st := mgr.Cluster.State()
+	out := Unloaded(st, l, mgr.Liveness.Observed(ctx))
+	if st.WaitsForEnd(l) {
+		out = append([]string{"a consuming segment has not been sealed yet"}, out...)
+	}
+	return out[:min(len(out), maxWaiting)]
+}
+
+// FinishRereads commits reread loads once servers have all their segments. It aborts a load whose
+// original segments were replaced meanwhile, which would duplicate rows.
+func (mgr *LoadsService) FinishRereads(ctx context.Context) error {
+	st := mgr.Cluster.State()
+	var observed map[string]liveness.Observation
+	for l := range st.Loads() {
+		if l.Mode != pb.LoadMode_LOAD_REREAD || l.Status != pb.LoadStatus_LOAD_OPEN || st.WaitsForEnd(l) {
+			continue
+		}
+		if observed == nil {
+			observed = mgr.Liveness.Observed(ctx)
+		}
+		if len(Unloaded(st, l, observed)) > 0 {
+			continue
+		}
+		_, err := mgr.CommitLoad(ctx, l, l.Segments, 0)
+		if errors.Is(err, api.ErrConflict) {
+			_, err = mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,21 @@
+package loads
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// A re-ingested segment is served before its file is committed. Committing the load then would be
+// rejected and would discard the work.
+func TestRereadWaitsForCommittedFiles(t *testing.T) {
+	reports := map[string]map[string]*pb.SegmentReport{"a": {"s": {Name: "s", State: "ONLINE"}}}
+	seg := &pb.Segment{Name: "s", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_ENDED}
+	if missingAt(seg, reports) == "" {
+		t.Error("a segment without a committed file counts as loaded")
+	}
+	seg.Status = pb.SegmentStatus_SEGMENT_COMMITTED
+	if why := missingAt(seg, reports); why != "" {
+		t.Errorf("a loaded segment %s", why)
+	}
+}

@@ -1,0 +1,223 @@
+package loads
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// BatchFile is an input file of a table's batch ingestion config.
+type BatchFile struct {
+	Source schema.BatchSource
+	// Path, Format, Version and Bytes come from listing the source.
+	Path, Format, Version string
+	Bytes                 int64
+	// Marks are as in pb.Load.Files.
+	Marks [2]uint64
+}
+
+const (
+	// batchPeriod is the polling interval for tables without a schedule.
+	batchPeriod = time.Minute
+	// batchesAtOnce is above one so that a table with large files does not block all others.
+	batchesAtOnce = 2
+	// maxBatchFiles limits an appending load. Later loads pick up the remaining files.
+	maxBatchFiles = 1000
+)
+
+// batchTable is the scheduler's state for one table.
+type batchTable struct {
+	msg     *pb.Table
+	def     *schema.Table // nil for a table that loads nothing
+	next    time.Time
+	running atomic.Bool
+	fault   string // error of the last run; owned by the running goroutine
+}
+
+// KeepBatches loads tables that have a SegmentGenerationAndPushTask or are materialized views,
+// immediately and then on their schedules. It runs on the leader. The cluster state records the
+// loaded files, so a new leader needs no handoff.
+func (mgr *LoadsService) KeepBatches(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	seats, known := make(chan struct{}, batchesAtOnce), map[uint32]*batchTable{}
+	for mgr.FindFiles != nil && mgr.Cluster.Sleep(ctx, time.Second) {
+		st, now := mgr.Cluster.State(), mgr.Now()
+		for id := range known {
+			if st.Table(id) == nil {
+				delete(known, id)
+			}
+		}
+		for tab := range st.Tables() {
+			if known[tab.Id] == nil {
+				known[tab.Id] = &batchTable{}
+			}
+			b := known[tab.Id]
+			if tab.Type != string(schema.Offline) || b.running.Load() || !b.due(tab, now) || tasks.Stopped(st, lookup.LoadTask(b.def)) {
+				continue
+			}
+			b.running.Store(true)
+			running.Go(func() {
+				seats <- struct{}{}
+				mgr.lookAtBatch(ctx, b)
+				<-seats
+				b.running.Store(false)
+			})
+		}
+	}
+}
+
+// due reports whether the table should be loaded now, and if so schedules the next run.
+func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
+	if b.msg.GetVersion() != tab.Version {
+		b.def, b.next = lookup.LoadsFiles(tab), now
+	}
+	if b.msg = tab; b.def == nil || now.Before(b.next) || b.def.Config.Tasks[lookup.LoadTask(b.def)].Off() {
+		return false
+	}
+	b.next = now.Add(batchPeriod)
+	if s, err := schema.ParseTaskSchedule(b.def.Config.Tasks[lookup.LoadTask(b.def)][schema.TaskSchedule]); err == nil {
+		b.next = s.Next(now)
+	}
+	return true
+}
+
+// lookAtBatch loads a table once. An error that occurs before a load begins is recorded as an
+// aborted load, so that users can see it, unless it repeats the previous error.
+func (mgr *LoadsService) lookAtBatch(ctx context.Context, b *batchTable) {
+	before := b.fault
+	b.fault = ""
+	l, err := mgr.loadBatch(ctx, b.msg, b.def)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if b.fault = err.Error(); b.fault == before {
+		return
+	}
+	mgr.Log.Warn("could not load table", "table", b.def.Name, "err", err)
+	if l == nil {
+		if l, err = mgr.BeginLoad(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
+			mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // on failure, the load expires
+		}
+	}
+}
+
+// loadBatch appends new files or, in refresh mode, replaces all rows if the set of files has
+// changed. It returns nil if it began no load.
+func (mgr *LoadsService) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
+	if lookup.LoadTask(def) == schema.TaskMaterializedView {
+		return mgr.loadView(ctx, tab, def)
+	}
+	var files []BatchFile
+	listed := map[uint64]bool{} // sources may overlap
+	for _, s := range def.Config.Batch.Sources {
+		found, err := mgr.FindFiles(ctx, s)
+		if err == nil && len(found) == 0 && def.Config.Batch.Refresh {
+			err = errors.New("no files found; the table's rows are unchanged") // an upload may be in progress
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", s.URI, err)
+		}
+		for _, f := range found {
+			if !listed[f.Marks[0]] {
+				listed[f.Marks[0]], files = true, append(files, f)
+			}
+		}
+	}
+	begin := &pb.BeginLoad{TableId: tab.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}
+	st := mgr.Cluster.State()
+	loaded := st.LoadedFiles(tab.Id, marksOf(files))
+	if def.Config.Batch.Refresh {
+		if hasJust(st, loaded) {
+			return nil, nil
+		}
+		begin.Mode = pb.LoadMode_LOAD_REPLACE_ALL
+	} else if files = newFiles(files, loaded); len(files) == 0 {
+		return nil, nil
+	}
+	begin.Files = marksOf(files)
+	l, err := mgr.BeginLoad(ctx, begin)
+	if err != nil {
+		return nil, err
+	}
+	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Files: files})
+}
+
+func (mgr *LoadsService) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
+	_, _, _, err := mgr.BuildLoad(ctx, tab, l, what)
+	if err != nil {
+		mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+	}
+	return err
+}
+
+func marksOf(files []BatchFile) (out []uint64) {
+	for i := range files {
+		out = append(out, files[i].Marks[:]...)
+	}
+	return out
+}
+
+// hasJust reports whether files are exactly the files of one load that has not been replaced.
+func hasJust(st *state.State, files []state.LoadedFile) bool {
+	l := st.Load(files[0].Load)
+	if len(l.GetFiles()) != 2*len(files) || slices.ContainsFunc(files, func(f state.LoadedFile) bool { return f.State != state.FileLoaded || f.Load != l.Id }) {
+		return false
+	}
+	for later := range st.TableLoads(l.TableId) { // empty files still count as loaded after a replacement
+		if later.Id > l.Id && later.Status == pb.LoadStatus_LOAD_COMMITTED && later.Mode == pb.LoadMode_LOAD_REPLACE_ALL {
+			return false
+		}
+	}
+	return true
+}
+
+// newFiles returns the files that were never loaded. It skips modified files, which would duplicate
+// rows.
+func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
+	for i, f := range loaded {
+		if f.State == state.FileNew && len(out) < maxBatchFiles {
+			out = append(out, files[i])
+		}
+	}
+	return out
+}
+
+// LoadBatchesNow synchronously runs a LoadTask for one table, or for all if table is "". It returns
+// Pinot-style task names.
+func (mgr *LoadsService) LoadBatchesNow(ctx context.Context, kind, table string) (names []string, err error) {
+	tables := slices.Collect(mgr.Cluster.State().Tables())
+	if table != "" {
+		tab, err := lookup.OfflineTable(mgr.Cluster.State(), table)
+		if err != nil {
+			return nil, err
+		}
+		tables = []*pb.Table{tab}
+	}
+	for _, tab := range tables {
+		def := lookup.LoadsFiles(tab)
+		if def == nil || lookup.LoadTask(def) != kind || mgr.FindFiles == nil {
+			continue
+		}
+		l, err := mgr.loadBatch(ctx, tab, def)
+		if err != nil {
+			return names, apierr.Invalid("table %s: %v", tab.Name, err)
+		}
+		if l != nil {
+			names = append(names, fmt.Sprintf("Task_%s_load_%d", kind, l.Id))
+		}
+	}
+	return names, nil
+}

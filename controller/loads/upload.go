@@ -1,0 +1,283 @@
+package loads
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+	"github.com/alluviumdb/alluvium/segment"
+	"github.com/alluviumdb/alluvium/segment/format"
+)
+
+const (
+	// maxUploads limits the concurrent uploads to one controller.
+	maxUploads = 4
+	// MaxSegmentBytes limits an uploaded segment to what the deep store accepts in one request.
+	MaxSegmentBytes = 5 << 30
+)
+
+// LoadPrefix returns the deep store prefix of a load's files.
+func LoadPrefix(table string, load uint64) string { return fmt.Sprintf("loads/%s/%d/", table, load) }
+
+// Stage adds a segment file to an open load. It spools and validates the file, uploads it under a
+// content-derived key, and records it in the log. wantCRC, if not nil, is the expected CRC32C.
+func (mgr *LoadsService) Stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
+	if err := CheckSegmentName(name); err != nil {
+		return nil, err
+	}
+	f, done, err := mgr.TakeIn(ctx, body)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	if wantCRC != nil && *wantCRC != f.Crc {
+		return nil, apierr.Invalid("segment %s arrived with checksum %08x, expected %08x", name, f.Crc, *wantCRC)
+	}
+	return mgr.stageFile(ctx, tab, l, name, f)
+}
+
+// TakeIn waits for an upload slot and spools body to a temporary file. done removes the file and
+// frees the slot.
+func (mgr *LoadsService) TakeIn(ctx context.Context, body io.Reader) (f *upload, done func(), err error) {
+	if mgr.DeepStore == nil {
+		return nil, nil, apierr.ErrNoDeepStore()
+	}
+	select {
+	case mgr.uploads <- struct{}{}:
+	case <-ctx.Done():
+		return nil, nil, ctx.Err()
+	}
+	if f, err = mgr.spool(body); err != nil {
+		<-mgr.uploads
+		return nil, nil, err
+	}
+	return f, func() { f.drop(); <-mgr.uploads }, nil
+}
+
+// stageFile adds a spooled file to an open load.
+func (mgr *LoadsService) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *upload) (*pb.Segment, error) {
+	if err := mgr.Usage.CheckQuota(tab, f.Size); err != nil {
+		return nil, err
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	seg, err := f.describe(tab, name, mgr.partitionsOf(def, name, f))
+	if err == nil {
+		err = mgr.Boundaries.ReachOfImport(tab, seg)
+	}
+	if err != nil {
+		return nil, err
+	}
+	key := fmt.Sprintf("%s%s-%08x.seg", LoadPrefix(tab.Name, l.Id), name, f.Crc)
+	seg.Uri = mgr.DeepStore.URI(key)
+	if old := mgr.Cluster.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
+		return old, nil // staged before
+	}
+	e := def.Config.Encryption
+	kept, err := objstore.PutEncrypted(ctx, mgr.DeepStore, key, io.NewSectionReader(f.file, 0, f.Size), f.Size, e.SSE, e.KMSKey, objstore.EncryptedBy(e.Key))
+	if err != nil {
+		return nil, api.Errorf(http.StatusBadGateway, "could not write segment %s to the deep store: %v", name, err)
+	}
+	mgr.Usage.ChargeUpload(tab, f.Size)
+	seg.Encryption, seg.KmsKey, seg.EncryptedBy = kept.SSE, kept.KMSKey, kept.EncryptedBy
+	return mgr.enter(ctx, l, seg, key)
+}
+
+// partitionsOf returns the partitions of a file's values. A failure only disables pruning for the
+// segment.
+func (mgr *LoadsService) partitionsOf(def *schema.Table, name string, f *upload) map[uint32]*segment.Partitions {
+	if mgr.FindPartitions == nil || len(def.Config.Indexing.Partition) == 0 {
+		return nil
+	}
+	found, err := mgr.FindPartitions(mgr.TempFS, f.Path, def)
+	if err != nil {
+		mgr.Log.Warn("could not determine segment partitions", "segment", name, "err", err)
+	}
+	return found
+}
+
+// enter records a staged segment. If the command is rejected, it deletes the object unless
+// something else refers to it.
+func (mgr *LoadsService) enter(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
+	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
+	if err == nil {
+		out := &pb.Segment{}
+		return out, proto.Unmarshal(res.Result, out)
+	}
+	var refused *api.Error
+	if errors.As(err, &refused) && refused.Code < 500 && mgr.Cluster.State().Segment(seg.Name).GetUri() != seg.Uri && !mgr.Cluster.State().Lent(key) {
+		if derr := mgr.DeepStore.Delete(ctx, key); derr != nil {
+			mgr.Log.Warn("could not delete rejected segment from the deep store", "key", key, "err", derr)
+		}
+	}
+	return nil, err
+}
+
+// CheckSegmentName rejects names that are unsafe as file names.
+func CheckSegmentName(name string) error {
+	const limit = 200
+	switch {
+	case name == "" || len(name) > limit:
+		return apierr.Invalid("a segment name must be 1 to %d bytes long, not %d", limit, len(name))
+	case strings.HasPrefix(name, "."):
+		return apierr.Invalid("segment name %q begins with a dot", name)
+	}
+	for _, r := range name {
+		if r < ' ' || r == 0x7f || r == '\ufffd' || strings.ContainsRune(`/\:%"`, r) {
+			return apierr.Invalid("segment name %q contains %q", name, r)
+		}
+	}
+	return nil
+}
+
+// upload is a spooled file.
+type upload struct {
+	file vfs.File
+	Path string
+	Size int64
+	Crc  uint32
+}
+
+// spool reads a body into a temporary file.
+func (mgr *LoadsService) spool(body io.Reader) (*upload, error) {
+	path := filepath.Join(mgr.UploadDir, "segment-"+rand.Text())
+	f, err := mgr.TempFS.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	u := &upload{file: f, Path: path}
+	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	u.Size, err = io.Copy(io.MultiWriter(f, h), body)
+	u.Crc = h.Sum32()
+	if err == nil {
+		return u, nil
+	}
+	u.drop()
+	var tooLong *http.MaxBytesError
+	if errors.As(err, &tooLong) {
+		return nil, api.Errorf(http.StatusRequestEntityTooLarge, "the segment exceeds %d bytes", tooLong.Limit)
+	}
+	if disk := (*fs.PathError)(nil); errors.As(err, &disk) {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not store the segment on this controller: %v", disk)
+	}
+	return nil, apierr.Invalid("segment upload was incomplete: %v", err)
+}
+
+func (u *upload) drop() {
+	u.file.Close()
+	os.Remove(u.Path) // leftovers are removed at the next start
+}
+
+// describe validates the footer against the table and returns the segment's metadata.
+func (u *upload) describe(tab *pb.Table, name string, partitions map[uint32]*segment.Partitions) (*pb.Segment, error) {
+	f, err := readFooter(u.file, u.Size)
+	if err != nil {
+		return nil, apierr.Invalid("segment %s: %v", name, err)
+	}
+	if err := checkMetadata(f.Meta, tab, name); err != nil {
+		return nil, err
+	}
+	m := f.Meta
+	return &pb.Segment{
+		Name: name, Rows: uint64(m.NumDocs), Records: m.Records, Rejected: m.Rejected, SchemaVersion: m.SchemaVersion,
+		Crc: u.Crc, Bytes: uint64(u.Size), RowSum: m.RowSum, HasTime: m.HasTime, MinTime: m.MinTime, MaxTime: m.MaxTime,
+		ColumnStats: segment.EncodeStats(m, partitions),
+	}, nil
+}
+
+// maxFooterBytes bounds a footer, against a damaged length.
+const maxFooterBytes = 256 << 20
+
+func readFooter(r io.ReaderAt, size int64) (*format.Footer, error) {
+	if size < format.HeaderBytes+format.TrailerBytes {
+		return nil, segment.Corruptf("invalid file size of %d bytes", size)
+	}
+	read := func(off, n int64) ([]byte, error) {
+		b := make([]byte, n)
+		_, err := r.ReadAt(b, off)
+		return b, err
+	}
+	head, err := read(0, format.HeaderBytes)
+	if err != nil {
+		return nil, err
+	}
+	if err := format.CheckHeader(head); err != nil {
+		return nil, err
+	}
+	tail, err := read(size-format.TrailerBytes, format.TrailerBytes)
+	if err != nil {
+		return nil, err
+	}
+	t, err := format.ReadTrailer(tail, uint64(size))
+	if err != nil {
+		return nil, err
+	}
+	if t.FooterLength > maxFooterBytes {
+		return nil, segment.Corruptf("invalid footer size of %d bytes", t.FooterLength)
+	}
+	footer, err := read(int64(t.FooterOffset), int64(t.FooterLength))
+	if err != nil {
+		return nil, err
+	}
+	if format.CRC(footer) != t.FooterCRC {
+		return nil, segment.Corruptf("footer checksum mismatch")
+	}
+	return format.ReadFooter(footer, t.FooterOffset)
+}
+
+// checkMetadata rejects a segment that does not match the table.
+func checkMetadata(m *segment.Metadata, tab *pb.Table, name string) error {
+	switch {
+	case m.Name != name:
+		return apierr.Invalid("segment %s: the file contains segment %q instead", name, m.Name)
+	case m.Table != tab.Name || m.TableID != tab.Id:
+		return apierr.Invalid("segment %s: the file belongs to table %q with id %d, not to %q with id %d", name, m.Table, m.TableID, tab.Name, tab.Id)
+	case m.Streamed || m.Consuming:
+		return apierr.Invalid("segment %s: the file was built from a stream and cannot be used in a batch load", name)
+	}
+	def, err := api.DecodeTableAt(tab, m.SchemaVersion)
+	if err != nil {
+		return apierr.Invalid("segment %s: %v", name, err)
+	}
+	for i := range m.Columns {
+		if err := checkColumn(&m.Columns[i], def); err != nil {
+			return apierr.Invalid("segment %s: %v", name, err)
+		}
+	}
+	return nil
+}
+
+func checkColumn(col *segment.ColumnMeta, def *schema.Table) error {
+	if segment.Hidden(col.ID) {
+		return nil
+	}
+	for i := range def.Schema.Fields {
+		f := &def.Schema.Fields[i]
+		if f.ID != col.ID {
+			continue
+		}
+		if f.Name != col.Name || f.Type != col.Type {
+			return fmt.Errorf("column %q has type %v, but table column %q has type %v", col.Name, col.Type, f.Name, f.Type)
+		}
+		return nil
+	}
+	return fmt.Errorf("the table has no column %q with id %d", col.Name, col.ID)
+}

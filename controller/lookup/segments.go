@@ -1,0 +1,39 @@
+package lookup
+
+import (
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+// StatusName returns CONSUMING, ENDED, COMMITTED or DURABLE for a visible segment, and otherwise
+// STAGED or RETIRED.
+func StatusName(s *pb.Segment) string {
+	switch {
+	case s.Staged:
+		return "STAGED"
+	case !api.Visible(s):
+		return "RETIRED"
+	}
+	const prefix = "SEGMENT_"
+	return s.Status.String()[len(prefix):]
+}
+
+// HasFile reports whether a segment has a committed file.
+func HasFile(s *pb.Segment) bool {
+	return s.Status == pb.SegmentStatus_SEGMENT_COMMITTED || s.Status == pb.SegmentStatus_SEGMENT_DURABLE
+}
+
+// LayoutsOf returns a memoized function from a segment's schema version to its configured layout.
+func LayoutsOf(tab *pb.Table) func(version uint32) string {
+	known := map[uint32]string{}
+	return func(version uint32) string {
+		layout, ok := known[version]
+		if !ok {
+			if def, err := api.DecodeTableAt(tab, version); err == nil { // else no server can build it
+				layout = def.Layout()
+			}
+			known[version] = layout
+		}
+		return layout
+	}
+}

@@ -1,0 +1,78 @@
+package lookup
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// SourcesOfQuery returns the source tables of a Pinot materialized view. Names are unqualified, so
+// they match in every schema.
+func SourcesOfQuery(parseNames func(sql string) ([]string, error), st *state.State, view *pb.Table, text string) []*pb.Table {
+	if parseNames == nil {
+		return nil
+	}
+	names, _ := parseNames(text) // invalid SQL has no tables
+	var ids []uint32
+	add := func(id uint32, raw string) {
+		if _, own := schema.SplitSchema(raw); schema.Mentioned(names, own) {
+			ids = append(ids, id)
+		}
+	}
+	for tab := range st.Tables() {
+		add(tab.Id, tab.Name)
+	}
+	for o := range st.Objects() {
+		if o.Kind == "view" || o.Kind == "materialized view" {
+			add(o.Id, o.Name)
+		}
+	}
+	return TablesBelow(st, ids, view.Id)
+}
+
+// TablesBelow returns the tables reachable from ids through view dependencies, except but.
+func TablesBelow(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
+	seen := map[uint32]bool{but: true}
+	for ids = slices.Clone(ids); len(ids) > 0; ids = ids[1:] {
+		if seen[ids[0]] {
+			continue
+		}
+		seen[ids[0]] = true
+		ids = append(ids, st.Object(ids[0]).GetUses()...)
+		if tab := st.Table(ids[0]); tab != nil {
+			out = append(out, tab)
+			if other := st.OtherHalf(tab); other != nil {
+				ids = append(ids, other.Id)
+			}
+		}
+	}
+	return out
+}
+
+// LoadsFiles returns the definition of a table that has a LoadTask, or nil.
+func LoadsFiles(tab *pb.Table) *schema.Table {
+	def, err := api.DecodeTable(tab)
+	if err != nil || LoadTask(def) == "" {
+		return nil
+	}
+	return def
+}
+
+// LoadTask returns the type of the task with which the leader loads a table, or "".
+func LoadTask(def *schema.Table) string {
+	switch {
+	case ViewQuery(def.Config) != "":
+		return schema.TaskMaterializedView
+	case def.Config.Batch != nil && def.Config.Tasks[schema.TaskLoadFiles] != nil:
+		return schema.TaskLoadFiles
+	}
+	return ""
+}
+
+// ViewQuery returns the query of a materialized view, "" for another table.
+func ViewQuery(cfg *schema.TableConfig) string {
+	return cfg.Tasks[schema.TaskMaterializedView][schema.ViewQuery]
+}

@@ -1,0 +1,192 @@
+package members
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+)
+
+// introducePeriod is how often a leaderless controller contacts its peers.
+const introducePeriod = time.Second
+
+// electionGrace is how long a controller may be without a leader before the log warns about it.
+const electionGrace = 10 * time.Second
+
+// Introduce sends join requests whenever this controller has no leader, until shutdown. The causes
+// include an empty disk, removal, a changed address and a copied data directory. If all peers are
+// empty too, it bootstraps a new cluster.
+func (mgr *MembersService) Introduce() {
+	lastLeader, warned := time.Now(), ""
+	for {
+		if mgr.Cluster.Node.Leader() != "" && !mgr.Cluster.Node.Waiting() {
+			mgr.outside.Store(nil)
+			lastLeader, warned = time.Now(), ""
+		} else if others := mgr.others(); len(others) > 0 {
+			why := mgr.introduceTo(others)
+			mgr.outside.Store(&why)
+			if why != "" && why != warned && time.Since(lastLeader) > electionGrace {
+				warned = why
+				mgr.Log.Warn("no contact with a leader", "reason", why)
+			}
+		}
+		if !mgr.Cluster.Sleep(mgr.Ctx, min(introducePeriod, mgr.Lease/4)) {
+			return
+		}
+	}
+}
+
+// others returns the gRPC addresses of the other controllers, as far as they are
+// known.
+func (mgr *MembersService) others() []string {
+	out := slices.Clone(mgr.Others)
+	for in := range mgr.Cluster.State().Instances() {
+		if in.Role == pb.Role_ROLE_CONTROLLER && in.GrpcAddr != "" {
+			out = append(out, in.GrpcAddr)
+		}
+	}
+	out = slices.DeleteFunc(out, func(a string) bool { return a == mgr.AdvertiseGRPC })
+	slices.Sort(out)
+	return slices.Compact(out)
+}
+
+// introduceTo contacts the other controllers and returns why this one has no leader, if they know.
+func (mgr *MembersService) introduceTo(others []string) (why string) {
+	empty := 0
+	for _, addr := range others {
+		res, err := mgr.introduceOne(addr)
+		switch {
+		case errors.Is(err, api.ErrUnavailable):
+			why = "the controller at " + addr + " is not responding"
+			continue
+		case err != nil:
+			why = err.Error()
+			if errors.Is(err, api.ErrFenced) {
+				mgr.exclude()
+			}
+		case res.Index > 0 && mgr.Cluster.Node.Waiting():
+			if err := mgr.Cluster.Node.Admit(res.Index); err != nil {
+				mgr.Log.Error("could not write to data directory", "err", err)
+				continue
+			}
+			mgr.Log.Info("joined cluster", "cluster", res.ClusterId, "index", res.Index)
+		case res.Empty:
+			empty++
+			continue
+		default:
+			why = res.Note
+		}
+		break
+	}
+	if empty == len(others) && mgr.Cluster.Node.Waiting() && mgr.empty() && len(mgr.Peers) > 0 {
+		if err := mgr.Cluster.Node.Bootstrap(mgr.Peers); err != nil {
+			why = err.Error()
+		}
+	}
+	return why
+}
+
+// exclude stops this controller from voting, because it was removed or another process has its ID.
+func (mgr *MembersService) exclude() {
+	if err := mgr.Cluster.Node.Exclude(); err != nil {
+		mgr.Log.Error("could not suspend voting on this controller", "err", err)
+	}
+}
+
+func (mgr *MembersService) introduceOne(addr string) (*pb.JoinResponse, error) {
+	client, err := mgr.Cluster.Peers.Client(addr)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(mgr.Ctx, proposer.ForwardTimeout)
+	defer cancel()
+	res, err := client.Join(ctx, &pb.JoinRequest{
+		ProtocolVersion: api.ProtocolVersion, Id: mgr.ID, ClusterId: mgr.Cluster.Node.Cluster(), Empty: mgr.empty(),
+		RaftAddr: mgr.AdvertiseRaft, GrpcAddr: mgr.AdvertiseGRPC, HttpAddr: mgr.AdvertiseHTTP,
+	})
+	if err != nil && ctx.Err() != nil {
+		return nil, api.ErrUnavailable
+	}
+	return res, api.FromStatus(err)
+}
+
+// empty reports whether this controller has never been part of a cluster: its log has at most the
+// initial configuration.
+func (mgr *MembersService) empty() bool {
+	return mgr.Cluster.Node.Cluster() == "" && mgr.Cluster.Node.Stats().LastIndex <= 1
+}
+
+// Join handles a join request. A follower forwards it, unless passed shows that it was forwarded
+// already.
+func (mgr *MembersService) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
+	if mgr.Cluster.Node == nil {
+		return nil, api.ErrUnavailable
+	}
+	here := mgr.Cluster.Node.Cluster()
+	switch {
+	case here == "":
+		return &pb.JoinResponse{Empty: mgr.empty(), Note: "the cluster is not initialized yet"}, nil
+	case r.ClusterId != "" && r.ClusterId != here:
+		return nil, api.Errorf(http.StatusConflict, "the data directory of controller %s belongs to cluster %s, but its peers belong to cluster %s: start it with an empty data directory to join them", r.Id, r.ClusterId, here)
+	case mgr.Cluster.Leads():
+		index, note, err := mgr.admit(ctx, r)
+		return &pb.JoinResponse{ClusterId: here, Index: index, Note: note}, err
+	case passed:
+		return nil, apierr.ErrNotLeader()
+	}
+	leader, err := mgr.Cluster.LeaderClient()
+	if err != nil {
+		return &pb.JoinResponse{ClusterId: here, Note: "the cluster has no leader"}, nil
+	}
+	res, err := leader.Join(proposer.Forwarded(ctx), r)
+	return res, api.FromStatus(err)
+}
+
+// admit handles a join request on the leader. A voter with an empty disk is demoted first, so that
+// it cannot help elect a leader that lacks entries it once acknowledged. KeepMembers promotes it
+// again.
+func (mgr *MembersService) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, note string, err error) {
+	members := mgr.Cluster.Node.Members()
+	i := slices.IndexFunc(members, func(m member) bool { return m.ID == r.Id })
+	if i < 0 {
+		if !r.Empty {
+			return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s was removed from the cluster: stop it, or start it with an empty data directory to add it again", r.Id)
+		}
+		mgr.guests.seen(r, mgr.Now())
+		return 0, "waiting to be added: run alluvium controller add " + r.Id, nil
+	}
+	m := members[i]
+	known := mgr.Cluster.State().Instance(r.Id)
+	moved := m.Address != r.RaftAddr || known != nil && known.GrpcAddr != r.GrpcAddr
+	if silent := mgr.Liveness.Leases.Silent(r.Id); (moved || r.Empty && m.Voter) && silent <= mgr.Lease {
+		return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s is already running at %s (last heartbeat %.0f s ago): a second controller cannot use the same id or a copy of its data directory",
+			r.Id, m.Address, silent.Seconds())
+	}
+	switch {
+	case r.Empty && m.Voter:
+		mgr.Log.Warn("voter rejoined with an empty disk; it will vote again after replicating the log", "controller", r.Id)
+		if m.Address != r.RaftAddr {
+			if _, err := mgr.Cluster.Node.AddVoter(ctx, r.Id, r.RaftAddr); err != nil {
+				return 0, "", err
+			}
+		}
+		index, err = mgr.Cluster.Node.Demote(ctx, r.Id)
+	case m.Voter && m.Address != r.RaftAddr:
+		index, err = mgr.Cluster.Node.AddVoter(ctx, r.Id, r.RaftAddr)
+	case m.Address != r.RaftAddr:
+		index, err = mgr.Cluster.Node.AddNonvoter(ctx, r.Id, r.RaftAddr)
+	default:
+		index = mgr.Cluster.Node.Stats().LastIndex
+	}
+	return index, strings.TrimSpace(note), err
+}
+
+// LeaderlessReason returns why this controller has no leader, or nil if it has one or has not asked.
+func (mgr *MembersService) LeaderlessReason() *string { return mgr.outside.Load() }

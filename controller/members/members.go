@@ -1,0 +1,351 @@
+package members
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/raft"
+)
+
+// MembersService adds and removes Raft members.
+// Set its exported fields before use; options are documented in controller.Config.
+type MembersService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+
+	Log           *slog.Logger
+	Ctx           context.Context // cancelled at shutdown
+	ID            string
+	AdvertiseHTTP string
+	AdvertiseGRPC string
+	AdvertiseRaft string
+	Peers         map[string]string
+	Others        []string
+	Lease         time.Duration
+	Now           func() time.Time
+
+	guests   guests
+	removing sync.Mutex             // serializes removals
+	outside  atomic.Pointer[string] // why this controller has no leader
+}
+
+type member = raft.Member
+
+// maxVoters limits the voters. More would slow every commit for little gain in availability.
+const maxVoters = 5
+
+// The states of a controller in lists.
+const (
+	MemberLeader     = "LEADER"
+	MemberVoter      = "VOTER"
+	memberCatchingUp = "CATCHING_UP"
+	MemberWaiting    = "WAITING"
+)
+
+// guests tracks the empty controllers that have asked to join.
+type guests struct {
+	mu sync.Mutex
+	m  map[string]guest
+}
+
+type guest struct {
+	r  *pb.JoinRequest
+	at time.Time
+}
+
+// guestExpiry is how long a join request stays valid.
+const guestExpiry = 15 * time.Second
+
+func (g *guests) seen(r *pb.JoinRequest, now time.Time) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.m == nil {
+		g.m = map[string]guest{}
+	}
+	g.m[r.Id] = guest{r, now}
+}
+
+// all returns the unexpired requests, sorted by ID.
+func (g *guests) all(now time.Time) []*pb.JoinRequest {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var out []*pb.JoinRequest
+	for id, x := range g.m {
+		if now.Sub(x.at) > guestExpiry {
+			delete(g.m, id)
+			continue
+		}
+		out = append(out, x.r)
+	}
+	slices.SortFunc(out, func(a, b *pb.JoinRequest) int { return strings.Compare(a.Id, b.Id) })
+	return out
+}
+
+func (g *guests) forget(id string) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	delete(g.m, id)
+}
+
+// KeepMembers promotes non-voters that have caught up, and updates the leader's own Raft address,
+// until ctx is done.
+func (mgr *MembersService) KeepMembers(ctx context.Context) {
+	before := mgr.Cluster.State().Index
+	for mgr.Cluster.Sleep(ctx, min(time.Second, mgr.Lease/8)) {
+		now := mgr.Cluster.State().Index
+		for _, m := range mgr.Cluster.Node.Members() {
+			if err := mgr.keepMember(ctx, m, before); err != nil && ctx.Err() == nil {
+				mgr.Log.Warn("could not change voters", "controller", m.ID, "err", err)
+			}
+		}
+		before = now
+	}
+}
+
+// keepMember promotes a member once it has applied index, or updates the leader's address.
+func (mgr *MembersService) keepMember(ctx context.Context, m member, index uint64) error {
+	addr := m.Address
+	switch {
+	case m.ID == mgr.ID:
+		if addr == mgr.AdvertiseRaft {
+			return nil
+		}
+		addr = mgr.AdvertiseRaft
+	case m.Voter:
+		return nil
+	default:
+		if o := mgr.Liveness.Leases.All()[m.ID]; !o.Alive || o.Beat.GetAppliedIndex() < index {
+			return nil
+		}
+	}
+	if _, err := mgr.Cluster.Node.AddVoter(ctx, m.ID, addr); err != nil {
+		return err
+	}
+	mgr.Log.Info("controller promoted to voter", "controller", m.ID, "address", addr, "voters", len(mgr.Cluster.Node.Voters()))
+	return nil
+}
+
+// Controllers lists or changes the membership through the leader, retrying across leader changes.
+func (mgr *MembersService) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+	if _, has := ctx.Deadline(); !has {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, changeWithin)
+		defer cancel()
+	}
+	r.ProtocolVersion = api.ProtocolVersion
+	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
+		res, err := mgr.controllersOnce(ctx, r)
+		if err == nil || !proposer.TryAgain(err) {
+			return res, err
+		}
+		if !mgr.Cluster.Sleep(ctx, backoff) {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out changing controller membership; retry the request: %v", err)
+		}
+	}
+}
+
+func (mgr *MembersService) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+	if mgr.Cluster.Leads() {
+		return mgr.ChangeControllers(ctx, r)
+	}
+	leader, err := mgr.Cluster.LeaderClient()
+	if err != nil {
+		return nil, err
+	}
+	res, err := leader.Controllers(ctx, r)
+	if err != nil {
+		return nil, proposer.AfterForward(ctx, err)
+	}
+	return res, nil
+}
+
+// changeWithin allows time for a new voter to receive the whole state.
+const changeWithin = 50 * time.Second
+
+// ChangeControllers adds a controller, removes one, or both, on the leader. The new one becomes a
+// voter before the old one is removed, which preserves the quorum. Validation comes first, and each
+// step is idempotent.
+func (mgr *MembersService) ChangeControllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+	var done []string
+	if err := mgr.checkChange(r); err != nil {
+		return nil, err
+	}
+	if r.Add != "" {
+		voter, err := mgr.addController(ctx, r.Add)
+		if err != nil {
+			return nil, err
+		}
+		if !voter {
+			if r.Remove != "" {
+				return nil, api.Errorf(http.StatusServiceUnavailable, "new controller %s has not caught up yet, so controller %s was not removed: retry the request later", r.Add, r.Remove)
+			}
+			return mgr.listControllers(fmt.Sprintf("controller %s is catching up and will then become a voter", r.Add)), nil
+		}
+		done = append(done, fmt.Sprintf("controller %s is a voter", r.Add))
+	}
+	if r.Remove != "" {
+		text := "controller %s was removed; its process can be stopped"
+		if _, there := mgr.memberOf(r.Remove); !there {
+			text = "controller %s is not a member of the cluster"
+		}
+		if err := mgr.removeController(ctx, r.Remove); err != nil {
+			return nil, err
+		}
+		done = append(done, fmt.Sprintf(text, r.Remove))
+	}
+	return mgr.listControllers(strings.Join(done, ", ")), nil
+}
+
+func (mgr *MembersService) memberOf(id string) (m member, known bool) {
+	members := mgr.Cluster.Node.Members()
+	if i := slices.IndexFunc(members, func(m member) bool { return m.ID == id }); i >= 0 {
+		return members[i], true
+	}
+	return m, false
+}
+
+// checkChange rejects unknown IDs and changes that would lose the quorum.
+func (mgr *MembersService) checkChange(r *pb.ControllersRequest) error {
+	voters := mgr.Cluster.Node.Voters()
+	_, added := mgr.memberOf(r.Add)
+	_, there := mgr.memberOf(r.Remove)
+	waits := slices.ContainsFunc(mgr.guests.all(mgr.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
+	switch {
+	case r.Add != "" && r.Add == r.Remove:
+		return apierr.Conflict("controller %s cannot replace itself: restart it with an empty data directory to replicate the log from its peers", r.Add)
+	case r.Add != "" && !added && !waits:
+		return apierr.NotFound("cannot add controller %s because it has not asked to join: start it with an empty data directory and --join", r.Add)
+	case r.Add != "" && !added && r.Remove == "" && len(voters) >= maxVoters:
+		return apierr.Conflict("cannot add a controller: the cluster already has the maximum of %d voters; replace one instead", len(voters))
+	case r.Remove == "" || !there && (r.Add == "" || added):
+		return nil // idempotent
+	case !there:
+		return apierr.NotFound("controller %s is not a member of the cluster", r.Remove)
+	}
+	if r.Add != "" {
+		voters[r.Add] = ""
+	}
+	delete(voters, r.Remove)
+	return mgr.checkMajority(r.Remove, voters)
+}
+
+// checkMajority rejects a removal that leaves no live majority.
+func (mgr *MembersService) checkMajority(gone string, rest map[string]string) error {
+	var silent []string
+	for id := range rest {
+		if _, member := mgr.memberOf(id); member && id != mgr.ID && mgr.Liveness.Leases.Silent(id) > mgr.Lease {
+			silent = append(silent, id)
+		}
+	}
+	slices.Sort(silent)
+	switch {
+	case len(rest) == 0:
+		return apierr.Conflict("cannot remove controller %s: it is the only voter", gone)
+	case 2*(len(rest)-len(silent)) <= len(rest):
+		return apierr.Conflict("removing controller %s would lose quorum: %s is not responding", gone, strings.Join(silent, ", "))
+	}
+	return nil
+}
+
+// addController adds a candidate and waits for its promotion. It returns false if that takes too
+// long for ctx.
+func (mgr *MembersService) addController(ctx context.Context, id string) (voter bool, err error) {
+	if _, known := mgr.memberOf(id); !known {
+		for _, g := range mgr.guests.all(mgr.Now()) {
+			if g.Id == id {
+				if _, err := mgr.Cluster.Node.AddNonvoter(ctx, id, g.RaftAddr); err != nil {
+					return false, err
+				}
+			}
+		}
+		mgr.guests.forget(id)
+		mgr.Log.Info("replicating log to controller", "controller", id)
+	}
+	wait, cancel := context.WithTimeout(ctx, timeLeft(ctx)*4/5)
+	defer cancel()
+	for {
+		if m, _ := mgr.memberOf(id); m.Voter {
+			return true, nil
+		}
+		if !mgr.Cluster.Sleep(wait, 10*time.Millisecond) {
+			return false, nil
+		}
+		if !mgr.Cluster.Leads() {
+			return false, raft.ErrNotLeader
+		}
+	}
+}
+
+func timeLeft(ctx context.Context) time.Duration {
+	if d, ok := ctx.Deadline(); ok {
+		return time.Until(d)
+	}
+	return changeWithin
+}
+
+// removeController removes a member. A leader that is to be removed transfers leadership, and the
+// caller retries on its successor.
+func (mgr *MembersService) removeController(ctx context.Context, id string) error {
+	if id == mgr.ID {
+		if err := mgr.Cluster.Node.StepAside(); err != nil {
+			return fmt.Errorf("%w: %w", raft.ErrNotLeader, err)
+		}
+		return raft.ErrNotLeader
+	}
+	mgr.removing.Lock()
+	defer mgr.removing.Unlock()
+	// Another removal may have completed since the first check.
+	if err := mgr.checkChange(&pb.ControllersRequest{Remove: id}); err != nil {
+		return err
+	}
+	if _, there := mgr.memberOf(id); there {
+		if _, err := mgr.Cluster.Node.Remove(ctx, id); err != nil {
+			return err
+		}
+		mgr.Log.Info("controller removed", "controller", id, "voters", len(mgr.Cluster.Node.Voters()))
+	}
+	if mgr.Cluster.State().Instance(id).GetRole() != pb.Role_ROLE_CONTROLLER {
+		return nil
+	}
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
+	return err
+}
+
+// listControllers lists the members and candidates.
+func (mgr *MembersService) listControllers(status string) *pb.ControllersResponse {
+	res := &pb.ControllersResponse{Status: status}
+	st, seen := mgr.Cluster.State(), mgr.Liveness.Leases.All()
+	for _, m := range mgr.Cluster.Node.Members() {
+		in := st.Instance(m.ID)
+		x := &pb.ControllerMember{Id: m.ID, RaftAddr: m.Address, HttpAddr: in.GetHttpAddr(), Build: in.GetBuild(), State: memberCatchingUp,
+			Index: seen[m.ID].Beat.GetAppliedIndex(), Alive: seen[m.ID].Alive}
+		if m.Voter {
+			x.State = MemberVoter
+		}
+		if m.ID == mgr.ID {
+			x.State, x.Index, x.Alive = MemberLeader, st.Index, true
+		}
+		res.Controllers = append(res.Controllers, x)
+	}
+	for _, g := range mgr.guests.all(mgr.Now()) {
+		res.Controllers = append(res.Controllers, &pb.ControllerMember{Id: g.Id, RaftAddr: g.RaftAddr, HttpAddr: g.HttpAddr, State: MemberWaiting, Alive: true})
+	}
+	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
+	if n := len(mgr.Cluster.Node.Voters()); n%2 == 0 {
+		res.Warnings = append(res.Warnings, fmt.Sprintf("the cluster has %d voters but tolerates only as many failures as a cluster of %d: add or remove one to get an odd number", n, n-1))
+	}
+	return res
+}

@@ -1,0 +1,238 @@
+package offsets
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// OffsetsService moves the stream offsets of tables.
+// Set its exported fields before use; options are documented in controller.Config.
+type OffsetsService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+
+	Log *slog.Logger
+}
+
+// The actions that an offset move can take on a partition.
+const (
+	moveSkip   = "skip"   // records are skipped and a gap is recorded
+	moveReread = "reread" // sealed segments are read again and replaced together
+	moveAgain  = "again"  // records of a temporal table are committed once more
+	moveNone   = "none"
+)
+
+// partitionMove is the effect of an offset move on one partition.
+type partitionMove struct {
+	Partition uint32 `json:"partition"`
+	Name      string `json:"name"`
+	Action    string `json:"action" enum:"skip,reread,again,none"`
+	From      string `json:"from"` // current position
+	To        string `json:"to"`   // new position, or start of the range to re-ingest
+	// Records counts the skipped or re-ingested records (-1 if unknown), and Rows the replaced
+	// rows.
+	Records  int64    `json:"records"`
+	Rows     uint64   `json:"rows"`
+	Segments []string `json:"segments"`
+	Note     string   `json:"note,omitempty"`
+	Problem  string   `json:"problem,omitempty"` // why it cannot be done
+}
+
+// MovePlan describes a planned or executed offset move.
+type MovePlan struct {
+	Table  string          `json:"table"`
+	DryRun bool            `json:"dryRun"`
+	Load   uint64          `json:"load,omitempty"` // ID of the reread load
+	Rows   uint64          `json:"rows"`
+	Moves  []partitionMove `json:"moves"`
+}
+
+// problem names the partitions that cannot be moved, "" when all can.
+func (p *MovePlan) problem() string {
+	var out []string
+	for _, m := range p.Moves {
+		if m.Problem != "" {
+			out = append(out, fmt.Sprintf("partition %s: %s", m.Name, m.Problem))
+		}
+	}
+	return strings.Join(out, "; ")
+}
+
+// MoveOffsets atomically moves partitions to the wanted positions. A dry run only returns the plan.
+func (mgr *OffsetsService) MoveOffsets(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+	if len(mgr.FedPartitions(tab)) > 0 {
+		return mgr.moveFed(ctx, tab, wanted, dryRun)
+	}
+	plan, moves, err := mgr.planMoves(ctx, tab, wanted)
+	if err != nil {
+		return nil, err
+	}
+	plan.DryRun = dryRun
+	if dryRun {
+		return plan, nil
+	}
+	if p := plan.problem(); p != "" {
+		return nil, apierr.Conflict("offsets were not changed: %s", p)
+	}
+	if len(moves) == 0 {
+		return plan, nil
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	if def.Config.Together() && slices.ContainsFunc(moves, func(m *pb.OffsetMove) bool { return m.Reread }) {
+		return nil, apierr.Conflict("offsets were not changed: table %q is an upsert or dedup table, so earlier records cannot be replayed after later ones", tab.Name)
+	}
+	cmd := &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_MoveOffsets{MoveOffsets: &pb.MoveOffsets{TableId: tab.Id, Moves: moves}}}
+	l, err := mgr.Cluster.ProposeLoad(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	plan.Load = l.Id
+	mgr.Log.Info("offsets moved", "table", tab.Name, "partitions", len(moves), "load", l.Id)
+	return plan, nil
+}
+
+// planMoves resolves the positions through a server and plans each partition's move.
+func (mgr *OffsetsService) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
+	st := mgr.Cluster.State()
+	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
+	for _, con := range liveness.ConsumersOf(mgr.Liveness.Observed(ctx), tab.Id) {
+		if old := consumers[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
+			consumers[con.Report.Segment] = con.Report
+		}
+	}
+	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
+	open := map[uint32]*pb.Segment{}
+	for seg := range st.TableSegments(tab.Id) {
+		if at, ok := wanted[seg.Partition]; ok && seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
+			open[seg.Partition] = seg
+			position := consumers[seg.Name].GetOffsetText()
+			if position == "" {
+				position = seg.StartOffsetText
+			}
+			r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: seg.Partition, At: at, Position: position})
+		}
+	}
+	for p := range wanted {
+		if open[p] == nil {
+			return nil, nil, apierr.Conflict("partition %d of table %q has no consuming segment", p, tab.Name)
+		}
+	}
+	res, err := mgr.streamOffsets(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	plan := &MovePlan{Table: tab.Name, Moves: []partitionMove{}}
+	var moves []*pb.OffsetMove
+	for _, o := range res.Partitions {
+		seg := open[o.Partition]
+		m, move := planMove(st, seg, o, consumers[seg.Name].GetRows())
+		m.Name = st.Partition(tab.Id, o.Partition).GetName()
+		plan.Moves = append(plan.Moves, m)
+		plan.Rows += m.Rows
+		if move != nil {
+			moves = append(moves, move)
+		}
+	}
+	slices.SortFunc(plan.Moves, func(a, b partitionMove) int { return int(a.Partition) - int(b.Partition) })
+	return plan, moves, nil
+}
+
+// planMove plans one partition's move. rows is the row count of its consuming segment.
+func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64) (partitionMove, *pb.OffsetMove) {
+	m := partitionMove{Partition: open.Partition, Action: moveNone, To: o.AtText, Segments: []string{}, Problem: o.Error}
+	move := &pb.OffsetMove{Partition: open.Partition, Segment: open.Name, Offset: o.At, OffsetText: o.AtText}
+	m.From = open.StartOffsetText
+	if o.Error != "" {
+		return m, nil
+	}
+	m.Problem = outside(o)
+	switch ahead := bytes.Compare(o.At, o.Position); {
+	case m.Problem != "":
+	case ahead > 0:
+		m.Action, m.Records = moveSkip, o.Ahead
+		return m, move
+	case ahead < 0:
+		return planReread(st, open, o, rows, m, move)
+	}
+	return m, nil
+}
+
+// outside returns why an offset is not in the stream, or "".
+func outside(o *pb.PartitionOffsets) string {
+	switch {
+	case bytes.Compare(o.At, o.Latest) > 0:
+		return fmt.Sprintf("offset %s is beyond the end of the stream (%s)", o.AtText, o.LatestText)
+	case bytes.Compare(o.At, o.Earliest) < 0:
+		return fmt.Sprintf("offset %s has expired from the stream, which begins at %s", o.AtText, o.EarliestText)
+	}
+	return ""
+}
+
+// planReread selects the segments that hold the records from an offset onwards.
+func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows uint64, m partitionMove, move *pb.OffsetMove) (partitionMove, *pb.OffsetMove) {
+	var notes []string
+	take := func(seg *pb.Segment, rows, records uint64) {
+		if len(m.Segments) == 0 {
+			move.Reread, move.FromSequence = true, seg.Sequence
+			m.Action, m.To, move.OffsetText = moveReread, seg.StartOffsetText, seg.StartOffsetText
+			if bytes.Compare(seg.StartOffset, o.At) < 0 {
+				notes = append(notes, "only whole segments can be replaced, so the replay starts at offset "+seg.StartOffsetText)
+			}
+		}
+		m.Segments = append(m.Segments, seg.Name)
+		m.Rows += rows
+		m.Records += int64(records)
+	}
+	for seg := range st.PartitionSegments(open.TableId, open.Partition) {
+		if !api.Visible(seg) || seg == open || seg.Generation != open.Generation {
+			continue
+		}
+		end, _, more := st.RereadEnd(seg)
+		switch {
+		case bytes.Compare(end, o.At) <= 0:
+		case bytes.Compare(seg.StartOffset, o.Earliest) < 0:
+			notes = append(notes, fmt.Sprintf("segment %s is unchanged: its first records have expired from the stream", seg.Name))
+		default:
+			take(seg, seg.Rows, seg.Records+more)
+		}
+	}
+	if bytes.Compare(open.StartOffset, o.Earliest) >= 0 {
+		take(open, rows, rows)
+	}
+	m.Note = strings.Join(notes, "; ")
+	if len(m.Segments) == 0 {
+		m.Problem = fmt.Sprintf("no segment can be re-ingested in full because the stream's records before %s have expired", o.EarliestText)
+		return m, nil
+	}
+	return m, move
+}
+
+// streamOffsets resolves offsets on the first live server that succeeds.
+func (mgr *OffsetsService) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, liveness.StreamCheckTime)
+	defer cancel()
+	var res *pb.StreamOffsetsResponse
+	err := mgr.Liveness.AskServers(ctx, func(s pb.ServerClient) (err error) {
+		res, err = s.StreamOffsets(ctx, r)
+		return err
+	})
+	if err != nil {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "could not get the stream's offsets from any server: %v", err)
+	}
+	return res, nil
+}

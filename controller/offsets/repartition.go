@@ -1,0 +1,64 @@
+package offsets
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// PauseIfRepartitioned pauses an upsert or dedup table whose stream has gained partitions, before
+// those partitions are opened. Keys are unique only within a partition, so a key that moves would be
+// stored twice. The whole table is paused because keys also move between the old partitions.
+func (mgr *OffsetsService) PauseIfRepartitioned(ctx context.Context, r *pb.ProposePartitionsRequest) error {
+	tab := mgr.Cluster.State().Table(r.TableId)
+	if tab == nil {
+		return nil
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return err
+	}
+	if !def.Config.Replaces() || !def.Config.Consumes() {
+		return nil
+	}
+	// A stale follower could miss the first partitions, or pause a table that was already resumed.
+	if err := mgr.Cluster.CatchUp(ctx); err != nil {
+		return err
+	}
+	added := PartitionsThatTakeKeys(mgr.Cluster.State(), def, r.Partitions)
+	if len(added) == 0 {
+		return nil
+	}
+	names := strings.Join(added[:min(len(added), 5)], ", ")
+	if len(added) > 5 {
+		names += ", ..."
+	}
+	reason := fmt.Sprintf("the stream has new partitions (%s), and a key that moves to another partition would appear twice; "+
+		"recreate the table with stream.writable = true, or call resumeConsumption if no existing key has moved", names)
+	mgr.Log.Error("pausing table", "table", tab.Name, "reason", reason)
+	pause := &pb.PauseTable{TableId: tab.Id, Paused: true, Code: api.TableRepartitioned, Reason: reason}
+	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: pause}})
+	return err
+}
+
+// PartitionsThatTakeKeys returns the names of the proposed partitions that can receive keys that the
+// table also reads from another partition.
+func PartitionsThatTakeKeys(st *state.State, def *schema.Table, proposed []*pb.Partition) (names []string) {
+	started := len(slices.Collect(st.TablePartitions(def.ID))) > 0
+	// A table that starts at the end of a resharded stream reads nothing from the parent shards.
+	start := strings.ToLower(def.Config.Stream.Start)
+	readsParents := start != "largest" && start != "latest"
+	for _, p := range proposed {
+		hasParent := slices.ContainsFunc(proposed, func(parent *pb.Partition) bool { return slices.Contains(p.Parents, parent.Id) })
+		if st.Partition(def.ID, p.Id) == nil && (started || hasParent && readsParents) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}

@@ -1,0 +1,102 @@
+package offsets
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+)
+
+// With transactional stream ingestion, the stream has no segments of its own, and its offsets are
+// stored in the write partition. Moving an offset is then a commit without rows. Rewinding commits
+// the records again instead of replacing them.
+
+// moveTries limits the retries of a move that races with ingestion.
+const moveTries = 10
+
+// FedPartitions returns the stream partitions of a table with transactional ingestion, by number.
+// It is empty for other tables.
+func (mgr *OffsetsService) FedPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
+	out := map[uint32]*pb.FedPartition{}
+	for _, p := range mgr.Cluster.State().Partition(tab.Id, api.WritePartition).GetFed() {
+		out[p.Partition] = p
+	}
+	return out
+}
+
+// moveFed is MoveOffsets for tables with transactional ingestion.
+func (mgr *OffsetsService) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+	for try := 1; ; try++ {
+		plan, ranges, err := mgr.planFed(ctx, tab, wanted)
+		if err != nil {
+			return nil, err
+		}
+		if plan.DryRun = dryRun; dryRun || len(ranges) == 0 && plan.problem() == "" {
+			return plan, nil
+		}
+		if p := plan.problem(); p != "" {
+			return nil, apierr.Conflict("offsets were not changed: %s", p)
+		}
+		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Fed: ranges}}}
+		_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
+		if errors.Is(err, api.ErrConflict) && try < moveTries {
+			continue
+		}
+		if err == nil {
+			mgr.Log.Info("offsets moved", "table", tab.Name, "partitions", len(ranges))
+		}
+		return plan, err
+	}
+}
+
+// planFed plans moving partitions to the wanted positions.
+func (mgr *OffsetsService) planFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.FedRange, error) {
+	fed := mgr.FedPartitions(tab)
+	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
+	for id, at := range wanted {
+		if fed[id] == nil {
+			return nil, nil, apierr.Conflict("partition %d of table %q has not been consumed yet", id, tab.Name)
+		}
+		r.Wishes = append(r.Wishes, &pb.PartitionWish{Partition: id, At: at, Position: fed[id].OffsetText})
+	}
+	res, err := mgr.streamOffsets(ctx, r)
+	if err != nil {
+		return nil, nil, err
+	}
+	plan := &MovePlan{Table: tab.Name, Moves: []partitionMove{}}
+	var ranges []*pb.FedRange
+	for _, o := range res.Partitions {
+		m, move := moveOfFed(fed[o.Partition], o)
+		if plan.Moves = append(plan.Moves, m); move != nil {
+			ranges = append(ranges, move)
+		}
+	}
+	slices.SortFunc(plan.Moves, func(a, b partitionMove) int { return int(a.Partition) - int(b.Partition) })
+	return plan, ranges, nil
+}
+
+func moveOfFed(at *pb.FedPartition, o *pb.PartitionOffsets) (partitionMove, *pb.FedRange) {
+	m := partitionMove{Partition: at.Partition, Name: fmt.Sprint(at.Partition), Action: moveNone, From: at.OffsetText, To: o.AtText, Segments: []string{}, Problem: o.Error}
+	if o.Error != "" {
+		return m, nil
+	}
+	m.Problem = outside(o)
+	ahead := bytes.Compare(o.At, at.Offset)
+	if m.Problem != "" || ahead == 0 {
+		return m, nil
+	}
+	move := &pb.FedRange{From: at, To: &pb.FedPartition{Partition: at.Partition, Offset: o.At, OffsetText: o.AtText, Stream: at.Stream, Moves: at.Moves + 1}}
+	if ahead > 0 {
+		m.Action, m.Records = moveSkip, o.Ahead
+		move.Gaps = []*pb.Gap{{FromOffset: at.Offset, FromText: at.OffsetText, ToOffset: o.At, ToText: o.AtText, Missing: o.Ahead, Reason: "skipped by an operator"}}
+		return m, move
+	}
+	m.Action, m.Records = moveAgain, -1
+	m.Note = "the records will be committed again and become the latest versions"
+	return m, move
+}

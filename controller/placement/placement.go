@@ -1,0 +1,141 @@
+package placement
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/settings"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// PlacementService assigns segments to servers and moves them.
+// Set its exported fields before use; options are documented in controller.Config.
+type PlacementService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+	Jobs     *jobs.JobsService
+
+	Log                *slog.Logger
+	Ctx                context.Context // cancelled at shutdown
+	ReassignedSegments prometheus.Counter
+	Lease              time.Duration
+	ReassignGrace      time.Duration
+	Now                func() time.Time
+
+	keeper *balance.Keeper // owned by the leader loop
+	stuck  stuckMoves
+}
+
+// Defaults of those settings.
+const (
+	defaultRebalanceDelay   = 30 * time.Second
+	defaultRebalanceMoves   = 4
+	defaultRebalanceTimeout = time.Hour
+)
+
+// rebalanceLimits are the cluster's settings about moving segments.
+func rebalanceLimits(st *state.State) balance.Limits {
+	number := func(name string, def int64) int64 {
+		if n, err := strconv.ParseInt(st.Setting(name), 10, 64); err == nil {
+			return n
+		}
+		return def
+	}
+	return balance.Limits{
+		Auto:    st.Setting(settings.SettingRebalance) != "off",
+		Delay:   settings.DurationSetting(st, settings.SettingRebalanceDelay, defaultRebalanceDelay),
+		Moves:   int(number(settings.SettingRebalanceMoves, defaultRebalanceMoves)),
+		Bytes:   number(settings.SettingRebalanceBytes, 0),
+		Timeout: settings.DurationSetting(st, settings.SettingRebalanceTimeout, defaultRebalanceTimeout),
+	}
+}
+
+// diskReserve makes placement leave 1/diskReserve of each disk free.
+const diskReserve = 10
+
+// HealthOf converts observations to the input of package assign.
+func (mgr *PlacementService) HealthOf(st *state.State, observed map[string]liveness.Observation) assign.Health {
+	lost := mgr.Lease + mgr.Grace(st)
+	return assign.Health{
+		Alive: func(id string) bool { return observed[id].Age <= mgr.Lease && !observed[id].Beat.GetDraining() },
+		Gone:  func(id string) bool { return observed[id].Age > lost },
+		Free: func(id string) int64 {
+			u := observed[id].Beat.GetUsage()
+			if u.GetDiskTotal() == 0 {
+				return -1
+			}
+			return max(int64(u.DiskTotal-u.DiskTotal/diskReserve)-int64(u.DiskUsed), 0)
+		},
+		Reports: func(id, segment string) bool {
+			for _, s := range observed[id].Beat.GetSegments() {
+				if s.Name == segment {
+					return s.State == "ONLINE" || s.State == "CONSUMING" || s.State == "BUILDING"
+				}
+			}
+			return false
+		},
+	}
+}
+
+// Survey returns the servers with their current health and load.
+func (mgr *PlacementService) Survey(ctx context.Context, st *state.State) *assign.Cluster {
+	return assign.Survey(st, mgr.HealthOf(st, mgr.Liveness.Observed(ctx)))
+}
+
+// Tend runs one pass of balance.Keeper. Only the leader loop may call it.
+func (mgr *PlacementService) Tend(ctx context.Context) error {
+	st := mgr.Cluster.State()
+	return mgr.carryOut(ctx, mgr.keeper.Look(st, mgr.HealthOf(st, mgr.Liveness.Observed(ctx)), rebalanceLimits(st), mgr.Now()))
+}
+
+// carryOut proposes the keeper's commands. After an error with an unknown outcome it resets the
+// keeper.
+func (mgr *PlacementService) carryOut(ctx context.Context, cmds []*pb.Command) error {
+	for _, cmd := range cmds {
+		moves := cmd.GetAssignSegments().GetAssignments()
+		if moves != nil {
+			mgr.noteShown(cmd, moves)
+		}
+		_, err := mgr.Cluster.Propose(ctx, cmd)
+		var refused *api.Error
+		switch {
+		case errors.As(err, &refused) && refused.Code < http.StatusInternalServerError:
+			mgr.Log.Info("discarded stale segment placement decision", "command", state.Kind(cmd), "err", err)
+		case err != nil:
+			mgr.keeper = balance.NewKeeper()
+			return err
+		case moves != nil:
+			mgr.ReassignedSegments.Add(float64(len(moves)))
+			mgr.Log.Info("reassigning segments", "reason", cmd.GetAssignSegments().Reason, "segments", len(moves),
+				"first", moves[0].Segment, "from", moves[0].Expected, "to", moves[0].Replicas, "leaving", moves[0].Leaving)
+		}
+	}
+	return nil
+}
+
+// MoveSegments is the step of jobs that move segments.
+func (mgr *PlacementService) MoveSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	cmds, next := mgr.keeper.Step(st, mgr.HealthOf(st, mgr.Liveness.Observed(ctx)), rebalanceLimits(st), mgr.Now(), job)
+	return next, mgr.carryOut(ctx, cmds)
+}
+
+// ResetPlacement discards the state of the previous term. Only the leader loop may call it.
+func (mgr *PlacementService) ResetPlacement() { mgr.keeper = balance.NewKeeper() }
+
+// Grace returns how long a server keeps its segments after its lease expires.
+func (mgr *PlacementService) Grace(st *state.State) time.Duration {
+	return settings.DurationSetting(st, settings.SettingGrace, mgr.ReassignGrace)
+}

@@ -1,0 +1,38 @@
+package placement
+
+import (
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// noteShown records how many rows the previous replicas exposed to queries. The new replicas
+// re-ingest the segment, and use the watermark to keep reads monotonic. It is omitted if a voter
+// does not support it.
+func (mgr *PlacementService) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
+	reports := mgr.Liveness.Leases.All()
+	for _, a := range moves {
+		a.ShownRows = shownRows(reports, a)
+	}
+	level, _ := mgr.Cluster.VotersVersion(mgr.Cluster.State())
+	if state.SetVersion(cmd, level) {
+		return
+	}
+	for _, a := range moves {
+		a.ShownRows = 0
+	}
+}
+
+// shownRows returns the highest row count that a departing replica exposed.
+func shownRows(reports map[string]liveness.Observation, a *pb.Assignment) (rows uint64) {
+	for _, id := range a.Expected {
+		for _, r := range reports[id].Beat.GetConsumers() {
+			if r.Segment == a.Segment && !slices.Contains(a.Replicas, id) {
+				rows = max(rows, r.ShownRows)
+			}
+		}
+	}
+	return rows
+}

@@ -1,0 +1,26 @@
+package placement
+
+import (
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+)
+
+// Only departing replicas contribute to the read watermark.
+func TestShownRows(t *testing.T) {
+	beat := func(segment string, rows uint64) liveness.Observation {
+		return liveness.Observation{Beat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}
+	}
+	reports := map[string]liveness.Observation{"a": beat("s", 100), "b": beat("s", 300), "c": beat("other", 500), "d": {}}
+	f := func(want uint64, from, to []string) {
+		t.Helper()
+		if got := shownRows(reports, &pb.Assignment{Segment: "s", Expected: from, Replicas: to}); got != want {
+			t.Errorf("%v to %v: %d rows, want %d", from, to, got, want)
+		}
+	}
+	f(100, []string{"a"}, []string{"c"})
+	f(300, []string{"a", "b"}, []string{"c", "d"})
+	f(100, []string{"a", "b"}, []string{"b", "c"})
+	f(0, []string{"c", "d", "gone"}, []string{"a"})
+}

@@ -1,0 +1,79 @@
+package placement
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/balance"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// TenantParams holds the parameters of a tenant rebalance job.
+type TenantParams struct {
+	Tables []uint32       `json:"tables"`
+	AtOnce int            `json:"atOnce"`
+	Each   balance.Params `json:"each"`
+}
+
+// TenantStep is the job step that rebalances a tenant's tables, AtOnce at a time.
+func (mgr *PlacementService) TenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	var p TenantParams
+	if err := json.Unmarshal(job.Parameters, &p); err != nil {
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
+	}
+	parts := map[uint32]*pb.Job{}
+	open := 0
+	for j := range st.Jobs() {
+		if j.Parent == job.Number {
+			parts[j.TableId] = j
+			if state.JobOpen(j) {
+				open++
+			}
+		}
+	}
+	next := &pb.AdvanceJob{Total: uint64(len(p.Tables))}
+	var failed []string
+	for _, id := range p.Tables {
+		part, tab := parts[id], st.Table(id)
+		switch {
+		case part == nil && tab != nil && open < p.AtOnce:
+			one := balance.Rebalance(tab, &p.Each, job.Owner)
+			one.Parent = job.Number
+			if _, err := mgr.StartRebalance(ctx, one); err != nil && !errors.Is(err, api.ErrConflict) {
+				return nil, err
+			}
+			open++ // after a lock conflict, a later step retries
+		case tab == nil || part != nil && !state.JobOpen(part):
+			next.Done++
+			if part.GetStatus() == pb.JobStatus_JOB_FAILED || part.GetStatus() == pb.JobStatus_JOB_CANCELLED {
+				failed = append(failed, part.Subject+": "+part.Error)
+			}
+		}
+	}
+	if next.Done == next.Total {
+		if next.Status = pb.JobStatus_JOB_DONE; len(failed) > 0 {
+			next.Status, next.Error = pb.JobStatus_JOB_FAILED, strings.Join(failed, "; ")
+		}
+	} else if next.Done == job.Done {
+		return nil, nil
+	}
+	return next, nil
+}
+
+// StartRebalance starts a rebalance job, cancelling an automatic one for the same table.
+func (mgr *PlacementService) StartRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+	for other := range mgr.Cluster.State().Jobs() {
+		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
+			if _, err := mgr.Jobs.SteerJob(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
+				return nil, err
+			}
+		}
+	}
+	job.Owner = cmp.Or(job.Owner, "operator")
+	return mgr.Jobs.BeginJob(ctx, job)
+}

@@ -1,0 +1,197 @@
+package placement
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/scale"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// AdvisorService recommends replica counts for autoscalers.
+// Set its exported fields before use; options are documented in controller.Config.
+type AdvisorService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+
+	Lease time.Duration
+	Now   func() time.Time
+
+	scaling scaling
+}
+
+// scalingPeriod is the interval between scaling recommendations.
+const scalingPeriod = 15 * time.Second
+
+// scaling holds the latest recommendation and its history. It is soft state, so a new leader
+// recommends no scale-down until it has observed the load for a while.
+type scaling struct {
+	mu      sync.Mutex // guards the fields below
+	history *scale.History
+	advice  ScaleAdvice
+}
+
+// ScaleAdvice is the response to GET /v1/scale.
+type ScaleAdvice struct {
+	AsOf   time.Time      `json:"asOf"`
+	Groups []scale.Advice `json:"groups"`
+}
+
+// Scale returns the leader's advice.
+func (adv *AdvisorService) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
+	if !adv.Cluster.Leads() {
+		leader, err := adv.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.Scale(proposer.Forwarded(ctx), &pb.ScaleRequest{ProtocolVersion: api.ProtocolVersion})
+		return res, api.FromStatus(err)
+	}
+	s := &adv.scaling
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.advice.AsOf.IsZero() {
+		return nil, api.Errorf(http.StatusServiceUnavailable, "the leader was just elected and has not measured the load yet")
+	}
+	raw, err := json.Marshal(s.advice)
+	return &pb.ScaleResponse{Advice: raw}, err
+}
+
+// KeepScaling updates the recommendation until ctx is done. It runs on the leader.
+func (adv *AdvisorService) KeepScaling(ctx context.Context) {
+	adv.scaling.mu.Lock()
+	adv.scaling.history, adv.scaling.advice = &scale.History{}, ScaleAdvice{}
+	adv.scaling.mu.Unlock()
+	// Wait one lease first. Before all instances have reported, the cluster looks too small.
+	for wait := adv.Lease; adv.Cluster.Sleep(ctx, wait); wait = scalingPeriod {
+		adv.LookAtLoad(adv.Cluster.State(), adv.Liveness.Leases.All())
+	}
+}
+
+func (adv *AdvisorService) LookAtLoad(st *state.State, observed map[string]liveness.Observation) {
+	now, settings := adv.Now(), map[string]string{}
+	for k, v := range st.Settings() {
+		settings[k] = v
+	}
+	schedules := scale.Schedules(settings)
+	s := &adv.scaling
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	advice := ScaleAdvice{AsOf: now.UTC()}
+	for _, g := range scaleGroups(st, observed) {
+		policy := scale.PolicyOf(settings, g.Role, g.Tenant)
+		g.Growth = s.history.Growth(g, now)
+		a := scale.Advise(g, policy, schedules, now)
+		s.history.Hold(g, &a, policy, now)
+		advice.Groups = append(advice.Groups, a)
+	}
+	s.advice = advice
+}
+
+// groupIndex finds the group of a role and tenant.
+type groupIndex struct {
+	at     map[[2]string]int
+	groups []scale.Group
+}
+
+func (x *groupIndex) of(role, tenant string) *scale.Group {
+	if tenant == "" {
+		tenant = schema.DefaultTenant
+	}
+	k := [2]string{role, tenant}
+	i, ok := x.at[k]
+	if !ok {
+		i = len(x.groups)
+		x.at[k] = i
+		x.groups = append(x.groups, scale.Group{Role: role, Tenant: tenant})
+	}
+	return &x.groups[i]
+}
+
+// scaleGroups aggregates observations by role and tenant. It includes tenants that have tables but
+// no instances yet.
+func scaleGroups(st *state.State, observed map[string]liveness.Observation) []scale.Group {
+	x := &groupIndex{at: map[[2]string]int{}}
+	tenants := map[uint32]string{}
+	for tab := range st.Tables() {
+		cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson)
+		if err != nil {
+			continue
+		}
+		tenants[tab.Id] = cfg.ServerTenant
+		x.of(scale.Broker, cfg.BrokerTenant)
+		g := x.of(scale.Server, cfg.ServerTenant)
+		g.Replication = max(g.Replication, cfg.Replication)
+	}
+	for in := range st.Instances() {
+		role := lookup.RoleName(in.Role)
+		if in.Role == pb.Role_ROLE_CONTROLLER {
+			continue
+		}
+		o := observed[in.Id]
+		for _, tenant := range assign.Tenants(in) {
+			if g := x.of(role, tenant); o.Alive && !o.Beat.GetDraining() {
+				g.Instances = append(g.Instances, usageOf(o.Beat))
+			}
+		}
+		for _, consumer := range o.Beat.GetConsumers() {
+			g := x.of(scale.Server, tenants[consumer.TableId])
+			g.Consuming++
+			// More servers do not reduce the lag of a partition that is paused or stopped.
+			if consumer.State == "CONSUMING" || consumer.State == "CATCHING_UP" {
+				g.Lag = max(g.Lag, time.Duration(consumer.LagMillis)*time.Millisecond)
+			}
+		}
+	}
+	return x.groups
+}
+
+func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
+	u := beat.GetUsage()
+	if u == nil {
+		return scale.Instance{CPU: -1, Queue: -1}
+	}
+	in := scale.Instance{CPU: u.Cpu, Queue: u.Queue, DiskUsed: u.DiskUsed, DiskTotal: u.DiskTotal}
+	if u.SegmentBytes != nil {
+		in.DiskOther = u.DiskUsed - min(u.GetSegmentBytes(), u.DiskUsed)
+	}
+	return in
+}
+
+// desired exports the recommendation on the leader.
+type desired struct{ adv *AdvisorService }
+
+var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",
+	"Recommended number of replicas for a role and tenant, as computed by the leader.", []string{"role", "tenant"}, nil)
+
+// Describe implements prometheus.Collector.
+func (desired) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }
+
+// Collect implements prometheus.Collector.
+func (d desired) Collect(out chan<- prometheus.Metric) {
+	if !d.adv.Cluster.Leads() {
+		return
+	}
+	s := &d.adv.scaling
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, a := range s.advice.Groups {
+		out <- prometheus.MustNewConstMetric(desiredDesc, prometheus.GaugeValue, float64(a.Desired), strings.ToLower(a.Role), a.Tenant)
+	}
+}
+
+// ScaleCollector returns the collector of the recommended replica counts.
+func (adv *AdvisorService) ScaleCollector() prometheus.Collector { return desired{adv} }

@@ -1,0 +1,62 @@
+package proposer
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// maxClockLead is how far a time barrier may be ahead of the leader's clock. A barrier moves the
+// timestamps of later commands, so a broker with a wrong clock must not be able to set it freely.
+const maxClockLead = time.Minute
+
+// closedTime makes FOR SYSTEM_TIME AS OF a past timestamp repeatable. A commit gets its timestamp
+// when it is proposed but becomes visible when it is applied, so a reader in between would miss a
+// commit that a later reader of the same timestamp sees. Readers therefore send a time barrier first.
+//
+// INVARIANT: a command that is enqueued after micros was raised has a timestamp greater than micros.
+//
+// Only the leader's memory holds the value. A new leader relies on commands being timestamped anew
+// for each attempt, which suffices unless clocks differ by more than the leader change takes.
+type closedTime struct {
+	// mu is read-locked from checking the timestamp of a command until the command is enqueued.
+	mu     sync.RWMutex
+	micros int64
+}
+
+// applyAfterClosedTime applies a command on the leader, with a timestamp after the closed time.
+func (p *ClusterService) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
+	p.closedTime.mu.RLock()
+	if closed := p.closedTime.micros; closed > 0 {
+		cmd.TimeMicros = max(cmd.TimeMicros, closed+1)
+	}
+	raw, err := proto.Marshal(cmd)
+	if err != nil {
+		p.closedTime.mu.RUnlock()
+		return nil, fmt.Errorf("could not encode command: %w", err)
+	}
+	wait := p.Node.Enqueue(ctx, raw)
+	p.closedTime.mu.RUnlock()
+	return wait()
+}
+
+// closeTime executes an api.TimeBarrier on the leader.
+func (p *ClusterService) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
+	if lead := time.UnixMicro(micros).Sub(p.Now()); lead > maxClockLead {
+		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second))}, nil
+	}
+	p.closedTime.mu.Lock()
+	p.closedTime.micros = max(p.closedTime.micros, micros)
+	p.closedTime.mu.Unlock()
+	if err := p.Node.Barrier(ctx); err != nil {
+		return nil, err
+	}
+	return &pb.ApplyResponse{Index: p.State().Index}, nil
+}

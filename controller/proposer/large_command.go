@@ -1,0 +1,54 @@
+package proposer
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+)
+
+const (
+	// partBytes is the chunk size for large commands.
+	partBytes = 4 << 20
+	// joinTimeout limits the wait for a chunked command, which may create a million segments.
+	joinTimeout = 5 * time.Minute
+)
+
+// ProposeLarge proposes a command that may exceed one log entry, in chunks if necessary. The
+// leader's hooks do not see the contents of a chunked command.
+func (p *ClusterService) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
+	if proto.Size(cmd) <= partBytes {
+		_, err := p.Propose(ctx, cmd)
+		return err
+	}
+	if res := p.tooNew(cmd); res != nil {
+		return refused(res)
+	}
+	raw, err := proto.Marshal(cmd)
+	if err != nil {
+		return err
+	}
+	key := NewKey()
+	if err = p.proposeParts(ctx, key, raw, cmd.Version); err != nil {
+		// Discard the chunks. If this fails too, a later chunked command removes them.
+		_, _ = p.Propose(context.WithoutCancel(ctx), &pb.Command{Body: &pb.Command_JoinParts{JoinParts: &pb.JoinParts{Key: key}}})
+	}
+	return err
+}
+
+func (p *ClusterService) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
+	join := &pb.JoinParts{Key: key, Version: version}
+	for data := range slices.Chunk(raw, partBytes) {
+		if _, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: join.Parts, Data: data}}}); err != nil {
+			return err
+		}
+		join.Parts++
+	}
+	ctx, cancel := context.WithTimeout(ctx, joinTimeout)
+	defer cancel()
+	_, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_JoinParts{JoinParts: join}})
+	return err
+}

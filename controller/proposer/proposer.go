@@ -1,0 +1,280 @@
+package proposer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/google/uuid"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/auth"
+	"github.com/alluviumdb/alluvium/internal/certs"
+)
+
+// ClusterServiceConfig holds the dependencies of Proposer. Options are documented in controller.Config.
+type ClusterServiceConfig struct {
+	Ctx          context.Context                                        // cancelled at shutdown
+	BeforeAppend func(*pb.Command) *pb.ApplyResponse                    // on the leader; may modify the command, or return a rejection
+	AfterApply   func(cmd *pb.Command, code uint32, took time.Duration) // on the leader
+	ID           string
+	Secret       string
+	Dial         certs.Dialer
+	Version      string
+	Now          func() time.Time
+}
+
+// ClusterService is a controller's access to the replicated state.
+// It is safe for concurrent use.
+type ClusterService struct {
+	ClusterServiceConfig
+	// Node is the local Raft node. It is nil until the controller starts.
+	Node *raft.Node
+	// CaughtUp is set once the local state has caught up with the cluster. See synced.
+	CaughtUp atomic.Bool
+	// Peers caches gRPC connections. The owner closes it.
+	Peers      *peerConns
+	closedTime closedTime
+}
+
+// NewclusterService returns a Proposer for cfg. It starts no goroutines.
+func NewclusterService(cfg ClusterServiceConfig) *ClusterService {
+	return &ClusterService{ClusterServiceConfig: cfg, Peers: newPeerConns(api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))}
+}
+
+const (
+	proposeTimeout = 15 * time.Second
+	ForwardTimeout = 5 * time.Second
+	MinBackoff     = 10 * time.Millisecond
+	MaxBackoff     = 500 * time.Millisecond
+)
+
+// repeatable lists the commands that are safe to apply twice, whatever happens in between. Others
+// get an idempotency key: a retried PutSetting, for example, could undo a concurrent change.
+var repeatable = map[string]bool{
+	"bootstrap": true, "put_instance": true, "propose_partitions": true, "end_segment": true, "publish_segment": true,
+	"durable_segment": true, "assign_segments": true, "purge_segments": true, "stage_segment": true, "tidy_loads": true,
+	"keep_writes": true, "archive_commits": true, "record_usage": true, "record_audit": true, "tend_audit": true,
+	"update_locks": true,
+}
+
+// NewKey returns an idempotency key for a command.
+func NewKey() string { return uuid.NewString() }
+
+// Propose commits a command through the leader and returns once the local state reflects it. It
+// fills in the key, user, timestamp and version of cmd.
+//
+// It retries across leader changes until ctx is done, or for proposeTimeout if ctx has no deadline.
+// Idempotency keys make that safe. A rejection is an *api.Error.
+func (p *ClusterService) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if _, has := ctx.Deadline(); !has {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)
+		defer cancel()
+	}
+	if cmd.Key == "" && !repeatable[state.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
+		cmd.Key = NewKey()
+	}
+	cmd.Proposer = p.ID
+	cmd.User = cmp.Or(cmd.User, auth.User(ctx))
+	hasTime := cmd.TimeMicros != 0
+	for backoff := MinBackoff; ; backoff = min(2*backoff, MaxBackoff) {
+		if !hasTime { // set for each attempt, see closedTime
+			cmd.TimeMicros = p.Now().UnixMicro()
+		}
+		res, err := p.proposeOnce(ctx, cmd)
+		if err == nil {
+			return res, refused(res)
+		}
+		if !TryAgain(err) {
+			return nil, err
+		}
+		if !p.Sleep(ctx, backoff) {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "timed out waiting for a leader to accept the change: %v", err)
+		}
+	}
+}
+
+// ProposeAll proposes cmds atomically. An empty list is a no-op.
+func (p *ClusterService) ProposeAll(ctx context.Context, cmds []*pb.Command) error {
+	if len(cmds) == 0 {
+		return nil
+	}
+	cmd := cmds[0]
+	if len(cmds) > 1 {
+		cmd = &pb.Command{Key: NewKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
+	}
+	_, err := p.Propose(ctx, cmd)
+	return err
+}
+
+func refused(res *pb.ApplyResponse) error {
+	if res.Code == 0 {
+		return nil
+	}
+	return &api.Error{Code: int(res.Code), Message: res.Error}
+}
+
+func TryAgain(err error) bool {
+	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrUncertain) || errors.Is(err, api.ErrUnavailable) ||
+		errors.Is(err, context.DeadlineExceeded)
+}
+
+func (p *ClusterService) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if p.Node == nil {
+		return nil, raft.ErrNotLeader
+	}
+	if !p.Node.IsLeader() && cmd.GetPutInstance() == nil && p.hasUnregisteredVoter() {
+		// The registration may be committed but not applied here yet. Without it the voter would
+		// count as a controller of the first release.
+		if err := p.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+	}
+	// Check here too, because an older leader may not.
+	if res := p.tooNew(cmd); res != nil {
+		return res, nil
+	}
+	if p.Node.IsLeader() {
+		return p.ApplyHere(ctx, cmd)
+	}
+	return p.forward(ctx, cmd)
+}
+
+// ApplyHere checks, completes and applies a command, without retrying or forwarding.
+func (p *ClusterService) ApplyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	if api.IsTimeBarrier(cmd) {
+		return p.closeTime(ctx, cmd.TimeMicros)
+	}
+	start := time.Now()
+	if res := p.tooNew(cmd); res != nil {
+		return res, nil
+	}
+	if res := p.BeforeAppend(cmd); res != nil {
+		return res, nil
+	}
+	res, err := p.applyAfterClosedTime(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	p.AfterApply(cmd, res.Code, time.Since(start))
+	return &pb.ApplyResponse{Index: res.Index, Code: res.Code, Error: res.Error, Result: res.Answer}, nil
+}
+
+// forward sends a command to the leader and waits until it is applied locally.
+func (p *ClusterService) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+	leader, err := p.LeaderClient()
+	if err != nil {
+		return nil, err
+	}
+	raw, err := proto.Marshal(cmd)
+	if err != nil {
+		return nil, fmt.Errorf("could not encode command: %w", err)
+	}
+	actx, cancel := context.WithTimeout(ctx, ForwardTimeout)
+	defer cancel()
+	res, err := leader.Apply(actx, &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion, Command: raw})
+	if err != nil {
+		return nil, AfterForward(actx, err)
+	}
+	return res, p.Node.WaitIndex(actx, res.Index)
+}
+
+// CatchUp waits until the local state includes everything committed before the call.
+func (p *ClusterService) CatchUp(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, ForwardTimeout)
+	defer cancel()
+	for backoff := MinBackoff; ; backoff = min(2*backoff, MaxBackoff) {
+		index, err := p.LatestIndex(ctx)
+		if err == nil {
+			err = p.Node.WaitIndex(ctx, index)
+		}
+		if err == nil || !p.Sleep(ctx, backoff) {
+			return stale(err)
+		}
+	}
+}
+
+func stale(err error) error {
+	if err == nil {
+		return nil
+	}
+	return api.Errorf(http.StatusServiceUnavailable, "could not confirm that this controller is up to date: timed out waiting for the leader")
+}
+
+// LatestIndex returns the leader's commit index, and notifies local watchers as soon as it is
+// applied.
+func (p *ClusterService) LatestIndex(ctx context.Context) (uint64, error) {
+	index, err := p.latestIndex(ctx)
+	if err == nil && p.Node != nil {
+		p.Node.Expect(index)
+	}
+	return index, err
+}
+
+// latestIndex gets the commit index from the leader.
+func (p *ClusterService) latestIndex(ctx context.Context) (uint64, error) {
+	if p.Leads() {
+		return p.Node.LatestIndex(ctx)
+	}
+	leader, err := p.LeaderClient()
+	if err != nil {
+		return 0, err
+	}
+	res, err := leader.Status(Forwarded(ctx), &pb.StatusRequest{Latest: true})
+	return res.GetIndex(), err
+}
+
+// AfterForward converts the error of a forwarded call. After a timeout, the outcome is uncertain.
+func AfterForward(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w: %w", raft.ErrUncertain, ctx.Err())
+	}
+	return api.FromStatus(err)
+}
+
+// LeaderClient returns a client of the leader.
+func (p *ClusterService) LeaderClient() (pb.ControllerClient, error) {
+	if p.Node == nil {
+		return nil, raft.ErrNotLeader
+	}
+	id := p.Node.Leader()
+	in := p.State().Instance(id)
+	if id == "" || id == p.ID || in.GetGrpcAddr() == "" {
+		return nil, fmt.Errorf("%w, and the leader (%q) or its address is not known yet", raft.ErrNotLeader, id)
+	}
+	return p.Peers.Client(in.GrpcAddr)
+}
+
+// BatchOf combines commands into one atomic command. An empty key is generated.
+func BatchOf(cmds []*pb.Command, user, key string) *pb.Command {
+	return &pb.Command{Key: cmp.Or(key, NewKey()), User: user, Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}}
+}
+
+// ProposeLoad proposes a command whose result is a load.
+func (p *ClusterService) ProposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
+	res, err := p.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	l := &pb.Load{}
+	return l, proto.Unmarshal(res.Result, l)
+}
+
+// ProposeTogether proposes cmds atomically. Unlike ProposeAll, it wraps even a single command in a
+// Batch.
+func (p *ClusterService) ProposeTogether(ctx context.Context, cmds []*pb.Command) error {
+	if len(cmds) == 0 {
+		return nil
+	}
+	_, err := p.Propose(ctx, &pb.Command{Key: NewKey(), Body: &pb.Command_Batch{Batch: &pb.Batch{Commands: cmds}}})
+	return err
+}

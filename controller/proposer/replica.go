@@ -1,0 +1,81 @@
+package proposer
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"google.golang.org/grpc/metadata"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// State returns the latest state that this controller knows. It is immutable.
+func (p *ClusterService) State() *state.State {
+	if p.Node == nil {
+		return state.New()
+	}
+	return p.Node.State()
+}
+
+// Synced reports whether the local state has caught up with the cluster at least once since
+// startup, and can therefore serve reads.
+func (p *ClusterService) Synced() bool {
+	if p.Node != nil && p.Node.Halted() != nil && len(p.Node.Voters()) > 1 {
+		return false // other controllers have a newer state
+	}
+	if p.CaughtUp.Load() {
+		return true
+	}
+	if p.Node == nil || p.Node.IsLeader() || p.Node.Leader() == "" || p.State().ClusterID == "" {
+		return false // a leader sets CaughtUp when it takes over
+	}
+	if s := p.Node.Stats(); s.CommitIndex > 0 && s.AppliedIndex >= s.CommitIndex {
+		p.CaughtUp.Store(true)
+	}
+	return p.CaughtUp.Load()
+}
+
+// forwardedKey is the gRPC metadata key that prevents forwarding loops between controllers.
+const forwardedKey = "alluvium-forwarded"
+
+func Forwarded(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, forwardedKey, "1")
+}
+
+func WasForwarded(ctx context.Context) bool {
+	md, _ := metadata.FromIncomingContext(ctx)
+	return len(md.Get(forwardedKey)) > 0
+}
+
+func (p *ClusterService) Leads() bool { return p.Node != nil && p.Node.IsLeader() }
+
+// Sleep waits for d. It returns false if ctx is done or the controller shuts down first.
+func (p *ClusterService) Sleep(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+		return true
+	case <-ctx.Done():
+	case <-p.Ctx.Done():
+	}
+	return false
+}
+
+// Halted returns a 503 error if this controller has stopped applying the log.
+func (p *ClusterService) Halted() error {
+	if p.Node == nil || p.Node.Halted() == nil {
+		return nil
+	}
+	return api.Errorf(http.StatusServiceUnavailable, "%v", p.Node.Halted())
+}
+
+// Leader returns the leader's ID, or "" if there is none.
+func (p *ClusterService) Leader() string {
+	if p.Node == nil {
+		return ""
+	}
+	return p.Node.Leader()
+}

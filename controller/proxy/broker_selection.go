@@ -1,0 +1,58 @@
+package proxy
+
+import (
+	"context"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// BrokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
+// returns all live brokers, which can explain the error.
+func (c *ProxyService) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance {
+	live := c.LiveBrokers(ctx)
+	tables := c.TablesOfQuery(text)
+	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !AnswersAll(in, tables) })
+	if len(own) > 0 {
+		return own
+	}
+	return live
+}
+
+// AnswersAll reports whether a broker serves every table. Each element is one table or a hybrid
+// pair.
+func AnswersAll(broker *pb.Instance, tables [][]*pb.Table) bool {
+	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
+		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(broker, t) })
+	})
+}
+
+// TablesOfQuery returns the tables that a query reads, grouping hybrid pairs.
+func (c *ProxyService) TablesOfQuery(text string) (out [][]*pb.Table) {
+	if c.TableNames == nil {
+		return nil
+	}
+	names, _ := c.TableNames(text) // invalid SQL has no tables
+	for _, name := range names {
+		raw, _ := schema.SplitTableName(name)
+		if halves := c.Cluster.State().TablesNamed(raw); len(halves) > 0 {
+			out = append(out, halves)
+		}
+	}
+	return out
+}
+
+func (c *ProxyService) LiveBrokers(ctx context.Context) (out []*pb.Instance) {
+	observed := c.Liveness.Observed(ctx)
+	for in := range c.Cluster.State().Instances() {
+		if in.Role == pb.Role_ROLE_BROKER && in.HttpAddr != "" && observed[in.Id].Alive {
+			out = append(out, in)
+		}
+	}
+	return out
+}
+
+// NextBrokerIndex returns a counter for round-robin broker selection.
+func (c *ProxyService) NextBrokerIndex() int { return int(c.nextBroker.Add(1)) }

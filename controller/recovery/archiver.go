@@ -1,0 +1,236 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/encryption"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/vfs"
+)
+
+// ArchiveService maintains the copy of the cluster state in the deep store.
+// Set its exported fields before use; options are documented in controller.Config.
+type ArchiveService struct {
+	Cluster    *proposer.ClusterService
+	Encryption *encryption.EncryptionService
+
+	Log       *slog.Logger
+	UploadDir string
+	Secret    string
+	DeepStore objstore.Store // may be nil
+	TempFS    vfs.FS
+	Now       func() time.Time
+
+	recovery     recoveryPoint
+	wipedArchive atomic.Uint64
+}
+
+const (
+	// ArchivePeriod is the pause between two rounds of archiving.
+	ArchivePeriod = 2 * time.Second
+	// relistPeriod is how often the leader lists the packs again, to find those that other processes
+	// wrote when they shut down. A leader that has changed no pack since the last listing skips it.
+	relistPeriod = 10 * time.Minute
+	// packDeletesPerRound keeps garbage collection from delaying the next round.
+	packDeletesPerRound = 256
+	// finalArchiveTimeout bounds the last round, which a controller runs when it shuts down.
+	finalArchiveTimeout = 10 * time.Second
+	// finalArchiveBackoff is the pause before the last round is retried.
+	finalArchiveBackoff = 250 * time.Millisecond
+)
+
+// archiver copies the cluster state, and the committed blocks that it refers to, to the deep store.
+// It belongs to one goroutine.
+//
+// INVARIANT: a state is archived only after all of its blocks, and a pack is deleted only after a
+// state that does not need it. The latest archived state can therefore always be restored.
+type archiver struct {
+	arc    *ArchiveService
+	states *archive.Writer
+	blocks *blockarchive.Writer // nil if the packs have to be listed first
+	listed time.Time
+	// uploaded is the index of the last state whose blocks are all in packs, 0 after a listing.
+	uploaded uint64
+	fetcher  blockFetcher
+}
+
+func (arc *ArchiveService) newArchiver() *archiver {
+	return &archiver{
+		arc: arc, fetcher: blockFetcher{arc: arc},
+		states: archive.NewWriter(arc.DeepStore, arc.Cluster.State().ClusterID, arc.Secret, arc.TempFS, arc.UploadDir),
+	}
+}
+
+// KeepArchive archives the cluster until ctx is done. It runs on the leader.
+func (arc *ArchiveService) KeepArchive(ctx context.Context) {
+	if arc.DeepStore == nil {
+		return
+	}
+	a := arc.newArchiver()
+	arc.recovery.reset(arc.Now())
+	for arc.Cluster.Sleep(ctx, ArchivePeriod) {
+		err := a.runRound(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		arc.recovery.report(arc.Log, arc.Now(), err)
+	}
+}
+
+// runRound advances the recovery point and collects garbage. During a wipe it also deletes
+// everything that is older than the current state.
+func (a *archiver) runRound(ctx context.Context) error {
+	arc := a.arc
+	wipe := api.WantedWipe(arc.Cluster.State().Jobs()).GetNumber()
+	wiping := wipe > arc.wipedArchive.Load()
+	if wiping {
+		a.blocks = nil
+	}
+	started := arc.Now()
+	st, err := a.uploadBlocks(ctx)
+	if err == nil && wiping {
+		err = a.states.Wipe(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+	} else if err == nil {
+		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+	}
+	if err != nil {
+		arc.recovery.advance(a.states.Reached(), a.states.Time())
+		return err
+	}
+	arc.recovery.advance(st.Index, started)
+
+	if wiping {
+		if err := a.deleteUnused(ctx, a.blocks.Unused()); err != nil {
+			return err
+		}
+		arc.wipedArchive.Store(wipe)
+	} else if err := a.deleteUnused(ctx, packDeletesPerRound); err != nil && ctx.Err() == nil {
+		arc.Log.Warn("could not delete unused write packs from the deep store", "err", err)
+	}
+	return nil
+}
+
+// uploadBlocks returns the current state once all of its blocks are in the deep store.
+func (a *archiver) uploadBlocks(ctx context.Context) (*state.State, error) {
+	arc := a.arc
+	if arc.Encryption.LacksKey() {
+		return nil, errors.New("the cluster is encrypted, but this controller has no --cluster-key")
+	}
+	st := arc.Cluster.State()
+	if err := a.states.Open(ctx, st.Index); err != nil {
+		return nil, err
+	}
+	if a.blocks == nil || a.blocks.Modified() && time.Since(a.listed) > relistPeriod {
+		var err error
+		if a.blocks, err = blockarchive.OpenWriter(ctx, arc.DeepStore, st.ClusterID, st.Predecessors()); err != nil {
+			return nil, err
+		}
+		a.listed, a.uploaded = time.Now(), 0
+		st = arc.Cluster.State() // must be newer than the listing
+	}
+	if st.Index == a.uploaded {
+		return st, nil
+	}
+	tables := func(yield func([]*pb.WriteBlock) bool) {
+		for tab := range st.Tables() {
+			if !yield(slices.Collect(st.TableBlocks(tab.Id))) {
+				return
+			}
+		}
+	}
+	if err := a.blocks.Upload(ctx, tables, a.fetcher.source(st, a.states.Reached())); err != nil {
+		a.blocks = nil // a server that has shut down may have uploaded the missing block itself
+		return nil, err
+	}
+	a.uploaded = st.Index
+	return st, nil
+}
+
+// deleteUnused deletes up to limit packs that the archived state does not need.
+func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
+	if a.blocks.Unused() == 0 {
+		return nil
+	}
+	// A deposed leader must not delete packs that its successor relies on.
+	if _, err := a.arc.Cluster.Node.LatestIndex(ctx); err != nil {
+		return err
+	}
+	return a.blocks.DeleteUnused(ctx, limit)
+}
+
+// ArchiveOnClose archives the commits of the last seconds. Followers do so too: when all
+// controllers are stopped, the leader can lose its quorum before its next round.
+func (arc *ArchiveService) ArchiveOnClose() {
+	if arc.DeepStore == nil || arc.Cluster.State().ClusterID == "" || !arc.Cluster.CaughtUp.Load() || arc.Cluster.Node.Halted() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), finalArchiveTimeout)
+	defer cancel()
+	// This controller takes no requests any more, so it must not lead while it waits for the deep store.
+	stepAside := time.AfterFunc(finalArchiveBackoff, func() {
+		if arc.Cluster.Node.IsLeader() {
+			_ = arc.Cluster.Node.StepAside() // the others elect a leader once this controller has closed
+		}
+	})
+	defer stepAside.Stop()
+	a := arc.newArchiver()
+	st, err := a.uploadBlocks(ctx)
+	// A server that is shutting down at the same time serves no blocks, but is about to upload them.
+	for errors.Is(err, errBlockUnavailable) && ctx.Err() == nil {
+		select {
+		case <-time.After(finalArchiveBackoff):
+			st, err = a.uploadBlocks(ctx)
+		case <-ctx.Done():
+		}
+	}
+	if err == nil {
+		err = a.states.Write(ctx, st, arc.commandTime(st.Index), archiveLog{arc.Cluster.Node})
+	}
+	if err != nil && !errors.Is(err, archive.ErrOther) { // the leader is ahead of this follower
+		arc.Log.Warn("could not archive the latest commits before shutting down", "archived_index", a.states.Reached(), "index", arc.Cluster.State().Index, "err", err)
+	}
+}
+
+// commandTime returns the timestamp of the command at a log index, or the zero time if the log no
+// longer has it. A command is stamped before it is appended, so the state at that index includes
+// every commit that was acknowledged before this time.
+func (arc *ArchiveService) commandTime(index uint64) time.Time {
+	cmd := &pb.Command{}
+	err := arc.Cluster.Node.Commands(index-1, index, func(_ uint64, raw []byte) error { return proto.Unmarshal(raw, cmd) })
+	if err != nil || cmd.TimeMicros == 0 {
+		return time.Time{}
+	}
+	return time.UnixMicro(cmd.TimeMicros)
+}
+
+// archiveLog adapts a Raft node to archive.Log.
+type archiveLog struct{ node *raft.Node }
+
+// Term implements archive.Log.
+func (l archiveLog) Term(index uint64) uint64 { return l.node.Term(index) }
+
+// Commands implements archive.Log.
+func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) error {
+	err := l.node.Commands(after, to, f)
+	if raft.IsGone(err) {
+		return archive.ErrGone
+	}
+	return err
+}
+
+// LastArchiveWipe returns the number of the last wipe job that the archive has completed.
+func (arc *ArchiveService) LastArchiveWipe() uint64 { return arc.wipedArchive.Load() }

@@ -1,0 +1,189 @@
+package recovery
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/crypt"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// QuorumRecoveryConfig configures RecoverQuorum.
+type QuorumRecoveryConfig struct {
+	// DataDir is the directory of a stopped surviving controller, or an empty directory.
+	DataDir string
+	// DeepStore may be nil if DataDir holds a state.
+	DeepStore objstore.Store
+	// Cluster selects an archive if DataDir is empty and the deep store has several.
+	Cluster string
+	// Secret is the cluster secret, which decrypts the credentials in the archive.
+	Secret string
+	Box    *crypt.Box
+	DryRun bool
+	Logger *slog.Logger
+}
+
+// RecoveryPoint is how far one copy of the cluster state reaches.
+type RecoveryPoint struct {
+	// Index is the last log entry, or 0 if there is no such copy.
+	Index uint64
+	// Term is the Raft term of the last log entry, or 0 if it is unknown.
+	Term uint64
+	// Time is zero if it is unknown.
+	Time time.Time
+}
+
+// After reports whether p is more recent than q. As in a Raft election, the term takes precedence:
+// a deposed leader can have a long log whose last entries were never committed.
+func (p RecoveryPoint) After(q RecoveryPoint) bool {
+	if p.Term != q.Term && p.Term != 0 && q.Term != 0 {
+		return p.Term > q.Term
+	}
+	return p.Index > q.Index
+}
+
+// QuorumRecovery is the result of RecoverQuorum.
+type QuorumRecovery struct {
+	OldCluster, NewCluster string
+	// Survivor and Archive are the two sources. The archive was used if it is After the survivor.
+	Survivor, Archive RecoveryPoint
+	// Servers are the IDs of the servers that can rejoin with their data.
+	Servers []string
+	// Dropped are the segments that were removed because their file is not in the deep store.
+	Dropped []string
+	// Aside is the directory with the survivor's old log, or "" if there is none.
+	Aside string
+}
+
+// RecoverQuorum prepares a data directory as the only controller of a cluster that replaces one
+// that has lost its quorum. It uses the newer of the state in the directory and the state in the
+// deep store. The new cluster has a new ID, which fences every process that has seen a later state.
+func RecoverQuorum(ctx context.Context, cfg QuorumRecoveryConfig) (*QuorumRecovery, error) {
+	id := make([]byte, 12)
+	rand.Read(id) // crypto/rand.Read never fails
+	rec := &QuorumRecovery{NewCluster: hex.EncodeToString(id)}
+	st, err := rec.NewestState(ctx, cfg)
+	if err != nil {
+		return nil, err
+	}
+	rec.OldCluster = st.ClusterID
+	for in := range st.Instances() {
+		if in.Role == pb.Role_ROLE_SERVER {
+			rec.Servers = append(rec.Servers, in.Id)
+		}
+	}
+	if cfg.DeepStore != nil {
+		if st, err = rec.dropDeletedSegments(ctx, st, cfg.DeepStore); err != nil {
+			return nil, err
+		}
+	}
+	if cfg.DryRun {
+		return rec, nil
+	}
+	rec.Aside, err = raft.Replace(RaftDir(cfg.DataDir), st.Recovered(rec.NewCluster, time.Now()), cfg.Box)
+	return rec, err
+}
+
+func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryConfig) (*state.State, error) {
+	local, err := raft.ReadSurvivor(RaftDir(cfg.DataDir), cfg.Box, cfg.Logger)
+	if err != nil {
+		return nil, err
+	}
+	survivor, cluster := local.State, cfg.Cluster
+	if survivor != nil {
+		if cluster != "" && cluster != survivor.ClusterID {
+			return nil, fmt.Errorf("data directory belongs to cluster %s, not to cluster %s", survivor.ClusterID, cluster)
+		}
+		cluster, rec.Survivor = survivor.ClusterID, RecoveryPoint{Index: survivor.Index, Term: local.Term, Time: local.Time}
+	}
+	if cfg.DeepStore == nil {
+		if survivor == nil {
+			return nil, errors.New("data directory holds no cluster state, and no deep store was specified")
+		}
+		return survivor, nil
+	}
+	archived, err := archive.Read(ctx, cfg.DeepStore, cluster, cfg.Secret)
+	if err != nil {
+		return nil, err
+	}
+	if rec.Archive, err = archivedPoint(ctx, cfg.DeepStore, archived); err != nil {
+		return nil, err
+	}
+	switch {
+	case !rec.Archive.After(rec.Survivor):
+		return survivor, nil
+	case hasSealedSecrets(archived):
+		return nil, errors.New("could not decrypt the credentials in the deep store: the cluster secret is missing or wrong")
+	}
+	return archived, nil
+}
+
+// archivedPoint returns the recovery point of an archived state. If an older release wrote the
+// archive, the time is that of the last upload, which is later than the last commit that it holds.
+func archivedPoint(ctx context.Context, deep objstore.Store, st *state.State) (p RecoveryPoint, err error) {
+	p.Index = st.Index
+	if p.Term, err = archive.TermOf(ctx, deep, st); err != nil {
+		return p, err
+	}
+	if p.Time, err = archive.TimeOf(ctx, deep, st); err == nil && p.Time.IsZero() {
+		p.Time, err = archive.LastWritten(ctx, deep, st.ClusterID)
+	}
+	return p, err
+}
+
+func hasSealedSecrets(st *state.State) bool {
+	for u := range st.Users() {
+		if archive.Sealed(u.ScramVerifier) {
+			return true
+		}
+	}
+	for tab := range st.Tables() {
+		for _, secret := range api.TableSecrets(tab) {
+			if archive.Sealed(secret) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// dropDeletedSegments removes the segments whose files the old cluster deleted after the recovery
+// point, for example because their table was dropped.
+func (rec *QuorumRecovery) dropDeletedSegments(ctx context.Context, st *state.State, deep objstore.Store) (*state.State, error) {
+	stored, err := keys(ctx, deep)
+	if err != nil {
+		return nil, err
+	}
+	for _, tab := range slices.Collect(st.Tables()) {
+		var deleted []string
+		for seg := range st.TableSegments(tab.Id) {
+			if key, err := deep.Key(seg.Uri); seg.Status == pb.SegmentStatus_SEGMENT_DURABLE && err == nil && !stored[key] {
+				deleted = append(deleted, seg.Name)
+			}
+		}
+		if st, err = dropGone(st, tab, deleted); err != nil {
+			return nil, err
+		}
+		rec.Dropped = append(rec.Dropped, deleted...)
+	}
+	return st, nil
+}
+
+func RaftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
+
+// Recover repairs the damaged log of a single-voter cluster. See raft.Recover.
+func Recover(dataDir string, box *crypt.Box, log *slog.Logger) (*raft.Recovery, error) {
+	return raft.Recover(RaftDir(dataDir), box, log)
+}

@@ -1,0 +1,138 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/archive"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/blockarchive"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+)
+
+// FoundedTable describes what a new cluster recovers of a table. Row counts include rows that are
+// marked as deleted or superseded, but not those of replaced segments or of unfinished loads.
+type FoundedTable struct {
+	Name string
+	// Segments and Rows count the sealed segments that are in the deep store.
+	Segments int
+	Rows     uint64
+	// UnsealedRows were written with SQL and are recovered from archived blocks.
+	UnsealedRows uint64
+	// MissingSegments are sealed segments whose files are not in the deep store. They are removed from
+	// the new cluster. MissingSegmentRows is the number of their rows.
+	MissingSegments    []string
+	MissingSegmentRows uint64
+	// MissingUnsealedRows were committed, but the deep store has no intact copy of their blocks.
+	MissingUnsealedRows uint64
+	// Sealed is true if the credentials of the table's stream could not be decrypted.
+	Sealed bool
+	// Resume lists where each stream partition resumes, in partition order.
+	Resume []ResumeOffset
+}
+
+// ResumeOffset is the offset from which a new cluster reads a stream partition.
+type ResumeOffset struct {
+	Partition uint32
+	Offset    string // formatted by the stream's source
+}
+
+// MissingRows returns the number of committed rows that the new cluster does not recover.
+func (f *Founding) MissingRows() (rows uint64) {
+	for _, t := range f.Tables {
+		rows += t.MissingSegmentRows + t.MissingUnsealedRows
+	}
+	return rows
+}
+
+// inspectTable compares a table with the deep store, of which stored has the keys. It also returns
+// the names of the segments whose files are gone, whether or not queries see them.
+func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (FoundedTable, []string, error) {
+	t := FoundedTable{Name: tab.Name + "_" + tab.Type}
+	for _, v := range api.TableSecrets(tab) {
+		t.Sealed = t.Sealed || archive.Sealed(v)
+	}
+	var gone []string
+	var truncated []*pb.Segment
+	for seg := range st.TableSegments(tab.Id) {
+		key, err := deep.Key(seg.Uri)
+		switch durable, visible := seg.Status == pb.SegmentStatus_SEGMENT_DURABLE, api.Visible(seg); {
+		case durable && err == nil && !stored[key]:
+			gone = append(gone, seg.Name)
+			if visible {
+				t.MissingSegments = append(t.MissingSegments, seg.Name)
+				t.MissingSegmentRows += seg.Rows
+			}
+		case durable && visible:
+			t.Segments++
+			t.Rows += seg.Rows
+		case durable:
+		case seg.Partition == api.WritePartition:
+			if !visible {
+				truncated = append(truncated, seg)
+			}
+		case visible && (len(t.Resume) == 0 || t.Resume[len(t.Resume)-1].Partition != seg.Partition):
+			t.Resume = append(t.Resume, ResumeOffset{Partition: seg.Partition, Offset: seg.StartOffsetText})
+		}
+	}
+	blocks := slices.DeleteFunc(slices.Collect(st.TableBlocks(tab.Id)), func(b *pb.WriteBlock) bool {
+		return slices.ContainsFunc(truncated, func(seg *pb.Segment) bool { return seg.FirstSeq <= b.FirstSeq && b.FirstSeq < seg.FirstSeq+seg.Rows })
+	})
+	if err := t.verifyBlocks(ctx, st, deep, blocks); err != nil {
+		return t, nil, fmt.Errorf("could not verify the unsealed rows of table %q: %w", tab.Name, err)
+	}
+	return t, gone, nil
+}
+
+// verifyBlocks reads the archived copy of each block, and counts its rows as recovered or missing.
+func (t *FoundedTable) verifyBlocks(ctx context.Context, st *state.State, deep objstore.Store, blocks []*pb.WriteBlock) error {
+	if len(blocks) == 0 {
+		return nil
+	}
+	r, err := blockarchive.OpenReader(ctx, deep, st.ClusterID, st.Predecessors(), blocks[0].TableId)
+	if err != nil {
+		return err
+	}
+	for _, b := range blocks {
+		var err error
+		if len(b.Data) == 0 {
+			_, err = r.Read(ctx, b)
+		}
+		switch {
+		case err == nil:
+			t.UnsealedRows += b.Rows
+		case errors.Is(err, blockarchive.ErrNotArchived):
+			t.MissingUnsealedRows += b.Rows
+		default:
+			return err
+		}
+	}
+	return nil
+}
+
+// dropGone removes the segments whose files are gone from the state: the old cluster deleted them
+// after it archived the state, or they were deleted from outside.
+func dropGone(st *state.State, tab *pb.Table, names []string) (*state.State, error) {
+	const reason = "not in the deep store when the cluster was restored"
+	var err error
+	for _, name := range names {
+		seg := st.Segment(name)
+		if seg == nil {
+			continue // its load was aborted for another segment
+		}
+		cmd := &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: &pb.AbortLoad{Load: seg.Load, Reason: reason}}}
+		if !seg.Staged {
+			cmd.Body = &pb.Command_DeleteSegments{DeleteSegments: &pb.DeleteSegments{
+				TableId: tab.Id, Segments: []string{seg.Name}, Reason: reason, Lost: api.Visible(seg) && (tab.Type == "REALTIME" || tab.Temporal),
+			}}
+		}
+		if st, err = amended(st, cmd); err != nil {
+			return nil, err
+		}
+	}
+	return st, nil
+}

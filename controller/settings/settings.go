@@ -1,0 +1,177 @@
+package settings
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/raft"
+	"github.com/alluviumdb/alluvium/controller/scale"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/audit"
+	"github.com/alluviumdb/alluvium/internal/audit/sink"
+	"github.com/alluviumdb/alluvium/internal/resource"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// Names of cluster settings. The durations override the defaults in controller.Config.
+const (
+	SettingGrace       = "alluvium.reassign.grace"
+	SettingLoadExpiry  = "alluvium.load.expiry"
+	SettingRetiredKeep = "alluvium.load.retired.keep" // the older name of SettingSnapshots
+	SettingSnapshots   = "alluvium.snapshot.retention"
+	SettingDoubtful    = "alluvium.retention.doubtful"
+)
+
+// settings maps each cluster setting to its validator.
+var settings = map[string]func(value string) error{
+	SettingGrace:            checkDuration,
+	SettingLoadExpiry:       checkDuration,
+	SettingRetiredKeep:      checkDuration,
+	SettingSnapshots:        checkDuration,
+	SettingDoubtful:         checkDoubtful,
+	SettingRebalance:        checkSwitch,
+	SettingRebalanceDelay:   checkDuration,
+	SettingRebalanceTimeout: checkDuration,
+	SettingRebalanceMoves:   checkCount,
+	SettingRebalanceBytes:   checkCount,
+	raft.SettingLinger:      checkDuration,
+	tasks.SettingTasks:      checkSwitch,
+	tasks.SettingMergeAge:   checkDuration,
+}
+
+func init() {
+	for _, name := range audit.Settings() {
+		settings[name] = func(v string) error { return audit.Check(name, v) }
+	}
+	// Package gc registers the retention task after this package is initialized.
+	for _, kind := range append(tasks.Names(), schema.TaskRetention) {
+		settings[StoppedTasks(kind)] = checkSwitch
+	}
+}
+
+// SettingNames returns the sorted names of the cluster settings. NAME stands for a name that the
+// user chooses, and TYPE for a type of task. Each setting needs a description in
+// internal/reference/data/cluster-settings.txt.
+func SettingNames() []string {
+	names := []string{StoppedTasks("TYPE")}
+	for name := range settings {
+		if !strings.HasPrefix(name, StoppedTasks("")) {
+			names = append(names, name)
+		}
+	}
+	for prefix := range prefixedSettings {
+		names = append(names, prefix+"NAME")
+	}
+	slices.Sort(names)
+	return names
+}
+
+// prefixedSettings holds the checks of the settings whose names end in a name that the user chooses.
+var prefixedSettings = map[string]func(name, value string) error{
+	resource.BlockPrefix: checkRule,
+	resource.LanePrefix:  checkRule,
+	resource.QuotaPrefix: func(name, value string) error {
+		_, err := resource.ParseQuota(name, value)
+		return err
+	},
+	scale.PolicyPrefix:   scale.Check,
+	scale.SchedulePrefix: scale.Check,
+	audit.SendPrefix:     func(_, value string) error { return checkReceiver(value) },
+}
+
+func checkRule(name, value string) error {
+	_, err := resource.ParseRule(name, value)
+	return err
+}
+
+// SettingCheck returns the validator of a cluster setting, or nil for an unknown name.
+func SettingCheck(name string) func(value string) error {
+	for prefix, check := range prefixedSettings {
+		// The other checks reject an empty name themselves.
+		if strings.HasPrefix(name, prefix) && name != audit.SendPrefix {
+			return func(value string) error { return check(name, value) }
+		}
+	}
+	return settings[name]
+}
+
+func checkDuration(v string) error {
+	d, err := time.ParseDuration(v)
+	if err != nil || d < 0 {
+		return fmt.Errorf("must be a duration such as 30s, not %q", v)
+	}
+	return nil
+}
+
+// DurationSetting returns the value of a duration setting, or def if it is unset.
+func DurationSetting(st *state.State, name string, def time.Duration) time.Duration {
+	if d, err := time.ParseDuration(st.Setting(name)); err == nil {
+		return d
+	}
+	return def
+}
+
+// Cluster settings about moving segments, see balance.Limits.
+const (
+	SettingRebalance        = "alluvium.rebalance"
+	SettingRebalanceDelay   = "alluvium.rebalance.delay"
+	SettingRebalanceMoves   = "alluvium.rebalance.moves"
+	SettingRebalanceBytes   = "alluvium.rebalance.bytes"
+	SettingRebalanceTimeout = "alluvium.rebalance.timeout"
+)
+
+func checkSwitch(v string) error {
+	if v != "on" && v != "off" {
+		return fmt.Errorf("must be on or off, not %q", v)
+	}
+	return nil
+}
+
+func checkCount(v string) error {
+	if n, err := strconv.ParseInt(v, 10, 64); err != nil || n < 0 {
+		return fmt.Errorf("must be an integer (0 for no limit), not %q", v)
+	}
+	return nil
+}
+
+// The values of alluvium.retention.doubtful, the policy for segments with implausible timestamps.
+const (
+	DoubtfulKeep    = "keep"    // retain them
+	DoubtfulArrival = "arrival" // expire them by arrival time
+	DoubtfulDelete  = "delete"  // trust their timestamps
+)
+
+func checkDoubtful(v string) error {
+	switch v {
+	case DoubtfulKeep, DoubtfulArrival, DoubtfulDelete:
+		return nil
+	}
+	return fmt.Errorf("must be %s, %s or %s, not %q", DoubtfulKeep, DoubtfulArrival, DoubtfulDelete, v)
+}
+
+func checkReceiver(address string) error {
+	_, err := sink.Parse(address)
+	return err
+}
+
+func StoppedTasks(kind string) string { return tasks.SettingTasks + "." + kind }
+
+func CheckSetting(name, value string) error {
+	check := SettingCheck(name)
+	if check == nil {
+		known := make([]string, 0, len(settings))
+		for k := range settings {
+			known = append(known, k)
+		}
+		return apierr.Invalid("unrecognized cluster setting %q%s", name, apierr.DidYouMean(name, known))
+	}
+	if err := check(value); err != nil {
+		return apierr.Invalid("%s %v", name, err)
+	}
+	return nil
+}

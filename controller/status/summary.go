@@ -1,0 +1,214 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/proxy"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// ReporterService computes the size, health and load of the cluster.
+// Set its exported fields before use; options are documented in controller.Config.
+type ReporterService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+	Proxy    *proxy.ProxyService
+
+	Ctx    context.Context // cancelled at shutdown
+	Secret string
+	Now    func() time.Time
+
+	activity  activityHistory
+	summaries summaries
+	sums      tableSums
+}
+
+// Summary holds the size and health of all tables. It is shared and must not be modified.
+type Summary struct {
+	At     time.Time
+	Tables []TableInfo // by name
+	Sum    TableInfo
+}
+
+// summaries caches the summary, which takes a scan of all tables and reports.
+type summaries struct {
+	mu   sync.Mutex // also held while computing a summary
+	last *Summary
+	took time.Duration
+}
+
+// summaryShare is the cache lifetime as a multiple of the computation time. It caps the cost at a
+// tenth of a core.
+const summaryShare = 10
+
+// Summed returns a recent summary of all tables.
+func (rp *ReporterService) Summed(ctx context.Context) *Summary {
+	s := &rp.summaries
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	begun := rp.Now()
+	if s.last == nil || begun.Sub(s.last.At) >= summaryShare*s.took {
+		s.last = rp.sumUp(ctx)
+		s.last.At, s.took = begun, rp.Now().Sub(begun)
+	}
+	return s.last
+}
+
+func (rp *ReporterService) sumUp(ctx context.Context) *Summary {
+	st, observed := rp.Cluster.State(), rp.Liveness.Observed(ctx)
+	reported, consumption := liveness.UnsealedReports(observed), consumptionOf(observed)
+	faults, lost := StreamFaultsOf(observed), lostByTable(st, observed)
+	superseded := supersededRows(st, observed)
+	out := &Summary{Tables: []TableInfo{}, Sum: TableInfo{Lag: -1, Freshness: -1}}
+	for t := range st.Tables() {
+		info := rp.TableInfo(t, reported)
+		info.Rows -= min(superseded[t.Id], info.Rows)
+		info.Problem = cmp.Or(rp.ProblemOf(st, t, faults), lost[t.Id].problem(observed))
+		if of := consumption[t.Id]; of != nil {
+			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
+		}
+		out.Tables = append(out.Tables, info)
+		out.Sum.add(&info)
+	}
+	slices.SortFunc(out.Tables, func(a, b TableInfo) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Type, b.Type)) })
+	return out
+}
+
+func (t *TableInfo) add(o *TableInfo) {
+	t.Segments, t.Consuming, t.Uncounted = t.Segments+o.Segments, t.Consuming+o.Consuming, t.Uncounted+o.Uncounted
+	t.Rows, t.Bytes, t.RowsPerSecond = t.Rows+o.Rows, t.Bytes+o.Bytes, t.RowsPerSecond+o.RowsPerSecond
+	t.Lag, t.Freshness = max(t.Lag, o.Lag), max(t.Freshness, o.Freshness)
+}
+
+// supersededRows returns, by table ID, the number of rows that upserts or deduplication hide from
+// queries and that the state does not already record as deleted.
+func supersededRows(st *state.State, observed map[string]liveness.Observation) map[uint32]uint64 {
+	bySegment := map[string]uint64{}
+	for _, o := range observed {
+		for _, s := range o.Beat.GetSegments() {
+			if s.SupersededRows > bySegment[s.Name] {
+				bySegment[s.Name] = s.SupersededRows
+			}
+		}
+	}
+	byTable := map[uint32]uint64{}
+	for name, n := range bySegment {
+		if seg := st.Segment(name); seg != nil && api.Visible(seg) {
+			byTable[seg.TableId] += n - min(api.DeadRows(seg), n)
+		}
+	}
+	return byTable
+}
+
+// consumption holds the report of the most advanced replica of each partition of a table.
+type consumption map[uint32]*pb.ConsumerReport
+
+func consumptionOf(observed map[string]liveness.Observation) map[uint32]consumption {
+	out := map[uint32]consumption{}
+	for _, o := range observed {
+		if !o.Alive {
+			continue
+		}
+		for _, r := range o.Beat.GetConsumers() {
+			of := out[r.TableId]
+			if of == nil {
+				of = consumption{}
+				out[r.TableId] = of
+			}
+			if best := of[r.Partition]; best == nil || r.Rows > best.Rows {
+				of[r.Partition] = r
+			}
+		}
+	}
+	return out
+}
+
+// sums returns the total rows per second, and the maximum lag and freshness in milliseconds (-1 if
+// unknown).
+func (c consumption) sums() (rate float64, lag, freshness int64) {
+	lag, freshness = -1, -1
+	for _, r := range c {
+		rate += r.RowsPerSecond
+		lag, freshness = max(lag, r.LagMillis), max(freshness, r.FreshnessMillis)
+	}
+	return rate, lag, freshness
+}
+
+type TableInfo struct {
+	Name      string `json:"name"`
+	Type      string `json:"type"`
+	Segments  int    `json:"segments"`
+	Consuming int    `json:"consuming"`
+	Rows      uint64 `json:"rows"`
+	Bytes     uint64 `json:"bytes"`
+	// Uncounted is the number of consuming segments without a report, which Rows and Bytes omit.
+	Uncounted int `json:"uncounted"`
+	// The ingestion rate, and the lag and freshness of the slowest partition (-1 if unknown).
+	RowsPerSecond float64 `json:"rowsPerSecond"`
+	Lag           int64   `json:"lagMillis"`
+	Freshness     int64   `json:"freshnessMillis"`
+	// Problem explains why rows are missing, or is "".
+	Problem string `json:"problem"`
+}
+
+// TableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
+// highest that a replica reports.
+func (rp *ReporterService) TableInfo(t *pb.Table, reported map[string][]liveness.ObservedReport) TableInfo {
+	info := TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
+	sums := rp.sums.table(rp.Cluster.State(), t.Id)
+	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
+	for name, known := range sums.consuming {
+		rows, size := known.rows, known.bytes
+		for _, rep := range reported[name] {
+			rows, size = max(rows, rep.Report.Rows), max(size, rep.Report.Bytes)
+		}
+		if len(reported[name]) == 0 {
+			info.Uncounted++
+		}
+		info.Rows += rows - min(known.deleted, rows)
+		info.Bytes += size
+	}
+	return info
+}
+
+// ProblemOf explains why a table is not ingesting, or returns "".
+func (rp *ReporterService) ProblemOf(st *state.State, tab *pb.Table, faults streamFaults) string {
+	if s := api.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
+		return s
+	}
+	if p := api.Resting(tab); p != nil {
+		return api.Paused(tab.Name, p)
+	}
+	return faults[tab.Name]
+}
+
+// streamFaults maps a table name to a server's error in reading its stream or persisting its
+// segments.
+type streamFaults map[string]string
+
+func StreamFaultsOf(observed map[string]liveness.Observation) streamFaults {
+	out := streamFaults{}
+	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) { // the lowest ID wins
+		if !observed[id].Alive {
+			continue
+		}
+		for part, fault := range observed[id].Beat.GetHealth() {
+			if table, ok := strings.CutPrefix(part, "stream "); ok && fault != "" && fault != "ok" {
+				out[table] = id + " cannot read the stream: " + fault
+			} else if table, ok := strings.CutPrefix(part, "copies "); ok && out[table] == "" {
+				out[table] = id + " cannot keep a durable copy of a segment: " + fault
+			}
+		}
+	}
+	return out
+}

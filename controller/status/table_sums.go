@@ -1,0 +1,152 @@
+package status
+
+import (
+	"fmt"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+// tableSums maintains per-table totals incrementally, because scanning all segments of a large
+// cluster takes seconds.
+type tableSums struct {
+	mu     sync.Mutex   // guards the fields below
+	seen   *state.State // the state that the totals reflect, initially nil
+	tables map[uint32]*segmentSums
+}
+
+// segmentSums totals a table's visible segments.
+type segmentSums struct {
+	segments  int
+	sealed    rowsAndBytes
+	consuming map[string]rowsAndBytes // by name; servers may have more rows
+}
+
+// rowsAndBytes is the size of segments. rows includes the deleted rows.
+type rowsAndBytes struct{ rows, deleted, bytes uint64 }
+
+// followPeriod is the background update interval. It keeps each diff small and releases old states.
+const followPeriod = 10 * time.Second
+
+func (rp *ReporterService) KeepSums() {
+	for wait := time.Second; rp.Cluster.Sleep(rp.Ctx, wait); wait = followPeriod {
+		rp.sums.table(rp.Cluster.State(), 0)
+	}
+}
+
+// table returns a copy of a table's totals in st.
+func (t *tableSums) table(st *state.State, id uint32) segmentSums {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.follow(st)
+	of := t.tables[id]
+	if of == nil {
+		return segmentSums{}
+	}
+	out := *of
+	out.consuming = maps.Clone(of.consuming)
+	return out
+}
+
+// follow brings the totals to st, which may be an older state. The caller holds t.mu.
+func (t *tableSums) follow(st *state.State) {
+	if t.seen == st {
+		return
+	}
+	if t.seen == nil {
+		t.seen, t.tables = state.New(), map[uint32]*segmentSums{}
+	}
+	for old, now := range st.ChangedSegments(t.seen) {
+		t.count(old, -1)
+		t.count(now, 1)
+	}
+	t.seen = st
+}
+
+func (t *tableSums) count(s *pb.Segment, n int) {
+	if s == nil || !api.Visible(s) {
+		return
+	}
+	of := t.tables[s.TableId]
+	if of == nil {
+		of = &segmentSums{consuming: map[string]rowsAndBytes{}}
+		t.tables[s.TableId] = of
+	}
+	of.segments += n
+	switch consumes := s.Status == pb.SegmentStatus_SEGMENT_CONSUMING; {
+	case consumes && n < 0:
+		delete(of.consuming, s.Name)
+	case consumes:
+		of.consuming[s.Name] = rowsAndBytes{s.Rows, api.DeadRows(s), s.Bytes}
+	default:
+		of.sealed.rows += uint64(n) * s.Rows // n = -1 subtracts by unsigned wraparound
+		of.sealed.deleted += uint64(n) * api.DeadRows(s)
+		of.sealed.bytes += uint64(n) * s.Bytes
+	}
+	if of.segments == 0 {
+		delete(t.tables, s.TableId)
+	}
+}
+
+// lostSegments counts a table's segments whose replicas are all unresponsive.
+type lostSegments struct {
+	n     int
+	first *pb.Segment
+}
+
+// lostByTable finds lost segments, scanning only the segments of unresponsive servers.
+func lostByTable(st *state.State, observed map[string]liveness.Observation) map[uint32]*lostSegments {
+	out := map[uint32]*lostSegments{}
+	for id, o := range observed {
+		if o.State != api.InstanceSilent {
+			continue
+		}
+		for s := range st.SegmentsOf(id) {
+			if !api.Visible(s) || len(s.Replicas) == 0 || s.Replicas[0] != id || !allSilent(s.Replicas, observed) {
+				continue
+			}
+			of := out[s.TableId]
+			if of == nil {
+				of = &lostSegments{first: s}
+				out[s.TableId] = of
+			}
+			if of.n++; s.Name < of.first.Name {
+				of.first = s
+			}
+		}
+	}
+	return out
+}
+
+func allSilent(ids []string, observed map[string]liveness.Observation) bool {
+	for _, id := range ids {
+		if observed[id].State != api.InstanceSilent {
+			return false
+		}
+	}
+	return true
+}
+
+// problem describes the outage, or returns "" if l is nil.
+func (l *lostSegments) problem(observed map[string]liveness.Observation) string {
+	if l == nil {
+		return ""
+	}
+	id := l.first.Replicas[0]
+	return fmt.Sprintf("queries fail because %d of the segments are unavailable: %s %s", l.n, id, observed[id].Silence())
+}
+
+// Unserved describes a table's segments without a responsive replica, or returns "".
+func Unserved(st *state.State, tab *pb.Table, observed map[string]liveness.Observation) string {
+	return lostByTable(st, observed)[tab.Id].problem(observed)
+}
+
+// SealedBytes returns the size of one replica of a table's visible, sealed segments.
+func (rp *ReporterService) SealedBytes(st *state.State, id uint32) uint64 {
+	return rp.sums.table(st, id).sealed.bytes
+}

@@ -1,0 +1,316 @@
+package subtasks
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/gc"
+	"github.com/alluviumdb/alluvium/controller/jobs"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/loads"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+)
+
+// SubtasksServiceConfig holds the dependencies of Scheduler. Options are documented in controller.Config.
+type SubtasksServiceConfig struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+	Jobs     *jobs.JobsService
+	Loads    *loads.LoadsService
+	GC       *gc.GcService
+
+	Log              *slog.Logger
+	Attempts         *prometheus.CounterVec // by task type and result
+	ReplacedSegments *prometheus.CounterVec // by task type
+	Lease            time.Duration
+	TasksPeriod      time.Duration
+	Now              func() time.Time
+}
+
+// SubtasksService starts background tasks and leases their subtasks to minions.
+// It is safe for concurrent use.
+type SubtasksService struct {
+	SubtasksServiceConfig
+	// Units and planner are soft state of the leader.
+	Units   tasks.Leases
+	Planner *tasks.Planner
+}
+
+// NewsubtasksService returns a Scheduler for cfg. It starts no goroutines.
+func NewsubtasksService(cfg SubtasksServiceConfig) *SubtasksService {
+	return &SubtasksService{SubtasksServiceConfig: cfg, Planner: tasks.NewPlanner()}
+}
+
+// LeaseUnits leases subtasks to a minion. A follower forwards the call.
+func (s *SubtasksService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if !s.Cluster.Leads() {
+		leader, err := s.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.LeaseUnits(proposer.Forwarded(ctx), r)
+		return res, api.FromStatus(err)
+	}
+	out := &pb.LeaseUnitsResponse{}
+	if !s.Cluster.Synced() || s.Liveness.Leases.Silent(r.InstanceId) > s.Lease {
+		return out, nil
+	}
+	for _, begin := range tasks.Next(s.Cluster.State(), r, s.Now()) {
+		if len(out.Units) >= int(r.Free) {
+			break
+		}
+		unit, err := s.grantSubtask(ctx, begin)
+		if err != nil && len(out.Units) > 0 {
+			break // the grants so far count against their attempts, so the worker must receive them
+		}
+		if err != nil {
+			return nil, err
+		}
+		if unit != nil {
+			out.Units = append(out.Units, unit)
+		}
+	}
+	return out, nil
+}
+
+// grantSubtask begins or resumes an attempt at a subtask and starts its lease. It returns nil
+// without an error if the subtask is not available.
+func (s *SubtasksService) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
+	l, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
+	if isRejection(err) {
+		return nil, nil // another worker has it, or its segments or table were deleted
+	}
+	if err != nil {
+		return nil, err
+	}
+	unit, err := s.unitOf(s.Cluster.State(), l)
+	if errors.Is(err, api.ErrConflict) {
+		return nil, nil // the attempt is aborted when its lease expires
+	}
+	if err != nil {
+		return nil, err
+	}
+	if !s.Units.Grant(l.Id, s.Now()) {
+		reason := fmt.Sprintf("worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
+		return nil, s.failAttempt(ctx, l, reason)
+	}
+	return unit, nil
+}
+
+// isRejection reports whether the state machine rejected a command. Unlike a timeout or a change of
+// leader, a rejection is not cured by proposing the command again.
+func isRejection(err error) bool {
+	var rejected *api.Error
+	return errors.As(err, &rejected) && rejected.Code < http.StatusInternalServerError
+}
+
+// failAttempt aborts an attempt at a subtask. The subtask is retried after a backoff, at most
+// tasks.MaxAttempts times.
+func (s *SubtasksService) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
+	st := s.Cluster.State()
+	s.Attempts.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
+	s.Log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
+	_, err := s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
+	return err
+}
+
+// unitOf describes an attempt to its worker.
+func (s *SubtasksService) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
+	job := st.JobNumbered(l.Job)
+	plan, err := tasks.PlanOf(job)
+	if err != nil {
+		return nil, err
+	}
+	if int(l.Unit) >= len(plan.Units) {
+		return nil, fmt.Errorf("task %s has no subtask %d", job.GetId(), l.Unit)
+	}
+	of := &plan.Units[l.Unit]
+	u := &pb.TaskUnit{
+		Load: l.Id, Job: job.Id, Kind: job.Kind, Number: l.Unit, Settings: of.Settings, LeaseMillis: tasks.Lease.Milliseconds(),
+	}
+	if tab := st.Table(l.TableId); tab != nil {
+		u.Table, u.Prefix = api.WithoutSecrets(tab), loads.LoadPrefix(tab.Name, l.Id)
+	}
+	if tab := st.Table(of.Source); tab != nil {
+		u.Source = api.WithoutSecrets(tab)
+	}
+	u.Replaces, u.Reads = segmentsNamed(st, l.Replaces), segmentsNamed(st, l.Reads)
+	if len(u.Replaces) < len(l.Replaces) || len(u.Reads) < len(l.Reads) {
+		return nil, apierr.Conflict("a segment of subtask %d of %s no longer exists", l.Unit, job.Id)
+	}
+	return u, nil
+}
+
+// segmentsNamed returns the named segments that exist.
+func segmentsNamed(st *state.State, names []string) (out []*pb.Segment) {
+	for _, name := range names {
+		if seg := st.Segment(name); seg != nil {
+			out = append(out, seg)
+		}
+	}
+	return out
+}
+
+// ReportUnit records a subtask's progress or result and renews its lease. A follower forwards the
+// call.
+func (s *SubtasksService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
+		return nil, err
+	}
+	if !s.Cluster.Leads() {
+		leader, err := s.Cluster.LeaderClient()
+		if err != nil {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
+		}
+		res, err := leader.ReportUnit(proposer.Forwarded(ctx), r)
+		return res, api.FromStatus(err)
+	}
+	l := s.Cluster.State().Load(r.Load)
+	if l == nil { // it may have begun a moment ago
+		if err := s.Cluster.CatchUp(ctx); err != nil {
+			return nil, err
+		}
+		l = s.Cluster.State().Load(r.Load)
+	}
+	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobNumbered(l.Job)) {
+		return &pb.ReportUnitResponse{Lost: true}, nil
+	}
+	s.Units.Heard(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
+	return s.reported(ctx, l, r)
+}
+
+func (s *SubtasksService) reported(ctx context.Context, l *pb.Load, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+	var err error
+	switch r.Status {
+	case pb.UnitStatus_UNIT_BUILT:
+		if len(r.Segments) > 0 && tasks.EncryptionChanged(s.Cluster.State(), l) {
+			_, err = s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
+			return &pb.ReportUnitResponse{Lost: true}, err
+		}
+		_, err = s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
+			Load: l.Id, Segments: r.Segments, Unchanged: r.Unchanged, Result: r.Result}}})
+		if isRejection(err) {
+			return &pb.ReportUnitResponse{Lost: true}, s.failAttempt(ctx, l, err.Error())
+		}
+	case pb.UnitStatus_UNIT_FAILED:
+		err = s.failAttempt(ctx, l, r.Note)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &pb.ReportUnitResponse{Orphans: s.GC.Orphans(s.Cluster.State(), r.Objects)}, nil
+}
+
+// TaskStep is the job step of tasks. It fails attempts whose lease has expired, and commits
+// attempts whose output servers have loaded.
+func (s *SubtasksService) TaskStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	plan, err := tasks.PlanOf(job)
+	if err != nil {
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
+	}
+	for _, l := range s.Units.Expired(st, job, s.Now()) {
+		reason := fmt.Sprintf("worker %s has sent no heartbeat for %v", l.Worker, tasks.Lease)
+		if err := s.failAttempt(ctx, l, reason); err != nil {
+			return nil, err
+		}
+	}
+	for l := range st.JobLoads(job.Number) {
+		if l.Status == pb.LoadStatus_LOAD_OPEN && l.Built {
+			if err := s.swap(ctx, st, job, l); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return tasks.Step(s.Cluster.State(), job, plan), nil
+}
+
+// swap commits an attempt once servers have loaded its output, or aborts it after a conflicting
+// change.
+//
+// A built attempt has no lease, so swap must end every attempt that cannot succeed: one whose
+// output the servers keep failing to load, and one whose commit is rejected.
+func (s *SubtasksService) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
+	observed := s.Liveness.Observed(ctx)
+	if len(loads.Unloaded(st, l, observed)) > 0 {
+		failure := loads.LoadFailure(st, l, observed)
+		if s.Units.ObserveLoading(l.Id, failure != "", s.Now()) {
+			return s.failAttempt(ctx, l, failure)
+		}
+		return nil
+	}
+	done, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
+	if errors.Is(err, api.ErrConflict) {
+		if s.Cluster.State().JobNumbered(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
+			return nil // paused, or EndSwaps will abort it
+		}
+		_, err = s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
+		return err
+	}
+	if isRejection(err) {
+		return s.failAttempt(ctx, l, err.Error())
+	}
+	if err == nil {
+		s.Attempts.WithLabelValues(job.Kind, "done").Inc()
+		s.ReplacedSegments.WithLabelValues(job.Kind).Add(float64(done.Replaced))
+		s.Log.Info("task replaced segments", "task", job.Id, "subtask", l.Unit, "replaced", done.Replaced, "segments", done.Segments, "rows", done.Rows)
+	}
+	return err
+}
+
+// EndSwaps aborts the open attempts of cancelled or finished tasks.
+func (s *SubtasksService) EndSwaps(ctx context.Context) error {
+	st := s.Cluster.State()
+	for l := range st.Loads() {
+		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobNumbered(l.Job)) {
+			continue
+		}
+		if _, err := s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// KeepTasks starts tasks as they become due, until ctx is done. It runs on the leader.
+func (s *SubtasksService) KeepTasks(ctx context.Context) {
+	for s.Cluster.Sleep(ctx, s.TasksPeriod) {
+		st := s.Cluster.State()
+		if !s.hasMinion(ctx, st) {
+			continue // jobs would lock tables without making progress
+		}
+		if err := s.GC.EndForgotten(ctx, st); err != nil && ctx.Err() == nil {
+			s.Log.Warn("could not seal segments with expired history", "err", err)
+		}
+		for _, job := range s.Planner.Due(st, s.Now()) {
+			if _, err := s.Jobs.BeginJob(ctx, job); err != nil && !errors.Is(err, api.ErrConflict) && ctx.Err() == nil {
+				s.Log.Warn("could not start task", "task", job.Kind, "subject", job.Subject, "err", err)
+			}
+		}
+		s.Planner.Forget(st)
+	}
+}
+
+// hasMinion reports whether any minion is alive.
+func (s *SubtasksService) hasMinion(ctx context.Context, st *state.State) bool {
+	observed := s.Liveness.Observed(ctx)
+	for in := range st.Instances() {
+		if in.Role == pb.Role_ROLE_MINION && observed[in.Id].Alive {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,336 @@
+package tables
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// LiveChange controls how the definition of an existing table changes.
+type LiveChange struct {
+	// Renamed maps new names of columns to old ones.
+	Renamed map[string]string
+	// Drop allows the schema to lack columns that the table has.
+	Drop bool
+	// proved means that the broker has verified the rows, so columns may become notNull.
+	proved bool
+	// LikeSchema is an older schema version whose dropped columns are restored.
+	LikeSchema uint32
+	// Other is the new definition of the other table of a hybrid pair. If it is nil, only renames
+	// apply to that table's config.
+	Other *Definition
+	// name is the new table name, which the documents already use, or "".
+	name string
+	// Words describes the change in the version history.
+	Words string
+}
+
+// CheckConfig rejects config changes that an existing table does not support.
+func (mgr *TablesService) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
+	if err := schema.CheckChange(def.Config, next); err != nil {
+		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
+	}
+	if err := checkTreatedKey(def, next); err != nil {
+		return err
+	}
+	if next.Encryption != def.Config.Encryption {
+		if err := mgr.checkEncryption(next); err != nil {
+			return err
+		}
+	}
+	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
+		return err
+	}
+	if err := mgr.CheckAdded(ctx, def.Config, next); err != nil {
+		return err
+	}
+	if placedOtherwise(def.Config, next) {
+		return mgr.CheckPlacement(ctx, def.Type, next)
+	}
+	if next.BrokerTenant != def.Config.BrokerTenant {
+		return mgr.checkBrokers(next)
+	}
+	return nil
+}
+
+// checkTreatedKey rejects changing the privacy treatment of a key column in an upsert or temporal
+// table. New rows and tombstones would no longer match the stored keys.
+func checkTreatedKey(def *schema.Table, next *schema.TableConfig) error {
+	var key []string
+	if t := def.Config.Temporal; t != nil {
+		key = t.Key
+	} else if def.Config.Replaces() {
+		key = def.Schema.PrimaryKey
+	}
+	ruleOf := func(cfg *schema.TableConfig, column string) schema.Protection {
+		if i := slices.IndexFunc(cfg.Ingestion.Privacy, func(p schema.Protection) bool { return p.Column == column }); i >= 0 {
+			return cfg.Ingestion.Privacy[i]
+		}
+		return schema.Protection{}
+	}
+	for _, column := range key {
+		if a, b := ruleOf(def.Config, column), ruleOf(next, column); a.Treatment != b.Treatment || a.Key != b.Key || a.Length != b.Length || a.Step != b.Step {
+			return api.Errorf(http.StatusUnprocessableEntity,
+				"table config: ingestionConfig.privacyConfigs: cannot change the treatment of %q because it is part of the primary key; create a new table", column)
+		}
+	}
+	return nil
+}
+
+// checkSchema rejects schema changes that would require rewriting rows.
+func (l *LiveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
+	old, _, err := schema.ParsePinotSchema(tab.SchemaJson)
+	if err != nil {
+		return err
+	}
+	names := map[string]string{} // old -> new
+	for now, was := range l.Renamed {
+		names[was] = now
+	}
+	known := map[string]bool{}
+	var dropped []string
+	for i := range old.Fields {
+		f := &old.Fields[i]
+		name := f.Name
+		if now, ok := names[f.Name]; ok {
+			name = now
+		}
+		at := next.Index(name)
+		if was, taken := l.Renamed[name]; at < 0 || taken && was != f.Name {
+			dropped = append(dropped, f.Name)
+			continue
+		}
+		known[name] = true
+		if l.proved {
+			f.NotNull = next.Fields[at].NotNull
+		}
+		if err := schema.CheckField(f, &next.Fields[at]); err != nil {
+			return apierr.Conflict("schema %q: %v", next.Name, err)
+		}
+		if err := cfg.CheckComparisonType(name, f.Type, next.Fields[at].Type); err != nil {
+			return apierr.Conflict("schema %q: %v", next.Name, err)
+		}
+	}
+	if len(dropped) > 0 && !l.Drop {
+		return apierr.Conflict("schema %q: dropping column %s of table %q requires force=true; the data stays in the segments, and a rollback restores it",
+			next.Name, strings.Join(dropped, ", "), lookup.TypedName(tab))
+	}
+	for i := range next.Fields {
+		if f := &next.Fields[i]; !known[f.Name] && f.NotNull && !l.proved {
+			return apierr.Conflict("schema %q: new column %q cannot be notNull, because existing rows have no value for it", next.Name, f.Name)
+		}
+	}
+	if cfg.Temporal != nil {
+		if err := cfg.Temporal.CheckHistory(old, next, names); err != nil {
+			return api.Errorf(http.StatusUnprocessableEntity, "schema %q: %v", next.Name, err)
+		}
+	}
+	if cfg.Replaces() {
+		if err := schema.CheckKey(old, next, names); err != nil {
+			return apierr.Conflict("schema %q: %v", next.Name, err)
+		}
+	}
+	if err := schema.Validate(cfg, next); err != nil {
+		return apierr.Invalid("schema: %v", apierr.OneLine(err))
+	}
+	return nil
+}
+
+// PutSchema stores a schema and applies it to the tables that use it. create requires a new name,
+// and drop allows dropping columns.
+func (mgr *TablesService) PutSchema(ctx context.Context, d *Definition, create, drop bool) error {
+	st := mgr.Cluster.State()
+	old := st.Schema(d.Name)
+	if old != nil && string(old.Json) == string(d.SchemaJSON) && !create {
+		return nil
+	}
+	var cfg *schema.TableConfig
+	for _, tab := range st.TablesNamed(d.Name) {
+		if tab.Name != d.Name || old == nil {
+			continue
+		}
+		def, err := api.DecodeTable(tab)
+		if err != nil {
+			return err
+		}
+		if err := (&LiveChange{Drop: drop}).checkSchema(tab, d.Schema, def.Config); err != nil {
+			return err
+		}
+		if err := mgr.checkExpressions(schema.NewTable(0, 0, def.Name, def.Type, d.Schema, def.Config)); err != nil {
+			return apierr.Invalid("schema: %v", apierr.OneLine(err))
+		}
+		cfg = def.Config
+	}
+	cmd := &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
+		Schema:  &pb.Schema{Name: d.Name, Json: d.SchemaJSON},
+		Columns: lookup.ColumnNames(d.Schema), Create: create, ExpectedVersion: old.GetVersion(), Keys: TableKeys(d.Schema, cfg),
+	}}}
+	if t := LogicalNamed(st, d.Name); t != nil {
+		view, err := mgr.DefineLogical(ctx, t.Config, d.Schema, t)
+		if err != nil {
+			return err
+		}
+		cmd = proposer.BatchOf([]*pb.Command{cmd, view}, "", "")
+	}
+	cmd.Key = proposer.NewKey()
+	_, err := mgr.Cluster.Propose(ctx, cmd)
+	return err
+}
+
+// UpdateTable changes the config of a live table.
+func (mgr *TablesService) UpdateTable(ctx context.Context, tab *pb.Table, d *Definition) error {
+	if err := sameTable(tab, d); err != nil {
+		return err
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return err
+	}
+	if was := def.Config.Encryption.Key; was != "" && d.Config.Encryption.Key == "" {
+		d.Warnings = append(d.Warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table switches from key %s to the cluster key", was))
+	}
+	if repartitions(def, d) {
+		_, err := mgr.ChangeTable(ctx, tab, d, LiveChange{Words: "partitionBy"})
+		return err
+	}
+	if err := mgr.CheckConfig(ctx, def, d.Config); err != nil {
+		return err
+	}
+	if err := mgr.CheckTogether([]*Definition{d}); err != nil {
+		return err
+	}
+	if readsAnew(def, d.Config) {
+		_, err := mgr.ChangeTable(ctx, tab, d, LiveChange{Words: "config"})
+		return err
+	}
+	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
+		TableId: tab.Id, ConfigJson: d.ConfigJSON, Secrets: d.secrets, ExpectedVersion: tab.Version, Keys: TableKeys(d.Schema, d.Config),
+	}}})
+	if err == nil {
+		mgr.Log.Info("table config changed", "table", d.Table())
+	}
+	return err
+}
+
+// repartitions reports whether PARTITION BY of a temporal table changes. That needs a new schema
+// version, which creates a commit and seals the consuming segment.
+func repartitions(old *schema.Table, d *Definition) bool {
+	return d.Config.Temporal != nil && !slices.Equal(old.PartitionBy(), d.Config.Temporal.PartitionBy)
+}
+
+// readsAnew reports whether next derives different rows from the stream's records. That needs a new
+// schema version, so that all replicas and replays of a segment use the same rules.
+func readsAnew(def *schema.Table, next *schema.TableConfig) bool {
+	return def.Config.Stream != nil && !def.Config.Ingestion.Equal(&next.Ingestion)
+}
+
+func sameTable(tab *pb.Table, d *Definition) error {
+	if d.Name != tab.Name || string(d.Typ) != tab.Type {
+		return apierr.Invalid("table config: the config is for table %q, not %q", d.Table(), lookup.TypedName(tab))
+	}
+	return nil
+}
+
+// Redefine validates a new schema and config for a table. It returns the command that applies both
+// atomically, or nil for a no-op.
+func (mgr *TablesService) Redefine(ctx context.Context, tab *pb.Table, d *Definition, l LiveChange) (*pb.Command, error) {
+	if err := sameTable(l.called(tab), d); err != nil {
+		return nil, err
+	}
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	if err := l.checkSchema(tab, d.Schema, d.Config); err != nil {
+		return nil, err
+	}
+	if err := mgr.CheckConfig(ctx, l.named(def), d.Config); err != nil {
+		return nil, err
+	}
+	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Words, Name: l.name, Proved: l.proved}
+	cmd.NewIngestion, cmd.Lenient = readsAnew(l.named(def), d.Config), turnsLenient(def, d.Config)
+	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
+		half, err := api.DecodeTable(other)
+		if err != nil {
+			return nil, err
+		}
+		cmd.NewIngestion = cmd.NewIngestion || readsAnew(l.named(half), l.Other.Config)
+		cmd.Lenient = cmd.Lenient || turnsLenient(half, l.Other.Config)
+	}
+	if l.name != "" {
+		cmd.SchemaJson = d.SchemaJSON
+	} else if !jsondoc.SameJSON(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
+		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
+	}
+	if shown := api.WithoutSecrets(tab); !jsondoc.SameJSON(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
+		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
+	}
+	if err := mgr.redefineOther(ctx, cmd, tab, d, l); err != nil {
+		return nil, err
+	}
+	if cmd.SchemaJson == nil && cmd.ConfigJson == nil && cmd.Other == nil {
+		return nil, nil
+	}
+	cmd.Keys = TableKeys(d.Schema, d.Config)
+	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_ChangeTable{ChangeTable: cmd}}, nil
+}
+
+// called returns tab under its new name.
+func (l *LiveChange) called(tab *pb.Table) *pb.Table {
+	if l.name == "" {
+		return tab
+	}
+	return &pb.Table{Name: l.name, Type: tab.Type}
+}
+
+// named returns def with renamed columns in its config.
+func (l *LiveChange) named(def *schema.Table) *schema.Table {
+	if len(l.Renamed) == 0 {
+		return def
+	}
+	t := *def
+	t.Config = def.Config.Renamed(l.Renamed)
+	return &t
+}
+
+func sameSecrets(a, b schema.Secrets) bool {
+	if len(a) != len(b) {
+		return false
+	}
+	for k, v := range a {
+		if b[k] != v {
+			return false
+		}
+	}
+	return true
+}
+
+// ChangeTable validates and applies a new definition, and returns the updated table.
+func (mgr *TablesService) ChangeTable(ctx context.Context, tab *pb.Table, d *Definition, l LiveChange) (*pb.Table, error) {
+	cmd, err := mgr.Redefine(ctx, tab, d, l)
+	if err != nil || cmd == nil {
+		return tab, err
+	}
+	res, err := mgr.Cluster.Propose(ctx, cmd)
+	if err != nil {
+		return nil, err
+	}
+	out := &pb.Table{}
+	if err := proto.Unmarshal(res.Result, out); err != nil {
+		return nil, err
+	}
+	mgr.Log.Info("table changed", "table", lookup.TypedName(tab), "version", out.Version, "change", l.Words)
+	return out, nil
+}

@@ -1,0 +1,264 @@
+package tables
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// definer validates DDL commands in sequence, applying each to a private copy of the state.
+type definer struct {
+	mgr     *TablesService
+	st      *state.State
+	changes []*pb.Change
+	out     *pb.DefineResponse
+}
+
+// ApplyDDL validates a broker's DDL commands and, unless r.Check is set, applies them atomically.
+// It is idempotent by r.Key. The caller must have caught up with the leader.
+func (mgr *TablesService) ApplyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	res, err := mgr.define(ctx, r)
+	if index, done := mgr.Cluster.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
+		// The broker retried a request whose response was lost. The retry was checked against the
+		// state that the first attempt had already changed.
+		return mgr.repeatResponse(r, index)
+	}
+	return res, err
+}
+
+// repeatResponse rebuilds the response to a request that was applied at index.
+func (mgr *TablesService) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
+	var created []*pb.Command
+	for _, cmd := range r.Commands {
+		if t := cmd.GetCreateTable().GetTable(); t != nil {
+			def, err := mgr.ReadTable(t.ConfigJson, t.SchemaJson)
+			if err != nil {
+				return nil, err
+			}
+			created = append(created, CreateCommand(def, true))
+		}
+	}
+	return &pb.DefineResponse{Index: index, Changes: mgr.createdTables(created)}, nil
+}
+
+func (mgr *TablesService) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	d := &definer{mgr: mgr, st: mgr.Cluster.State(), out: &pb.DefineResponse{}}
+	for _, w := range r.Uncommitted {
+		if err := d.st.CheckUncommitted(w); err != nil {
+			return nil, err
+		}
+	}
+	for _, cmd := range r.Before {
+		if err := d.apply(cmd, r.User); err != nil {
+			return nil, err
+		}
+	}
+	d.changes = nil
+	for _, cmd := range r.Commands {
+		next, err := d.check(ctx, cmd)
+		if err != nil {
+			return nil, err
+		}
+		if next == nil { // nothing would change
+			continue
+		}
+		next.Owner = cmd.Owner
+		if err := d.apply(next, r.User); err != nil {
+			return nil, err
+		}
+		d.out.Commands = append(d.out.Commands, next)
+	}
+	for _, change := range d.changes {
+		d.out.Changes = append(d.out.Changes, ShownChange(change))
+	}
+	if r.Check || len(d.out.Commands) == 0 {
+		return d.out, nil
+	}
+	res, err := mgr.Cluster.Propose(ctx, proposer.BatchOf(d.out.Commands, r.User, r.Key))
+	if err != nil {
+		return nil, err
+	}
+	d.out.Index = res.Index
+	d.out.Changes = mgr.createdTables(d.out.Commands) // the log assigned other ids than the check did
+	mgr.Log.Info("definitions changed by SQL", "user", r.User, "commands", len(d.out.Commands))
+	return d.out, nil
+}
+
+// createdTables returns the current definitions of the tables that cmds have created.
+func (mgr *TablesService) createdTables(cmds []*pb.Command) []*pb.Change {
+	var out []*pb.Change
+	for _, cmd := range cmds {
+		if t := cmd.GetCreateTable().GetTable(); t != nil {
+			if made := mgr.Cluster.State().TableOfType(t.Name, t.Type); made != nil {
+				out = append(out, ShownChange(&pb.Change{Entity: &pb.Change_Table{Table: made}}))
+			}
+		}
+	}
+	return out
+}
+
+// apply applies a command to the private state.
+func (d *definer) apply(cmd *pb.Command, user string) error {
+	cmd = proto.Clone(cmd).(*pb.Command)
+	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
+	state.SetVersion(cmd, state.CommandVersion)
+	next, res := d.st.ApplyPart(d.st.Index+1, cmd)
+	d.st, d.changes = next, append(d.changes, res.Changes...)
+	return res.Err()
+}
+
+// check validates a command and returns the form to propose, or nil for a no-op.
+func (d *definer) check(ctx context.Context, cmd *pb.Command) (*pb.Command, error) {
+	switch b := cmd.Body.(type) {
+	case *pb.Command_CreateTable:
+		return d.create(ctx, b.CreateTable)
+	case *pb.Command_ChangeTable:
+		return d.change(ctx, b.ChangeTable)
+	case *pb.Command_DeleteTable, *pb.Command_DeleteSchema, *pb.Command_PutObject, *pb.Command_DeleteObject, *pb.Command_PutUser:
+		return cmd, nil
+	}
+	return nil, apierr.Invalid("command %s is not a DDL command", state.Kind(cmd))
+}
+
+func (d *definer) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
+	def, err := d.mgr.ReadTable(c.Table.GetConfigJson(), c.Table.GetSchemaJson())
+	if err != nil {
+		return nil, err
+	}
+	if err := d.mgr.CheckTogether([]*Definition{def}); err != nil {
+		return nil, err
+	}
+	if err := d.mgr.CheckNew(ctx, def); err != nil {
+		return nil, err
+	}
+	if err := d.mgr.CheckStreamOf(ctx, def); err != nil {
+		return nil, err
+	}
+	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
+	cmd := CreateCommand(def, true)
+	cmd.GetCreateTable().Table.Pending = c.Table.Pending
+	return cmd, nil
+}
+
+// change validates a ChangeTable. An omitted schema or config stays unchanged.
+func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, error) {
+	tab := d.st.Table(c.TableId)
+	switch {
+	case tab == nil:
+		return nil, apierr.NotFound("table with id %d does not exist", c.TableId)
+	case c.ExpectedVersion != 0 && tab.Version != c.ExpectedVersion:
+		return nil, apierr.Conflict("table %q was modified concurrently", tab.Name)
+	}
+	schemaJSON, configJSON := tab.SchemaJson, tab.ConfigJson
+	if c.Name != "" {
+		return d.rename(ctx, tab, c)
+	}
+	if len(c.SchemaJson) > 0 {
+		schemaJSON = c.SchemaJson
+	}
+	if len(c.ConfigJson) > 0 {
+		configJSON = c.ConfigJson
+	}
+	def, err := d.mgr.ReadTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
+	if err != nil {
+		return nil, err
+	}
+	if same, err := SameStream(tab, def); err != nil {
+		return nil, err
+	} else if !same {
+		if err := d.mgr.CheckStreamOf(ctx, def); err != nil {
+			return nil, err
+		}
+	}
+	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
+	l := LiveChange{Renamed: c.Renamed, Drop: true, proved: c.Proved, Words: cmp.Or(c.Change, "by SQL")}
+	return d.redefine(ctx, tab, def, l)
+}
+
+// redefine validates a change against the table version that the broker expects. Brokers report a
+// conflict as a serialization failure, which clients retry. A change that fails this validation
+// would fail again, so it is reported as unsupported instead.
+func (d *definer) redefine(ctx context.Context, tab *pb.Table, def *Definition, l LiveChange) (*pb.Command, error) {
+	cmd, err := d.mgr.Redefine(ctx, tab, def, l)
+	if errors.Is(err, api.ErrConflict) {
+		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)
+	}
+	return cmd, err
+}
+
+// rename changes the table name in the schema and the config.
+func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
+	schemaJSON, err := schema.RenameSchema(tab.SchemaJson, c.Name)
+	if err != nil {
+		return nil, err
+	}
+	configJSON, err := schema.RenameTable(tab.ConfigJson, c.Name)
+	if err != nil {
+		return nil, err
+	}
+	def, err := d.mgr.ReadTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
+	if err != nil {
+		return nil, err
+	}
+	return d.redefine(ctx, tab, def, LiveChange{name: c.Name, Words: "renamed from " + tab.Name})
+}
+
+// pendingGrace is the minimum age of an uncommitted table, and of the leader's term, before
+// DropPending drops the table.
+const pendingGrace = time.Minute
+
+// DropPending drops the tables created by open transactions whose broker has died. A broker that
+// restarts drops its own.
+func (mgr *TablesService) DropPending(ctx context.Context) error {
+	if mgr.Liveness.Leases.Leading() < pendingGrace {
+		return nil
+	}
+	var cmds []*pb.Command
+	for tab := range mgr.Cluster.State().Tables() {
+		p := tab.Pending
+		if p == nil || mgr.Liveness.Leases.Alive(p.Broker) || mgr.Now().Sub(time.UnixMicro(p.TimeMicros)) < pendingGrace {
+			continue
+		}
+		cmds = append(cmds, &pb.Command{Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: tab.Name}}},
+			&pb.Command{Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: tab.Name}}})
+	}
+	return mgr.Cluster.ProposeAll(ctx, cmds)
+}
+
+// ShownChange returns change without secrets, copying it only if necessary. It omits the documents
+// of old table versions.
+func ShownChange(change *pb.Change) *pb.Change {
+	if v := change.GetTableVersion(); v != nil {
+		return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_TableVersion{TableVersion: &pb.TableVersion{
+			TableId: v.TableId, Version: v.Version, SchemaVersion: v.SchemaVersion, TimeMicros: v.TimeMicros, User: v.User, Change: v.Change,
+		}}}
+	}
+	tab := change.GetTable()
+	shown := api.WithoutSecrets(tab)
+	if shown == tab {
+		return change
+	}
+	return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_Table{Table: shown}}
+}
+
+// Supposing returns the roles as they would be after cmds, without proposing anything.
+func (mgr *TablesService) Supposing(st *state.State, cmds []*pb.Command) (authz.RoleState, error) {
+	d := &definer{mgr: mgr, st: st}
+	for _, cmd := range cmds {
+		if err := d.apply(cmd, ""); err != nil {
+			return authz.RoleState{}, err
+		}
+	}
+	return mgr.Authz.RoleState(d.st), nil
+}

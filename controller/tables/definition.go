@@ -1,0 +1,292 @@
+package tables
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/assign"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/placement"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/keyring"
+	"github.com/alluviumdb/alluvium/internal/objstore"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// TablesService validates and applies changes to tables and schemas.
+// Set its exported fields before use; options are documented in controller.Config.
+type TablesService struct {
+	Cluster   *proposer.ClusterService
+	Liveness  *liveness.LivenessService
+	Authz     *authz.AuthzService
+	Placement *placement.PlacementService
+
+	Log           *slog.Logger
+	Ctx           context.Context // cancelled at shutdown
+	DeepStore     objstore.Store  // may be nil
+	Keys          *keyring.Ring   // may be nil
+	Now           func() time.Time
+	CheckTable    func(*schema.Table) error
+	TableNames    func(sql string) ([]string, error)
+	RenameColumns schema.ExpressionRenamer
+	ReadsOnly     func(sql string) bool
+}
+
+// Definition is a validated schema, with or without a table config.
+type Definition struct {
+	Schema     *schema.Schema
+	SchemaJSON []byte
+	Config     *schema.TableConfig
+	Name       string
+	Typ        schema.TableType
+	ConfigJSON []byte // without its secrets
+	secrets    schema.Secrets
+	Warnings   []string
+}
+
+func (d *Definition) Table() string { return d.Name + "_" + string(d.Typ) }
+
+// ReadSchema parses a schema document.
+func ReadSchema(b []byte) (*Definition, error) {
+	s, warnings, err := schema.ParsePinotSchema(b)
+	if err != nil {
+		return nil, apierr.Invalid("schema: %v", apierr.OneLine(err))
+	}
+	if err := schema.CheckTableName(s.Name); err != nil {
+		return nil, apierr.Invalid("schema: schemaName %v", err)
+	}
+	return &Definition{Schema: s, SchemaJSON: b, Name: s.Name, Warnings: warnings}, nil
+}
+
+// ReadTable parses and validates a table config against SchemaJSON, or against the stored schema if
+// that is nil. It removes secrets from the config, errors and warnings.
+func (mgr *TablesService) ReadTable(configJSON, schemaJSON []byte) (*Definition, error) {
+	return mgr.ReadTableWith(mgr.keptSecrets(configJSON), configJSON, schemaJSON)
+}
+
+// ReadTableWith is like ReadTable, but fills masked secrets from kept.
+func (mgr *TablesService) ReadTableWith(kept schema.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
+	full, err := schema.RestoreSecrets(configJSON, kept)
+	if err != nil {
+		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
+	}
+	shown, secrets, err := schema.HideSecrets(full)
+	if err != nil {
+		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
+	}
+	d, err := mgr.readWhole(full, schemaJSON)
+	if err == nil {
+		err = mgr.checkKeyName(d.Config.Encryption.Key)
+	}
+	if err != nil {
+		return nil, redacted(err, secrets)
+	}
+	d.ConfigJSON, d.secrets = shown, secrets
+	for i := range d.Warnings {
+		d.Warnings[i] = secrets.Redact(d.Warnings[i])
+	}
+	return d, nil
+}
+
+// checkExpressions validates a table's SQL expressions and checks that all instances support its
+// privacy rules.
+func (mgr *TablesService) checkExpressions(t *schema.Table) error {
+	if len(t.Config.Ingestion.Privacy) > 0 {
+		if err := mgr.Cluster.AllKnow("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
+			return err
+		}
+	}
+	if mgr.CheckTable == nil {
+		return nil
+	}
+	return errors.Join(mgr.CheckTable(t), mgr.checkViewQuery(t))
+}
+
+// keptSecrets returns the secrets of the existing table that a config names.
+func (mgr *TablesService) keptSecrets(configJSON []byte) schema.Secrets {
+	var doc struct {
+		TableName string `json:"tableName"`
+		TableType string `json:"tableType"`
+	}
+	if json.Unmarshal(configJSON, &doc) != nil { // reported when the config is parsed
+		return nil
+	}
+	name, typ := schema.SplitTableName(doc.TableName)
+	return api.TableSecrets(mgr.Cluster.State().TableOfType(name, strings.ToUpper(cmp.Or(string(typ), doc.TableType))))
+}
+
+func redacted(err error, secrets schema.Secrets) error {
+	var e *api.Error
+	if errors.As(err, &e) {
+		return &api.Error{Code: e.Code, Message: secrets.Redact(e.Message)}
+	}
+	return errors.New(secrets.Redact(err.Error()))
+}
+
+// readWhole parses and validates a config that includes its secrets. It continues after errors, so
+// that all are reported together.
+func (mgr *TablesService) readWhole(configJSON, schemaJSON []byte) (*Definition, error) {
+	cfg, name, typ, warnings, faults := schema.ParseFaultyPinotTable(configJSON)
+	d, err := schemaFor(mgr.Cluster.State(), name, schemaJSON)
+	switch {
+	case faults != nil && err != nil && schemaJSON != nil && name != "":
+		return nil, apierr.Invalid("%v; table config: %v", err, apierr.OneLine(faults))
+	case faults != nil && (cfg == nil || err != nil):
+		return nil, apierr.Invalid("table config: %v", apierr.OneLine(faults))
+	case err != nil:
+		return nil, err
+	}
+	faults = errors.Join(faults, schema.Validate(cfg, d.Schema), mgr.checkExpressions(schema.NewTable(0, 0, name, typ, d.Schema, cfg)))
+	if cfg.Encryption.SSE != "" && mgr.DeepStore != nil && !strings.HasPrefix(mgr.DeepStore.URI(""), "s3:") {
+		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but the deep store is a directory"))
+	}
+	if faults != nil {
+		return nil, apierr.Invalid("table config: %v", apierr.OneLine(errors.Join(faults, mgr.placementFault(name, typ, cfg))))
+	}
+	d.Config, d.Typ, d.ConfigJSON = cfg, typ, configJSON
+	d.Warnings = append(warnings, d.Warnings...)
+	return d, nil
+}
+
+// placementFault returns the placement error of a new table, to be reported with its other errors.
+func (mgr *TablesService) placementFault(name string, typ schema.TableType, cfg *schema.TableConfig) error {
+	st := mgr.Cluster.State()
+	if st.TableOfType(name, string(typ)) != nil {
+		return nil
+	}
+	if why := assign.RulesFor(typ, cfg).Check(mgr.Placement.Survey(mgr.Ctx, st)); why != "" {
+		return errors.New(why)
+	}
+	return nil
+}
+
+// schemaFor reads the schema of a table: the given one, or that of the state when nil.
+func schemaFor(st *state.State, name string, schemaJSON []byte) (*Definition, error) {
+	if schemaJSON == nil {
+		sch := st.Schema(name)
+		if sch == nil {
+			return nil, apierr.NotFound("table config: tableName: schema %q does not exist; create it first%s", name, apierr.DidYouMean(name, lookup.SchemaNames(st)))
+		}
+		schemaJSON = sch.Json
+	}
+	d, err := ReadSchema(schemaJSON)
+	if err == nil && d.Name != name {
+		return nil, apierr.Invalid("table config: tableName %q and schemaName %q differ", name, d.Name)
+	}
+	return d, err
+}
+
+// TableKeys returns the keys of a definition.
+func TableKeys(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
+	out := &pb.TableKeys{}
+	for _, u := range s.KeysOf(s.Name, cfg != nil && cfg.UniqueKey) {
+		out.Unique = append(out.Unique, &pb.KeyColumns{Columns: u.Columns})
+	}
+	for i := range s.ForeignKeys {
+		f := &s.ForeignKeys[i]
+		out.References = append(out.References, &pb.KeyReference{Name: f.Name, Table: cmp.Or(f.Table, s.Name), Columns: f.Keys})
+	}
+	return out
+}
+
+// CreateCommand returns the command that creates a table and, if withSchema is set, its schema.
+func CreateCommand(d *Definition, withSchema bool) *pb.Command {
+	cmd := &pb.CreateTable{
+		Lenient: lenient(d.Config),
+		Table: &pb.Table{Name: d.Name, Type: string(d.Typ), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Temporal != nil,
+			Keys: TableKeys(d.Schema, d.Config)},
+		Columns: lookup.ColumnNames(d.Schema),
+	}
+	if withSchema {
+		cmd.Schema = &pb.Schema{Name: d.Name, Json: d.SchemaJSON}
+	}
+	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_CreateTable{CreateTable: cmd}}
+}
+
+// CheckNew checks a new table against the cluster: its encryption key, the available servers and
+// their versions.
+func (mgr *TablesService) CheckNew(ctx context.Context, d *Definition) error {
+	if err := mgr.checkKeyChange(ctx, schema.Encryption{}, d.Config.Encryption); err != nil {
+		return err
+	}
+	return cmp.Or(mgr.CheckPlacement(ctx, d.Typ, d.Config), mgr.CheckAdded(ctx, &schema.TableConfig{}, d.Config))
+}
+
+// CreateTable validates and creates a table.
+func (mgr *TablesService) CreateTable(ctx context.Context, d *Definition, withSchema bool) (*pb.Table, error) {
+	if err := mgr.CheckTogether([]*Definition{d}); err != nil {
+		return nil, err
+	}
+	if err := mgr.CheckNew(ctx, d); err != nil {
+		return nil, err
+	}
+	res, err := mgr.Cluster.Propose(ctx, CreateCommand(d, withSchema))
+	if err != nil {
+		return nil, err
+	}
+	tab := &pb.Table{}
+	if err := proto.Unmarshal(res.Result, tab); err != nil {
+		return nil, err
+	}
+	mgr.Log.Info("table created", "table", d.Table(), "id", tab.Id)
+	return tab, nil
+}
+
+// CreateTables atomically creates one table or a hybrid pair, with the schema.
+func (mgr *TablesService) CreateTables(ctx context.Context, list []*Definition) error {
+	if len(list) == 1 {
+		_, err := mgr.CreateTable(ctx, list[0], true)
+		return err
+	}
+	all := &pb.Batch{}
+	for _, d := range list {
+		if err := mgr.CheckNew(ctx, d); err != nil {
+			return err
+		}
+		all.Commands = append(all.Commands, CreateCommand(d, true))
+	}
+	if err := mgr.CheckTogether(list); err != nil {
+		return err
+	}
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: all}})
+	if err == nil {
+		mgr.Log.Info("hybrid table created", "table", list[0].Name)
+	}
+	return err
+}
+
+// DeleteTable drops a table and its data. A non-empty typ selects one table of a hybrid pair.
+func (mgr *TablesService) DeleteTable(ctx context.Context, name, typ string) error {
+	if err := inLogicalTable(mgr.Cluster.State(), name, typ); err != nil {
+		return err
+	}
+	if typ != "" && len(mgr.Cluster.State().TablesNamed(name)) == 1 {
+		typ = "" // older controllers do not support the field
+	}
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteTable{DeleteTable: &pb.DeleteTable{Name: name, Type: typ}}})
+	if err == nil {
+		mgr.Log.Info("table deleted", "table", name, "type", typ)
+	}
+	return err
+}
+
+func (mgr *TablesService) DeleteSchema(ctx context.Context, name string) error {
+	if LogicalNamed(mgr.Cluster.State(), name) != nil {
+		return apierr.Conflict("the schema is used by logical table %q: delete the logical table first", name)
+	}
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})
+	return err
+}

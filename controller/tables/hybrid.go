@@ -1,0 +1,112 @@
+package tables
+
+import (
+	"context"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/jsondoc"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// HalfOf returns the table in list with the type of d, or else the first.
+func HalfOf(list []*pb.Table, d *Definition) *pb.Table {
+	for _, tab := range list {
+		if tab.Type == string(d.Typ) {
+			return tab
+		}
+	}
+	return list[0]
+}
+
+// CheckTogether checks two definitions against each other, or one against the stored other table of
+// its hybrid pair.
+func (mgr *TablesService) CheckTogether(list []*Definition) error {
+	if len(list) == 2 {
+		return checkHalves(list[0].Schema, list[0].Config, list[1].Config)
+	}
+	other := mgr.Cluster.State().OtherHalf(&pb.Table{Name: list[0].Name, Type: string(list[0].Typ)})
+	if other == nil {
+		return nil
+	}
+	def, err := api.DecodeTable(other)
+	if err != nil {
+		return err
+	}
+	return checkHalves(list[0].Schema, list[0].Config, def.Config)
+}
+
+// checkHalves rejects configs that cannot form a hybrid table. They must share a time column and a
+// broker tenant.
+func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
+	at := s.Index(a.TimeColumn)
+	switch {
+	case a.TimeColumn == "" || b.TimeColumn == "":
+		return apierr.Invalid("segmentsConfig.timeColumnName is required for hybrid table %q", s.Name)
+	case a.TimeColumn != b.TimeColumn:
+		return apierr.Invalid("segmentsConfig.timeColumnName must be the same in the REALTIME and OFFLINE tables of %s, got %q and %q", s.Name, a.TimeColumn, b.TimeColumn)
+	case tenantOf(a.BrokerTenant) != tenantOf(b.BrokerTenant):
+		return apierr.Invalid("tenants.broker must be the same in the REALTIME and OFFLINE tables of %s, got %s and %s; use PUT /tableConfigs/%s to change both",
+			s.Name, tenantOf(a.BrokerTenant), tenantOf(b.BrokerTenant), s.Name)
+	case a.Together() || b.Together():
+		return apierr.Invalid("upsertConfig and dedupConfig: %s cannot be a hybrid table, because rows cannot replace each other across the REALTIME and OFFLINE tables", s.Name)
+	case a.Temporal != nil || b.Temporal != nil:
+		return apierr.Invalid("temporalConfig: %s cannot be both temporal and hybrid", s.Name)
+	case at >= 0 && !s.Fields[at].CanDivide():
+		return apierr.Invalid("segmentsConfig.timeColumnName: values of %q do not sort chronologically, so they cannot define the time boundary of hybrid table %q",
+			a.TimeColumn, s.Name)
+	}
+	return nil
+}
+
+func tenantOf(name string) string {
+	if name == "" {
+		return schema.DefaultTenant
+	}
+	return name
+}
+
+// redefineOther extends cmd so that the other table of a hybrid pair gets the same schema and a
+// matching config.
+func (mgr *TablesService) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *Definition, l LiveChange) error {
+	other := mgr.Cluster.State().OtherHalf(tab)
+	if other == nil {
+		return nil
+	}
+	next := l.Other
+	if next == nil {
+		config, err := other.ConfigJson, error(nil)
+		for now, old := range l.Renamed {
+			if config, err = schema.RenameInConfig(config, old, now, mgr.RenameColumns); err != nil {
+				return err
+			}
+		}
+		if l.name != "" {
+			if config, err = schema.RenameTable(config, l.name); err != nil {
+				return err
+			}
+		}
+		if next, err = mgr.ReadTableWith(api.TableSecrets(other), config, d.SchemaJSON); err != nil {
+			return err
+		}
+	}
+	if err := checkHalves(d.Schema, d.Config, next.Config); err != nil {
+		return err
+	}
+	def, err := api.DecodeTable(other)
+	if err != nil {
+		return err
+	}
+	if err := mgr.CheckConfig(ctx, l.named(def), next.Config); err != nil {
+		return err
+	}
+	half := &pb.OtherHalf{ExpectedVersion: other.Version}
+	if !jsondoc.SameJSON(api.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(api.TableSecrets(other), next.secrets) {
+		half.ConfigJson, half.Secrets = next.ConfigJSON, next.secrets
+	}
+	if half.ConfigJson != nil || cmd.SchemaJson != nil {
+		cmd.Other = half
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package tables
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// CheckStreamOf rejects a table whose stream is permanently unreadable, and adds transient errors
+// to the warnings of d. A server runs the check, because controllers may have no route to the
+// stream.
+func (mgr *TablesService) CheckStreamOf(ctx context.Context, d *Definition) error {
+	if d.Config.Stream == nil {
+		return nil
+	}
+	config, err := schema.RestoreSecrets(d.ConfigJSON, d.secrets)
+	if err != nil {
+		return err
+	}
+	res, err := mgr.AskStream(ctx, config, 0)
+	switch {
+	case err != nil:
+		d.Warnings = append(d.Warnings, "the stream was not checked: "+err.Error())
+	case res.Error != "":
+		return apierr.Invalid("table config: %s", d.secrets.Redact(res.Error))
+	default:
+		for _, w := range res.Warnings {
+			d.Warnings = append(d.Warnings, d.secrets.Redact(w))
+		}
+	}
+	return nil
+}
+
+func SameStream(tab *pb.Table, d *Definition) (bool, error) {
+	def, err := api.DecodeTable(tab)
+	return err == nil && reflect.DeepEqual(def.Config.Stream, d.Config.Stream), err
+}
+
+// AskStream has a server connect to a stream and read up to sample records.
+func (mgr *TablesService) AskStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, liveness.StreamCheckTime)
+	defer cancel()
+	var res *pb.CheckStreamResponse
+	err := mgr.Liveness.AskServers(ctx, func(s pb.ServerClient) (err error) {
+		res, err = s.CheckStream(ctx, &pb.CheckStreamRequest{ProtocolVersion: api.ProtocolVersion, ConfigJson: config, Sample: sample})
+		return err
+	})
+	return res, err
+}

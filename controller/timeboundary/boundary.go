@@ -1,0 +1,400 @@
+package timeboundary
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"math"
+	"net/http"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/apierr"
+	"github.com/alluviumdb/alluvium/controller/liveness"
+	"github.com/alluviumdb/alluvium/controller/lookup"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/controller/tasks"
+	"github.com/alluviumdb/alluvium/internal/schema"
+)
+
+// BoundariesService moves the time boundaries of hybrid tables.
+// Set its exported fields before use; options are documented in controller.Config.
+type BoundariesService struct {
+	Cluster  *proposer.ClusterService
+	Liveness *liveness.LivenessService
+
+	Log *slog.Logger
+	Ctx context.Context // cancelled at shutdown
+	Now func() time.Time
+
+	bounds boundaryKeeper // owned by the leader loop
+}
+
+// boundaryPeriod is the interval between passes over all hybrid tables. Tables whose segments
+// changed are checked on every pass.
+const boundaryPeriod = time.Minute
+
+// boundaryKeeper is retained between passes of KeepBoundaries.
+type boundaryKeeper struct {
+	seen *state.State
+	all  time.Time
+}
+
+// KeepBoundaries updates the time boundaries that no operator has pinned. Loaded segments are
+// served before they become visible, so a boundary never passes the queryable data. Only the leader
+// loop may call it.
+func (mgr *BoundariesService) KeepBoundaries(ctx context.Context) error {
+	st, now := mgr.Cluster.State(), mgr.Now()
+	var changed []uint32
+	all := mgr.bounds.seen == nil || now.Sub(mgr.bounds.all) >= boundaryPeriod
+	if all {
+		mgr.bounds.all = now
+	} else {
+		changed = st.ChangedTables(mgr.bounds.seen)
+	}
+	mgr.bounds.seen = st
+	var errs []error
+	var observed map[string]liveness.Observation
+	for tab := range st.Tables() {
+		other := st.OtherHalf(tab)
+		if tab.Type != string(schema.Offline) || other == nil || tab.Boundary.GetFixed() || !all && !slices.Contains(changed, tab.Id) {
+			continue
+		}
+		if observed == nil {
+			observed = mgr.Liveness.Observed(ctx)
+		}
+		errs = append(errs, mgr.KeepBoundary(ctx, st, tab, other, observed))
+	}
+	return errors.Join(errs...)
+}
+
+func (mgr *BoundariesService) KeepBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]liveness.Observation) error {
+	def, err := api.DecodeTable(offline)
+	if err != nil {
+		return err
+	}
+	until, exact := tasks.MovedUntil(realtime)
+	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
+	facts := boundaryFacts{
+		exact: exact && field.CountsTime(), moved: field.FromMicros(until) - 1,
+		newest: newestRow(st, def, mgr.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
+	}
+	to, ok := boundaryOf(def, facts)
+	if offline.Boundary != nil && liesAhead(def, offline.Boundary.Time, mgr.Now()) {
+		// A bad timestamp in a file put the boundary in the future, where it hides all streamed
+		// rows.
+		if !ok && facts.oldest.known && !facts.oldest.none {
+			to, ok = facts.oldest.at-1, true
+		}
+		if !ok || to >= offline.Boundary.Time {
+			return nil
+		}
+		return mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+	}
+	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !stillThere(def, realtime, to, mgr.Now())) {
+		return nil
+	}
+	return mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+}
+
+// liesAhead reports whether at, in the time column's unit, is more than a day after now.
+func liesAhead(def *schema.Table, at int64, now time.Time) bool {
+	_, micros, ok := api.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
+	return ok && micros > now.Add(24*time.Hour).UnixMicro()
+}
+
+// stillThere reports whether the REALTIME table's retention covers from, so that the boundary may
+// move back to it.
+func stillThere(def *schema.Table, realtime *pb.Table, from int64, now time.Time) bool {
+	cfg, _, _, _, err := schema.ParsePinotTable(realtime.ConfigJson)
+	if err != nil || cfg.Retention == 0 {
+		return err == nil
+	}
+	at, _, known := api.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: from, MaxTime: from})
+	return known && at > now.Add(-cfg.Retention).UnixMicro()
+}
+
+// MoveBoundary sets a boundary by compare-and-swap against offline.Boundary.
+func (mgr *BoundariesService) MoveBoundary(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
+	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
+		TableId: offline.Id, Boundary: to, Expected: offline.Boundary}}})
+	if err == nil {
+		mgr.Log.Info("time boundary moved", "table", offline.Name, "to", to, "from", offline.Boundary)
+	}
+	return err
+}
+
+// rowTime is a timestamp in the time column's unit.
+type rowTime struct {
+	at    int64
+	none  bool // there is no row
+	known bool
+}
+
+// boundaryFacts holds the inputs of boundaryOf.
+type boundaryFacts struct {
+	newest rowTime // in the OFFLINE table
+	oldest rowTime // in the REALTIME table
+	set    bool    // there is a boundary
+	exact  bool    // RealtimeToOfflineSegmentsTask wrote the files, so buckets are complete
+	moved  int64   // the task's watermark; later files may be incomplete
+}
+
+// boundaryOf computes the boundary; ok is false to leave it unchanged. As in Pinot, it is one day
+// (one hour for hourly pushes) before the newest OFFLINE row, because the last period may be
+// incomplete. It moves further if the REALTIME table lacks that period.
+func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
+	if f.newest.none || !f.newest.known {
+		return 0, false
+	}
+	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
+	at = field.Earlier(f.newest.at, BoundaryStep(def))
+	if f.exact {
+		at = min(f.newest.at, f.moved)
+	}
+	switch {
+	case f.oldest.none:
+		return f.newest.at, true
+	case !f.oldest.known:
+		return f.newest.at, !f.set
+	case f.oldest.at > math.MinInt64:
+		at = max(at, min(f.oldest.at-1, f.newest.at))
+	}
+	return at, true
+}
+
+// BoundaryStep returns the period before the newest OFFLINE row that may be incomplete.
+func BoundaryStep(def *schema.Table) time.Duration {
+	if def.Config.Hourly {
+		return time.Hour
+	}
+	return 24 * time.Hour
+}
+
+// ReachOfImport extends the time range of a segment imported from Pinot to the end of its rounding
+// bucket. Otherwise the REALTIME table would return the rows of the last bucket again.
+func (mgr *BoundariesService) ReachOfImport(offline *pb.Table, seg *pb.Segment) error {
+	realtime := mgr.Cluster.State().OtherHalf(offline)
+	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
+		return nil
+	}
+	def, err := api.DecodeTable(realtime)
+	if err != nil || def.Config.ImportWatermark == 0 {
+		return err
+	}
+	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
+	period := def.Config.Tasks[schema.TaskRealtimeToOffline].Period("roundBucketTimePeriod", 0)
+	if width := field.FromMicros(period.Microseconds()); width > 0 && field.CountsTime() && seg.MaxTime%width == 0 {
+		seg.MaxTime = max(seg.MaxTime, min(seg.MaxTime+width, field.FromMicros(def.Config.ImportWatermark*1000))-1)
+	}
+	return nil
+}
+
+// newestRow returns the time of a table's newest visible row, ignoring segments with implausible or
+// future times.
+func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
+	out := rowTime{none: true}
+	for seg := range st.TableSegments(def.ID) {
+		if !api.Visible(seg) || !seg.HasTime {
+			continue
+		}
+		if _, newest, ok := api.SegmentTimes(def, seg); ok && !api.PossibleTime(newest) || liesAhead(def, seg.MaxTime, now) {
+			continue
+		}
+		if out.none || seg.MaxTime > out.at {
+			out = rowTime{at: seg.MaxTime, known: true}
+		}
+	}
+	return out
+}
+
+// oldestRow returns the time of a REALTIME table's oldest visible row. The result can be unknown
+// until servers report their consuming segments.
+func oldestRow(st *state.State, tab *pb.Table, observed map[string]liveness.Observation) rowTime {
+	out := rowTime{none: true, known: true}
+	see := func(at int64) {
+		if out.none || at < out.at {
+			out.at, out.none = at, false
+		}
+	}
+	told := toldOf(tab, observed)
+	for seg := range st.TableSegments(tab.Id) {
+		switch r := told[seg.Name]; {
+		case !api.Visible(seg):
+		case seg.HasTime:
+			see(seg.MinTime)
+		case lookup.HasFile(seg): // empty, or no row has a time
+		case r.GetHasTime():
+			see(r.MinTime)
+		case r == nil || r.Rows > 0:
+			out.known = false
+		}
+	}
+	if !out.none {
+		out.known = true // older rows elsewhere only make the boundary earlier
+	} else if !out.known {
+		out.none = false
+	}
+	return out
+}
+
+// toldOf returns the report of the most advanced replica of each consuming segment.
+func toldOf(tab *pb.Table, observed map[string]liveness.Observation) map[string]*pb.ConsumerReport {
+	told := map[string]*pb.ConsumerReport{}
+	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
+		if old := told[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
+			told[con.Report.Segment] = con.Report
+		}
+	}
+	return told
+}
+
+// SealedBefore reports whether all rows older than before are in sealed segments, and the consumers
+// have caught up. Once a partition has sealed a row at or after late, its older unsealed rows are
+// ignored; otherwise a few late rows in each segment would block it forever. Times are in
+// microseconds.
+func (mgr *BoundariesService) SealedBefore(tab *pb.Table, before, late int64) bool {
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return false
+	}
+	told := toldOf(tab, mgr.Liveness.Observed(mgr.Ctx))
+	passed := map[uint32]bool{} // by partition; segments are iterated in order
+	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
+		if !api.Visible(seg) {
+			continue
+		}
+		if lookup.HasFile(seg) {
+			_, newest, ok := api.SegmentTimes(def, seg)
+			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !liesAhead(def, seg.MaxTime, mgr.Now())
+			continue
+		}
+		r := told[seg.Name]
+		if r == nil || r.State != "CONSUMING" {
+			return false
+		}
+		oldest, _, ok := api.SegmentTimes(def, &pb.Segment{HasTime: r.HasTime, MinTime: r.MinTime, MaxTime: r.MinTime})
+		if r.Rows > 0 && !passed[seg.Partition] && (!ok || oldest < before) {
+			return false
+		}
+	}
+	return true
+}
+
+// movesFirst drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
+// unless they are older than twice the retention period.
+func (mgr *BoundariesService) movesFirst(tab *pb.Table, names []string) ([]string, error) {
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return nil, err
+	}
+	if task := def.Config.Tasks[schema.TaskRealtimeToOffline]; task == nil || task.Off() {
+		return names, nil
+	}
+	until, _ := tasks.MovedUntil(tab)
+	st, last := mgr.Cluster.State(), mgr.Now().Add(-2*def.Config.Retention).UnixMicro()
+	kept := len(names)
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, newest, ok := api.SegmentTimes(def, st.Segment(name))
+		return ok && newest >= until && newest > last
+	})
+	if kept -= len(names); kept > 0 {
+		mgr.Log.Warn("retention is deferred until the segments' rows are moved to the OFFLINE table", "table", tab.Name, "segments", kept)
+	}
+	return names, nil
+}
+
+// CoverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
+// reaches, so that queries see no gap. It returns the segments that may be deleted.
+func (mgr *BoundariesService) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
+	st := mgr.Cluster.State()
+	offline := st.OtherHalf(tab)
+	if len(names) == 0 || offline == nil || tab.Type != string(schema.Realtime) {
+		return names, nil
+	}
+	names, err := mgr.movesFirst(tab, names)
+	if err != nil {
+		return nil, err
+	}
+	def, err := api.DecodeTable(offline)
+	if err != nil {
+		return nil, err
+	}
+	if offline.Boundary == nil || offline.Boundary.Fixed {
+		return names, nil
+	}
+	newest := newestRow(st, def, mgr.Now())
+	to := offline.Boundary.Time
+	for _, name := range names {
+		if seg := st.Segment(name); seg.GetHasTime() && newest.known {
+			to = max(to, min(seg.MaxTime, newest.at))
+		}
+	}
+	if to > offline.Boundary.Time {
+		return names, mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+	}
+	return names, nil
+}
+
+// FixBoundary fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
+// OFFLINE segments must be served.
+func (mgr *BoundariesService) FixBoundary(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
+	st := mgr.Cluster.State()
+	observed := mgr.Liveness.Observed(ctx)
+	to := &pb.TimeBoundary{Fixed: true, Time: math.MinInt64}
+	rows := false
+	for seg := range st.TableSegments(offline.Id) {
+		if !api.Visible(seg) {
+			continue
+		}
+		if !slices.ContainsFunc(api.Serving(seg), func(id string) bool { return observed[id].Alive }) {
+			return nil, api.Errorf(http.StatusServiceUnavailable, "cannot move the time boundary: segment %s of %s is not being served", seg.Name, lookup.TypedName(offline))
+		}
+		if seg.HasTime {
+			to.Time, rows = max(to.Time, seg.MaxTime), true
+		}
+	}
+	switch {
+	case !rows:
+		return nil, api.Errorf(http.StatusServiceUnavailable, "cannot set a time boundary: %s has no rows with a time value", lookup.TypedName(offline))
+	case at != nil && *at > to.Time:
+		return nil, apierr.Conflict("cannot set the time boundary: %s has no rows at or after the requested time", lookup.TypedName(offline))
+	case at != nil:
+		to.Time = *at
+	}
+	if proto.Equal(offline.Boundary, to) {
+		return to, nil
+	}
+	return to, mgr.MoveBoundary(ctx, offline, to)
+}
+
+// FreeBoundary makes a boundary automatic again and recomputes it.
+func (mgr *BoundariesService) FreeBoundary(ctx context.Context, offline *pb.Table) error {
+	if offline.Boundary.GetFixed() {
+		if err := mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
+			return err
+		}
+	}
+	return mgr.KeepBoundaryNow(ctx, offline.Id)
+}
+
+// KeepBoundaryNow recomputes the boundary of the OFFLINE table with the given ID.
+func (mgr *BoundariesService) KeepBoundaryNow(ctx context.Context, id uint32) error {
+	st := mgr.Cluster.State()
+	offline := st.Table(id)
+	if offline == nil || offline.Boundary.GetFixed() {
+		return nil
+	}
+	if other := st.OtherHalf(offline); other != nil {
+		return mgr.KeepBoundary(ctx, st, offline, other, mgr.Liveness.Observed(ctx))
+	}
+	return nil
+}
+
+// ResetBoundaries discards the state of the previous term. Only the leader loop may call it.
+func (mgr *BoundariesService) ResetBoundaries() { mgr.bounds = boundaryKeeper{} }

@@ -1,0 +1,98 @@
+package usage
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/state"
+	"github.com/alluviumdb/alluvium/internal/metering"
+	"github.com/alluviumdb/alluvium/internal/resource"
+)
+
+// storedBytes returns the size of one replica of a table, excluding retired segments.
+func storedBytes(st *state.State, tableID uint32) (n int64) {
+	for seg := range st.TableSegments(tableID) {
+		if seg.RetiredMicros == 0 {
+			n += int64(seg.Bytes)
+		}
+	}
+	return n
+}
+
+// overfull returns the reasons why tables exceed cluster-level quotas, by table ID, assuming that
+// table growing gains more bytes.
+func (a *UsageService) overfull(st *state.State, growing uint32, more int64) map[uint32]string {
+	rules := resource.ParseRules(maps.Collect(st.Settings()))
+	if !rules.BoundsStorage() {
+		return nil
+	}
+	var ids []uint32
+	var stored []resource.Stored
+	for tab := range st.Tables() {
+		def, err := api.DecodeTable(tab)
+		if err != nil {
+			continue // reported by the health check
+		}
+		t := metering.StoredOf(def, a.Authz.Model(st), storedBytes(st, tab.Id))
+		if tab.Id == growing {
+			t.Bytes += more
+		}
+		ids, stored = append(ids, tab.Id), append(stored, t)
+	}
+	out := map[uint32]string{}
+	for i, why := range rules.Overfull(stored) {
+		out[ids[i]] = why
+	}
+	return out
+}
+
+// KeepQuotas pauses ingestion for tables over their storage quota, and resumes it once they fit.
+// Queries are unaffected.
+func (a *UsageService) KeepQuotas(ctx context.Context) error {
+	st := a.Cluster.State()
+	full := a.overfull(st, 0, 0)
+	for tab := range st.Tables() {
+		def, err := api.DecodeTable(tab)
+		if err != nil || def.Config.Stream == nil {
+			continue
+		}
+		quota, used := def.Config.Quota.StorageBytes, int64(0)
+		if quota > 0 {
+			used = storedBytes(st, tab.Id)
+		}
+		why := full[tab.Id]
+		if quota > 0 && used > quota {
+			why = fmt.Sprintf("its segments use %d bytes, but quota.storage allows %d", used, quota)
+		}
+		over := why != ""
+		if over == (tab.Pause != nil) || !over && tab.Pause.Code != state.PauseByQuota {
+			continue
+		}
+		cmd := &pb.PauseTable{TableId: tab.Id, Paused: over, Code: state.PauseByQuota, Reason: why}
+		if _, err := a.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PauseTable{PauseTable: cmd}}); err != nil {
+			return err
+		}
+		a.Log.Warn("storage quota status changed", "table", tab.Name, "paused", over, "reason", why)
+	}
+	return nil
+}
+
+// CheckQuota returns a 403 error if size more bytes would exceed a storage quota.
+func (a *UsageService) CheckQuota(tab *pb.Table, size int64) error {
+	def, err := api.DecodeTable(tab)
+	if err != nil {
+		return err
+	}
+	quota := def.Config.Quota.StorageBytes
+	if used := storedBytes(a.Cluster.State(), tab.Id); quota > 0 && used+size > quota {
+		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes", tab.Name, used, size, quota)
+	}
+	if why := a.overfull(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
+		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: after the load, %s", tab.Name, size, why)
+	}
+	return nil
+}

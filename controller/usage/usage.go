@@ -1,0 +1,83 @@
+package usage
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/authz"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+	"github.com/alluviumdb/alluvium/controller/status"
+	"github.com/alluviumdb/alluvium/internal/metering"
+)
+
+// UsageService meters storage and enforces storage quotas.
+// Set its exported fields before use; options are documented in controller.Config.
+type UsageService struct {
+	Cluster  *proposer.ClusterService
+	Authz    *authz.AuthzService
+	Reporter *status.ReporterService
+
+	Log   *slog.Logger
+	Meter *metering.Meter // may be nil
+	Now   func() time.Time
+}
+
+// storageSource identifies the leader's usage reports. Their sequence number is the Unix time up to
+// which storage is charged, so a new leader resumes there.
+const storageSource = "storage"
+
+// storagePerTable scales the interval with the table count: ten minutes for 10,000 tables.
+const storagePerTable = 60 * time.Millisecond
+
+// KeepUsage records storage usage until ctx is done. It runs on the leader.
+func (a *UsageService) KeepUsage(ctx context.Context) {
+	for wait := metering.Period; a.Cluster.Sleep(ctx, wait); {
+		tables, err := a.ChargeStorage(ctx, a.Now())
+		if err != nil && ctx.Err() == nil {
+			a.Log.Debug("could not record storage usage; retrying", "err", err)
+		}
+		wait = max(metering.Period, time.Duration(tables)*storagePerTable)
+	}
+}
+
+// ChargeStorage charges the current table sizes for the time since the last charge. It returns the
+// number of non-empty tables.
+func (a *UsageService) ChargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
+	st := a.Cluster.State()
+	from := time.Unix(int64(st.UsageReported(storageSource)), 0)
+	now = now.Truncate(time.Second)
+	if now.Sub(from) > time.Hour { // the cluster was empty or down
+		from = now.Add(-metering.Period)
+	}
+	report := &pb.RecordUsage{Source: storageSource, Number: uint64(now.Unix())}
+	for tab := range st.Tables() {
+		bytes := float64(a.Reporter.SealedBytes(st, tab.Id))
+		if bytes == 0 {
+			continue
+		}
+		def, err := api.DecodeTable(tab)
+		if err != nil {
+			continue // reported by the health check
+		}
+		tables++
+		for at := from; at.Before(now); at = at.Truncate(time.Hour).Add(time.Hour) {
+			held := bytes * min(now.Sub(at), at.Truncate(time.Hour).Add(time.Hour).Sub(at)).Hours()
+			counts := &pb.UsageCounts{StoredByteHours: held, DiskByteHours: held * float64(max(def.Config.Replication, 1))}
+			report.Rows = append(report.Rows, metering.Of(def).Row(at, counts))
+		}
+	}
+	if len(report.Rows) > 0 {
+		_, err = a.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_RecordUsage{RecordUsage: report}})
+	}
+	return tables, err
+}
+
+// ChargeUpload counts a segment that this controller has put into the deep store.
+func (a *UsageService) ChargeUpload(tab *pb.Table, bytes int64) {
+	if def, err := api.DecodeTable(tab); err == nil {
+		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})
+	}
+}

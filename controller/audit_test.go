@@ -15,8 +15,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// trail returns the retained audit entries after verifying their hash chain.
-func (n *testNode) trail(t *testing.T, change ...func(*http.Request)) (out []*audit.Line) {
+// auditEntries returns the retained audit entries after verifying their hash chain.
+func (n *testNode) auditEntries(t *testing.T, change ...func(*http.Request)) (out []*audit.Line) {
 	t.Helper()
 	status, text := n.call(t, "GET", httpapi.AuditEntriesPath, "", change...)
 	if status != http.StatusOK {
@@ -66,7 +66,7 @@ func testAuditOfCalls(t *testing.T) {
 	n.call(t, "DELETE", "/cluster/configs/alluvium.audit.events", "", root)
 	n.call(t, "DELETE", "/users/ann", "", root)
 	var got []string
-	for _, l := range n.trail(t, root) {
+	for _, l := range n.auditEntries(t, root) {
 		got = append(got, strings.Join([]string{l.User, string(l.Kind), l.Action, string(l.Outcome), l.Code}, " "))
 		if strings.Contains(l.Statement+l.Detail, "hunter2") || l.Action == "POST /users" && !strings.Contains(l.Statement, `"role":"`) {
 			t.Errorf("%+v", l)
@@ -83,9 +83,9 @@ func testAuditOfCalls(t *testing.T) {
 	}
 }
 
-func TestAuditNeedsAPlace(t *testing.T) { testutil.VirtualTime(t, testAuditNeedsAPlace) }
+func TestAuditRequiresDeepStore(t *testing.T) { testutil.VirtualTime(t, testAuditRequiresDeepStore) }
 
-func testAuditNeedsAPlace(t *testing.T) {
+func testAuditRequiresDeepStore(t *testing.T) {
 	if status, text := one(t, nil).call(t, "POST", "/cluster/configs", `{"alluvium.audit.events": "all"}`); status != http.StatusConflict || !strings.Contains(text, "--deep-store") {
 		t.Error(status, text)
 	}
@@ -104,16 +104,16 @@ func testAuditInTheDeepStore(t *testing.T) {
 	for range 3 {
 		n.call(t, "POST", "/cluster/configs", `{"alluvium.audit.retention": "2d"}`)
 	}
-	before := n.trail(t)
-	if err := n.auditLog.ArchiveAudit(t.Context(), 1); err != nil {
+	before := n.auditEntries(t)
+	if err := n.auditLog.Archive(t.Context(), 1); err != nil {
 		t.Fatal(err)
 	}
 	keys := objects()
-	if after := n.trail(t); len(keys) < len(before) || after[len(before)-1].Hash != before[len(before)-1].Hash {
+	if after := n.auditEntries(t); len(keys) < len(before) || after[len(before)-1].Hash != before[len(before)-1].Hash {
 		t.Fatalf("%d entries became %d in %d objects", len(before), len(after), len(keys))
 	}
 
-	_, lines, err := n.auditLog.AuditLines(t.Context(), 2)
+	_, lines, err := n.auditLog.ReadLines(t.Context(), 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -125,13 +125,13 @@ func testAuditInTheDeepStore(t *testing.T) {
 		t.Errorf("after %s was forged: %d %s", lines[0], status, text)
 	}
 
-	if err := n.auditLog.ExpireAudit(t.Context(), time.Now().Add(47*time.Hour)); err != nil || len(objects()) != len(keys) {
+	if err := n.auditLog.Expire(t.Context(), time.Now().Add(47*time.Hour)); err != nil || len(objects()) != len(keys) {
 		t.Fatalf("%d of %d objects are left: %v", len(objects()), len(keys), err)
 	}
-	if err := n.auditLog.ExpireAudit(t.Context(), time.Now().Add(49*time.Hour)); err != nil || len(objects()) != 0 {
+	if err := n.auditLog.Expire(t.Context(), time.Now().Add(49*time.Hour)); err != nil || len(objects()) != 0 {
 		t.Fatalf("%v are left: %v", objects(), err)
 	}
-	left := n.trail(t)
+	left := n.auditEntries(t)
 	from := audit.Link{Seq: left[0].Seq - 1, Hash: left[0].Prev}
 	if last := left[len(left)-1]; last.Action != "retention" || last.Count != int64(from.Seq) || !strings.Contains(last.Detail, " "+from.String()+" ") {
 		t.Errorf("the trail begins behind %s and ends with %+v", from, last)

@@ -52,14 +52,14 @@ func testLargeManifest(t *testing.T) {
 	load := must(&pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: &pb.BeginLoad{TableId: tab.Id, Key: "k", Mode: pb.LoadMode_LOAD_APPEND}}})
 	must(&pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: load, Segment: &pb.Segment{Name: "s", Uri: "file:///loads/t/1/s.seg", Rows: 1}}}})
 	before := must(&pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: load, Segments: 1}}})
-	m, err := n.backups.Manifest(t.Context(), tab, false, testutil.Timeout)
+	m, err := n.backups.CreateManifest(t.Context(), tab, false, testutil.Timeout)
 	if err != nil {
 		t.Fatal(err)
 	}
 	const segments = 600
 	m.Segments[0].ColumnStats = make([]byte, 60<<10)
 	m.Segments = slices.Repeat(m.Segments, segments)
-	if _, err := n.backups.BackUp(t.Context(), "large", m); err != nil {
+	if _, err := n.backups.Create(t.Context(), "large", m); err != nil {
 		t.Fatal(err)
 	}
 	if status, body := n.call(t, "POST", "/v1/backups/large/restore", `{"name":"again","waitSeconds":1}`); status != http.StatusOK {
@@ -111,6 +111,6 @@ func testSharingWaitsForUpgrades(t *testing.T) {
 	encrypted := *def.Config
 	encrypted.Encryption.SSE = objstore.SSES3
 	refused(n.tables.CheckConfig(t.Context(), def, &encrypted), "encryptionConfig")
-	_, err = n.backups.Manifest(t.Context(), &pb.Table{Temporal: true}, false, testutil.Timeout)
+	_, err = n.backups.CreateManifest(t.Context(), &pb.Table{Temporal: true}, false, testutil.Timeout)
 	refused(err, "backups, clones and branches of temporal and hybrid tables")
 }

@@ -48,11 +48,11 @@ func (b *fakeBroker) does(f http.HandlerFunc) { b.act.Store(&f) }
 func hangUp(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }
 
 // After a broker dies, only read-only statements are retried.
-func TestQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
-	testutil.VirtualTime(t, testQueriesAreRepeatedOnlyWhenNothingChanges)
+func TestOnlyReadOnlyQueriesAreRetried(t *testing.T) {
+	testutil.VirtualTime(t, testOnlyReadOnlyQueriesAreRetried)
 }
 
-func testQueriesAreRepeatedOnlyWhenNothingChanges(t *testing.T) {
+func testOnlyReadOnlyQueriesAreRetried(t *testing.T) {
 	n := one(t, func(c *Config) {
 		c.ReadsOnly = func(sql string) bool { return strings.HasPrefix(sql, "select") }
 	})
@@ -177,7 +177,7 @@ func testBrokerTenants(t *testing.T) {
 
 	// Brokers of the same tenant share quotas.
 	register(t, n, &pb.Instance{Id: "Broker_c", Role: pb.Role_ROLE_BROKER, Tags: []string{"c"}})
-	if a, c := n.liveness.BrokersFor("Broker_a"), n.liveness.BrokersFor("Broker_c"); a != 2 || c != 1 {
+	if a, c := n.liveness.CountPeerBrokers("Broker_a"), n.liveness.CountPeerBrokers("Broker_c"); a != 2 || c != 1 {
 		t.Errorf("%d and %d brokers share quotas", a, c)
 	}
 	// Clients are not sent to a broker that is about to stop.

@@ -48,7 +48,7 @@ func leader(t *testing.T, nodes []*testNode) *testNode {
 	var found *testNode
 	eventually(t, "a leader", func() bool {
 		for _, n := range nodes {
-			if !n.stopped && n.cluster.Leads() {
+			if !n.stopped && n.cluster.IsLeader() {
 				found = n
 				return true
 			}
@@ -100,7 +100,7 @@ func testThreeVoters(t *testing.T) {
 	if s := consuming(f, tab.Id, 0); s == nil || len(s.Replicas) != 1 {
 		t.Fatalf("segment at the follower: %v", s)
 	}
-	if o := f.liveness.Observed(context.Background()); !o["Server_a_1"].Alive {
+	if o := f.liveness.Observe(context.Background()); !o["Server_a_1"].Alive {
 		t.Errorf("a follower does not know that the server is alive: %v", o)
 	}
 	eventually(t, "all controllers are registered and alive", func() bool {

@@ -224,9 +224,9 @@ func (c *Config) validate() error {
 // joins reports whether this controller only joins a cluster and never bootstraps one.
 func (c *Config) joins() bool { return len(c.Others) > 0 && len(c.Peers) == 0 }
 
-// keepIdentity adopts the ID in an existing data directory, so that a controller stays the same
+// loadIdentity adopts the ID in an existing data directory, so that a controller stays the same
 // voter when its address changes. With Peers, the configured ID must match instead.
-func (c *Config) keepIdentity() error {
+func (c *Config) loadIdentity() error {
 	if c.DataDir == "" || len(c.Peers) > 0 {
 		return nil
 	}

@@ -63,26 +63,26 @@ type Controller struct {
 	recorder *audit.Recorder
 	handler  http.Handler
 
-	cluster    *proposer.ClusterService
-	liveness   *liveness.LivenessService
-	members    *members.MembersService
-	authz      *authz.AuthzService
-	proxy      *proxy.ProxyService
-	jobs       *jobs.JobsService
-	placement  *placement.PlacementService
-	advisor    *placement.AdvisorService
-	reporter   *status.ReporterService
-	usage      *usage.UsageService
-	boundaries *timeboundary.BoundariesService
-	tables     *tables.TablesService
-	encryption *encryption.EncryptionService
-	archive    *recovery.ArchiveService
-	backups    *backups.BackupsService
-	loads      *loads.LoadsService
-	offsets    *offsets.OffsetsService
-	gc         *gc.GcService
-	subtasks   *subtasks.SubtasksService
-	auditLog   *auditlog.AuditlogService
+	cluster    *proposer.Proposer
+	liveness   *liveness.Tracker
+	members    *members.Manager
+	authz      *authz.Authorizer
+	proxy      *proxy.Client
+	jobs       *jobs.Runner
+	placement  *placement.Manager
+	advisor    *placement.ScaleAdvisor
+	reporter   *status.Reporter
+	usage      *usage.Accountant
+	boundaries *timeboundary.Manager
+	tables     *tables.Manager
+	encryption *encryption.Monitor
+	archive    *recovery.Archive
+	backups    *backups.Manager
+	loads      *loads.Manager
+	offsets    *offsets.Manager
+	gc         *gc.Collector
+	subtasks   *subtasks.Scheduler
+	auditLog   *auditlog.Manager
 
 	wake         chan struct{} // requests an immediate placement pass
 	finalArchive sync.Once
@@ -99,7 +99,7 @@ func New(cfg Config) (*Controller, error) {
 		return nil, fmt.Errorf("controller: %w", err)
 	}
 	cfg.setDefaults()
-	if err := cfg.keepIdentity(); err != nil {
+	if err := cfg.loadIdentity(); err != nil {
 		return nil, err
 	}
 	if cfg.AdminPassword == "" && !cfg.Demo && !cfg.joins() && (cfg.DataDir == "" || !raft.HasState(recovery.RaftDir(cfg.DataDir))) {
@@ -113,15 +113,15 @@ func New(cfg Config) (*Controller, error) {
 	c.wireServices()
 	c.registerMetrics()
 	for _, kind := range []string{balance.KindRebalance, balance.KindDrain} {
-		c.jobs.RegisterStep(kind, c.placement.MoveSegments)
+		c.jobs.Register(kind, c.placement.MoveSegments)
 	}
-	c.jobs.RegisterStep(balance.KindTenant, c.placement.TenantStep)
+	c.jobs.Register(balance.KindTenant, c.placement.TenantStep)
 	for _, kind := range tasks.Names() {
-		c.jobs.RegisterStep(kind, c.subtasks.TaskStep)
+		c.jobs.Register(kind, c.subtasks.Step)
 	}
-	c.jobs.RegisterStep(gc.KindPurge, c.gc.PurgeStep)
-	c.jobs.RegisterStep(api.JobWipe, c.gc.WipeStep)
-	c.jobs.RegisterStep(schema.TaskRetention, c.gc.RetentionStep)
+	c.jobs.Register(gc.KindPurge, c.gc.PurgeStep)
+	c.jobs.Register(api.JobWipe, c.gc.WipeStep)
+	c.jobs.Register(schema.TaskRetention, c.gc.RetentionStep)
 	c.handler = c.newHandler()
 	return c, nil
 }
@@ -156,12 +156,12 @@ func (c *Controller) Start(ctx context.Context) error {
 		return err
 	}
 	c.cluster.Node = node
-	c.wg.Go(c.members.Introduce)
+	c.wg.Go(c.members.RunJoinLoop)
 	c.metrics.attach(node)
-	c.wg.Go(c.leadership)
-	c.wg.Go(c.reportSelf)
-	c.wg.Go(c.reporter.KeepSums)
-	c.wg.Go(c.gc.KeepWiped)
+	c.wg.Go(c.watchLeadership)
+	c.wg.Go(c.runHeartbeatLoop)
+	c.wg.Go(c.reporter.RunTotalsUpdater)
+	c.wg.Go(c.gc.RunLogWiper)
 	c.recorder.Start()
 	return nil
 }
@@ -176,7 +176,7 @@ func (c *Controller) Close() error {
 		c.finalArchive.Do(c.archive.ArchiveOnClose)
 		err = c.cluster.Node.Close()
 	}
-	c.proxy.Brokers.CloseIdleConnections()
+	c.proxy.HTTP.CloseIdleConnections()
 	return errors.Join(err, c.cluster.Peers.Close())
 }
 
@@ -205,27 +205,27 @@ func (c *Controller) Health() (components map[string]string, ready bool) {
 	} else if !c.cluster.VersionRegistered() {
 		h["cluster"] = "this controller has not registered its version yet"
 	}
-	if problem := c.archive.ArchiveProblem(); problem != "" && c.cluster.Leads() {
+	if problem := c.archive.Problem(); problem != "" && c.cluster.IsLeader() {
 		h["state archive"] = problem
 	}
-	c.auditLog.AuditHealth(h)
+	c.auditLog.AddHealth(h)
 	if text := c.gc.RetentionHealth(); text != "ok" {
 		h["retention"] = text
 	}
-	c.encryption.KeyHealth(h)
+	c.encryption.AddHealth(h)
 	ready = h["raft"] == "ok" && h["cluster"] == "ok" && h["disk"] == ""
 	var observed map[string]liveness.Observation // leader only; a health check must not wait for an RPC
-	if c.cluster.Leads() {
-		observed = c.liveness.Observed(c.ctx)
+	if c.cluster.IsLeader() {
+		observed = c.liveness.Observe(c.ctx)
 	}
 	for id, o := range observed {
 		if s := o.Silence(); s != "" && c.State().Instance(id) != nil { // else it was removed
 			h["instance "+id] = s
 		}
 	}
-	st, faults := c.State(), status.StreamFaultsOf(observed)
+	st, faults := c.State(), status.StreamErrorsOf(observed)
 	for tab := range st.Tables() {
-		if s := c.reporter.ProblemOf(st, tab, faults); s != "" {
+		if s := c.reporter.IngestionProblem(st, tab, faults); s != "" {
 			h["table "+tab.Name] = strings.TrimPrefix(s, "table "+tab.Name+" ")
 		}
 	}
@@ -282,15 +282,15 @@ func (c *Controller) EnsureTable(ctx context.Context, schemaJSON, tableJSON []by
 	if err := c.WaitReady(ctx); err != nil {
 		return false, err
 	}
-	d, err := c.tables.ReadTable(tableJSON, schemaJSON)
+	d, err := c.tables.Parse(tableJSON, schemaJSON)
 	if err != nil {
 		return false, err
 	}
-	if c.State().TableOfType(d.Name, string(d.Typ)) != nil {
+	if c.State().TableOfType(d.Name, string(d.Type)) != nil {
 		return false, nil
 	}
-	_, err = c.tables.CreateTable(ctx, d, true)
-	if errors.Is(err, api.ErrConflict) && c.State().TableOfType(d.Name, string(d.Typ)) != nil {
+	_, err = c.tables.Create(ctx, d, true)
+	if errors.Is(err, api.ErrConflict) && c.State().TableOfType(d.Name, string(d.Type)) != nil {
 		return false, nil
 	}
 	return err == nil, err
@@ -315,9 +315,9 @@ func (c *Controller) clearUploads() error {
 	return os.MkdirAll(c.uploadDir(), 0o700)
 }
 
-// witness audits an authentication attempt. Without a leader it queues the entry instead of
+// recordLogin audits an authentication attempt. Without a leader it queues the entry instead of
 // blocking, so that operators can log in to diagnose the outage.
-func (c *Controller) witness(a auth.Attempt) error {
+func (c *Controller) recordLogin(a auth.Attempt) error {
 	_ = c.recorder.Attempt(a, c.cluster.Node != nil && c.cluster.Node.Leader() != "")
 	return nil
 }

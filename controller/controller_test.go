@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-func TestNewRefuses(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	f := func(name, want string, change func(*Config)) {
 		t.Helper()
 		cfg := Config{Demo: true, Secret: "s", AdvertiseHTTP: "127.0.0.1:9000", AdvertiseGRPC: "127.0.0.1:9002", RaftAddr: "127.0.0.1:0"}

@@ -33,8 +33,8 @@ func (g *grpcService) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.
 
 // Heartbeat implements pb.ControllerServer.
 func (g *grpcService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
-	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	res, err := g.c.Heartbeat(ctx, r)
 	return res, api.ToStatus(err)
@@ -125,15 +125,15 @@ func (g *grpcService) Apply(ctx context.Context, r *pb.ApplyRequest) (*pb.ApplyR
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	cmd := &pb.Command{}
 	if err := proto.Unmarshal(r.GetCommand(), cmd); err != nil {
 		return nil, api.ToStatus(api.Errorf(http.StatusBadRequest, "could not decode command: %v", err))
 	}
-	res, err := g.c.cluster.ApplyHere(ctx, cmd)
-	if err != nil && proposer.TryAgain(err) {
+	res, err := g.c.cluster.ApplyAsLeader(ctx, cmd)
+	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	g.c.cluster.Node.Spread(res.GetIndex()) // the forwarding controller waits for this index
@@ -154,11 +154,11 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
-	res, err := g.c.members.ChangeControllers(ctx, r)
-	if err != nil && proposer.TryAgain(err) {
+	res, err := g.c.members.Change(ctx, r)
+	if err != nil && proposer.IsRetryable(err) {
 		err = api.Errorf(http.StatusServiceUnavailable, "%v", err)
 	}
 	return res, api.ToStatus(err)
@@ -166,8 +166,8 @@ func (g *grpcService) Controllers(ctx context.Context, r *pb.ControllersRequest)
 
 // Status implements pb.ControllerServer.
 func (g *grpcService) Status(ctx context.Context, r *pb.StatusRequest) (*pb.StatusResponse, error) {
-	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	if r.GetLatest() {
 		index, err := g.c.LatestIndex(ctx)
@@ -188,8 +188,8 @@ func (g *grpcService) Scale(ctx context.Context, r *pb.ScaleRequest) (*pb.ScaleR
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, api.ToStatus(err)
 	}
-	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	res, err := g.c.advisor.Scale(ctx)
 	return res, api.ToStatus(err)
@@ -203,8 +203,8 @@ func (g *grpcService) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.Us
 
 // LeaseUnits implements pb.ControllerServer.
 func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
-	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	res, err := g.c.LeaseUnits(ctx, r)
 	return res, api.ToStatus(err)
@@ -212,8 +212,8 @@ func (g *grpcService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (
 
 // ReportUnit implements pb.ControllerServer.
 func (g *grpcService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
-	if proposer.WasForwarded(ctx) && !g.c.cluster.Leads() {
-		return nil, api.ToStatus(apierr.ErrNotLeader())
+	if proposer.WasForwarded(ctx) && !g.c.cluster.IsLeader() {
+		return nil, api.ToStatus(apierr.NotLeader())
 	}
 	res, err := g.c.ReportUnit(ctx, r)
 	return res, api.ToStatus(err)

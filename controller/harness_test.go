@@ -102,7 +102,7 @@ func (n *testNode) describe() string {
 	fmt.Fprintf(&b, "%s: ready %t, health %q, leader %q, raft %+v, members %+v", n.Controller.cfg.ID, ready, health,
 		n.cluster.Node.Leader(), n.cluster.Node.Stats(), n.cluster.Node.Members())
 	for in := range st.Instances() {
-		fmt.Fprintf(&b, "\n  instance %s: tags %v, last heartbeat %v ago", in.Id, in.Tags, n.liveness.Leases.Silent(in.Id))
+		fmt.Fprintf(&b, "\n  instance %s: tags %v, last heartbeat %v ago", in.Id, in.Tags, n.liveness.Leases.SinceHeartbeat(in.Id))
 	}
 	for seg := range st.Segments() {
 		fmt.Fprintf(&b, "\n  segment %s: %s, %d rows, replicas %v, serving %v, leaving %v",

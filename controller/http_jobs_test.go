@@ -11,11 +11,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// TestJobsAreCarriedOut lets the leader do a job step by step, with a step that
+// TestJobLifecycle lets the leader do a job step by step, with a step that
 // fails once, a pause and a cancellation.
-func TestJobsAreCarriedOut(t *testing.T) { testutil.VirtualTime(t, testJobsAreCarriedOut) }
+func TestJobLifecycle(t *testing.T) { testutil.VirtualTime(t, testJobLifecycle) }
 
-func testJobsAreCarriedOut(t *testing.T) {
+func testJobLifecycle(t *testing.T) {
 	n := one(t, nil)
 	steps := make(chan struct{})
 	failed := false
@@ -35,8 +35,8 @@ func testJobsAreCarriedOut(t *testing.T) {
 		}
 		return next, nil
 	}
-	n.jobs.RegisterStep("count", count)
-	job, err := n.jobs.BeginJob(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
+	n.jobs.Register("count", count)
+	job, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: "count", Subject: "two"})
 	if err != nil {
 		t.Fatal(err)
 	}

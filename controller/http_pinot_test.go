@@ -61,12 +61,12 @@ func TestPinotOperations(t *testing.T) {
 			t.Errorf("%s %s is neither served nor refused with a sentence", op.method, op.path)
 			continue
 		}
-		if rt.Lacks == "" {
+		if rt.Unsupported == "" {
 			fmt.Fprintf(&doc, "| `%s %s` | %s |\n", rt.Method, rt.Path, rt.Summary)
 		}
 	}
 	doc.WriteString("\n## Unsupported operations (HTTP 501)\n\n| Operations | Alternative |\n|---|---|\n")
-	for _, l := range httpapi.Lacking {
+	for _, l := range httpapi.Unsupported {
 		fmt.Fprintf(&doc, "| `%s` | %s |\n", strings.Join(l.Ops, "`, `"), l.Why)
 	}
 	const path = "../docs/reference/pinot-controller-api.md"
@@ -100,14 +100,14 @@ These differences apply to all operations:
 |---|---|
 `
 
-// asked is a request and its expected response.
-type asked struct {
+// requestCase is a request and its expected response.
+type requestCase struct {
 	method, path, body string
 	status             int
 	want               string
 }
 
-func (n *testNode) ask(t *testing.T, list []asked) {
+func (n *testNode) ask(t *testing.T, list []requestCase) {
 	t.Helper()
 	for _, a := range list {
 		status, body := n.call(t, a.method, a.path, a.body)
@@ -144,7 +144,7 @@ func TestTableState(t *testing.T) { testutil.VirtualTime(t, testTableState) }
 
 func testTableState(t *testing.T) {
 	n, _, _ := consumingTable(t)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/tables/events/state", "", 200, `"enabled"`},
 		{"PUT", "/tables/events/state?state=off", "", 400, "enable or disable"},
 		{"PUT", "/tables/nothing/state?state=disable", "", 404, "nothing"},
@@ -166,7 +166,7 @@ func TestPinotTables(t *testing.T) { testutil.VirtualTime(t, testPinotTables) }
 
 func testPinotTables(t *testing.T) {
 	n, sealed, open := consumingTable(t)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/tables/events/consumerWatermarks", "", 200, `{"watermarks":[{"partitionGroupId":0,"sequenceNumber":1,"offset":10}]}`},
 		{"GET", "/tables/events/badLLCSegmentsPerPartition", "", 200, `{}`},
 		{"GET", "/tables/events/pauselessDebugInfo", "", 200, `{"instanceToErrorSegmentsMap":{},"committingSegments":[]}`},
@@ -192,7 +192,7 @@ func testPinotTables(t *testing.T) {
 		{Name: sealed.Name, State: "ONLINE", Rows: 10, Layout: layout}}}); err != nil {
 		t.Fatal(err)
 	}
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/tables/events/indexes", "", 200, `"user":{"forward_index":1,"inverted_index":1}`},
 		{"GET", "/segments/events/isStale", "", 200, `{"Server_a_1":{"staleSegmentList":[],"validResponse":true,"errorMessage":""}}`},
 	})
@@ -203,7 +203,7 @@ func TestPinotCluster(t *testing.T) { testutil.VirtualTime(t, testPinotCluster) 
 func testPinotCluster(t *testing.T) {
 	n, _, _ := consumingTable(t)
 	parts := `{"instancePartitionsName":"DefaultTenant_CONSUMING","partitionToInstancesMap":{"0_0":["Server_a_1"]}}`
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/leader/tables", "", 200, `{"leadControllerId":"` + n.cluster.Leader() + `","tableNames":["events_REALTIME"]}`},
 		{"GET", "/leader/tables/cat", "", 404, "cat"},
 		{"GET", "/invalidconfigs", "", 200, "{}"},
@@ -252,7 +252,7 @@ func TestZooKeeperView(t *testing.T) { testutil.VirtualTime(t, testZooKeeperView
 
 func testZooKeeperView(t *testing.T) {
 	n, sealed, open := consumingTable(t)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", "/zk/ls?path=/", "", 200, `["alluvium"]`},
 		{"GET", "/zk/ls?path=/alluvium", "", 200, `["CONFIGS","EXTERNALVIEW","IDEALSTATES","INSTANCES","LIVEINSTANCES","PROPERTYSTORE"]`},
 		{"GET", "/zk/ls?path=/alluvium/PROPERTYSTORE/SEGMENTS/events_REALTIME", "", 200, `["` + sealed.Name + `","` + open.Name + `"]`},
@@ -314,7 +314,7 @@ func testReplaceSegments(t *testing.T) {
 	l := newLoader(t)
 	upload := func(name string, status int, want string) {
 		t.Helper()
-		l.ask(t, []asked{{"POST", "/v2/segments?tableName=events_OFFLINE", string(l.segmentFile(name, nil, 1)), status, want}})
+		l.ask(t, []requestCase{{"POST", "/v2/segments?tableName=events_OFFLINE", string(l.segmentFile(name, nil, 1)), status, want}})
 	}
 	const segments = "/segments/events"
 	l.serve("ONLINE", "a", "b")
@@ -327,9 +327,9 @@ func testReplaceSegments(t *testing.T) {
 	id := "?type=OFFLINE&segmentLineageEntryId=" + entry.ID
 	visible := func(want string) {
 		t.Helper()
-		l.ask(t, []asked{{"GET", segments, "", 200, `["` + want + `"]`}})
+		l.ask(t, []requestCase{{"GET", segments, "", 200, `["` + want + `"]`}})
 	}
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{}`, 400, "are both empty"},
 		{"POST", segments + "/startReplaceSegments?type=OFFLINE", `{"segmentsFrom":["a"],"segmentsTo":["c"]}`, 409, "already adding or replacing segment a"},
 		{"POST", segments + "/endReplaceSegments" + id, "", 409, "not uploaded yet: b"},
@@ -337,13 +337,13 @@ func testReplaceSegments(t *testing.T) {
 	})
 	upload("b", 200, "segment: b")
 	visible("a")
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"GET", segments + "/lineage", "", 200, `"segmentsFrom":["a"],"segmentsTo":["b"],"state":"IN_PROGRESS"`},
 		{"POST", segments + "/endReplaceSegments" + id, "", 200, "Replaced 1 segments"},
 		{"GET", segments + "/lineage", "", 200, `"COMPLETED"`},
 	})
 	visible("b")
-	l.ask(t, []asked{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
+	l.ask(t, []requestCase{{"POST", segments + "/revertReplaceSegments" + id, "", 200, "Reverted"}, {"GET", segments + "/lineage", "", 200, `"REVERTED"`}})
 	visible("a")
 }
 
@@ -384,7 +384,7 @@ func testIngestFile(t *testing.T) {
 		t.Errorf("asked for %+v", got)
 	}
 	f("", 200, "already")
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"POST", "/ingestFromURI?tableNameWithType=events_OFFLINE&sourceURIStr=file:///etc/passwd", "", 400, "s3://"},
 		{"POST", "/ingestFromURI?tableNameWithType=none", "", 404, `OFFLINE table \"none\" does not exist`},
 	})
@@ -395,12 +395,12 @@ func testIngestFile(t *testing.T) {
 	f("", 409, "its table was deleted")
 }
 
-func TestFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
-	testutil.VirtualTime(t, testFaultsOfSchemaAndConfigComeTogether)
+func TestSchemaAndConfigErrorsAreCombined(t *testing.T) {
+	testutil.VirtualTime(t, testSchemaAndConfigErrorsAreCombined)
 }
 
-func testFaultsOfSchemaAndConfigComeTogether(t *testing.T) {
+func testSchemaAndConfigErrorsAreCombined(t *testing.T) {
 	const doc = `{"tableName":"t","schema":{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"WHAT"}]},
 		"offline":{"tableName":"t","tableType":"OFFLINE","segmentsConfig":{"replication":"x"}}}`
-	one(t, nil).ask(t, []asked{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
+	one(t, nil).ask(t, []requestCase{{"POST", "/tableConfigs", doc, 400, "WHAT"}, {"POST", "/tableConfigs", doc, 400, "replication"}})
 }

@@ -65,7 +65,7 @@ func newPusher(t *testing.T) *pusher {
 	}
 	p.loads.BuildFile = func(ctx context.Context, load *loads.FileLoad) (names, unused []string, err error) {
 		archive, _ := os.ReadFile(load.Files[0].Path)
-		text, _ := loads.Archived(bytes.NewReader(archive), "rows")
+		text, _ := loads.ExtractFile(bytes.NewReader(archive), "rows")
 		rows, err := strconv.Atoi(string(text))
 		if err != nil {
 			return nil, nil, err
@@ -123,7 +123,7 @@ func testPushAgain(t *testing.T) {
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
 	p.has("a~3:1")
 	p.push("/v2/segments", pinotSegment("a~3", "5"), 400, "reserved for refreshed segments")
-	p.ask(t, []asked{
+	p.ask(t, []requestCase{
 		{"GET", "/segments/events/lineage", "", 200, `"lineageEntries":{}`},
 		{"GET", "/segments/events/a/metadata", "", 200, `"a~3"`},
 		{"DELETE", "/segments/events/a", "", 200, "a~3 deleted"},
@@ -131,17 +131,17 @@ func testPushAgain(t *testing.T) {
 	p.has("")
 	p.push("/v2/segments", pinotSegment("a", "1"), 200, "segment: a of")
 	p.has("a~4:1")
-	p.ask(t, []asked{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
+	p.ask(t, []requestCase{{"POST", "/segments/events/delete", `["a"]`, 200, "Deleted 1"}})
 	p.has("")
 }
 
 // A push supersedes the open load of a crashed controller.
-func TestPushAfterDeath(t *testing.T) { testutil.VirtualTime(t, testPushAfterDeath) }
+func TestPushAfterCrash(t *testing.T) { testutil.VirtualTime(t, testPushAfterCrash) }
 
-func testPushAfterDeath(t *testing.T) {
+func testPushAfterCrash(t *testing.T) {
 	p := newPusher(t)
-	left, err := p.loads.BeginLoad(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
-		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{loads.PlaceOfPush("a"), 1}, Announced: []string{"a"}})
+	left, err := p.loads.Begin(t.Context(), &pb.BeginLoad{TableId: p.State().TableOfType("events", "OFFLINE").Id, Key: "k",
+		Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{loads.PushLocation("a"), 1}, Announced: []string{"a"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,14 +179,14 @@ func testPushByAddress(t *testing.T) {
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/none\n"), 400, "segment c (1 earlier segments were added)")
 	p.push("/segments/batchUpload?tableName=events", list("b\ns3://x/b\nc\ns3://x/c\n"), 200, "segments: [b, c] of")
 	p.has("a:1")
-	p.ask(t, []asked{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})
+	p.ask(t, []requestCase{{"POST", "/segments/events/endReplaceSegments?type=OFFLINE&segmentLineageEntryId=" + entry.ID, "", 200, "Replaced 1"}})
 	p.has("b:2 c:3")
 }
 
 func FuzzArchived(f *testing.F) {
 	f.Add([]byte(pinotSegment("a", "1")))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		meta, err := loads.Archived(bytes.NewReader(b), "metadata.properties")
+		meta, err := loads.ExtractFile(bytes.NewReader(b), "metadata.properties")
 		if e := (*api.Error)(nil); err != nil && (!errors.As(err, &e) || e.Code != http.StatusBadRequest) {
 			t.Fatal(err)
 		}

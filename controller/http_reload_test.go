@@ -113,9 +113,9 @@ func testReload(t *testing.T) {
 	}
 }
 
-func TestReloadRefusals(t *testing.T) { testutil.VirtualTime(t, testReloadRefusals) }
+func TestReloadErrors(t *testing.T) { testutil.VirtualTime(t, testReloadErrors) }
 
-func testReloadRefusals(t *testing.T) {
+func testReloadErrors(t *testing.T) {
 	l := newLoader(t)
 	l.must("POST", "/segments/nope/reload", "", 404, `table \"nope\" does not exist`)
 	l.must("POST", "/segments/events/nope/reload", "", 404, "no segment")

@@ -320,7 +320,7 @@ func testOpenAPI(t *testing.T) {
 	ids := map[string]bool{}
 	count := 0
 	for _, rt := range n.routes() {
-		if rt.Lacks != "" {
+		if rt.Unsupported != "" {
 			continue
 		}
 		op, ok := doc.Paths[rt.Path][strings.ToLower(rt.Method)]
@@ -366,12 +366,12 @@ func testSettingsChangeTogether(t *testing.T) {
 	n := one(t, nil)
 	eventually(t, "settings that came in one entry", func() bool { // unrelated entries may be interleaved
 		before := n.State().Index
-		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settings.SettingGrace, before+1, settings.SettingRebalanceMoves, before, settings.SettingRebalance)
+		body := fmt.Sprintf(`{%q:"%ds",%q:"%d",%q:"on"}`, settings.ReassignGrace, before+1, settings.RebalanceMoves, before, settings.Rebalance)
 		if status, answer := n.call(t, "POST", "/cluster/configs", body); status != 200 {
 			t.Fatal(status, answer)
 		}
-		if got := n.State().Setting(settings.SettingRebalanceMoves); got != fmt.Sprint(before) {
-			t.Fatalf("%s is %q", settings.SettingRebalanceMoves, got)
+		if got := n.State().Setting(settings.RebalanceMoves); got != fmt.Sprint(before) {
+			t.Fatalf("%s is %q", settings.RebalanceMoves, got)
 		}
 		return n.State().Index == before+1
 	})

@@ -122,7 +122,7 @@ func testQuotaOfStorage(t *testing.T) {
 		if status != 200 {
 			t.Fatalf("%d %s", status, body)
 		}
-		if err := n.usage.KeepQuotas(ctx); err != nil {
+		if err := n.usage.EnforceQuotas(ctx); err != nil {
 			t.Fatal(err)
 		}
 		if p := n.State().TableByName("events").Pause; (p != nil) != want {

@@ -93,14 +93,14 @@ func testHybridOverHTTP(t *testing.T) {
 	}
 }
 
-func TestHalfRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHalfRulesNameRoutes) }
+func TestHybridRulesNameRoutes(t *testing.T) { testutil.VirtualTime(t, testHybridRulesNameRoutes) }
 
-func testHalfRulesNameRoutes(t *testing.T) {
+func testHybridRulesNameRoutes(t *testing.T) {
 	known := map[string]bool{}
 	for _, rt := range one(t, nil).routes() {
 		known[rt.Method+" "+rt.Path] = true
 	}
-	for name := range httpapi.HalfRules {
+	for name := range httpapi.HybridRules {
 		if !known[name] {
 			t.Errorf("there is no %s", name)
 		}
@@ -181,13 +181,13 @@ func testBoundaryFollowsLoads(t *testing.T) {
 	at(now - 3*day)
 }
 
-func TestMoveMarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testMoveMarkIsSetOnce) }
+func TestWatermarkIsSetOnce(t *testing.T) { testutil.VirtualTime(t, testWatermarkIsSetOnce) }
 
-func testMoveMarkIsSetOnce(t *testing.T) {
+func testWatermarkIsSetOnce(t *testing.T) {
 	l := newLoader(t)
 	const path = "/tasks/RealtimeToOfflineSegmentsTask/events_REALTIME/metadata"
 	l.hybrid()
-	l.ask(t, []asked{
+	l.ask(t, []requestCase{
 		{"GET", path, "", 200, "{}"},
 		{"PUT", path, `{"watermarkMs":99000000000000}`, 400, "in the past"},
 		{"PUT", path, `{}`, 400, "watermarkMs"},
@@ -220,7 +220,7 @@ func testRetentionLeavesNoHole(t *testing.T) {
 		t.Fatal(err)
 	}
 	offline = l.State().Table(offline.Id)
-	if err := l.boundaries.MoveBoundary(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
+	if err := l.boundaries.Move(t.Context(), offline, &pb.TimeBoundary{Time: now - 5*day}); err != nil {
 		t.Fatal(err)
 	}
 	names, err := l.boundaries.CoverExpired(t.Context(), realtime, []string{seg.Name})
@@ -322,7 +322,7 @@ func testWrongTimesHideNoStream(t *testing.T) {
 	}
 	eventually(t, "the boundary lies before the stream", func() bool {
 		st := l.State()
-		if err := l.boundaries.KeepBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.liveness.Observed(t.Context())); err != nil {
+		if err := l.boundaries.UpdateBoundary(t.Context(), st, st.Table(offline.Id), realtime, l.liveness.Observe(t.Context())); err != nil {
 			t.Log(err)
 		}
 		return l.State().Table(offline.Id).Boundary.GetTime() == now-2*day-1

@@ -30,8 +30,8 @@ const (
 	retentionPeriod = time.Minute
 )
 
-// leadership starts and stops lead as leadership changes.
-func (c *Controller) leadership() {
+// watchLeadership starts and stops lead as leadership changes.
+func (c *Controller) watchLeadership() {
 	stop := func() {}
 	defer func() { stop() }()
 	for {
@@ -55,8 +55,8 @@ func (c *Controller) leadership() {
 func (c *Controller) startLeading() (stop func()) {
 	ctx, cancel := context.WithCancel(c.ctx)
 	done := make(chan struct{})
-	c.liveness.Leases.Begin()
-	c.subtasks.Units.Begin(c.cfg.Now())
+	c.liveness.Leases.Reset()
+	c.subtasks.Leases.Begin(c.cfg.Now())
 	go func() {
 		defer close(done)
 		c.lead(ctx)
@@ -85,17 +85,17 @@ func (c *Controller) lead(ctx context.Context) {
 	c.log.Info("became leader", "index", c.State().Index)
 	var beside sync.WaitGroup
 	defer beside.Wait()
-	beside.Go(func() { c.advisor.KeepScaling(ctx) })
-	beside.Go(func() { c.reporter.KeepActivity(ctx) })
-	beside.Go(func() { c.members.KeepMembers(ctx) })
-	beside.Go(func() { c.archive.KeepArchive(ctx) })
-	beside.Go(func() { c.subtasks.KeepTasks(ctx) })
-	beside.Go(func() { c.gc.KeepCommits(ctx) })
-	beside.Go(func() { c.encryption.KeepKeys(ctx) })
-	beside.Go(func() { c.usage.KeepUsage(ctx) })
-	beside.Go(func() { c.auditLog.KeepAudit(ctx) })
-	beside.Go(func() { c.loads.KeepBatches(ctx) })
-	c.keepOrder(ctx)
+	beside.Go(func() { c.advisor.Run(ctx) })
+	beside.Go(func() { c.reporter.RunActivitySampler(ctx) })
+	beside.Go(func() { c.members.Run(ctx) })
+	beside.Go(func() { c.archive.Run(ctx) })
+	beside.Go(func() { c.subtasks.Run(ctx) })
+	beside.Go(func() { c.gc.RunCommitArchiver(ctx) })
+	beside.Go(func() { c.encryption.Run(ctx) })
+	beside.Go(func() { c.usage.Run(ctx) })
+	beside.Go(func() { c.auditLog.Run(ctx) })
+	beside.Go(func() { c.loads.RunScheduler(ctx) })
+	c.runReconcileLoop(ctx)
 }
 
 // takeOver waits for all committed entries to be applied, and bootstraps a new cluster.
@@ -165,37 +165,37 @@ func (c *Controller) putAdmin(ctx context.Context) error {
 	return err
 }
 
-// keepOrder repairs placement, steps jobs and collects garbage until ctx is done. It runs them on
+// runReconcileLoop repairs placement, steps jobs and collects garbage until ctx is done. It runs them on
 // one goroutine, so their per-term state needs no locks.
-func (c *Controller) keepOrder(ctx context.Context) {
+func (c *Controller) runReconcileLoop(ctx context.Context) {
 	repair := time.NewTicker(min(repairPeriod, c.cfg.Lease/4))
 	defer repair.Stop()
 	retention := time.NewTicker(retentionPeriod)
 	defer retention.Stop()
-	loads := time.NewTicker(loads.LoadsPeriod)
+	loads := time.NewTicker(loads.Period)
 	defer loads.Stop()
-	jobs := time.NewTicker(min(jobs.JobPeriod, c.cfg.Lease/4))
+	jobs := time.NewTicker(min(jobs.Period, c.cfg.Lease/4))
 	defer jobs.Stop()
-	c.placement.ResetPlacement()
-	c.boundaries.ResetBoundaries()
+	c.placement.Reset()
+	c.boundaries.Reset()
 	var lastLook *state.State
 	for {
 		var err error
 		select {
 		case <-repair.C:
-			err = c.placement.Tend(ctx)
+			err = c.placement.Reconcile(ctx)
 		case <-c.wake:
-			err = c.placement.Tend(ctx)
+			err = c.placement.Reconcile(ctx)
 		case <-retention.C:
-			err = errors.Join(c.gc.Expire(ctx), c.usage.KeepQuotas(ctx), c.gc.KeepHorizons(ctx), c.liveness.ForgetSilent(ctx))
+			err = errors.Join(c.gc.Expire(ctx), c.usage.EnforceQuotas(ctx), c.gc.AdvanceHorizons(ctx), c.liveness.RemoveUnresponsive(ctx))
 		case <-loads.C:
-			if err = errors.Join(c.keepLoads(ctx), c.tables.DropPending(ctx), c.tables.KeepLenience(ctx)); err == nil {
-				lastLook, err = c.gc.Purge(ctx, lastLook)
+			if err = errors.Join(c.reconcileLoads(ctx), c.tables.DropPending(ctx), c.tables.ActivateContinueOnError(ctx)); err == nil {
+				lastLook, err = c.gc.ForgetDeleted(ctx, lastLook)
 			}
 		case <-jobs.C:
-			if err = errors.Join(c.jobs.RunJobs(ctx), c.boundaries.KeepBoundaries(ctx)); err == nil && gc.Erases(c.State()) {
+			if err = errors.Join(c.jobs.StepAll(ctx), c.boundaries.Reconcile(ctx)); err == nil && gc.IsErasing(c.State()) {
 				if err = c.gc.DropRetired(ctx); err == nil {
-					lastLook, err = c.gc.Purge(ctx, lastLook)
+					lastLook, err = c.gc.ForgetDeleted(ctx, lastLook)
 				}
 			}
 		case <-ctx.Done():
@@ -207,8 +207,8 @@ func (c *Controller) keepOrder(ctx context.Context) {
 	}
 }
 
-// reportSelf registers this controller and sends its heartbeats until shutdown.
-func (c *Controller) reportSelf() {
+// runHeartbeatLoop registers this controller and sends its heartbeats until shutdown.
+func (c *Controller) runHeartbeatLoop() {
 	for {
 		if err := c.reportOnce(); err != nil && c.ctx.Err() == nil {
 			c.log.Debug("heartbeat failed", "err", err)
@@ -252,10 +252,10 @@ func (c *Controller) registered() bool {
 
 // beforeAppend rejects or completes a command on the leader.
 func (c *Controller) beforeAppend(cmd *pb.Command) *pb.ApplyResponse {
-	if res := c.tooEarly(cmd); res != nil {
+	if res := c.admit(cmd); res != nil {
 		return res
 	}
-	c.placement.Decide(cmd)
+	c.placement.AssignServers(cmd)
 	return nil
 }
 
@@ -276,19 +276,19 @@ func (c *Controller) wakeReconciler() {
 	}
 }
 
-// tooEarly rejects commands that enable a feature before all brokers and servers support it. An old
+// admit rejects commands that enable a feature before all brokers and servers support it. An old
 // broker would, for example, ignore privileges or read partly expired history.
-func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
-	if tables.AsksLenience(cmd) {
-		if err := c.tables.AllKnowLenience(); err != nil {
+func (c *Controller) admit(cmd *pb.Command) *pb.ApplyResponse {
+	if tables.EnablesContinueOnError(cmd) {
+		if err := c.tables.RequireContinueOnError(); err != nil {
 			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 		}
 	}
-	if err := c.auditLog.MayAudit(cmd); err != nil {
+	if err := c.auditLog.CheckEnable(cmd); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: err.Error()}
 	}
 	if state.Restricts(cmd) {
-		if err := c.cluster.AllKnow("privileges and would expose all data to every user", knowsPrivileges); err != nil {
+		if err := c.cluster.RequireSupport("privileges and would expose all data to every user", supportsPrivileges); err != nil {
 			return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 		}
 	}
@@ -296,30 +296,30 @@ func (c *Controller) tooEarly(cmd *pb.Command) *pb.ApplyResponse {
 	if !forgets && cmd.GetArchiveCommits() == nil {
 		return nil
 	}
-	if err := c.liveness.AllKnowHorizons(); err != nil {
+	if err := c.liveness.RequireHorizons(); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
 	return nil
 }
 
-func knowsPrivileges(in *pb.Instance) bool {
+func supportsPrivileges(in *pb.Instance) bool {
 	return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithPrivileges
 }
 
-// keepLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
+// reconcileLoads moves stalled consumers, finishes or aborts open loads, and deletes what loads leave
 // behind.
-func (c *Controller) keepLoads(ctx context.Context) error {
-	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.EndSwaps(ctx), c.loads.FinishRereads(ctx), c.loads.ExpireLoads(ctx), c.gc.DropRetired(ctx), c.loads.TidyLoads(ctx))
+func (c *Controller) reconcileLoads(ctx context.Context) error {
+	return errors.Join(c.placement.MoveStuck(ctx), c.subtasks.AbortAbandoned(ctx), c.loads.FinishRereads(ctx), c.loads.AbortIdle(ctx), c.gc.DropRetired(ctx), c.loads.DeleteLeftovers(ctx))
 }
 
 // periodicTasks returns the leader's recurring tasks by Pinot name. Most can run on any controller.
 func (c *Controller) periodicTasks() map[string]func(context.Context) error {
 	return map[string]func(context.Context) error{
-		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.gc.Expire(ctx), c.gc.KeepHorizons(ctx)) },
-		"SegmentReplacementManager": c.keepLoads,
-		"StorageQuotaChecker":       c.usage.KeepQuotas,
+		"RetentionManager":          func(ctx context.Context) error { return errors.Join(c.gc.Expire(ctx), c.gc.AdvanceHorizons(ctx)) },
+		"SegmentReplacementManager": c.reconcileLoads,
+		"StorageQuotaChecker":       c.usage.EnforceQuotas,
 		"RealtimeSegmentValidationManager": func(context.Context) error {
-			if !c.cluster.Leads() { // only the leader receives heartbeats
+			if !c.cluster.IsLeader() { // only the leader receives heartbeats
 				return api.Errorf(http.StatusServiceUnavailable, "this operation requires the leader: send the request to %s", c.State().Instance(c.cluster.Node.Leader()).GetHttpAddr())
 			}
 			c.wakeReconciler()

@@ -138,7 +138,7 @@ func (h *history) add(client int, in registerOp, call time.Duration, out string,
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Call: int64(call), Output: out, Return: int64(end)})
 }
 
-var registers = []string{settings.SettingGrace, settings.SettingLoadExpiry, settings.SettingRetiredKeep}
+var registers = []string{settings.ReassignGrace, settings.LoadExpiry, settings.RetiredKeep}
 
 // client writes and reads registers at any controller until ctx ends.
 func (h *history) client(ctx context.Context, id int, urls func() []string) {

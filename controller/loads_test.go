@@ -65,7 +65,7 @@ func testMovedStoreKeepsLoads(t *testing.T) {
 	l.serve("ONLINE", "a")
 	l.commit(load.ID, 1, 200, nil)
 	l.store.moved.Store(true)
-	if err := l.keepLoads(t.Context()); err != nil {
+	if err := l.reconcileLoads(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if left := l.objects(); len(left) != 1 {
@@ -237,9 +237,9 @@ func testLoadOverHTTP(t *testing.T) {
 	}
 }
 
-func TestStageRefusals(t *testing.T) { testutil.VirtualTime(t, testStageRefusals) }
+func TestStageErrors(t *testing.T) { testutil.VirtualTime(t, testStageErrors) }
 
-func testStageRefusals(t *testing.T) {
+func testStageErrors(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	good := l.segmentFile("a", nil, 1)
@@ -282,9 +282,9 @@ func testStageRefusals(t *testing.T) {
 	}
 }
 
-func TestBeginRefusals(t *testing.T) { testutil.VirtualTime(t, testBeginRefusals) }
+func TestBeginLoadErrors(t *testing.T) { testutil.VirtualTime(t, testBeginLoadErrors) }
 
-func testBeginRefusals(t *testing.T) {
+func testBeginLoadErrors(t *testing.T) {
 	l := newLoader(t)
 	f := func(body string, status int, want string) {
 		t.Helper()
@@ -331,7 +331,7 @@ func testReplacedSegmentsAreKeptAWhile(t *testing.T) {
 	f := func(after time.Duration, want bool) {
 		t.Helper()
 		l.now.Add(after.Microseconds())
-		if err := l.keepLoads(t.Context()); err != nil {
+		if err := l.reconcileLoads(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		if got := l.State().Segment("a") != nil; got != want {
@@ -354,13 +354,13 @@ func testAbandonedLoadsExpire(t *testing.T) {
 	load := l.begin("k", "append")
 	l.stage(load.ID, "a", 1)
 	// Simulate a crash between the upload and the log entry.
-	orphan := loads.LoadPrefix("events", load.ID) + "lost-00000000.seg"
+	orphan := loads.KeyPrefix("events", load.ID) + "lost-00000000.seg"
 	if err := l.deep.Put(t.Context(), orphan, strings.NewReader("x"), 1); err != nil {
 		t.Fatal(err)
 	}
 	keep := func() {
 		t.Helper()
-		if err := l.keepLoads(t.Context()); err != nil {
+		if err := l.reconcileLoads(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -414,15 +414,15 @@ func testAbortWithoutServers(t *testing.T) {
 		t.Fatalf("replicas %v, objects %v", got, l.objects())
 	}
 	l.answer("DELETE", fmt.Sprint("/", load.ID), nil, 200, nil)
-	if err := l.keepLoads(t.Context()); err != nil || len(l.objects()) != 0 {
+	if err := l.reconcileLoads(t.Context()); err != nil || len(l.objects()) != 0 {
 		t.Errorf("left are %v, %v", l.objects(), err)
 	}
 }
 
 // Resuming a load resets its expiry.
-func TestResumedLoadsRest(t *testing.T) { testutil.VirtualTime(t, testResumedLoadsRest) }
+func TestResumeResetsLoadExpiry(t *testing.T) { testutil.VirtualTime(t, testResumeResetsLoadExpiry) }
 
-func testResumedLoadsRest(t *testing.T) {
+func testResumeResetsLoadExpiry(t *testing.T) {
 	l := newLoader(t)
 	load := l.begin("k", "append")
 	for range 2 {
@@ -430,7 +430,7 @@ func testResumedLoadsRest(t *testing.T) {
 		if again := l.begin("k", "append"); again.ID != load.ID || again.Version != l.State().TableByName("events").Version {
 			t.Fatalf("%+v, before %+v", again, load)
 		}
-		if err := l.keepLoads(t.Context()); err != nil {
+		if err := l.reconcileLoads(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

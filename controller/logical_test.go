@@ -33,10 +33,10 @@ func regions(t *testing.T) *testNode {
 	register(t, n, serverInstance("Server_a_1", 1))
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.CommandVersion})
 	for name, more := range map[string][]string{"us": {"state", "note"}, "eu": {"note"}} {
-		n.ask(t, []asked{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
+		n.ask(t, []requestCase{{"POST", "/tableConfigs", fmt.Sprintf(`{"tableName":%q,"schema":%s,
 			"offline":{"tableName":%[1]q,"tableType":"OFFLINE","segmentsConfig":{"replication":"1","timeColumnName":"day"}}}`, name, logicalSchema(name, more...)), 200, ""}})
 	}
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"POST", "/logicalTables", logicalConfig("us_OFFLINE"), 400, "requires a schema of the same name"},
 		{"POST", "/schemas", logicalSchema("orders"), 200, ""},
 	})
@@ -52,11 +52,11 @@ func testLogicalTables(t *testing.T) {
 	query := func(want string) {
 		t.Helper()
 		var v tables.LogicalView
-		if err := json.Unmarshal(tables.LogicalNamed(n.State(), "orders").Object.Definition, &v); err != nil || v.SQL != want {
+		if err := json.Unmarshal(tables.FindLogical(n.State(), "orders").Object.Definition, &v); err != nil || v.SQL != want {
 			t.Errorf("the view is %s, %v", v.SQL, err)
 		}
 	}
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"GET", all, "", 200, "[]"},
 		{"GET", orders, "", 404, "orders"},
 		{"PUT", orders, both, 404, "orders"},
@@ -82,13 +82,13 @@ func testLogicalTables(t *testing.T) {
 		{"PUT", "/schemas/orders?force=true", logicalSchema("orders"), 409, `uses column \"note\"`},
 	})
 	query(`SELECT "id", "day", "note" FROM "eu_OFFLINE"` + "\nUNION ALL " + `SELECT "id", "day", "note" FROM "us_OFFLINE"`)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"PUT", orders, strings.Replace(both, "orders", "other", 1), 400, "differs"},
 		{"PUT", orders, logicalConfig("us_OFFLINE"), 200, "successfully updated"},
 		{"DELETE", "/tables/eu", "", 200, ""},
 	})
 	query(`SELECT "id", "day", "note" FROM "us_OFFLINE"`)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"DELETE", orders, "", 200, "successfully deleted"},
 		{"GET", all, "", 200, "[]"},
 		{"DELETE", "/schemas/orders", "", 200, ""},
@@ -108,7 +108,7 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 			t.Errorf("%s: %s %s: %d %s", user, method, path, status, answer)
 		}
 	}
-	n.ask(t, []asked{{"POST", "/users", `{"username":"root","password":"correct horse","role":"ADMIN"}`, 200, ""}})
+	n.ask(t, []requestCase{{"POST", "/users", `{"username":"root","password":"correct horse","role":"ADMIN"}`, 200, ""}})
 	f("root", "PUT", "/v1/roles/ann", `{"login":true,"password":"correct horse","memberOf":["`+access.Operator+`"]}`, 200)
 	f("root", "PUT", "/v1/roles/bob", `{"login":true,"password":"correct horse"}`, 200)
 	us, eu := logicalConfig("us_OFFLINE"), logicalConfig("eu_OFFLINE")
@@ -122,7 +122,7 @@ func testLogicalTablesHaveOwners(t *testing.T) {
 	f("root", "DELETE", "/logicalTables/orders", "", 200)
 	f("ann", "POST", "/logicalTables", us, 200)
 	f("ann", "PUT", "/logicalTables/orders", eu, 200)
-	if owner := n.authz.Model(n.State()).Owner(tables.LogicalNamed(n.State(), "orders").Object.Id); owner != "ann" {
+	if owner := n.authz.Model(n.State()).Owner(tables.FindLogical(n.State(), "orders").Object.Id); owner != "ann" {
 		t.Errorf("it reads as %q", owner)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// guestOf starts an empty controller that knows its peers' addresses.
-func guestOf(t *testing.T, id string, others ...*testNode) *testNode {
+// startCandidate starts an empty controller that knows its peers' addresses.
+func startCandidate(t *testing.T, id string, others ...*testNode) *testNode {
 	t.Helper()
 	cfg := Config{ID: id, Demo: true, Secret: "s3cret", DataDir: t.TempDir(), Lease: time.Second, ElectionTimeout: 300 * time.Millisecond}
 	for _, n := range others {
@@ -50,7 +50,7 @@ func waits(t *testing.T, n *testNode, id string) {
 			return false
 		}
 		for _, m := range res.Controllers {
-			if m.Id == id && m.State == members.MemberWaiting {
+			if m.Id == id && m.State == members.StateWaiting {
 				return true
 			}
 		}
@@ -71,7 +71,7 @@ func testChangeVoters(t *testing.T) {
 	changeTo(t, a, "", "a", "the only voter")
 	nodes := []*testNode{a}
 	for _, id := range []string{"b", "c", "d"} {
-		n := guestOf(t, id, a)
+		n := startCandidate(t, id, a)
 		waits(t, a, id)
 		if _, ready := n.Health(); ready {
 			t.Errorf("%s is ready without a cluster", id)
@@ -103,7 +103,7 @@ func testChangeVoters(t *testing.T) {
 	changeTo(t, nodes[2], "e", "nobody", "controller e because it has not asked to join")
 	rest := 0
 	for _, m := range changeTo(t, nodes[3], "", "", "").Controllers {
-		if m.State == members.MemberLeader || m.State == members.MemberVoter {
+		if m.State == members.StateLeader || m.State == members.StateVoter {
 			rest++
 		}
 	}
@@ -114,14 +114,14 @@ func testChangeVoters(t *testing.T) {
 
 // Two of four voters are removed concurrently while a third is down. Only one removal may succeed,
 // or the quorum would be lost.
-func TestRemovalsAtOnce(t *testing.T) { testutil.VirtualTime(t, testRemovalsAtOnce) }
+func TestConcurrentRemovals(t *testing.T) { testutil.VirtualTime(t, testConcurrentRemovals) }
 
-func testRemovalsAtOnce(t *testing.T) {
+func testConcurrentRemovals(t *testing.T) {
 	nodes := several(t, 4, func(c *Config) { c.Lease = 2 * time.Second })
 	l := leader(t, nodes)
 	down := follower(t, nodes)
 	down.stop()
-	eventually(t, "the leader misses the one that is down", func() bool { return l.liveness.Leases.Silent(down.id) > l.cfg.Lease })
+	eventually(t, "the leader misses the one that is down", func() bool { return l.liveness.Leases.SinceHeartbeat(down.id) > l.cfg.Lease })
 	ctx, cancel := context.WithTimeout(t.Context(), testutil.Timeout/4)
 	defer cancel()
 	var gone atomic.Int32
@@ -174,14 +174,16 @@ func testEmptyDiskOfVoter(t *testing.T) {
 }
 
 func (n *testNode) putSettingFor(t *testing.T) error {
-	_, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.SettingGrace, Value: "1m"}}})
+	_, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.ReassignGrace, Value: "1m"}}})
 	return err
 }
 
 // A controller of another cluster, and one with a copied data directory, are rejected.
-func TestOthersAreRefused(t *testing.T) { testutil.VirtualTime(t, testOthersAreRefused) }
+func TestForeignControllersAreRejected(t *testing.T) {
+	testutil.VirtualTime(t, testForeignControllersAreRejected)
+}
 
-func testOthersAreRefused(t *testing.T) {
+func testForeignControllersAreRejected(t *testing.T) {
 	nodes := three(t, func(c *Config) { c.DataDir, c.Lease = t.TempDir(), time.Second })
 	f := func(want string, n *testNode) {
 		t.Helper()

@@ -48,13 +48,13 @@ func (c *Controller) registerMetrics() {
 	reg, m := c.cfg.Registerer, c.metrics
 	reg.MustRegister(m.applies, m.applySeconds, m.requests, m.requestSeconds, m.watchers, m.conflicts,
 		m.reassigned, m.expired, m.leadershipChanges, m.units, m.swapped)
-	reg.MustRegister(silence{c}, c.advisor.ScaleCollector(), c.archive.RecoveryCollector())
+	reg.MustRegister(heartbeatCollector{c}, c.advisor.Collector(), c.archive.Collector())
 	gauge := func(name, help string, value func() float64) {
 		reg.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{Namespace: "alluvium", Subsystem: "controller",
 			Name: name, Help: help}, value))
 	}
 	gauge("is_leader", "Whether this controller is the leader (1) or not (0).",
-		func() float64 { return boolFloat(c.cluster.Leads()) })
+		func() float64 { return boolFloat(c.cluster.IsLeader()) })
 	gauge("state_index", "Log index of the cluster state on this controller.",
 		func() float64 { return float64(c.State().Index) })
 	gauge("segments_moving", "Number of segments that are being moved, are being replicated or have no replica.",
@@ -75,22 +75,22 @@ func (c *Controller) registerMetrics() {
 		m.stat(func(s raft.Stats) uint64 { return s.SnapshotIndex }))
 }
 
-// silence exports the time since each instance's last heartbeat, on the leader.
-type silence struct{ c *Controller }
+// heartbeatCollector exports the time since each instance's last heartbeat, on the leader.
+type heartbeatCollector struct{ c *Controller }
 
 var silenceDesc = prometheus.NewDesc("alluvium_controller_instance_silent_seconds",
 	"Time since the leader last received a heartbeat from the instance, in seconds.", []string{"id"}, nil)
 
 // Describe implements prometheus.Collector.
-func (silence) Describe(out chan<- *prometheus.Desc) { out <- silenceDesc }
+func (heartbeatCollector) Describe(out chan<- *prometheus.Desc) { out <- silenceDesc }
 
 // Collect implements prometheus.Collector.
-func (s silence) Collect(out chan<- prometheus.Metric) {
-	if !s.c.cluster.Leads() {
+func (s heartbeatCollector) Collect(out chan<- prometheus.Metric) {
+	if !s.c.cluster.IsLeader() {
 		return
 	}
 	for in := range s.c.State().Instances() {
-		out <- prometheus.MustNewConstMetric(silenceDesc, prometheus.GaugeValue, s.c.liveness.Leases.Silent(in.Id).Seconds(), in.Id)
+		out <- prometheus.MustNewConstMetric(silenceDesc, prometheus.GaugeValue, s.c.liveness.Leases.SinceHeartbeat(in.Id).Seconds(), in.Id)
 	}
 }
 

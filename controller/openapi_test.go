@@ -83,9 +83,9 @@ var wantParameters = []string{"/sql", "/periodictask/run", "/tasks/scheduler/job
 	"/tenants/rebalanceStatus/{job}"} // needs another kind of job
 
 // Every operation declares a response type, and read-only operations conform to it.
-func TestAnswersHaveTheirSchemas(t *testing.T) { testutil.VirtualTime(t, testAnswersHaveTheirSchemas) }
+func TestResponsesMatchOpenAPI(t *testing.T) { testutil.VirtualTime(t, testResponsesMatchOpenAPI) }
 
-func testAnswersHaveTheirSchemas(t *testing.T) {
+func testResponsesMatchOpenAPI(t *testing.T) {
 	n := one(t, nil)
 	tab := n.createTable(t)
 	register(t, n, serverInstance("Server_1", 1))
@@ -106,7 +106,7 @@ func testAnswersHaveTheirSchemas(t *testing.T) {
 	}
 	task, err := tasks.Job("MergeRollupTask", tab, "", tasks.Plan{Units: []tasks.Unit{{Table: tab.Id, Replaces: []string{"x"}}}})
 	if err == nil {
-		task, err = n.jobs.BeginJob(t.Context(), task)
+		task, err = n.jobs.Begin(t.Context(), task)
 	}
 	if err == nil {
 		_, err = n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: &pb.TaskMark{TableId: tab.Id, Type: task.Kind, Value: `{"a":1}`}}})

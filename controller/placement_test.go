@@ -12,14 +12,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil"
 )
 
-// crew simulates servers that load their assigned replicas on each call to work.
-type crew struct {
+// fakeServers simulates servers that load their assigned replicas on each call to work.
+type fakeServers struct {
 	t   *testing.T
 	n   *testNode
 	ids []string
 }
 
-func (c *crew) join(ids ...string) {
+func (c *fakeServers) join(ids ...string) {
 	c.t.Helper()
 	for i, id := range ids {
 		register(c.t, c.n, serverInstance(id, uint32(8100+len(c.ids)+i)))
@@ -27,7 +27,7 @@ func (c *crew) join(ids ...string) {
 	c.ids = append(c.ids, ids...)
 }
 
-func (c *crew) work() {
+func (c *fakeServers) work() {
 	c.t.Helper()
 	for _, id := range c.ids {
 		serve := &pb.ServeSegments{InstanceId: id}
@@ -42,13 +42,13 @@ func (c *crew) work() {
 }
 
 // held returns how many segments a server holds.
-func (c *crew) held(id string) int {
+func (c *fakeServers) held(id string) int {
 	h := c.n.State().Held(0, id)
 	return h.Consuming + h.Sealed
 }
 
 // until lets the servers work until a condition holds.
-func (c *crew) until(what string, ok func() bool) {
+func (c *fakeServers) until(what string, ok func() bool) {
 	c.t.Helper()
 	eventually(c.t, what, func() bool {
 		c.work()
@@ -57,7 +57,7 @@ func (c *crew) until(what string, ok func() bool) {
 }
 
 // done waits for the job in a response to succeed.
-func (c *crew) done(answer string) {
+func (c *fakeServers) done(answer string) {
 	c.t.Helper()
 	var res struct{ JobID, ID string }
 	if err := json.Unmarshal([]byte(answer), &res); err != nil || res.JobID+res.ID == "" {
@@ -74,7 +74,7 @@ func (c *crew) done(answer string) {
 }
 
 // must sends a request, checks its status and returns the body.
-func (c *crew) must(method, path string, status int, want ...string) string {
+func (c *fakeServers) must(method, path string, status int, want ...string) string {
 	c.t.Helper()
 	got, body := c.n.call(c.t, method, path, "")
 	if got != status {
@@ -93,7 +93,7 @@ func TestAutoscalingCalls(t *testing.T) { testutil.VirtualTime(t, testAutoscalin
 
 func testAutoscalingCalls(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance":"off"}`); status != 200 {
 		t.Fatal(body)
 	}
@@ -134,7 +134,7 @@ func TestDrain(t *testing.T) { testutil.VirtualTime(t, testDrain) }
 
 func testDrain(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	c.join("Server_a_1")
 	tab := n.createTable(t)
 	propose(t, n, tab.Id, 0, 1, 2)
@@ -148,11 +148,11 @@ func testDrain(t *testing.T) {
 }
 
 // A new server triggers an automatic rebalance.
-func TestSpreadsByItself(t *testing.T) { testutil.VirtualTime(t, testSpreadsByItself) }
+func TestAutomaticRebalance(t *testing.T) { testutil.VirtualTime(t, testAutomaticRebalance) }
 
-func testSpreadsByItself(t *testing.T) {
+func testAutomaticRebalance(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	if status, body := n.call(t, "POST", "/cluster/configs", `{"alluvium.rebalance.delay":"0s"}`); status != 200 {
 		t.Fatal(body)
 	}
@@ -167,7 +167,7 @@ func TestTenants(t *testing.T) { testutil.VirtualTime(t, testTenants) }
 
 func testTenants(t *testing.T) {
 	n := one(t, nil)
-	c := &crew{t: t, n: n}
+	c := &fakeServers{t: t, n: n}
 	c.join("Server_a_1", "Server_b_1", "Server_c_1")
 	f := func(method, path, body string, status int, want ...string) {
 		t.Helper()
@@ -225,9 +225,9 @@ func testTenants(t *testing.T) {
 }
 
 // Concurrent drain requests all succeed and share one job.
-func TestDrainAskedAtOnce(t *testing.T) { testutil.VirtualTime(t, testDrainAskedAtOnce) }
+func TestConcurrentDrainRequests(t *testing.T) { testutil.VirtualTime(t, testConcurrentDrainRequests) }
 
-func testDrainAskedAtOnce(t *testing.T) {
+func testConcurrentDrainRequests(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
 	var all sync.WaitGroup
@@ -247,7 +247,7 @@ func TestDrainIsMarkedWithItsJob(t *testing.T) { testutil.VirtualTime(t, testDra
 func testDrainIsMarkedWithItsJob(t *testing.T) {
 	n := one(t, nil)
 	register(t, n, serverInstance("Server_a_1", 1))
-	other, err := n.jobs.BeginJob(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
+	other, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: "repair", Subject: "Server_a_1", Locks: []string{"drain/Server_a_1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -59,7 +59,7 @@ func testExpire(t *testing.T) {
 	if h, ready := n.Health(); !ready || !strings.Contains(h["retention"], "1 segments are retained") || !strings.Contains(h["retention"], "1970-01-2") {
 		t.Errorf("health %v", h)
 	}
-	set := &pb.PutSetting{Key: settings.SettingDoubtful, Value: settings.DoubtfulDelete}
+	set := &pb.PutSetting{Key: settings.Doubtful, Value: settings.DoubtfulDelete}
 	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: set}}); err != nil {
 		t.Fatal(err)
 	}
@@ -145,9 +145,9 @@ func testPurgeAfterItsServerLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	before, err := n.gc.Purge(ctx, nil)
+	before, err := n.gc.ForgetDeleted(ctx, nil)
 	if err == nil {
-		_, err = n.gc.Purge(ctx, before)
+		_, err = n.gc.ForgetDeleted(ctx, before)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -188,23 +188,23 @@ func testPurge(t *testing.T) {
 		}
 		return out
 	}
-	before, err := n.gc.Purge(ctx, nil)
+	before, err := n.gc.ForgetDeleted(ctx, nil)
 	if err != nil || left() != 1 {
 		t.Fatalf("%d left after the first look, %v", left(), err)
 	}
 	beat(t, n, "Server_a_1") // it has not seen the deletion
-	if before, err = n.gc.Purge(ctx, before); err != nil || left() != 1 {
+	if before, err = n.gc.ForgetDeleted(ctx, before); err != nil || left() != 1 {
 		t.Fatalf("%d left before the server has seen it, %v", left(), err)
 	}
 	n.Heartbeat(ctx, &pb.HeartbeatRequest{InstanceId: "Server_a_1", AppliedIndex: before.Index})
-	if _, err = n.gc.Purge(ctx, before); err != nil || left() != 0 {
+	if _, err = n.gc.ForgetDeleted(ctx, before); err != nil || left() != 0 {
 		t.Errorf("%d left, %v", left(), err)
 	}
 }
 
 // Segments of an upsert partition must be deleted oldest first.
 func TestOldestFirst(t *testing.T) {
-	def, err := (&tables.TablesService{Cluster: &proposer.ClusterService{}}).ReadTable([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
+	def, err := (&tables.Manager{Cluster: &proposer.Proposer{}}).Parse([]byte(`{"tableName":"events","tableType":"REALTIME","segmentsConfig":{"timeColumnName":"ts"},"upsertConfig":{"mode":"FULL"},
  "routing":{"instanceSelectorType":"strictReplicaGroup"},"tableIndexConfig":{"streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"e","stream.kafka.broker.list":"x:1"}}}`),
 		[]byte(strings.Replace(testSchema, "{", `{"primaryKeyColumns":["ts"],`, 1)))
 	if err != nil {
@@ -236,7 +236,7 @@ func TestOldestFirst(t *testing.T) {
 		names []string
 		want  error
 	}{{names[:1], nil}, {names[:2], nil}, {names, nil}, {names[1:2], api.ErrConflict}, {[]string{names[0], names[2]}, api.ErrConflict}} {
-		if err := gc.OldestFirst(st, tab, f.names); !errors.Is(err, f.want) {
+		if err := gc.CheckOldestFirst(st, tab, f.names); !errors.Is(err, f.want) {
 			t.Errorf("%v may go: %v, want %v", f.names, err, f.want)
 		}
 	}

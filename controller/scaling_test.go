@@ -29,7 +29,7 @@ func testScaleAdvice(t *testing.T) {
 	if status, body = n.call(t, "POST", "/cluster/configs", `{"alluvium.scale.policy.broker":"min=x"}`); status != 400 {
 		t.Fatalf("a bad policy: %d %s", status, body)
 	}
-	n.advisor.LookAtLoad(n.State(), n.liveness.Leases.All())
+	n.advisor.Recommend(n.State(), n.liveness.Leases.All())
 	var got placement.ScaleAdvice
 	n.get(t, "/v1/scale", &got)
 	want := map[string][2]int{scale.Server: {2, 3}, scale.Broker: {0, 3}}

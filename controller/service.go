@@ -19,7 +19,7 @@ func (c *Controller) Register(ctx context.Context, r *pb.RegisterRequest) (*pb.R
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.encryption.CheckEncrypts(r.GetInstance()); err != nil {
+	if err := c.encryption.CheckInstance(r.GetInstance()); err != nil {
 		return nil, err
 	}
 	res, err := c.cluster.Propose(ctx, &pb.Command{Body: &pb.Command_PutInstance{PutInstance: &pb.PutInstance{Instance: r.GetInstance()}}})
@@ -39,7 +39,7 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 		return api.ErrUnavailable
 	}
 	if r.GetFromIndex() == 0 {
-		if err := c.liveness.Current(ctx); err != nil {
+		if err := c.liveness.AwaitCurrent(ctx); err != nil {
 			return err
 		}
 	}
@@ -63,7 +63,7 @@ func (c *Controller) Watch(ctx context.Context, r *pb.WatchRequest, f func(*pb.W
 func withoutSecrets(ev *pb.WatchEvent) *pb.WatchEvent {
 	out := ev
 	for i, change := range ev.Changes {
-		shown := tables.ShownChange(change)
+		shown := tables.RedactChange(change)
 		if shown == change {
 			continue
 		}
@@ -233,7 +233,7 @@ func (c *Controller) ReadUsage(ctx context.Context, r *pb.UsageRequest) (*pb.Usa
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if err := c.liveness.Current(ctx); err != nil {
+	if err := c.liveness.AwaitCurrent(ctx); err != nil {
 		return nil, err
 	}
 	return &pb.UsageRows{Rows: slices.Collect(c.State().Usage())}, nil

@@ -17,13 +17,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/testutil/memnet"
 )
 
-// tester is a server that implements only CheckStream.
-type tester struct {
+// fakeStreamChecker is a server that implements only CheckStream.
+type fakeStreamChecker struct {
 	pb.UnimplementedServerServer
 	answer *pb.CheckStreamResponse
 }
 
-func (s *tester) CheckStream(context.Context, *pb.CheckStreamRequest) (*pb.CheckStreamResponse, error) {
+func (s *fakeStreamChecker) CheckStream(context.Context, *pb.CheckStreamRequest) (*pb.CheckStreamResponse, error) {
 	return s.answer, nil
 }
 
@@ -35,7 +35,7 @@ func TestStreamIsCheckedByAServer(t *testing.T) {
 func testStreamIsCheckedByAServer(t *testing.T) {
 	n := one(t, nil)
 	l := memnet.Listen()
-	s := &tester{}
+	s := &fakeStreamChecker{}
 	g := grpc.NewServer(api.ServerOptions(n.cfg.Secret)...)
 	pb.RegisterServerServer(g, s)
 	go g.Serve(l)
@@ -75,11 +75,11 @@ func testStreamIsCheckedByAServer(t *testing.T) {
 }
 
 // checkSuggestedStream requests a table suggestion for sampled records.
-func checkSuggestedStream(t *testing.T, n *testNode, s *tester, bad *pb.CheckStreamResponse) {
+func checkSuggestedStream(t *testing.T, n *testNode, s *fakeStreamChecker, bad *pb.CheckStreamResponse) {
 	n.Controller.cfg.DataDir = t.TempDir()
 	n.Controller.cfg.Suggest = func(_ context.Context, table, path string, stream map[string]string) (*tableapi.Suggestion, error) {
 		text, err := os.ReadFile(path)
-		return &tableapi.Suggestion{Schema: jsondoc.EncodeJSON(string(text)), Config: jsondoc.EncodeJSON(stream), Notes: []string{table}}, err
+		return &tableapi.Suggestion{Schema: jsondoc.Encode(string(text)), Config: jsondoc.Encode(stream), Notes: []string{table}}, err
 	}
 	n.http.Config.Handler = n.newHandler() // handlers copy their config
 	const kafka = `{"table":"x","streamConfigs":{"streamType":"kafka","stream.kafka.topic.name":"x","stream.kafka.broker.list":"b:1"}}`

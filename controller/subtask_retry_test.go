@@ -35,7 +35,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(f.ahead.Load())) }
 		c.Lease, c.TasksPeriod = 24*time.Hour, time.Hour
 	})
-	f.node.jobs.RegisterStep(schema.TaskMerge, nil) // only expectAfter runs the task's steps
+	f.node.jobs.Register(schema.TaskMerge, nil) // only expectAfter runs the task's steps
 	table := f.node.createTable(t)
 	register(t, f.node, serverInstance(subtaskServer, 1))
 	register(t, f.node, &pb.Instance{Id: subtaskMinion, Role: pb.Role_ROLE_MINION})
@@ -44,7 +44,7 @@ func newSubtaskFixture(t *testing.T, marks ...tasks.Mark) *subtaskFixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if f.job, err = f.node.jobs.BeginJob(t.Context(), job); err != nil {
+	if f.job, err = f.node.jobs.Begin(t.Context(), job); err != nil {
 		t.Fatal(err)
 	}
 	return f
@@ -91,7 +91,7 @@ func (f *subtaskFixture) serverReports(state, failure string) {
 func (f *subtaskFixture) expectAfter(d time.Duration, want tasks.Status) tasks.UnitState {
 	f.t.Helper()
 	f.ahead.Add(int64(d))
-	if _, err := f.node.subtasks.TaskStep(f.t.Context(), f.node.State(), f.job); err != nil {
+	if _, err := f.node.subtasks.Step(f.t.Context(), f.node.State(), f.job); err != nil {
 		f.t.Fatalf("step of the task: %v", err)
 	}
 	got := tasks.Standing(f.node.State(), f.job, f.plan)[0]

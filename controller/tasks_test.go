@@ -35,11 +35,11 @@ func sealed(t *testing.T, n *testNode, tab *pb.Table, count int) {
 }
 
 // An unresponsive minion loses its subtask, and its later reports are rejected.
-func TestSilentMinionLosesItsPiece(t *testing.T) {
-	testutil.VirtualTime(t, testSilentMinionLosesItsPiece)
+func TestSubtaskLeaseExpires(t *testing.T) {
+	testutil.VirtualTime(t, testSubtaskLeaseExpires)
 }
 
-func testSilentMinionLosesItsPiece(t *testing.T) {
+func testSubtaskLeaseExpires(t *testing.T) {
 	var ahead atomic.Int64 // a time.Duration
 	n := one(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
@@ -166,11 +166,11 @@ func testOrphans(t *testing.T) {
 	}
 
 	// A backup keeps the files and the ledger of a table that is gone.
-	m, err := n.backups.Manifest(t.Context(), tab, true, time.Minute)
+	m, err := n.backups.CreateManifest(t.Context(), tab, true, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := n.backups.BackUp(t.Context(), "b", m)
+	b, err := n.backups.Create(t.Context(), "b", m)
 	if err != nil {
 		t.Fatal(err)
 	}

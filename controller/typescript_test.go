@@ -24,7 +24,7 @@ func TestUITypes(t *testing.T) { testutil.VirtualTime(t, testUITypes) }
 func testUITypes(t *testing.T) {
 	n := one(t, nil)
 	var doc uiDocument
-	if err := json.Unmarshal(jsondoc.EncodeJSON(httpapi.OpenAPI(n.routes(), "")), &doc); err != nil {
+	if err := json.Unmarshal(jsondoc.Encode(httpapi.OpenAPI(n.routes(), "")), &doc); err != nil {
 		t.Fatal(err)
 	}
 	want := doc.typeScript()

@@ -11,15 +11,15 @@ import (
 )
 
 // A command from a later release is rejected.
-func TestRefusesWhatVotersDoNotKnow(t *testing.T) {
-	testutil.VirtualTime(t, testRefusesWhatVotersDoNotKnow)
+func TestUnsupportedCommandIsRejected(t *testing.T) {
+	testutil.VirtualTime(t, testUnsupportedCommandIsRejected)
 }
 
-func testRefusesWhatVotersDoNotKnow(t *testing.T) {
+func testUnsupportedCommandIsRejected(t *testing.T) {
 	n := one(t, nil)
 	index := n.State().Index
 	cmd := &pb.Command{Version: state.CommandVersion + 1, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a"}}}
-	res, err := n.cluster.ApplyHere(t.Context(), cmd)
+	res, err := n.cluster.ApplyAsLeader(t.Context(), cmd)
 	if err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "upgrade "+n.Controller.cfg.ID) {
 		t.Errorf("answer %+v, %v", res, err)
 	}

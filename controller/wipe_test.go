@@ -14,16 +14,18 @@ import (
 )
 
 // A wipe waits for instances of older releases, and not for those that never ran.
-func TestWipeNeedsWhoHasRun(t *testing.T) { testutil.VirtualTime(t, testWipeNeedsWhoHasRun) }
+func TestWipeIgnoresUnstartedInstances(t *testing.T) {
+	testutil.VirtualTime(t, testWipeIgnoresUnstartedInstances)
+}
 
-func testWipeNeedsWhoHasRun(t *testing.T) {
+func testWipeIgnoresUnstartedInstances(t *testing.T) {
 	n := one(t, nil)
-	n.ask(t, []asked{
+	n.ask(t, []requestCase{
 		{"POST", "/instances", `{"host":"later","port":1,"type":"SERVER"}`, 200, ""},
 		{"POST", "/v1/wipe", "", 200, `"wipe"`},
 	})
 	register(t, n, &pb.Instance{Id: "Broker_b_1", Role: pb.Role_ROLE_BROKER, Host: "b", Port: 1, CommandVersion: state.WithPrivileges})
-	n.ask(t, []asked{{"POST", "/v1/wipe", "", 503, "Broker_b_1 does not support wipes"}})
+	n.ask(t, []requestCase{{"POST", "/v1/wipe", "", 503, "Broker_b_1 does not support wipes"}})
 }
 
 // A restored cluster keeps the files of the original, so an erasure must not report success.
@@ -36,11 +38,11 @@ func TestWipeFailsInSharedDeepStore(t *testing.T) {
 		n := one(t, func(c *Config) { c.DeepStore = deep })
 		wipe := func(want pb.JobStatus, wantError string) {
 			t.Helper()
-			begun, err := n.jobs.BeginJob(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
+			begun, err := n.jobs.Begin(t.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			testutil.EventuallyWithin(t, gc.WipeSilence, func() error {
+			testutil.EventuallyWithin(t, gc.WipeTimeout, func() error {
 				if job := n.State().Job(begun.Id); job.GetStatus() != want || !strings.Contains(job.GetError(), wantError) {
 					return fmt.Errorf("the job is %v, want status %v", job, want)
 				}

@@ -41,63 +41,63 @@ import (
 // wireServices creates the services, lowest layer first. Each receives only what it uses.
 func (c *Controller) wireServices() {
 	cfg := &c.cfg
-	c.cluster = proposer.NewclusterService(proposer.ClusterServiceConfig{
+	c.cluster = proposer.New(proposer.Config{
 		Ctx: c.ctx, BeforeAppend: c.beforeAppend, AfterApply: c.afterApply, ID: cfg.ID, Secret: cfg.Secret,
 		Dial: cfg.Dial, Version: cfg.Version, Now: cfg.Now,
 	})
-	c.liveness = liveness.NewlivenessService(liveness.LivenessServiceConfig{
+	c.liveness = liveness.New(liveness.Config{
 		Cluster: c.cluster, Log: c.log, ID: cfg.ID, AdvertiseGRPC: cfg.AdvertiseGRPC, Lease: cfg.Lease,
 		ForgetAfter: cfg.ForgetAfter, Now: cfg.Now,
 	})
-	c.members = &members.MembersService{
+	c.members = &members.Manager{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, ID: cfg.ID,
 		AdvertiseHTTP: cfg.AdvertiseHTTP, AdvertiseGRPC: cfg.AdvertiseGRPC, AdvertiseRaft: cfg.AdvertiseRaft,
 		Peers: cfg.Peers, Others: cfg.Others, Lease: cfg.Lease, Now: cfg.Now,
 	}
-	c.authz = &authz.AuthzService{Cluster: c.cluster, Demo: cfg.Demo, TableNames: cfg.TableNames}
-	c.gate = auth.NewGate(c.authz, cfg.Secret, c.authz.Open)
+	c.authz = &authz.Authorizer{Cluster: c.cluster, Demo: cfg.Demo, TableNames: cfg.TableNames}
+	c.gate = auth.NewGate(c.authz, cfg.Secret, c.authz.IsOpen)
 	c.recorder = audit.NewRecorder(audit.Config{
-		Instance: cfg.ID, Policy: func() *audit.Policy { return auditlog.AuditPolicy(c.State()) },
+		Instance: cfg.ID, Policy: func() *audit.Policy { return auditlog.Policy(c.State()) },
 		Propose: c.cluster.Propose, Reserved: true, Logger: c.log,
 	})
-	c.gate.Observe(c.witness)
-	c.proxy = proxy.NewproxyService(proxy.ProxyServiceConfig{
+	c.gate.Observe(c.recordLogin)
+	c.proxy = proxy.New(proxy.Config{
 		Cluster: c.cluster, Liveness: c.liveness, Gate: c.gate, Secret: cfg.Secret, Dial: cfg.Dial,
 		TableNames: cfg.TableNames,
 	})
-	c.jobs = &jobs.JobsService{Cluster: c.cluster, Log: c.log}
-	c.placement = &placement.PlacementService{
+	c.jobs = &jobs.Runner{Cluster: c.cluster, Log: c.log}
+	c.placement = &placement.Manager{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Log: c.log, Ctx: c.ctx,
 		ReassignedSegments: c.metrics.reassigned, Lease: cfg.Lease, ReassignGrace: cfg.ReassignGrace,
 		Now: cfg.Now,
 	}
-	c.advisor = &placement.AdvisorService{Cluster: c.cluster, Liveness: c.liveness, Lease: cfg.Lease, Now: cfg.Now}
-	c.reporter = &status.ReporterService{
+	c.advisor = &placement.ScaleAdvisor{Cluster: c.cluster, Liveness: c.liveness, Lease: cfg.Lease, Now: cfg.Now}
+	c.reporter = &status.Reporter{
 		Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Ctx: c.ctx, Secret: cfg.Secret, Now: cfg.Now,
 	}
-	c.usage = &usage.UsageService{
+	c.usage = &usage.Accountant{
 		Cluster: c.cluster, Authz: c.authz, Reporter: c.reporter, Log: c.log, Meter: cfg.Meter, Now: cfg.Now,
 	}
-	c.boundaries = &timeboundary.BoundariesService{
+	c.boundaries = &timeboundary.Manager{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Ctx: c.ctx, Now: cfg.Now,
 	}
-	c.tables = &tables.TablesService{
+	c.tables = &tables.Manager{
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Placement: c.placement, Log: c.log, Ctx: c.ctx,
 		DeepStore: cfg.DeepStore, Keys: cfg.Keys, Now: cfg.Now, CheckTable: cfg.CheckTable,
 		TableNames: cfg.TableNames, RenameColumns: cfg.RenameColumns, ReadsOnly: cfg.ReadsOnly,
 	}
-	c.encryption = &encryption.EncryptionService{
+	c.encryption = &encryption.Monitor{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, ID: cfg.ID, DeepStore: cfg.DeepStore, Keys: cfg.Keys,
 		KeyCheck: cfg.KeyCheck, TableNames: cfg.TableNames,
 	}
-	c.archive = &recovery.ArchiveService{
+	c.archive = &recovery.Archive{
 		Cluster: c.cluster, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(), Secret: cfg.Secret,
 		DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, Now: cfg.Now,
 	}
-	c.backups = &backups.BackupsService{
+	c.backups = &backups.Manager{
 		Cluster: c.cluster, Tables: c.tables, Log: c.log, DeepStore: cfg.DeepStore, Now: cfg.Now,
 	}
-	c.loads = loads.NewloadsService(loads.LoadsServiceConfig{
+	c.loads = loads.New(loads.Config{
 		Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Usage: c.usage,
 		Boundaries: c.boundaries, Encryption: c.encryption, Log: c.log, UploadDir: c.uploadDir(),
 		Secret: cfg.Secret, DeepStore: cfg.DeepStore, TempFS: cfg.TempFS, LoadExpiry: cfg.LoadExpiry,
@@ -105,31 +105,31 @@ func (c *Controller) wireServices() {
 		BuildFile: cfg.BuildFile, FindPartitions: cfg.FindPartitions, OpenFile: cfg.OpenFile,
 		FindFiles: cfg.FindFiles,
 	})
-	c.offsets = &offsets.OffsetsService{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
-	c.gc = &gc.GcService{
+	c.offsets = &offsets.Manager{Cluster: c.cluster, Liveness: c.liveness, Log: c.log}
+	c.gc = &gc.Collector{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Boundaries: c.boundaries,
 		Archive: c.archive, Log: c.log, Ctx: c.ctx, ExpiredSegments: c.metrics.expired, ID: cfg.ID,
 		Lease: cfg.Lease, DeepStore: cfg.DeepStore, RetiredKeep: cfg.RetiredKeep,
 		WholeCommits: cfg.WholeCommits, Now: cfg.Now,
 	}
-	c.subtasks = subtasks.NewsubtasksService(subtasks.SubtasksServiceConfig{
+	c.subtasks = subtasks.New(subtasks.Config{
 		Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Loads: c.loads, GC: c.gc, Log: c.log,
 		Attempts: c.metrics.units, ReplacedSegments: c.metrics.swapped, Lease: cfg.Lease,
 		TasksPeriod: cfg.TasksPeriod, Now: cfg.Now,
 	})
 	c.subtasks.Planner.Sealed = c.boundaries.SealedBefore
-	c.auditLog = &auditlog.AuditlogService{
+	c.auditLog = &auditlog.Manager{
 		Cluster: c.cluster, Liveness: c.liveness, Log: c.log, Recorder: c.recorder, Lease: cfg.Lease,
 		DeepStore: cfg.DeepStore, AuditSinks: cfg.AuditSinks, Now: cfg.Now,
 	}
 }
 
-func (c *Controller) newResolver() *httpapi.ResolveService {
-	return &httpapi.ResolveService{Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz}
+func (c *Controller) newResolver() *httpapi.Resolver {
+	return &httpapi.Resolver{Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz}
 }
 
 func (c *Controller) newHandler() http.Handler {
-	server := &httpapi.ServerService{
+	server := &httpapi.Server{
 		Cluster: c.cluster, Resolve: c.newResolver(), Log: c.log, Gate: c.gate, Recorder: c.recorder,
 		Requests: c.metrics.requests, RequestSeconds: c.metrics.requestSeconds,
 	}
@@ -139,41 +139,41 @@ func (c *Controller) newHandler() http.Handler {
 // routes lists the whole HTTP API.
 func (c *Controller) routes() []httpapi.Route {
 	cfg, resolve := &c.cfg, c.newResolver()
-	sqlProxy := &httpapi.SQLService{Proxy: c.proxy, ReadsOnly: cfg.ReadsOnly}
+	sqlProxy := &httpapi.SQLProxy{Proxy: c.proxy, ReadsOnly: cfg.ReadsOnly}
 	rs := slices.Concat(
-		(&tableapi.TableapiService{
+		(&tableapi.Handlers{
 			Cluster: c.cluster, Authz: c.authz, Jobs: c.jobs, Placement: c.placement, Reporter: c.reporter,
 			Boundaries: c.boundaries, Tables: c.tables, Encryption: c.encryption, Backups: c.backups,
 			Resolve: resolve, Log: c.log, UploadDir: c.uploadDir(), DeepStore: cfg.DeepStore, Keys: cfg.Keys,
 			KeyCheck: cfg.KeyCheck, TempFS: cfg.TempFS, Now: cfg.Now, PreviewRecord: cfg.PreviewRecord,
 			RenameColumns: cfg.RenameColumns, Suggest: cfg.Suggest,
 		}).Routes(),
-		(&segmentapi.SegmentapiService{
+		(&segmentapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Proxy: c.proxy, Reporter: c.reporter, Offsets: c.offsets,
 			Resolve: resolve, Log: c.log, Now: cfg.Now,
 		}).Routes(),
-		(&streamapi.StreamapiService{
+		(&streamapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Reporter: c.reporter, Offsets: c.offsets, Resolve: resolve,
 			Log: c.log, Now: cfg.Now,
 		}).Routes(),
-		(&loadapi.LoadapiService{
+		(&loadapi.Handlers{
 			Cluster: c.cluster, Proxy: c.proxy, Loads: c.loads, Resolve: resolve, DeepStore: cfg.DeepStore,
 		}).Routes(),
-		(&placementapi.PlacementapiService{
+		(&placementapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Jobs: c.jobs, Placement: c.placement, Advisor: c.advisor,
 			Resolve: resolve, Now: cfg.Now,
 		}).Routes(),
-		(&taskapi.TaskapiService{
+		(&taskapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Authz: c.authz, Proxy: c.proxy, Jobs: c.jobs,
 			Boundaries: c.boundaries, Loads: c.loads, GC: c.gc, Subtasks: c.subtasks, Resolve: resolve, Now: cfg.Now,
 			CheckCondition: cfg.CheckCondition,
 		}).Routes(),
-		(&authapi.AuthapiService{Cluster: c.cluster, Authz: c.authz, Log: c.log, Gate: c.gate}).Routes(),
-		dashboardapi.NewdashboardapiService(dashboardapi.DashboardapiServiceConfig{
+		(&authapi.Handlers{Cluster: c.cluster, Authz: c.authz, Log: c.log, Gate: c.gate}).Routes(),
+		dashboardapi.New(dashboardapi.Config{
 			Cluster: c.cluster, Authz: c.authz, SQL: sqlProxy, Log: c.log, Gate: c.gate, Secret: cfg.Secret,
 			Now: cfg.Now, TableNames: cfg.TableNames, ReadsOnly: cfg.ReadsOnly,
 		}).Routes(),
-		(&clusterapi.ClusterapiService{
+		(&clusterapi.Handlers{
 			Cluster: c.cluster, Liveness: c.liveness, Members: c.members, Authz: c.authz, Proxy: c.proxy,
 			Placement: c.placement, Reporter: c.reporter, Tables: c.tables, AuditLog: c.auditLog, Resolve: resolve,
 			SQL: sqlProxy, Log: c.log, Started: c.begun, Health: c.Health, PeriodicTasks: c.periodicTasks, ID: cfg.ID,
@@ -182,9 +182,9 @@ func (c *Controller) routes() []httpapi.Route {
 			LoadExpiry: cfg.LoadExpiry, RetiredKeep: cfg.RetiredKeep, Now: cfg.Now, TableNames: cfg.TableNames,
 			QueryOffset: cfg.QueryOffset,
 		}).Routes(),
-		httpapi.LackingRoutes(),
+		httpapi.UnsupportedRoutes(),
 	)
-	document := jsondoc.EncodeJSON(httpapi.OpenAPI(rs, c.cfg.Version))
+	document := jsondoc.Encode(httpapi.OpenAPI(rs, c.cfg.Version))
 	for i := range rs {
 		if rs[i].Path == "/openapi.json" {
 			rs[i].Handle = func(*http.Request) (any, error) { return document, nil }

@@ -55,7 +55,7 @@ func (c *archivedCluster) checkRestorable(want uint64) error {
 	if err != nil {
 		return err
 	}
-	f, err := recovery.Found(c.t.Context(), "", st, c.deep.Store, nil)
+	f, err := recovery.Restore(c.t.Context(), "", st, c.deep.Store, nil)
 	if err != nil {
 		return err
 	}

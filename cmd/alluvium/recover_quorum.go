@@ -87,7 +87,7 @@ func printQuorumRecovery(out io.Writer, rec *recovery.QuorumRecovery, dryRun boo
 	fmt.Fprintln(out, "Start this controller, restart all servers, brokers and minions, and check /health on each server.")
 }
 
-func formatRecoveryPoint(p recovery.RecoveryPoint) string {
+func formatRecoveryPoint(p recovery.Point) string {
 	if p.Index == 0 {
 		return "none"
 	}

@@ -48,7 +48,7 @@ func TestReferenceIsComplete(t *testing.T) {
 	}
 	checkDescribed(t, "data-types", types)
 	checkDescribed(t, "table-options", ddl.OptionNames(), "type", "default")
-	checkDescribed(t, "cluster-settings", settings.SettingNames(), "type", "default")
+	checkDescribed(t, "cluster-settings", settings.Names(), "type", "default")
 	checkFunctionsDescribed(t)
 	for _, e := range loadEntries("sql-statements/*") {
 		checkEntry(t, "sql-statements/*", e, "syntax", "example")

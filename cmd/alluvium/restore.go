@@ -104,7 +104,7 @@ func newExport() *cobra.Command {
 const exitRowsMissing = 2
 
 // checkComplete fails with exitRowsMissing if committed rows are not in the deep store.
-func checkComplete(stderr io.Writer, f *recovery.Founding) error {
+func checkComplete(stderr io.Writer, f *recovery.Restored) error {
 	rows := f.MissingRows()
 	if rows == 0 {
 		return nil
@@ -113,7 +113,7 @@ func checkComplete(stderr io.Writer, f *recovery.Founding) error {
 	return &exitError{exitRowsMissing}
 }
 
-func printFounding(out io.Writer, f *recovery.Founding, dir string, dry bool) {
+func printFounding(out io.Writer, f *recovery.Restored, dir string, dry bool) {
 	point := "unknown"
 	if !f.Time.IsZero() {
 		point = f.Time.UTC().Format(time.RFC3339)
@@ -133,7 +133,7 @@ func printFounding(out io.Writer, f *recovery.Founding, dir string, dry bool) {
 	}
 }
 
-func printFoundedTable(out io.Writer, t recovery.FoundedTable) {
+func printFoundedTable(out io.Writer, t recovery.RestoredTable) {
 	fmt.Fprintf(out, "%s: %s in %s", t.Name, countOf(t.Rows, "row"), countOf(uint64(t.Segments), "sealed segment"))
 	if t.UnsealedRows > 0 {
 		fmt.Fprintf(out, ", %s", countOf(t.UnsealedRows, "unsealed row"))

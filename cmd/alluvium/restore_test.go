@@ -11,12 +11,12 @@ import (
 )
 
 func TestRestoreReport(t *testing.T) {
-	for name, table := range map[string]recovery.FoundedTable{
+	for name, table := range map[string]recovery.RestoredTable{
 		"complete":         {Rows: 5, Segments: 1, UnsealedRows: 2},
 		"missing segments": {MissingSegments: []string{"s"}, MissingSegmentRows: 5},
 		"missing blocks":   {MissingUnsealedRows: 2},
 	} {
-		f := &recovery.Founding{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []recovery.FoundedTable{table}}
+		f := &recovery.Restored{Time: time.Date(2026, 3, 1, 12, 0, 5, 0, time.UTC), Tables: []recovery.RestoredTable{table}}
 		var out strings.Builder
 		printFounding(&out, f, "data", false)
 		incomplete := name != "complete"

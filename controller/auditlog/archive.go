@@ -1,3 +1,5 @@
+// Package auditlog moves audit entries from the cluster state to the deep store, expires them, and
+// forwards them to external receivers. Package audit creates the entries.
 package auditlog
 
 import (
@@ -28,11 +30,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// AuditlogService archives, reads and forwards the audit log.
+// Manager archives, reads and forwards the audit log.
 // Set its exported fields before use; options are documented in controller.Config.
-type AuditlogService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
+type Manager struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
 
 	Log        *slog.Logger
 	Recorder   *audit.Recorder
@@ -41,7 +43,7 @@ type AuditlogService struct {
 	AuditSinks sink.Options
 	Now        func() time.Time
 
-	auditFaults auditFaults
+	errs componentErrors
 }
 
 // Audit blocks move to the deep store once they hold auditRunBytes of text or the oldest reaches
@@ -52,14 +54,14 @@ const (
 	auditPageBlocks = 2000
 )
 
-// AuditPolicy returns the audit policy, or nil if auditing is off.
-func AuditPolicy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
+// Policy returns the audit policy, or nil if auditing is off.
+func Policy(st *state.State) *audit.Policy { return audit.PolicyOf(st.Setting) }
 
-// MayAudit rejects a command that enables auditing if there is no deep store or a live broker does
+// CheckEnable rejects a command that enables auditing if there is no deep store or a live broker does
 // not support it.
-func (mgr *AuditlogService) MayAudit(cmd *pb.Command) error {
+func (mgr *Manager) CheckEnable(cmd *pb.Command) error {
 	for _, part := range cmd.GetBatch().GetCommands() {
-		if err := mgr.MayAudit(part); err != nil {
+		if err := mgr.CheckEnable(part); err != nil {
 			return err
 		}
 	}
@@ -70,72 +72,74 @@ func (mgr *AuditlogService) MayAudit(cmd *pb.Command) error {
 		return errors.New("the audit log requires a deep store: start the controllers with --deep-store")
 	}
 	for in := range mgr.Cluster.State().Instances() {
-		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && mgr.Liveness.Leases.Silent(in.Id) <= mgr.Lease {
+		if in.Role == pb.Role_ROLE_BROKER && !in.Audits && mgr.Liveness.Leases.SinceHeartbeat(in.Id) <= mgr.Lease {
 			return fmt.Errorf("%s %s does not support the audit log: upgrade it and retry", in.Id, in.Build)
 		}
 	}
 	return nil
 }
 
-// auditFaults maps a health component to its last error message.
-type auditFaults struct{ sync.Map }
+// componentErrors maps a health component to its last error message.
+type componentErrors struct{ sync.Map }
 
-const AuditStore = "audit trail"
+// StoreComponent is the health component for archiving and expiry.
+const StoreComponent = "audit trail"
 
+// ReceiverComponent returns the health component of a receiver.
 func ReceiverComponent(name string) string { return "audit receiver " + name }
 
-func (mgr *AuditlogService) noteAuditFault(component string, err error) {
+func (mgr *Manager) recordError(component string, err error) {
 	if err == nil {
-		mgr.auditFaults.Delete(component)
-	} else if _, known := mgr.auditFaults.Swap(component, apierr.OneLine(err)); !known {
+		mgr.errs.Delete(component)
+	} else if _, known := mgr.errs.Swap(component, apierr.OneLine(err)); !known {
 		mgr.Log.Warn(component+" failed; retrying", "err", err)
 	}
 }
 
 // addTo adds the errors to a health report.
-func (f *auditFaults) addTo(health map[string]string) {
+func (f *componentErrors) addTo(health map[string]string) {
 	for component, why := range f.Range {
 		health[component.(string)] = why.(string)
 	}
 }
 
-// KeepAudit archives, expires and forwards the audit log until ctx is done. It runs on the leader.
-func (mgr *AuditlogService) KeepAudit(ctx context.Context) {
-	defer mgr.auditFaults.Clear()
+// Run archives, expires and forwards the audit log until ctx is done. It runs on the leader.
+func (mgr *Manager) Run(ctx context.Context) {
+	defer mgr.errs.Clear()
 	senders := auditSenders{}
 	defer senders.stop()
-	for mgr.Cluster.Sleep(ctx, min(jobs.JobPeriod, mgr.Lease/4)) {
+	for mgr.Cluster.Sleep(ctx, min(jobs.Period, mgr.Lease/4)) {
 		if mgr.Cluster.State().AuditHead() == nil {
 			continue
 		}
-		mgr.matchSenders(ctx, senders)
-		err := errors.Join(mgr.ArchiveAudit(ctx, auditRunBytes), mgr.ExpireAudit(ctx, mgr.Now()))
+		mgr.reconcileSenders(ctx, senders)
+		err := errors.Join(mgr.Archive(ctx, auditRunBytes), mgr.Expire(ctx, mgr.Now()))
 		if ctx.Err() == nil {
-			mgr.noteAuditFault(AuditStore, err)
+			mgr.recordError(StoreComponent, err)
 		}
 	}
 }
 
-func (mgr *AuditlogService) tendAudit(ctx context.Context, t *pb.TendAudit) error {
+func (mgr *Manager) proposeProgress(ctx context.Context, t *pb.TendAudit) error {
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_TendAudit{TendAudit: t}})
 	return err
 }
 
 func auditPrefix(cluster string) string { return "audit/" + cluster + "/" }
 
-// ArchiveAudit moves the blocks that are due to the deep store. Each object is uploaded before the
+// Archive moves the blocks that are due to the deep store. Each object is uploaded before the
 // state refers to it.
-func (mgr *AuditlogService) ArchiveAudit(ctx context.Context, runBytes uint64) error {
+func (mgr *Manager) Archive(ctx context.Context, runBytes uint64) error {
 	for {
 		st := mgr.Cluster.State()
-		blocks := dueAudit(st, runBytes, mgr.Now())
+		blocks := dueBlocks(st, runBytes, mgr.Now())
 		if len(blocks) == 0 {
 			return nil
 		}
 		if mgr.DeepStore == nil {
 			return errNoAuditStore
 		}
-		run, data, err := joinAudit(blocks)
+		run, data, err := mergeBlocks(blocks)
 		if err != nil {
 			return err
 		}
@@ -143,7 +147,7 @@ func (mgr *AuditlogService) ArchiveAudit(ctx context.Context, runBytes uint64) e
 		if err := mgr.DeepStore.Put(ctx, run.Object, bytes.NewReader(data), int64(len(data))); err != nil {
 			return fmt.Errorf("%s: %w", run.Object, err)
 		}
-		if err := mgr.tendAudit(ctx, &pb.TendAudit{Archived: run}); err != nil {
+		if err := mgr.proposeProgress(ctx, &pb.TendAudit{Archived: run}); err != nil {
 			return err
 		}
 	}
@@ -151,9 +155,9 @@ func (mgr *AuditlogService) ArchiveAudit(ctx context.Context, runBytes uint64) e
 
 var errNoAuditStore = api.Errorf(http.StatusServiceUnavailable, "cannot read the audit log: this controller has no deep store (--deep-store)")
 
-// dueAudit returns the blocks for the next object, or nil until the size or age threshold is
+// dueBlocks returns the blocks for the next object, or nil until the size or age threshold is
 // reached.
-func dueAudit(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
+func dueBlocks(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.AuditBlock) {
 	size := uint64(0)
 	for b := range st.AuditBlocks(st.AuditHead().GetArchived() + 1) {
 		blocks = append(blocks, b)
@@ -167,8 +171,8 @@ func dueAudit(st *state.State, runBytes uint64, now time.Time) (blocks []*pb.Aud
 	return nil
 }
 
-// joinAudit merges consecutive blocks and returns the result with its compressed data.
-func joinAudit(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err error) {
+// mergeBlocks merges consecutive blocks and returns the result with its compressed data.
+func mergeBlocks(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err error) {
 	run = &pb.AuditBlock{First: blocks[0].First, Prev: blocks[0].Prev, MinMicros: blocks[0].MinMicros}
 	var entries []byte
 	for _, b := range blocks {
@@ -183,9 +187,9 @@ func joinAudit(blocks []*pb.AuditBlock) (run *pb.AuditBlock, data []byte, err er
 	return run, data, nil
 }
 
-// ExpireAudit deletes archived objects that exceed the age or size limit. It first records the
+// Expire deletes archived objects that exceed the age or size limit. It first records the
 // deletion in the audit log.
-func (mgr *AuditlogService) ExpireAudit(ctx context.Context, now time.Time) error {
+func (mgr *Manager) Expire(ctx context.Context, now time.Time) error {
 	st := mgr.Cluster.State()
 	p, stored := audit.Read(st.Setting), int64(st.AuditHead().GetStoredBytes())
 	var gone []*pb.AuditBlock
@@ -211,15 +215,15 @@ func (mgr *AuditlogService) ExpireAudit(ctx context.Context, now time.Time) erro
 		Detail: fmt.Sprintf("entries up to %s were removed because of %s", audit.Link{Seq: last.Last, Hash: last.Hash}, why)}); err != nil {
 		return err
 	}
-	if err := mgr.tendAudit(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
+	if err := mgr.proposeProgress(ctx, &pb.TendAudit{Forget: last.Last}); err != nil {
 		return err
 	}
-	return mgr.sweepAudit(ctx, path.Dir(last.Object)+"/", last.Last)
+	return mgr.deleteObjects(ctx, path.Dir(last.Object)+"/", last.Last)
 }
 
-// sweepAudit deletes the objects under prefix whose first entry is at most upTo, including
+// deleteObjects deletes the objects under prefix whose first entry is at most upTo, including
 // leftovers of an interrupted leader.
-func (mgr *AuditlogService) sweepAudit(ctx context.Context, prefix string, upTo uint64) error {
+func (mgr *Manager) deleteObjects(ctx context.Context, prefix string, upTo uint64) error {
 	var keys []string
 	end := fmt.Sprintf("%s%020d", prefix, upTo+1)
 	err := mgr.DeepStore.List(ctx, prefix, func(o objstore.Info) error {
@@ -235,7 +239,7 @@ func (mgr *AuditlogService) sweepAudit(ctx context.Context, prefix string, upTo 
 }
 
 // ReadAudit returns a page of audit blocks after catching up with the leader.
-func (mgr *AuditlogService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
+func (mgr *Manager) ReadAudit(ctx context.Context, r *pb.AuditRequest) (*pb.AuditPage, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
@@ -243,8 +247,8 @@ func (mgr *AuditlogService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (
 		return nil, err
 	}
 	page, size := &pb.AuditPage{}, uint64(0)
-	for _, b := range auditWithin(mgr.Cluster.State(), r) {
-		b, err := mgr.auditData(ctx, b)
+	for _, b := range blocksInRange(mgr.Cluster.State(), r) {
+		b, err := mgr.loadBlock(ctx, b)
 		if err != nil {
 			return nil, err
 		}
@@ -256,8 +260,8 @@ func (mgr *AuditlogService) ReadAudit(ctx context.Context, r *pb.AuditRequest) (
 	return page, nil
 }
 
-// auditWithin returns the blocks that overlap the requested range, in the requested order.
-func auditWithin(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
+// blocksInRange returns the blocks that overlap the requested range, in the requested order.
+func blocksInRange(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
 	for b := range st.AuditBlocks(r.From) {
 		if b.First > r.To {
 			break
@@ -272,8 +276,8 @@ func auditWithin(st *state.State, r *pb.AuditRequest) (out []*pb.AuditBlock) {
 	return out
 }
 
-// auditData returns b with its data, which it reads from the deep store if necessary.
-func (mgr *AuditlogService) auditData(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
+// loadBlock returns b with its data, which it reads from the deep store if necessary.
+func (mgr *Manager) loadBlock(ctx context.Context, b *pb.AuditBlock) (*pb.AuditBlock, error) {
 	if b.Object == "" {
 		return b, nil
 	}
@@ -295,12 +299,12 @@ func (mgr *AuditlogService) auditData(ctx context.Context, b *pb.AuditBlock) (*p
 	return b, nil
 }
 
-// AuditLines returns a page of entries, starting at from or at the oldest retained entry, and the
+// ReadLines returns a page of entries, starting at from or at the oldest retained entry, and the
 // number of the first one. It verifies them against the hashes in the state.
-func (mgr *AuditlogService) AuditLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
+func (mgr *Manager) ReadLines(ctx context.Context, from uint64) (first uint64, lines [][]byte, err error) {
 	size := uint64(0)
 	for b := range mgr.Cluster.State().AuditBlocks(from) {
-		if b, err = mgr.auditData(ctx, b); err != nil {
+		if b, err = mgr.loadBlock(ctx, b); err != nil {
 			return 0, nil, err
 		}
 		some, err := audit.Lines(b)
@@ -319,5 +323,5 @@ func (mgr *AuditlogService) AuditLines(ctx context.Context, from uint64) (first 
 	return first, lines, nil
 }
 
-// AuditHealth adds archiving and forwarding errors to a health report.
-func (mgr *AuditlogService) AuditHealth(h map[string]string) { mgr.auditFaults.addTo(h) }
+// AddHealth adds archiving and forwarding errors to a health report.
+func (mgr *Manager) AddHealth(h map[string]string) { mgr.errs.addTo(h) }

@@ -15,7 +15,7 @@ import (
 // The timeout for sending one page, and the backoff after a failure.
 const (
 	sendTimeout = 30 * time.Second
-	sendPause   = 2 * time.Second
+	sendBackoff = 2 * time.Second
 )
 
 // auditSenders holds the forwarding goroutines by receiver name.
@@ -32,8 +32,8 @@ func (all auditSenders) stop() {
 	}
 }
 
-// AuditReceivers returns the addresses of the configured receivers by name.
-func AuditReceivers(st *state.State) map[string]string {
+// Receivers returns the addresses of the configured receivers by name.
+func Receivers(st *state.State) map[string]string {
 	out := map[string]string{}
 	for key, address := range st.Settings() {
 		if name, ok := strings.CutPrefix(key, audit.SendPrefix); ok {
@@ -43,20 +43,20 @@ func AuditReceivers(st *state.State) map[string]string {
 	return out
 }
 
-// matchSenders starts and stops senders to match the settings.
-func (mgr *AuditlogService) matchSenders(ctx context.Context, senders auditSenders) {
+// reconcileSenders starts and stops senders to match the settings.
+func (mgr *Manager) reconcileSenders(ctx context.Context, senders auditSenders) {
 	st := mgr.Cluster.State()
-	wanted := AuditReceivers(st)
+	wanted := Receivers(st)
 	for name, s := range senders {
 		if wanted[name] != s.address {
 			s.stop()
 			delete(senders, name)
-			mgr.noteAuditFault(ReceiverComponent(name), nil)
+			mgr.recordError(ReceiverComponent(name), nil)
 		}
 	}
 	for name := range st.AuditHead().GetSent() {
 		if wanted[name] == "" {
-			_ = mgr.tendAudit(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
+			_ = mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name}) // retried on the next pass
 		}
 	}
 	for name, address := range wanted {
@@ -68,26 +68,26 @@ func (mgr *AuditlogService) matchSenders(ctx context.Context, senders auditSende
 		senders[name] = &auditSender{address, func() { cancel(); <-done }}
 		go func() {
 			defer close(done)
-			mgr.keepSending(own, name, address)
+			mgr.runSender(own, name, address)
 		}()
 	}
 }
 
-// keepSending forwards the audit log to one receiver until ctx is done. Its position is stored in
+// runSender forwards the audit log to one receiver until ctx is done. Its position is stored in
 // the cluster state, so delivery is at least once across leader changes.
-func (mgr *AuditlogService) keepSending(ctx context.Context, name, address string) {
+func (mgr *Manager) runSender(ctx context.Context, name, address string) {
 	for {
 		err := mgr.sendTo(ctx, name, address)
 		if ctx.Err() != nil {
 			return
 		}
-		mgr.noteAuditFault(ReceiverComponent(name), err)
-		mgr.Cluster.Sleep(ctx, sendPause)
+		mgr.recordError(ReceiverComponent(name), err)
+		mgr.Cluster.Sleep(ctx, sendBackoff)
 	}
 }
 
 // sendTo sends until something fails.
-func (mgr *AuditlogService) sendTo(ctx context.Context, name, address string) error {
+func (mgr *Manager) sendTo(ctx context.Context, name, address string) error {
 	target, err := sink.Parse(address)
 	if err != nil {
 		return fmt.Errorf("the destination address %w", err)
@@ -103,7 +103,7 @@ func (mgr *AuditlogService) sendTo(ctx context.Context, name, address string) er
 			if err := mgr.sendPage(ctx, name, to); err != nil {
 				return err
 			}
-			mgr.noteAuditFault(ReceiverComponent(name), nil)
+			mgr.recordError(ReceiverComponent(name), nil)
 		}
 		if !mgr.Cluster.Sleep(ctx, target.Pause()) {
 			return ctx.Err()
@@ -111,10 +111,10 @@ func (mgr *AuditlogService) sendTo(ctx context.Context, name, address string) er
 	}
 }
 
-func (mgr *AuditlogService) sendPage(ctx context.Context, name string, to sink.Sink) error {
+func (mgr *Manager) sendPage(ctx context.Context, name string, to sink.Sink) error {
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	first, lines, err := mgr.AuditLines(ctx, mgr.Cluster.State().AuditHead().GetSent()[name]+1)
+	first, lines, err := mgr.ReadLines(ctx, mgr.Cluster.State().AuditHead().GetSent()[name]+1)
 	if err != nil {
 		return err
 	}
@@ -124,5 +124,5 @@ func (mgr *AuditlogService) sendPage(ctx context.Context, name string, to sink.S
 	if err := to.Send(ctx, first, lines); err != nil {
 		return err
 	}
-	return mgr.tendAudit(ctx, &pb.TendAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
+	return mgr.proposeProgress(ctx, &pb.TendAudit{Receiver: name, Sent: first + uint64(len(lines)) - 1})
 }

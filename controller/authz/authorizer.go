@@ -1,3 +1,5 @@
+// Package authz checks the privileges of admin API callers, and converts between role documents and
+// commands. The privilege model is in package access; the rules per route are in package httpapi.
 package authz
 
 import (
@@ -19,24 +21,24 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// AuthzService checks privileges against the cluster state, and implements auth.Accounts.
+// Authorizer checks privileges against the cluster state, and implements auth.Accounts.
 // Set its exported fields before use; options are documented in controller.Config.
-type AuthzService struct {
-	Cluster *proposer.ClusterService
+type Authorizer struct {
+	Cluster *proposer.Proposer
 
 	Demo       bool
 	TableNames func(sql string) ([]string, error)
 
-	models models
+	models modelCache
 }
 
 // Account implements auth.Accounts.
-func (az *AuthzService) Account(user string) (auth.Account, bool) {
+func (az *Authorizer) Account(user string) (auth.Account, bool) {
 	return access.Account(az.Cluster.State().User(user), time.Now())
 }
 
-// Open reports whether loopback requests need no password.
-func (az *AuthzService) Open() bool {
+// IsOpen reports whether loopback requests need no password.
+func (az *Authorizer) IsOpen() bool {
 	return az.Demo && az.Cluster.Synced() && !hasUsers(az.Cluster.State())
 }
 
@@ -50,9 +52,9 @@ func hasUsers(st *state.State) bool {
 }
 
 // Require returns a 403 error unless the caller has a cluster privilege.
-func (az *AuthzService) Require(ctx context.Context, a access.Action) error {
+func (az *Authorizer) Require(ctx context.Context, a access.Action) error {
 	switch {
-	case auth.IsAdmin(ctx) || az.Rights(ctx).Can(a):
+	case auth.IsAdmin(ctx) || az.Privileges(ctx).Can(a):
 		return nil
 	case a == access.Administer:
 		return api.Errorf(http.StatusForbidden, "permission denied: user %q is not an administrator", auth.User(ctx))
@@ -60,32 +62,33 @@ func (az *AuthzService) Require(ctx context.Context, a access.Action) error {
 	return Forbidden(ctx, "the %s privilege", a)
 }
 
+// Forbidden returns a 403 error. The formatted text names the privilege that the caller lacks.
 func Forbidden(ctx context.Context, format string, args ...any) error {
 	return api.Errorf(http.StatusForbidden, "permission denied: this operation requires "+format+", which user %q does not have", append(args, auth.User(ctx))...)
 }
 
-// MayChangeRole returns an error unless the caller may replace old with next. old is nil to create
+// CheckRoleChange returns an error unless the caller may replace old with next. old is nil to create
 // a role, and next is nil to drop one.
-func (az *AuthzService) MayChangeRole(ctx context.Context, old, next *pb.User) error {
-	if err := az.Rights(ctx).MayChangeRole(old, next); err != nil && !auth.IsAdmin(ctx) {
+func (az *Authorizer) CheckRoleChange(ctx context.Context, old, next *pb.User) error {
+	if err := az.Privileges(ctx).MayChangeRole(old, next); err != nil && !auth.IsAdmin(ctx) {
 		return api.Errorf(http.StatusForbidden, "permission denied for user %q: %v", auth.User(ctx), err)
 	}
 	return nil
 }
 
-// Rights returns the caller's privileges.
-func (az *AuthzService) Rights(ctx context.Context) *access.Rights {
+// Privileges returns the caller's privileges.
+func (az *Authorizer) Privileges(ctx context.Context) *access.Rights {
 	return az.models.of(az.Cluster.State()).Of(cmp.Or(auth.PrincipalOf(ctx), &auth.Principal{}))
 }
 
-// models caches the access model of the most recently used state.
-type models struct {
+// modelCache caches the access model of the most recently used state.
+type modelCache struct {
 	mu    sync.Mutex
 	state *state.State
 	model *access.Model
 }
 
-func (m *models) of(st *state.State) *access.Model {
+func (m *modelCache) of(st *state.State) *access.Model {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.state != st {
@@ -94,15 +97,15 @@ func (m *models) of(st *state.State) *access.Model {
 	return m.model
 }
 
-// Protected returns the object on which a table's privileges are granted. name may have a type
+// TableObject returns the object on which a table's privileges are granted. name may have a type
 // suffix.
-func Protected(st *state.State, name string) (access.Object, bool) {
+func TableObject(st *state.State, name string) (access.Object, bool) {
 	raw, _ := schema.SplitTableName(name)
-	return ProtectedTable(st.TablesNamed(raw))
+	return ObjectOfTables(st.TablesNamed(raw))
 }
 
-// ProtectedTable returns the privilege object of a table or hybrid pair, REALTIME first.
-func ProtectedTable(halves []*pb.Table) (o access.Object, ok bool) {
+// ObjectOfTables returns the privilege object of a table or hybrid pair, REALTIME first.
+func ObjectOfTables(halves []*pb.Table) (o access.Object, ok bool) {
 	if len(halves) == 0 {
 		return o, false
 	}
@@ -114,9 +117,9 @@ func ProtectedTable(halves []*pb.Table) (o access.Object, ok bool) {
 	return o, true
 }
 
-// MadeOf returns the transitive source tables of the materialized view in table store. Their
+// ViewSources returns the transitive source tables of the materialized view in table store. Their
 // policies also apply to it.
-func (az *AuthzService) MadeOf(store uint32) (from []access.Object) {
+func (az *Authorizer) ViewSources(store uint32) (from []access.Object) {
 	st, ids := az.Cluster.State(), []uint32{store}
 	for o := range st.Objects() {
 		var view struct{ Store uint32 }
@@ -124,9 +127,9 @@ func (az *AuthzService) MadeOf(store uint32) (from []access.Object) {
 			ids = append(ids, o.Uses...)
 		}
 	}
-	tables := lookup.TablesBelow(st, ids, 0)
+	tables := lookup.BaseTables(st, ids, 0)
 	for i := 0; i < len(tables); i++ {
-		if o, ok := ProtectedTable(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
+		if o, ok := ObjectOfTables(st.TablesNamed(tables[i].Name)); ok && o.ID != store {
 			from = append(from, o)
 		}
 		if def, err := api.DecodeTable(tables[i]); err == nil && lookup.ViewQuery(def.Config) != "" {
@@ -138,12 +141,12 @@ func (az *AuthzService) MadeOf(store uint32) (from []access.Object) {
 }
 
 // Superuser implements auth.Accounts.
-func (az *AuthzService) Superuser(p *auth.Principal) bool {
+func (az *Authorizer) Superuser(p *auth.Principal) bool {
 	return access.Superuser(az.Cluster.State().User, p)
 }
 
 // Model returns the access model of st.
-func (az *AuthzService) Model(st *state.State) *access.Model { return az.models.of(st) }
+func (az *Authorizer) Model(st *state.State) *access.Model { return az.models.of(st) }
 
 // Disabled implements auth.Accounts.
-func (az *AuthzService) Disabled(name string) bool { return az.Cluster.State().User(name).GetNoLogin() }
+func (az *Authorizer) Disabled(name string) bool { return az.Cluster.State().User(name).GetNoLogin() }

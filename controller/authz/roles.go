@@ -50,7 +50,8 @@ type RoleState struct {
 	Model *access.Model
 }
 
-func (az *AuthzService) RoleState(st *state.State) RoleState { return RoleState{st, az.Model(st)} }
+// RoleState returns the roles and grants in st.
+func (az *Authorizer) RoleState(st *state.State) RoleState { return RoleState{st, az.Model(st)} }
 
 // Docs returns all roles by name. attributes selects the roles whose attributes are included.
 func (s RoleState) Docs(attributes func(role string) bool) map[string]*RoleDoc {
@@ -132,7 +133,7 @@ func (s RoleState) object(g *GrantDoc) (access.Object, error) {
 		return s.Model.Schema(g.Name), nil
 	case access.Table:
 		raw, _ := schema.SplitTableName(g.Name)
-		if o, ok := ProtectedTable(s.TablesNamed(raw)); ok {
+		if o, ok := ObjectOfTables(s.TablesNamed(raw)); ok {
 			return o, nil
 		}
 	}
@@ -178,8 +179,8 @@ func (s RoleState) grants(role string, d *GrantDoc) (access.Object, []access.Gra
 	return o, out, nil
 }
 
-// Regrant replaces the grants of a role with list.
-func (s RoleState) Regrant(edits *access.Edits, role string, list []GrantDoc) error {
+// ReplaceGrants replaces the grants of a role with list.
+func (s RoleState) ReplaceGrants(edits *access.Edits, role string, list []GrantDoc) error {
 	wanted := map[*access.ACL][]access.Grant{}
 	for o, acl := range s.Model.ACLs() {
 		if acl.For == "" && slices.Contains(acl.Roles(), role) {
@@ -247,7 +248,7 @@ func (s RoleState) Commands(docs ...*RoleDoc) ([]*pb.Command, error) {
 		old := s.User(d.Name)
 		u, err := d.role(old)
 		if err == nil {
-			err = s.Regrant(edits, d.Name, d.Grants)
+			err = s.ReplaceGrants(edits, d.Name, d.Grants)
 		}
 		if err != nil {
 			return nil, err

@@ -1,3 +1,6 @@
+// Package backups implements table backups, restores, clones and branches. All use a manifest that
+// shares the table's segment files instead of copying them. Package recovery covers the whole
+// cluster.
 package backups
 
 import (
@@ -28,11 +31,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// BackupsService creates and restores manifests.
+// Manager creates and restores manifests.
 // Set its exported fields before use; options are documented in controller.Config.
-type BackupsService struct {
-	Cluster *proposer.ClusterService
-	Tables  *tables.TablesService
+type Manager struct {
+	Cluster *proposer.Proposer
+	Tables  *tables.Manager
 
 	Log       *slog.Logger
 	DeepStore objstore.Store // may be nil
@@ -43,17 +46,17 @@ const (
 	// maxManifestBytes limits a manifest, which is a single protobuf message. A segment with twenty
 	// columns takes about 1 KB.
 	maxManifestBytes = 2000 << 20
-	// manifestPause is how often AwaitState checks the state.
-	manifestPause = 50 * time.Millisecond
+	// pollInterval is how often AwaitState checks the state.
+	pollInterval = 50 * time.Millisecond
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Manifest seals a table, waits up to limit for its segments to reach the deep store, and returns
+// CreateManifest seals a table, waits up to limit for its segments to reach the deep store, and returns
 // their manifest.
-func (mgr *BackupsService) Manifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
+func (mgr *Manager) CreateManifest(ctx context.Context, tab *pb.Table, sealedOnly bool, limit time.Duration) (*pb.Manifest, error) {
 	if tab.Temporal || mgr.Cluster.State().OtherHalf(tab) != nil {
-		if err := mgr.Cluster.AllKnow("backups, clones and branches of temporal and hybrid tables", knowsAncestors); err != nil {
+		if err := mgr.Cluster.RequireSupport("backups, clones and branches of temporal and hybrid tables", supportsAncestors); err != nil {
 			return nil, err
 		}
 	}
@@ -71,7 +74,7 @@ func (mgr *BackupsService) Manifest(ctx context.Context, tab *pb.Table, sealedOn
 		if seg.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
 			hint = "if the stream is unavailable, use sealedOnly (--sealed-only) to include only sealed segments"
 		}
-		return nil, api.Errorf(http.StatusGatewayTimeout, "segment %s is still %s after %v and is not in the deep store: %s", seg.Name, lookup.StatusName(seg), limit, hint)
+		return nil, api.Errorf(http.StatusGatewayTimeout, "segment %s is still %s after %v and is not in the deep store: %s", seg.Name, lookup.SegmentStatus(seg), limit, hint)
 	}
 	m, err := st.Manifest(seal)
 	if size := proto.Size(m); err == nil && size > maxManifestBytes {
@@ -83,7 +86,7 @@ func (mgr *BackupsService) Manifest(ctx context.Context, tab *pb.Table, sealedOn
 
 // AwaitState polls until wanted is true or limit has passed. It returns the last state and whether
 // wanted was true.
-func (mgr *BackupsService) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
+func (mgr *Manager) AwaitState(ctx context.Context, limit time.Duration, wanted func(*state.State) bool) (*state.State, bool) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
@@ -91,7 +94,7 @@ func (mgr *BackupsService) AwaitState(ctx context.Context, limit time.Duration, 
 		if ok := wanted(st); ok || ctx.Err() != nil {
 			return st, ok
 		}
-		time.Sleep(manifestPause)
+		time.Sleep(pollInterval)
 	}
 }
 
@@ -110,9 +113,9 @@ func FilesOf(m *pb.Manifest) (files []*pb.Segment, rows, size uint64) {
 	return files, rows, size
 }
 
-// BackUp uploads a manifest and registers a backup that pins its files. The manifest contains
+// Create uploads a manifest and registers a backup that pins its files. The manifest contains
 // column minimums and maximums, so it is encrypted like the segments.
-func (mgr *BackupsService) BackUp(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
+func (mgr *Manager) Create(ctx context.Context, name string, m *pb.Manifest) (*pb.Backup, error) {
 	var e schema.Encryption
 	for _, half := range state.Halves(m) {
 		def, err := api.DecodeTable(half.Table)
@@ -147,7 +150,7 @@ func (mgr *BackupsService) BackUp(ctx context.Context, name string, m *pb.Manife
 var ErrManifestLost = errors.New("backup manifest is missing or corrupt")
 
 // ReadManifest reads the manifest of a backup.
-func (mgr *BackupsService) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
+func (mgr *Manager) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.Manifest, error) {
 	key, err := mgr.DeepStore.Key(b.Uri)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrManifestLost, err)
@@ -172,7 +175,7 @@ func (mgr *BackupsService) ReadManifest(ctx context.Context, b *pb.Backup) (*pb.
 
 // DefinitionsOf returns the definitions of a manifest's one or two tables under a new name. configs
 // is nil, one replacement config, or an object with configs by table type.
-func (mgr *BackupsService) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
+func (mgr *Manager) DefinitionsOf(ctx context.Context, m *pb.Manifest, name string, configs []byte) ([]*tables.Definition, error) {
 	byType, err := configsByType(m, configs)
 	if err != nil {
 		return nil, err
@@ -185,7 +188,7 @@ func (mgr *BackupsService) DefinitionsOf(ctx context.Context, m *pb.Manifest, na
 		}
 		list = append(list, d)
 	}
-	return list, mgr.Tables.CheckTogether(list)
+	return list, mgr.Tables.CheckHybrid(list)
 }
 
 func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
@@ -209,7 +212,7 @@ func configsByType(m *pb.Manifest, configs []byte) (map[string][]byte, error) {
 
 // definitionOf returns the definition of a manifest's table under a new name. A non-nil config
 // replaces the original. Stream secrets come from a table of the same lineage.
-func (mgr *BackupsService) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
+func (mgr *Manager) definitionOf(ctx context.Context, m *pb.Manifest, name string, config []byte) (*tables.Definition, error) {
 	was, err := api.DecodeTable(m.Table)
 	if err != nil {
 		return nil, err
@@ -233,25 +236,25 @@ func (mgr *BackupsService) definitionOf(ctx context.Context, m *pb.Manifest, nam
 	if _, err := schema.RestoreSecrets(config, secrets); err != nil {
 		return nil, apierr.Invalid("the stream credentials must be supplied in tableConfig (--table-config) because backups do not contain stream secrets: %v", apierr.OneLine(err))
 	}
-	d, err := mgr.Tables.ReadTableWith(secrets, config, schemaJSON)
+	d, err := mgr.Tables.ParseWithSecrets(secrets, config, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
-	if d.Typ != was.Type {
-		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Typ, was.Type)
+	if d.Type != was.Type {
+		return nil, apierr.Invalid("table config: table type %s does not match the source table's type %s", d.Type, was.Type)
 	}
 	if (d.Config.Temporal != nil) != m.Table.Temporal {
 		return nil, apierr.Invalid("table config: temporalConfig must be set if and only if the source table is temporal")
 	}
-	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Typ, d.Config), mgr.Tables.CheckAdded(ctx, &schema.TableConfig{}, d.Config))
+	return d, errors.Join(mgr.Tables.CheckConfig(ctx, was, d.Config), mgr.Tables.CheckPlacement(ctx, d.Type, d.Config), mgr.Tables.CheckNewFeatures(ctx, &schema.TableConfig{}, d.Config))
 }
 
-// Adopt atomically creates the tables in list with the segments of a manifest. words describes the
+// Restore atomically creates the tables in list with the segments of a manifest. words describes the
 // change in the version history.
-func (mgr *BackupsService) Adopt(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
-	err := mgr.Cluster.AllKnow("tables that share files", proposer.KnowsSharedFiles)
+func (mgr *Manager) Restore(ctx context.Context, list []*tables.Definition, m *pb.Manifest, words string, consume bool) error {
+	err := mgr.Cluster.RequireSupport("tables that share files", proposer.SupportsSharedFiles)
 	if err == nil && m.Table.Temporal {
-		err = mgr.Cluster.AllKnow("temporal tables that share history", knowsAncestors)
+		err = mgr.Cluster.RequireSupport("temporal tables that share history", supportsAncestors)
 	}
 	if err != nil {
 		return err
@@ -271,8 +274,8 @@ func (mgr *BackupsService) Adopt(ctx context.Context, list []*tables.Definition,
 	return nil
 }
 
-// Served reports whether every visible segment of a table has a serving replica.
-func Served(st *state.State, name string) bool {
+// IsServed reports whether every visible segment of a table has a serving replica.
+func IsServed(st *state.State, name string) bool {
 	for _, tab := range st.TablesNamed(name) {
 		for seg := range st.TableSegments(tab.Id) {
 			if api.Visible(seg) && len(seg.Serving) == 0 {
@@ -299,9 +302,9 @@ func Relatives(st *state.State, tab *pb.Table) (out []string) {
 	return out
 }
 
-// Ownerless returns a predicate for deep store keys that matches manifests without a backup, and
+// Unreferenced returns a predicate for deep store keys that matches manifests without a backup, and
 // file ledgers without a table or backup.
-func Ownerless(st *state.State) func(key string) bool {
+func Unreferenced(st *state.State) func(key string) bool {
 	lineages, manifests := map[string]bool{}, []string{}
 	for tab := range st.Tables() {
 		lineages[api.Lineage(tab)] = true
@@ -319,4 +322,4 @@ func Ownerless(st *state.State) func(key string) bool {
 	}
 }
 
-func knowsAncestors(in *pb.Instance) bool { return in.CommandVersion >= state.WithAncestors }
+func supportsAncestors(in *pb.Instance) bool { return in.CommandVersion >= state.WithAncestors }

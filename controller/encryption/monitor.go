@@ -1,3 +1,5 @@
+// Package encryption monitors the encryption keys of tables. It locks tables whose key is revoked,
+// and propagates keys to materialized views.
 package encryption
 
 import (
@@ -26,11 +28,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// EncryptionService tracks the status of encryption keys and locks tables accordingly.
+// Monitor tracks the status of encryption keys and locks tables accordingly.
 // Set its exported fields before use; options are documented in controller.Config.
-type EncryptionService struct {
-	Cluster *proposer.ClusterService
-	Tables  *tables.TablesService
+type Monitor struct {
+	Cluster *proposer.Proposer
+	Tables  *tables.Manager
 
 	Log        *slog.Logger
 	ID         string
@@ -39,7 +41,7 @@ type EncryptionService struct {
 	KeyCheck   time.Duration
 	TableNames func(sql string) ([]string, error)
 
-	keys keySurvey
+	keys keyCache
 }
 
 // The leader polls every key that a table depends on. While the key provider denies a key, its
@@ -47,23 +49,23 @@ type EncryptionService struct {
 // that could not be written. An unreachable provider changes nothing.
 
 const (
-	// keysAtOnce limits concurrent key checks. keyProbeTime is the timeout for probing an
+	// maxConcurrentChecks limits concurrent key checks. keyProbeTime is the timeout for probing an
 	// S3-managed key.
-	keysAtOnce   = 8
-	keyProbeTime = 10 * time.Second
+	maxConcurrentChecks = 8
+	keyProbeTime        = 10 * time.Second
 )
 
-// keySurvey caches the keys of tables and their status. mu is held during calls to key providers.
-type keySurvey struct {
+// keyCache caches the keys of tables and their status. mu is held during calls to key providers.
+type keyCache struct {
 	mu     sync.Mutex
 	of     *state.State // the state that tables reflects
-	tables map[uint32]*keysOfTable
+	tables map[uint32]*tableKeys
 
-	heard sync.Map // keyring.Status by key
+	statuses sync.Map // keyring.Status by key
 }
 
-// keysOfTable lists the keys that one table uses.
-type keysOfTable struct {
+// tableKeys lists the keys that one table uses.
+type tableKeys struct {
 	Uses []api.KeyUse
 	// changed is when the table's key last changed, as computed for the definition version below.
 	changed int64
@@ -71,7 +73,7 @@ type keysOfTable struct {
 }
 
 // needs returns the keys that the table requires for queries and ingestion.
-func (t *keysOfTable) needs(clusterKey string) (keys []string) {
+func (t *tableKeys) needs(clusterKey string) (keys []string) {
 	if clusterKey != "" { // it encrypts unsealed SQL writes
 		keys = append(keys, clusterKey)
 	}
@@ -83,17 +85,17 @@ func (t *keysOfTable) needs(clusterKey string) (keys []string) {
 	return keys
 }
 
-// follow brings the cache up to st. It scans only the segments of changed, encrypted tables.
-func (s *keySurvey) follow(st *state.State, clusterKey string) {
+// update brings the cache up to st. It scans only the segments of changed, encrypted tables.
+func (s *keyCache) update(st *state.State, clusterKey string) {
 	before, filled := s.of, map[uint32]bool{} // tables whose segments have changed
 	if before == nil {
-		before, s.tables = state.New(), map[uint32]*keysOfTable{}
+		before, s.tables = state.New(), map[uint32]*tableKeys{}
 	}
 	for _, id := range st.ChangedTables(before) {
 		filled[id] = true
 	}
 	s.of = st
-	maps.DeleteFunc(s.tables, func(id uint32, _ *keysOfTable) bool { return st.Table(id) == nil })
+	maps.DeleteFunc(s.tables, func(id uint32, _ *tableKeys) bool { return st.Table(id) == nil })
 	for tab := range st.Tables() {
 		id, was := tab.Id, s.tables[tab.Id]
 		if tab == before.Table(id) && (was == nil || !filled[id]) {
@@ -103,7 +105,7 @@ func (s *keySurvey) follow(st *state.State, clusterKey string) {
 		if clusterKey == "" && e.SSE == "" && was == nil && tab.Disabled.GetCode() != api.TableLocked {
 			continue
 		}
-		t := &keysOfTable{Uses: api.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version}
+		t := &tableKeys{Uses: api.KeyUses(e, clusterKey, st.TableSegments(id)), version: tab.Version}
 		if was != nil && was.version == tab.Version {
 			t.changed = was.changed
 		} else {
@@ -113,19 +115,19 @@ func (s *keySurvey) follow(st *state.State, clusterKey string) {
 	}
 }
 
-func (s *keySurvey) status(key string) keyring.Status {
-	heard, _ := s.heard.Load(key)
+func (s *keyCache) status(key string) keyring.Status {
+	heard, _ := s.statuses.Load(key)
 	status, _ := heard.(keyring.Status)
 	return status
 }
 
-// SurveyKeys rechecks the keys whose status is older than fresh. It returns the keys by table ID,
+// Survey rechecks the keys whose status is older than fresh. It returns the keys by table ID,
 // and the state that they reflect.
-func (mon *EncryptionService) SurveyKeys(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*keysOfTable) {
+func (mon *Monitor) Survey(ctx context.Context, fresh time.Duration) (*state.State, map[uint32]*tableKeys) {
 	s := &mon.keys
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.follow(mon.Cluster.State(), mon.Keys.ClusterKey())
+	s.update(mon.Cluster.State(), mon.Keys.ClusterKey())
 	wanted := map[string]*pb.Segment{} // by key, a segment that uses it, or nil
 	if key := mon.Keys.ClusterKey(); key != "" {
 		wanted[key] = nil
@@ -137,18 +139,18 @@ func (mon *EncryptionService) SurveyKeys(ctx context.Context, fresh time.Duratio
 			}
 		}
 	}
-	for key := range s.heard.Range {
+	for key := range s.statuses.Range {
 		if _, ok := wanted[key.(string)]; !ok {
-			s.heard.Delete(key)
+			s.statuses.Delete(key)
 		}
 	}
 	var g errgroup.Group
-	g.SetLimit(keysAtOnce)
+	g.SetLimit(maxConcurrentChecks)
 	for key, seg := range wanted {
 		if time.Since(s.status(key).Checked) >= fresh {
 			g.Go(func() error {
-				if status := mon.askKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
-					s.heard.Store(key, status)
+				if status := mon.probeKey(ctx, key, seg); ctx.Err() == nil && status.State != "" {
+					s.statuses.Store(key, status)
 				}
 				return nil
 			})
@@ -158,8 +160,8 @@ func (mon *EncryptionService) SurveyKeys(ctx context.Context, fresh time.Duratio
 	return s.of, maps.Clone(s.tables)
 }
 
-// askKey returns the status of a key, or the zero value if it cannot be checked.
-func (mon *EncryptionService) askKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
+// probeKey returns the status of a key, or the zero value if it cannot be checked.
+func (mon *Monitor) probeKey(ctx context.Context, key string, seg *pb.Segment) keyring.Status {
 	switch ofS3 := strings.HasPrefix(key, api.S3Key); {
 	case !ofS3 && mon.Keys != nil:
 		return mon.Keys.Check(ctx, key)
@@ -190,27 +192,27 @@ func (mon *EncryptionService) askKey(ctx context.Context, key string, seg *pb.Se
 
 // LacksKey reports whether the cluster is encrypted but this controller has no cluster key, as
 // happens during a rollout. It then cannot check keys and must not archive the state.
-func (mon *EncryptionService) LacksKey() bool {
+func (mon *Monitor) LacksKey() bool {
 	encrypts, _ := api.Encrypts(mon.Cluster.State().Instances())
 	return encrypts && mon.Keys == nil
 }
 
-// KeepKeys calls FollowKeys periodically until ctx is done. It runs on the leader.
-func (mon *EncryptionService) KeepKeys(ctx context.Context) {
-	for pause := min(mon.KeyCheck, jobs.JobPeriod); mon.Cluster.Sleep(ctx, pause); pause = mon.KeyCheck {
-		if err := mon.FollowKeys(ctx); err != nil && ctx.Err() == nil {
+// Run calls Reconcile periodically until ctx is done. It runs on the leader.
+func (mon *Monitor) Run(ctx context.Context) {
+	for pause := min(mon.KeyCheck, jobs.Period); mon.Cluster.Sleep(ctx, pause); pause = mon.KeyCheck {
+		if err := mon.Reconcile(ctx); err != nil && ctx.Err() == nil {
 			mon.Log.Warn("could not apply key status to tables; retrying", "err", err)
 		}
 	}
 }
 
-// FollowKeys checks all keys, locks or unlocks tables accordingly, and propagates keys to
+// Reconcile checks all keys, locks or unlocks tables accordingly, and propagates keys to
 // materialized views.
-func (mon *EncryptionService) FollowKeys(ctx context.Context) (err error) {
+func (mon *Monitor) Reconcile(ctx context.Context) (err error) {
 	if mon.LacksKey() {
 		return api.Errorf(http.StatusServiceUnavailable, "controller %s has no --cluster-key", mon.ID)
 	}
-	st, tables := mon.SurveyKeys(ctx, 0)
+	st, tables := mon.Survey(ctx, 0)
 	if len(tables) == 0 {
 		return nil
 	}
@@ -222,23 +224,23 @@ func (mon *EncryptionService) FollowKeys(ctx context.Context) (err error) {
 				needed = append(needed, keys.needs("")...)
 			}
 		}
-		if lock := mon.lockOf(tab, needed); lock != nil {
+		if lock := mon.lockCommand(tab, needed); lock != nil {
 			_, failed := mon.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_DisableTable{DisableTable: lock}})
 			if err = errors.Join(err, failed); failed == nil && lock.Disabled {
 				mon.Log.Error("table locked: encryption key is unavailable", "table", tab.Name, "reason", lock.Reason)
 			} else if failed == nil {
 				mon.Log.Info("table unlocked: encryption keys are available", "table", tab.Name)
 			}
-		} else if end := endsForKey(st, tab, tables[id].changed); end != nil {
+		} else if end := sealForKeyChange(st, tab, tables[id].changed); end != nil {
 			_, failed := mon.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitSegments{CommitSegments: end}})
 			err = errors.Join(err, failed)
 		}
 	}
-	return errors.Join(err, mon.followSources(ctx, views))
+	return errors.Join(err, mon.propagateKeys(ctx, views))
 }
 
-// lockOf returns the command that locks or unlocks a table, or nil if no change is needed.
-func (mon *EncryptionService) lockOf(tab *pb.Table, needed []string) *pb.DisableTable {
+// lockCommand returns the command that locks or unlocks a table, or nil if no change is needed.
+func (mon *Monitor) lockCommand(tab *pb.Table, needed []string) *pb.DisableTable {
 	was := tab.Disabled
 	if was != nil && was.Code != api.TableLocked {
 		return nil
@@ -257,9 +259,9 @@ func (mon *EncryptionService) lockOf(tab *pb.Table, needed []string) *pb.Disable
 	return &pb.DisableTable{TableId: tab.Id, Key: was.Key}
 }
 
-// endsForKey returns the command that seals consuming segments older than the table's key, whose
+// sealForKeyChange returns the command that seals consuming segments older than the table's key, whose
 // local files still need the old key. It returns nil if there are none.
-func endsForKey(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegments {
+func sealForKeyChange(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegments {
 	if changed == 0 || tab.Disabled != nil {
 		return nil
 	}
@@ -275,11 +277,11 @@ func endsForKey(st *state.State, tab *pb.Table, changed int64) *pb.CommitSegment
 	return end
 }
 
-// KeyHealth adds key errors to a health report.
-func (mon *EncryptionService) KeyHealth(h map[string]string) {
+// AddHealth adds key errors to a health report.
+func (mon *Monitor) AddHealth(h map[string]string) {
 	mon.Keys.Health(h)
-	for key, heard := range mon.keys.heard.Range {
-		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.Leads() && strings.HasPrefix(s.Key, api.S3Key) {
+	for key, heard := range mon.keys.statuses.Range {
+		if s := heard.(keyring.Status); s.Err != nil && mon.Cluster.IsLeader() && strings.HasPrefix(s.Key, api.S3Key) {
 			h["key "+key.(string)] = s.Err.Error()
 		}
 	}
@@ -288,9 +290,9 @@ func (mon *EncryptionService) KeyHealth(h map[string]string) {
 	}
 }
 
-// CheckEncrypts rejects an instance whose encryption setting differs from the cluster's.
+// CheckInstance rejects an instance whose encryption setting differs from the cluster's.
 // Controllers are exempt, so that a key can be rolled out one controller at a time.
-func (mon *EncryptionService) CheckEncrypts(in *pb.Instance) error {
+func (mon *Monitor) CheckInstance(in *pb.Instance) error {
 	if in.GetRole() == pb.Role_ROLE_CONTROLLER {
 		return nil
 	}
@@ -302,4 +304,4 @@ func (mon *EncryptionService) CheckEncrypts(in *pb.Instance) error {
 }
 
 // KeyStatus returns the cached status of a key, or the zero value.
-func (mon *EncryptionService) KeyStatus(key string) keyring.Status { return mon.keys.status(key) }
+func (mon *Monitor) KeyStatus(key string) keyring.Status { return mon.keys.status(key) }

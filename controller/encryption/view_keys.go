@@ -23,29 +23,29 @@ import (
 
 // viewSources returns the transitive source tables of materialized views, by the ID of the table
 // that stores the view.
-func (mon *EncryptionService) viewSources(st *state.State) map[uint32][]*pb.Table {
+func (mon *Monitor) viewSources(st *state.State) map[uint32][]*pb.Table {
 	out := map[uint32][]*pb.Table{}
 	for o := range st.Objects() {
 		var def struct{ Store uint32 }
 		if o.Kind == "materialized view" && json.Unmarshal(o.Definition, &def) == nil && st.Table(def.Store) != nil {
-			out[def.Store] = lookup.TablesBelow(st, o.Uses, def.Store)
+			out[def.Store] = lookup.BaseTables(st, o.Uses, def.Store)
 		}
 	}
 	for tab := range st.Tables() {
 		if !bytes.Contains(tab.ConfigJson, []byte(schema.ViewQuery)) { // avoids decoding
 			continue
 		}
-		if def := lookup.LoadsFiles(tab); def != nil && lookup.ViewQuery(def.Config) != "" {
+		if def := lookup.ScheduledLoadTable(tab); def != nil && lookup.ViewQuery(def.Config) != "" {
 			out[tab.Id] = lookup.SourcesOfQuery(mon.TableNames, st, tab, lookup.ViewQuery(def.Config))
 		}
 	}
 	return out
 }
 
-// keyGiver returns the table whose key a view should use, or nil for no key. It returns the view
+// keySource returns the table whose key a view should use, or nil for no key. It returns the view
 // itself if its key matches a source, or if no source ever had that key, which means that an
 // administrator chose it.
-func keyGiver(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.Table) {
+func keySource(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.Table) {
 	var none schema.Encryption
 	own := api.Encryption(view.ConfigJson)
 	for _, tab := range sources {
@@ -70,8 +70,8 @@ func keyGiver(st *state.State, view *pb.Table, sources []*pb.Table) (first *pb.T
 	return view
 }
 
-// followSources calls InheritKey for each unlocked view.
-func (mon *EncryptionService) followSources(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
+// propagateKeys calls InheritKey for each unlocked view.
+func (mon *Monitor) propagateKeys(ctx context.Context, views map[uint32][]*pb.Table) (err error) {
 	for _, id := range slices.Sorted(maps.Keys(views)) {
 		if view := mon.Cluster.State().Table(id); view != nil && view.Disabled.GetCode() != api.TableLocked {
 			err = errors.Join(err, mon.InheritKey(ctx, view, views[id]))
@@ -81,8 +81,8 @@ func (mon *EncryptionService) followSources(ctx context.Context, views map[uint3
 }
 
 // InheritKey sets a view's encryption key from its source tables.
-func (mon *EncryptionService) InheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
-	giver := keyGiver(mon.Cluster.State(), view, sources)
+func (mon *Monitor) InheritKey(ctx context.Context, view *pb.Table, sources []*pb.Table) (err error) {
+	giver := keySource(mon.Cluster.State(), view, sources)
 	if giver == view {
 		return nil
 	}

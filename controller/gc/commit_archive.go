@@ -19,12 +19,12 @@ import (
 // runCommits is the number of commits in one archived run.
 const runCommits = 4096
 
-// KeepCommits archives old temporal commits until ctx is done. It runs on the leader.
-func (c *GcService) KeepCommits(ctx context.Context) {
-	for c.Cluster.Sleep(ctx, min(jobs.JobPeriod, c.Lease/4)) {
+// RunCommitArchiver archives old temporal commits until ctx is done. It runs on the leader.
+func (c *Collector) RunCommitArchiver(ctx context.Context) {
+	for c.Cluster.Sleep(ctx, min(jobs.Period, c.Lease/4)) {
 		if err := c.ArchiveCommits(ctx, c.WholeCommits); err != nil && ctx.Err() == nil {
 			c.Log.Warn("could not archive old commits", "err", err)
-			c.Cluster.Sleep(ctx, loads.LoadsPeriod)
+			c.Cluster.Sleep(ctx, loads.Period)
 		}
 	}
 }
@@ -32,13 +32,13 @@ func (c *GcService) KeepCommits(ctx context.Context) {
 // ArchiveCommits packs old commits into runs, leaving at least keep unpacked. It uploads the
 // records before it proposes. The object key is deterministic, so a retry overwrites the leftover
 // of an interrupted attempt.
-func (c *GcService) ArchiveCommits(ctx context.Context, keep int) error {
+func (c *Collector) ArchiveCommits(ctx context.Context, keep int) error {
 	for {
 		before, list := c.Cluster.State().OldCommits(min(runCommits, keep), keep)
 		if len(list) == 0 {
 			return nil
 		}
-		if err := c.Liveness.AllKnowHorizons(); err != nil {
+		if err := c.Liveness.RequireHorizons(); err != nil {
 			return err
 		}
 		run, records, err := api.PackCommits(before, list)
@@ -67,7 +67,7 @@ func commitsKey(cluster string, r *pb.CommitRun) string {
 }
 
 // ReadCommits implements api.Controller.
-func (c *GcService) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
+func (c *Collector) ReadCommits(ctx context.Context, r *pb.CommitRecordsRequest) (*pb.CommitRecords, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}

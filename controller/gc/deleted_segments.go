@@ -12,15 +12,15 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Purge removes the records of deleted segments that their servers have processed. before is the
+// ForgetDeleted removes the records of deleted segments that their servers have processed. before is the
 // result of the previous call, or nil.
-func (c *GcService) Purge(ctx context.Context, before *state.State) (*state.State, error) {
+func (c *Collector) ForgetDeleted(ctx context.Context, before *state.State) (*state.State, error) {
 	st := c.Cluster.State()
 	if before == nil {
 		return st, nil
 	}
-	observed := c.Liveness.Observed(ctx)
-	names, left := purgeable(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
+	observed := c.Liveness.Observe(ctx)
+	names, left := acknowledgedDeletions(before, st, observed, c.Placement.HealthOf(st, observed).Gone)
 	for _, seg := range left {
 		if c.DeepStore == nil {
 			break // left to a leader that has one
@@ -40,10 +40,10 @@ func (c *GcService) Purge(ctx context.Context, before *state.State) (*state.Stat
 	return st, nil
 }
 
-// purgeable returns the segments that were deleted in before and whose remaining servers have all
+// acknowledgedDeletions returns the segments that were deleted in before and whose remaining servers have all
 // applied that state. Segments in left have lost a server, so their deep store object may still
 // exist.
-func purgeable(before, now *state.State, observed map[string]liveness.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
+func acknowledgedDeletions(before, now *state.State, observed map[string]liveness.Observation, gone func(id string) bool) (names []string, left []*pb.Segment) {
 	stillThere := map[string]bool{}
 	for seg := range now.Deleted() {
 		stillThere[seg.Name] = true
@@ -56,7 +56,7 @@ func purgeable(before, now *state.State, observed map[string]liveness.Observatio
 				continue
 			}
 			o := observed[id]
-			seen = seen && o.Alive && o.Beat.GetAppliedIndex() >= before.Index
+			seen = seen && o.Alive && o.Heartbeat.GetAppliedIndex() >= before.Index
 		}
 		switch {
 		case !seen:
@@ -70,7 +70,7 @@ func purgeable(before, now *state.State, observed map[string]liveness.Observatio
 }
 
 // deleteObject deletes a segment's file from the deep store on behalf of a lost server.
-func (c *GcService) deleteObject(ctx context.Context, seg *pb.Segment) error {
+func (c *Collector) deleteObject(ctx context.Context, seg *pb.Segment) error {
 	key, err := c.DeepStore.Key(seg.Uri)
 	if err != nil {
 		c.Log.Warn("file of deleted segment is outside this cluster's deep store", "segment", seg.Name, "uri", seg.Uri, "err", err)
@@ -84,26 +84,26 @@ const maxSegmentsPerCommand = 1000
 
 // snapshotRetention is how long segments of a table stay for snapshots once they were replaced,
 // truncated or deleted.
-func (c *GcService) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
+func (c *Collector) snapshotRetention(st *state.State, tab *pb.Table) time.Duration {
 	if def, err := api.DecodeTable(tab); err == nil && def.Config.SnapshotRetention != nil {
 		return *def.Config.SnapshotRetention
 	}
-	return settings.DurationSetting(st, settings.SettingSnapshots, settings.DurationSetting(st, settings.SettingRetiredKeep, c.RetiredKeep))
+	return settings.Duration(st, settings.SnapshotRetention, settings.Duration(st, settings.RetiredKeep, c.RetiredKeep))
 }
 
-// purgedKeep is how long files with purged rows are retained for running queries.
-const purgedKeep = time.Minute
+// purgedRetention is how long files with purged rows are retained for running queries.
+const purgedRetention = time.Minute
 
 // DropRetired deletes replaced, truncated and deleted segments after their snapshot retention.
-func (c *GcService) DropRetired(ctx context.Context) error {
+func (c *Collector) DropRetired(ctx context.Context) error {
 	st := c.Cluster.State()
 	oldest := map[uint32]int64{} // by table
 	byTable := map[uint32][]string{}
 	for seg := range st.RetiredSegments() {
 		if _, known := oldest[seg.TableId]; !known {
 			keep := c.snapshotRetention(st, st.Table(seg.TableId))
-			if purges(st, seg.TableId) {
-				keep = min(keep, purgedKeep)
+			if isPurging(st, seg.TableId) {
+				keep = min(keep, purgedRetention)
 			}
 			oldest[seg.TableId] = c.Now().Add(-keep).UnixMicro()
 		}

@@ -21,8 +21,8 @@ import (
 // short retention move more often.
 const horizonStep = 24 * time.Hour
 
-// KeepHorizons moves the history horizons of temporal tables according to RETAIN.
-func (c *GcService) KeepHorizons(ctx context.Context) error {
+// AdvanceHorizons moves the history horizons of temporal tables according to RETAIN.
+func (c *Collector) AdvanceHorizons(ctx context.Context) error {
 	st := c.Cluster.State()
 	if tasks.Stopped(st, schema.TaskForget) {
 		return nil
@@ -56,7 +56,7 @@ func dueHorizon(st *state.State, tab *pb.Table, now time.Time) (*pb.Horizon, err
 	switch {
 	case next == nil:
 		return nil, nil
-	case old != nil && now.Sub(time.UnixMicro(st.PastCommit(old.Number).Micros)) < min(horizonStep, retainedLeast(def.Temporal())/20):
+	case old != nil && now.Sub(time.UnixMicro(st.PastCommit(old.Number).Micros)) < min(horizonStep, shortestRetention(def.Temporal())/20):
 		return nil, nil
 	case !to.HasValid && keepsPins(old, next) && !st.Changed(tab.Id, old.GetCommit(), to.Commit): // nothing would expire
 		return nil, nil
@@ -74,8 +74,8 @@ func keepsPins(old, next *pb.Horizon) bool {
 	return true
 }
 
-// retainedLeast returns the shorter of the system-time and valid-time retention periods.
-func retainedLeast(t *schema.Temporal) time.Duration {
+// shortestRetention returns the shorter of the system-time and valid-time retention periods.
+func shortestRetention(t *schema.Temporal) time.Duration {
 	least, now := time.Duration(1<<62), time.Unix(0, 0)
 	for _, p := range []schema.Period{t.RetainSystem, t.RetainValid} {
 		if !p.Forever() {
@@ -85,9 +85,9 @@ func retainedLeast(t *schema.Temporal) time.Duration {
 	return least
 }
 
-// EndForgotten seals consuming segments that contain expired history, because tasks read only
+// SealExpiredHistory seals consuming segments that contain expired history, because tasks read only
 // sealed segments.
-func (c *GcService) EndForgotten(ctx context.Context, st *state.State) error {
+func (c *Collector) SealExpiredHistory(ctx context.Context, st *state.State) error {
 	var errs []error
 	for tab := range st.Tables() {
 		h := tab.Horizon

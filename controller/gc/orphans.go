@@ -9,12 +9,12 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// objectOf matches the key of a segment file, capturing the load ID, if any, and the segment name.
-var objectOf = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)-[0-9a-f]{8}\.seg$`)
+// segmentKey matches the key of a segment file, capturing the load ID, if any, and the segment name.
+var segmentKey = regexp.MustCompile(`^(?:segments/[^/]+|loads/[^/]+/(\d+))/([^/]+)-[0-9a-f]{8}\.seg$`)
 
 // Orphans returns the keys of unreferenced segment files, manifests and ledgers. It never returns
 // keys of other forms, uploads in progress, or files that servers will delete.
-func (c *GcService) Orphans(st *state.State, keys []string) (out []string) {
+func (c *Collector) Orphans(st *state.State, keys []string) (out []string) {
 	if len(keys) == 0 || c.DeepStore == nil {
 		return nil
 	}
@@ -22,12 +22,12 @@ func (c *GcService) Orphans(st *state.State, keys []string) (out []string) {
 	for seg := range st.Deleted() {
 		leaving[seg.Name] = true
 	}
-	alone := backups.Ownerless(st)
+	alone := backups.Unreferenced(st)
 	for _, key := range keys {
 		if alone(key) {
 			out = append(out, key)
 		}
-		m := objectOf.FindStringSubmatch(key)
+		m := segmentKey.FindStringSubmatch(key)
 		if m == nil || leaving[m[2]] || st.Lent(key) {
 			continue
 		}

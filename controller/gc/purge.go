@@ -18,9 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// A purge job locks its table, so that no merge moves rows meanwhile. It seals the consuming
-// segments, runs tasks that rewrite all segments without the rows, and finishes when the old files
-// are deleted.
+// KindPurge is the kind of jobs that delete rows permanently.
 const KindPurge = api.JobPurge
 
 // PurgeParameters holds the parameters of a purge job.
@@ -42,9 +40,9 @@ type purgeProgress struct {
 	HeldBy []string `json:"heldBy,omitempty"`
 }
 
-// CheckPurgeOfKeys rejects purging an upsert or dedup table if purged values could survive or
+// CheckUpsertPurge rejects purging an upsert or dedup table if purged values could survive or
 // reappear.
-func (c *GcService) CheckPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut bool) error {
+func (c *Collector) CheckUpsertPurge(tab *pb.Table, def *schema.Table, keptOut bool) error {
 	keptOut = keptOut && slices.ContainsFunc(def.Config.Ingestion.Privacy, func(p schema.Protection) bool { return len(p.Erased) > 0 })
 	if u := def.Config.Upsert; u != nil && (u.Partial || len(u.Comparisons) > 0) && tab.Pause == nil && !keptOut {
 		feature := "partial upserts"
@@ -53,38 +51,38 @@ func (c *GcService) CheckPurgeOfKeys(tab *pb.Table, def *schema.Table, keptOut b
 		}
 		return apierr.Conflict("cannot purge table %q while it is ingesting: it uses %s, which could copy purged values into new rows; pause it until the purge is done", tab.Name, feature)
 	}
-	return c.Cluster.AllKnowErasure("purges of upsert and dedup tables")
+	return c.Cluster.RequireErasure("purges of upsert and dedup tables")
 }
 
 // Erase begins the job of an ERASE that a broker has checked.
-func (c *GcService) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
+func (c *Collector) Erase(ctx context.Context, r *pb.DefineRequest, asked *pb.Job) (*pb.DefineResponse, error) {
 	tab := c.Cluster.State().Table(asked.TableId)
 	if tab == nil || !tab.Temporal {
 		return nil, apierr.NotFound("temporal table with id %d does not exist", asked.TableId)
 	}
 	job := &pb.Job{Kind: KindPurge, TableId: tab.Id, Subject: tab.Name, Owner: r.User, Parameters: asked.Parameters, Locks: []string{tasks.Lock(tab.Id)}}
-	job, err := c.BeginAlone(ctx, job)
+	job, err := c.BeginPreempting(ctx, job)
 	if err != nil {
 		return nil, err
 	}
 	return &pb.DefineResponse{Index: job.Number, Changes: []*pb.Change{{Entity: &pb.Change_Job{Job: job}}}}, nil
 }
 
-// BeginAlone cancels the automatic tasks that hold a job's locks, and then starts the job.
-func (c *GcService) BeginAlone(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+// BeginPreempting cancels the automatic tasks that hold a job's locks, and then starts the job.
+func (c *Collector) BeginPreempting(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range c.Cluster.State().Jobs() {
 		if state.JobOpen(other) && other.Owner == "" && tasks.ByName(other.Kind) != nil && slices.ContainsFunc(other.Locks, func(l string) bool { return slices.Contains(job.Locks, l) }) {
-			if err := c.Jobs.SteerTasks(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
+			if err := c.Jobs.SetStatusAll(ctx, []*pb.Job{other}, pb.JobStatus_JOB_CANCELLED, "a purge of the table is in progress"); err != nil {
 				return nil, err
 			}
 		}
 	}
-	return c.Jobs.BeginJob(ctx, job)
+	return c.Jobs.Begin(ctx, job)
 }
 
 // HoldersOf returns what may still have rows of a table after a purge: its backups, clones and
 // branches, and other clusters in the deep store, for which files are kept.
-func (c *GcService) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
+func (c *Collector) HoldersOf(ctx context.Context, st *state.State, tab *pb.Table) []string {
 	holders := backups.Relatives(st, tab)
 	if c.DeepStore == nil {
 		return holders
@@ -100,9 +98,9 @@ func (c *GcService) HoldersOf(ctx context.Context, st *state.State, tab *pb.Tabl
 	return holders
 }
 
-// purges reports whether a table has an open purge job. A purge invalidates older snapshots, so
+// isPurging reports whether a table has an open purge job. A purge invalidates older snapshots, so
 // only running queries need the retired files.
-func purges(st *state.State, table uint32) bool {
+func isPurging(st *state.State, table uint32) bool {
 	for job := range st.Jobs() {
 		if job.Kind == KindPurge && job.TableId == table && state.JobOpen(job) {
 			return true
@@ -112,7 +110,7 @@ func purges(st *state.State, table uint32) bool {
 }
 
 // PurgeStep is the step of jobs that purge rows.
-func (c *GcService) PurgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (c *Collector) PurgeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	if tab == nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: "the table no longer exists"}, nil
@@ -150,9 +148,9 @@ func (c *GcService) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: failed + "; some rows may remain, so retry the purge", Progress: job.Progress}, nil
 	case open != "":
 		p.Phase, p.Detail = "REWRITING", open
-		return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
+		return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
 	}
-	todo, waits, err := c.Purgeable(ctx, st, job, seen)
+	todo, waits, err := c.SegmentsToRewrite(ctx, st, job, seen)
 	switch {
 	case err != nil:
 		return nil, err
@@ -165,16 +163,16 @@ func (c *GcService) PurgeStep(ctx context.Context, st *state.State, job *pb.Job)
 			return nil, err
 		}
 		part.Parent, part.Locks = job.Number, []string{fmt.Sprintf("part/%d", job.Number)} // the parent holds the table lock
-		if _, err := c.Jobs.BeginJob(ctx, part); err != nil {
+		if _, err := c.Jobs.Begin(ctx, part); err != nil {
 			return nil, err
 		}
 	default:
 		p.Phase, p.Detail = "DELETING", undeleted(st, job)
 		if p.Detail == "" {
-			return purgeNote(job, p, pb.JobStatus_JOB_DONE), nil
+			return purgeUpdate(job, p, pb.JobStatus_JOB_DONE), nil
 		}
 	}
-	return purgeNote(job, p, pb.JobStatus_JOB_RUNNING), nil
+	return purgeUpdate(job, p, pb.JobStatus_JOB_RUNNING), nil
 }
 
 // purgeTask returns the task that rewrites segs. In upsert and temporal tables rows supersede each
@@ -202,8 +200,8 @@ func purgeTask(tab *pb.Table, job *pb.Job, segs []*pb.Segment) (*pb.Job, error) 
 	return tasks.Job(kind, tab, job.Owner, plan)
 }
 
-// purgeNote returns the job update for p, or nil if nothing changed.
-func purgeNote(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob {
+// purgeUpdate returns the job update for p, or nil if nothing changed.
+func purgeUpdate(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob {
 	raw, err := json.Marshal(p)
 	if err != nil || status == pb.JobStatus_JOB_RUNNING && string(raw) == string(job.Progress) {
 		return nil
@@ -211,9 +209,9 @@ func purgeNote(job *pb.Job, p purgeProgress, status pb.JobStatus) *pb.AdvanceJob
 	return &pb.AdvanceJob{Progress: raw, Status: status, Total: 1, Done: map[pb.JobStatus]uint64{pb.JobStatus_JOB_DONE: 1}[status]}
 }
 
-// Purgeable returns the segments that may still hold purged rows, because they predate the job or
+// SegmentsToRewrite returns the segments that may still hold purged rows, because they predate the job or
 // were re-ingested. It seals consuming segments; waits describes a segment that is not ready.
-func (c *GcService) Purgeable(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
+func (c *Collector) SegmentsToRewrite(ctx context.Context, st *state.State, job *pb.Job, seen map[string]bool) (todo []*pb.Segment, waits string, err error) {
 	ends, temporal := false, st.Table(job.TableId).GetTemporal()
 	how := PurgeParameters{}
 	if err := json.Unmarshal(job.Parameters, &how); err != nil {

@@ -12,7 +12,7 @@ func TestPurgeErrorNamesUpsertFeature(t *testing.T) {
 	f := func(upsert *schema.UpsertConfig, want string) {
 		t.Helper()
 		def := &schema.Table{Config: &schema.TableConfig{Upsert: upsert}}
-		err := new(GcService).CheckPurgeOfKeys(&pb.Table{Name: "events"}, def, false)
+		err := new(Collector).CheckUpsertPurge(&pb.Table{Name: "events"}, def, false)
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error that contains %q", err, want)
 		}

@@ -1,3 +1,6 @@
+// Package gc removes data: segments past their retention, retired segments, expired temporal
+// history, purged rows and their remnants in shared files. It also identifies orphaned objects and
+// moves old commits out of the state.
 package gc
 
 import (
@@ -25,15 +28,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// GcService deletes expired and purged data.
+// Collector deletes expired and purged data.
 // Set its exported fields before use; options are documented in controller.Config.
-type GcService struct {
-	Cluster    *proposer.ClusterService
-	Liveness   *liveness.LivenessService
-	Jobs       *jobs.JobsService
-	Placement  *placement.PlacementService
-	Boundaries *timeboundary.BoundariesService
-	Archive    *recovery.ArchiveService
+type Collector struct {
+	Cluster    *proposer.Proposer
+	Liveness   *liveness.Tracker
+	Jobs       *jobs.Runner
+	Placement  *placement.Manager
+	Boundaries *timeboundary.Manager
+	Archive    *recovery.Archive
 
 	Log             *slog.Logger
 	Ctx             context.Context // cancelled at shutdown
@@ -45,44 +48,44 @@ type GcService struct {
 	WholeCommits    int
 	Now             func() time.Time
 
-	doubts   atomic.Pointer[doubts]
-	wipedLog atomic.Uint64
+	unexpirable atomic.Pointer[unexpirable]
+	wipedLog    atomic.Uint64
 }
 
 // Expire deletes the segments whose rows are all past their table's retention, and counts the
 // segments that cannot expire.
-func (c *GcService) Expire(ctx context.Context) error {
+func (c *Collector) Expire(ctx context.Context) error {
 	st := c.Cluster.State()
-	doubtful := doubts{}
+	doubtful := unexpirable{}
 	for tab := range st.Tables() {
 		def, err := api.DecodeTable(tab)
 		if err != nil || def.Config.Retention == 0 {
 			continue
 		}
-		names, kept := Expired(st, def, c.Now(), st.Setting(settings.SettingDoubtful))
+		names, kept := Expired(st, def, c.Now(), st.Setting(settings.Doubtful))
 		doubtful.add(tab.Name, kept)
 		if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
 			return err
 		}
 		if len(names) > 0 {
-			if err := c.expireNoted(ctx, st, tab, names); err != nil {
+			if err := c.runRetentionJob(ctx, st, tab, names); err != nil {
 				return err
 			}
 		}
 	}
-	if old := c.doubts.Swap(&doubtful); doubtful.segments > 0 && (old == nil || old.segments != doubtful.segments) {
+	if old := c.unexpirable.Swap(&doubtful); doubtful.segments > 0 && (old == nil || old.segments != doubtful.segments) {
 		c.Log.Warn("retention cannot expire some segments", "segments", doubtful.segments, "first", doubtful.first)
 	}
 	return nil
 }
 
-// doubts summarizes the segments that the last retention pass could not expire.
-type doubts struct {
+// unexpirable summarizes the segments that the last retention pass could not expire.
+type unexpirable struct {
 	segments int
 	first    string // table and reason of the first one
 }
 
-func (d *doubts) add(table string, kept []string) {
+func (d *unexpirable) add(table string, kept []string) {
 	if len(kept) > 0 && d.first == "" {
 		d.first = table + ": " + kept[0]
 	}
@@ -90,7 +93,7 @@ func (d *doubts) add(table string, kept []string) {
 }
 
 // count returns the number of segments. d may be nil.
-func (d *doubts) count() int {
+func (d *unexpirable) count() int {
 	if d == nil {
 		return 0
 	}
@@ -98,11 +101,11 @@ func (d *doubts) count() int {
 }
 
 // health is the text for /health.
-func (d *doubts) health() string {
+func (d *unexpirable) health() string {
 	if d.count() == 0 {
 		return "ok"
 	}
-	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", d.segments, d.first, settings.SettingDoubtful)
+	return fmt.Sprintf("%d segments are retained although they may be past the retention period (%s); see system.segments for details; cluster setting %s controls how segments with implausible timestamps expire", d.segments, d.first, settings.Doubtful)
 }
 
 // Expired returns the committed segments that are past retention, and a reason for each segment
@@ -119,7 +122,7 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 		if !api.Visible(seg) {
 			continue // staged or retired
 		}
-		expires, doubt := judge(def, seg, oldest, doubtful)
+		expires, doubt := checkExpiry(def, seg, oldest, doubtful)
 		doubt = cmp.Or(doubt, api.RetentionObstacle(def, seg, now.UnixMicro()))
 		switch {
 		case together && stays[seg.Partition]:
@@ -138,11 +141,11 @@ func Expired(st *state.State, def *schema.Table, now time.Time, doubtful string)
 	return names, kept
 }
 
-// judge reports whether a segment is older than oldest and, if not, why its timestamps are
+// checkExpiry reports whether a segment is older than oldest and, if not, why its timestamps are
 // implausible.
-func judge(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
+func checkExpiry(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (expires bool, doubt string) {
 	doubt = api.DoubtfulTimes(def, seg)
-	if newest, ok := ageOf(def, seg, doubt != "", doubtful); ok && newest < oldest {
+	if newest, ok := expiryTime(def, seg, doubt != "", doubtful); ok && newest < oldest {
 		return true, ""
 	}
 	if doubtful == settings.DoubtfulDelete {
@@ -151,10 +154,10 @@ func judge(def *schema.Table, seg *pb.Segment, oldest int64, doubtful string) (e
 	return false, doubt
 }
 
-// ageOf returns the time in microseconds from which retention counts, or false if the segment never
+// expiryTime returns the time in microseconds from which retention counts, or false if the segment never
 // expires. That is normally its newest row. Without a time range it is the seal time, and if only
 // the minimum is implausible, no earlier than the arrival.
-func ageOf(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
+func expiryTime(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int64, bool) {
 	oldest, newest, ok := api.SegmentTimes(def, seg)
 	arrived := api.Arrived(seg)
 	switch {
@@ -170,9 +173,9 @@ func ageOf(def *schema.Table, seg *pb.Segment, doubt bool, doubtful string) (int
 	return 0, false
 }
 
-// OldestFirst rejects deleting a segment of an upsert or dedup table before the older ones in its
+// CheckOldestFirst rejects deleting a segment of an upsert or dedup table before the older ones in its
 // partition, because superseded rows would reappear.
-func OldestFirst(st *state.State, tab *pb.Table, names []string) error {
+func CheckOldestFirst(st *state.State, tab *pb.Table, names []string) error {
 	def, err := api.DecodeTable(tab)
 	if err != nil || !def.Config.Together() {
 		return err
@@ -194,7 +197,7 @@ func OldestFirst(st *state.State, tab *pb.Table, names []string) error {
 }
 
 // RetentionHealth describes the segments that cannot expire, or returns "ok".
-func (c *GcService) RetentionHealth() string { return c.doubts.Load().health() }
+func (c *Collector) RetentionHealth() string { return c.unexpirable.Load().health() }
 
 // NumUnexpirable returns the number of segments that the last retention pass could not expire.
-func (c *GcService) NumUnexpirable() int { return c.doubts.Load().count() }
+func (c *Collector) NumUnexpirable() int { return c.unexpirable.Load().count() }

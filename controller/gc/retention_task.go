@@ -19,14 +19,14 @@ import (
 
 func init() { tasks.Add(&tasks.Type{Name: schema.TaskRetention, Plan: planRetention}) }
 
-// notedSegments limits the segment names in a retention plan.
-const notedSegments = 200
+// maxListedSegments limits the segment names in a retention plan.
+const maxListedSegments = 200
 
 func planRetention(s *tasks.Scope) ([]tasks.Unit, error) {
 	if s.Def.Config.Retention == 0 {
 		return nil, nil
 	}
-	names, _ := Expired(s.State, s.Def, s.Now, s.State.Setting(settings.SettingDoubtful))
+	names, _ := Expired(s.State, s.Def, s.Now, s.State.Setting(settings.Doubtful))
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -34,7 +34,7 @@ func planRetention(s *tasks.Scope) ([]tasks.Unit, error) {
 }
 
 func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Unit {
-	u := tasks.Unit{Table: tab.Id, Replaces: names[:min(len(names), notedSegments)]}
+	u := tasks.Unit{Table: tab.Id, Replaces: names[:min(len(names), maxListedSegments)]}
 	for _, name := range names {
 		seg := st.Segment(name)
 		u.Rows, u.Bytes = u.Rows+seg.GetRows(), u.Bytes+seg.GetBytes()
@@ -42,26 +42,26 @@ func expiredUnit(st *state.State, tab *pb.Table, names []string) tasks.Unit {
 	return u
 }
 
-// expireNoted deletes a table's expired segments under a new job.
-func (c *GcService) expireNoted(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
+// runRetentionJob deletes a table's expired segments under a new job.
+func (c *Collector) runRetentionJob(ctx context.Context, st *state.State, tab *pb.Table, names []string) error {
 	job, err := tasks.Job(schema.TaskRetention, tab, "", tasks.Plan{Units: []tasks.Unit{expiredUnit(st, tab, names)}})
 	if err != nil {
 		return err
 	}
 	job.Locks = []string{fmt.Sprintf("retention/%d", tab.Id)} // not the rewrite lock, so merges continue
-	job, err = c.Jobs.BeginJob(ctx, job)
+	job, err = c.Jobs.Begin(ctx, job)
 	if errors.Is(err, api.ErrConflict) {
 		return nil // a retention job is running or paused
 	}
 	if err != nil {
 		return err
 	}
-	return c.Jobs.RunJob(ctx, c.Cluster.State(), job, c.RetentionStep)
+	return c.Jobs.Step(ctx, c.Cluster.State(), job, c.RetentionStep)
 }
 
 // RetentionStep is the job step that deletes expired segments. It recomputes them, because the job
 // may have been paused.
-func (c *GcService) RetentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (c *Collector) RetentionStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	tab := st.Table(job.TableId)
 	def, err := api.DecodeTable(tab)
 	if err != nil {
@@ -69,7 +69,7 @@ func (c *GcService) RetentionStep(ctx context.Context, st *state.State, job *pb.
 	}
 	var names []string
 	if def.Config.Retention > 0 {
-		names, _ = Expired(st, def, c.Now(), st.Setting(settings.SettingDoubtful))
+		names, _ = Expired(st, def, c.Now(), st.Setting(settings.Doubtful))
 	}
 	if names, err = c.Boundaries.CoverExpired(ctx, tab, names); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ func TestDoubtfulTimes(t *testing.T) {
 		t.Helper()
 		seg := &pb.Segment{HasTime: true, MinTime: oldest.UnixMicro(), MaxTime: newest.UnixMicro(), EndedMicros: now.Add(-arrived).UnixMicro()}
 		for _, setting := range []string{settings.DoubtfulKeep, settings.DoubtfulArrival, settings.DoubtfulDelete} {
-			expires, doubt := judge(def, seg, now.Add(-year).UnixMicro(), setting)
+			expires, doubt := checkExpiry(def, seg, now.Add(-year).UnixMicro(), setting)
 			if expires != want[setting] || expires && doubt != "" {
 				t.Errorf("%s, %s: expires %v, doubt %q", name, setting, expires, doubt)
 			}

@@ -22,8 +22,8 @@ import (
 // snapshots and the archive. During a wipe job, every instance cleans its own files and the leader
 // waits for their reports. Completion is soft state, so an instance that restarts repeats its part.
 
-// WipeSilence is how long a wipe waits for an unresponsive instance.
-const WipeSilence = 2 * time.Minute
+// WipeTimeout is how long a wipe waits for an unresponsive instance.
+const WipeTimeout = 2 * time.Minute
 
 // wipeProgress lists what a wipe is waiting for.
 type wipeProgress struct {
@@ -31,7 +31,7 @@ type wipeProgress struct {
 }
 
 // WipeStep is the step of a wipe.
-func (c *GcService) WipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (c *Collector) WipeStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var all []string
 	for _, m := range c.Cluster.Node.Members() {
 		all = append(all, m.ID)
@@ -41,10 +41,10 @@ func (c *GcService) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 			all = append(all, in.Id)
 		}
 	}
-	observed, next := c.Liveness.Observed(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
-	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].Beat.GetWiped() >= job.Number })
+	observed, next := c.Liveness.Observe(ctx), &pb.AdvanceJob{Total: uint64(len(all))}
+	waiting := slices.DeleteFunc(all, func(id string) bool { return observed[id].Heartbeat.GetWiped() >= job.Number })
 	for _, id := range waiting {
-		if c.Liveness.Leases.Silent(id) > WipeSilence {
+		if c.Liveness.Leases.SinceHeartbeat(id) > WipeTimeout {
 			next.Status, next.Error = pb.JobStatus_JOB_FAILED, fmt.Sprintf("%s is unavailable, and its disk may still hold purged rows: start or remove it and retry", id)
 		}
 	}
@@ -71,7 +71,7 @@ func (c *GcService) WipeStep(ctx context.Context, st *state.State, job *pb.Job) 
 
 // finishWipe sets the outcome of a wipe that every instance has completed. The wipe fails if the deep
 // store has another cluster's state, because purges have then kept the files that it refers to.
-func (c *GcService) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
+func (c *Collector) finishWipe(ctx context.Context, st *state.State, next *pb.AdvanceJob) error {
 	next.Status = pb.JobStatus_JOB_DONE
 	if c.DeepStore == nil {
 		return nil
@@ -99,8 +99,8 @@ func deletesOwnerless(st *state.State) bool {
 	return false
 }
 
-// Erases reports whether a purge or wipe job is open, and so waiting for file deletions.
-func Erases(st *state.State) bool {
+// IsErasing reports whether a purge or wipe job is open, and so waiting for file deletions.
+func IsErasing(st *state.State) bool {
 	for job := range st.Jobs() {
 		if (job.Kind == api.JobPurge || job.Kind == api.JobWipe) && state.JobOpen(job) {
 			return true
@@ -109,11 +109,11 @@ func Erases(st *state.State) bool {
 	return false
 }
 
-// KeepWiped wipes the local Raft log for each wipe job, until shutdown. It waits one period between
+// RunLogWiper wipes the local Raft log for each wipe job, until shutdown. It waits one period between
 // sealing and deleting, so that followers can fetch the entries.
-func (c *GcService) KeepWiped() {
+func (c *Collector) RunLogWiper() {
 	var sealed struct{ job, index uint64 }
-	for c.Cluster.Sleep(c.Ctx, jobs.JobPeriod) {
+	for c.Cluster.Sleep(c.Ctx, jobs.Period) {
 		var err error
 		switch job := api.WantedWipe(c.Cluster.State().Jobs()).GetNumber(); {
 		case job <= c.wipedLog.Load():
@@ -133,4 +133,4 @@ func (c *GcService) KeepWiped() {
 }
 
 // LastLogWipe returns the number of the last wipe job that the local log has completed.
-func (c *GcService) LastLogWipe() uint64 { return c.wipedLog.Load() }
+func (c *Collector) LastLogWipe() uint64 { return c.wipedLog.Load() }

@@ -11,9 +11,9 @@ import (
 // By default, a mutating route requires OPERATE and any other route requires MONITOR, on the
 // cluster or on the table in its path. A new route is therefore closed to ordinary users.
 
-// forEverybody lists the paths that any user may read: names, columns, broker addresses and the
+// readableByAll lists the paths that any user may read: names, columns, broker addresses and the
 // user's own objects.
-var forEverybody = setOf(
+var readableByAll = setOf(
 	"/sql", "/version", "/openapi.json", "/cluster/info", "/databases", "/v1/session", "/auth/verify", "/auth/verify/v2", "/queries",
 	"/tables", "/tables/{table}/schema", "/tables/livebrokers", "/tables/{table}/livebrokers", "/tables/{table}/instances", "/tableConfigs",
 	"/schemas", "/schemas/{schema}", "/schemas/fieldSpec", "/schemas/info", "/brokers/tables", "/brokers/tables/{table}",
@@ -21,8 +21,8 @@ var forEverybody = setOf(
 	"/v1/dashboards", "/v1/dashboards/{dashboard}", "/v1/savedQueries", "/v2/brokers/tenants/{tenant}", "/logicalTables",
 )
 
-// withValues lists the paths that return row values and so require unrestricted SELECT.
-var withValues = setOf("/segments/{table}/{segment}")
+// exposesRows lists the paths that return row values and so require unrestricted SELECT.
+var exposesRows = setOf("/segments/{table}/{segment}")
 
 // actions overrides OPERATE for routes that can bypass row-level security or change privileges.
 var actions = map[string]access.Action{
@@ -34,8 +34,8 @@ var actions = map[string]access.Action{
 	"POST /users": access.Administer, "DELETE /users/{user}": access.Roles,
 }
 
-// ofOneTable lists the operations for which OPERATE on the table is enough.
-var ofOneTable = setOf(
+// tableScoped lists the operations for which OPERATE on the table is enough.
+var tableScoped = setOf(
 	"pauseConsumption", "resumeConsumption", "pauseTopicConsumption", "resumeTopicConsumption", "forceCommit", "offsets", "rebalance",
 	"reload", "reset", "state", "timeBoundary", "backup",
 )
@@ -49,11 +49,11 @@ func setOf(items ...string) map[string]bool {
 }
 
 // permitted rejects callers who lack a route's privilege.
-func (a *httpAPI) permitted(rt *Route, next http.Handler) http.Handler {
+func (a *router) permitted(rt *Route, next http.Handler) http.Handler {
 	need := cmp.Or(rt.Needs, actions[rt.Method+" "+rt.Path])
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !auth.IsAdmin(r.Context()) {
-			if err := a.srv.Resolve.Refusal(r, rt, need); err != nil {
+			if err := a.srv.Resolve.CheckAccess(r, rt, need); err != nil {
 				WriteError(w, err)
 				return
 			}

@@ -20,14 +20,15 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// AuditEntriesPath is the route that reads the audit log. Reading it is audited too.
 const AuditEntriesPath = "/v1/audit/entries"
 
-// kind returns a route's audit category and whether permitted calls are recorded.
-func (rt *Route) kind() (kind audit.Kind, recorded bool) {
+// auditKind returns a route's audit category and whether permitted calls are recorded.
+func (rt *Route) auditKind() (kind audit.Kind, recorded bool) {
 	has := func(words ...string) bool {
 		return slices.ContainsFunc(strings.Split(rt.Path, "/"), func(part string) bool { return slices.Contains(words, part) })
 	}
-	changes := rt.Method != http.MethodGet && !rt.Asks && !rt.Public || rt.Path == "/periodictask/run"
+	changes := rt.Method != http.MethodGet && !rt.ReadOnly && !rt.Public || rt.Path == "/periodictask/run"
 	switch {
 	case has("audit"):
 		return audit.Trail, rt.Path == AuditEntriesPath
@@ -41,9 +42,9 @@ func (rt *Route) kind() (kind audit.Kind, recorded bool) {
 	return audit.Admin, changes
 }
 
-// steers reports whether a route can change the audit settings. Such calls are recorded whatever
+// mayChangeAudit reports whether a route can change the audit settings. Such calls are recorded whatever
 // the policy selects.
-func (rt *Route) steers() bool {
+func (rt *Route) mayChangeAudit() bool {
 	return rt.Method != http.MethodGet && (strings.HasPrefix(rt.Path, "/cluster/configs") || rt.Path == "/v1/apply")
 }
 
@@ -52,35 +53,35 @@ var definitionPaths = map[string]bool{
 	"/tables": true, "/tables/{table}": true, "/schemas": true, "/schemas/{schema}": true, "/tableConfigs": true, "/tableConfigs/{table}": true,
 }
 
-// call is the audit state of a request.
-type call struct {
+// auditedCall is the audit state of a request.
+type auditedCall struct {
 	entry audit.Entry
 	begun bool // authorized; entry lacks only the outcome
 }
 
 type callKey struct{}
 
-// audited records the outcome of a call before the response is sent. It wraps authentication, so
+// auditOutcome records the outcome of a call before the response is sent. It wraps authentication, so
 // that it sees rejections.
-func (srv *ServerService) audited(rt *Route, next http.Handler) http.Handler {
-	kind, _ := rt.kind()
+func (srv *Server) auditOutcome(rt *Route, next http.Handler) http.Handler {
+	kind, _ := rt.auditKind()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if auditlog.AuditPolicy(srv.Cluster.State()) == nil && !rt.steers() {
+		if auditlog.Policy(srv.Cluster.State()) == nil && !rt.mayChangeAudit() {
 			next.ServeHTTP(w, r)
 			return
 		}
-		at := &call{entry: audit.Entry{At: time.Now(), Kind: kind, Action: rt.Method + " " + rt.Path, Client: r.RemoteAddr, Application: r.UserAgent()}}
+		at := &auditedCall{entry: audit.Entry{At: time.Now(), Kind: kind, Action: rt.Method + " " + rt.Path, Client: r.RemoteAddr, Application: r.UserAgent()}}
 		if name := r.PathValue("table"); name != "" {
 			at.entry.Tables = []string{name}
 		}
-		answer := &answerHook{ResponseWriter: w, before: func(status int) { srv.conclude(at, r, status) }}
+		answer := &responseHook{ResponseWriter: w, before: func(status int) { srv.recordOutcome(at, r, status) }}
 		next.ServeHTTP(answer, r.WithContext(context.WithValue(auth.Expect(r.Context(), &at.entry.User), callKey{}, at)))
 		answer.once(http.StatusOK)
 	})
 }
 
-// conclude records the outcome of a call.
-func (srv *ServerService) conclude(at *call, r *http.Request, status int) {
+// recordOutcome records the outcome of a call.
+func (srv *Server) recordOutcome(at *auditedCall, r *http.Request, status int) {
 	e := at.entry
 	e.Code, e.Outcome, e.At, e.Micros = strconv.Itoa(status), audit.OK, time.Now(), time.Since(e.At).Microseconds()
 	switch {
@@ -90,32 +91,32 @@ func (srv *ServerService) conclude(at *call, r *http.Request, status int) {
 		e.Outcome = audit.Failed
 	}
 	switch {
-	case at.begun && (e.ID != "" || auditlog.AuditPolicy(srv.Cluster.State()) != nil): // the call may have turned the audit on, or off
+	case at.begun && (e.ID != "" || auditlog.Policy(srv.Cluster.State()) != nil): // the call may have turned the audit on, or off
 		_ = srv.Recorder.Keep(e) // the call has already run; the entry stays queued
 	case !at.begun && status == http.StatusForbidden && e.User != "":
-		e.Statement = audit.Clip(shownAddress(r.URL), maxRefusedAddress)
+		e.Statement = audit.Clip(redactedURL(r.URL), maxRejectedURL)
 		srv.Recorder.Turned(e)
 	}
 }
 
-const maxRefusedAddress = 512
+const maxRejectedURL = 512
 
-// announced makes an audit entry durable before the handler runs, so that no change goes
+// auditIntent makes an audit entry durable before the handler runs, so that no change goes
 // unrecorded.
-func (srv *ServerService) announced(rt *Route, next http.Handler) http.Handler {
-	if _, recorded := rt.kind(); !recorded {
+func (srv *Server) auditIntent(rt *Route, next http.Handler) http.Handler {
+	if _, recorded := rt.auditKind(); !recorded {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		at, ok := r.Context().Value(callKey{}).(*call)
-		p := auditlog.AuditPolicy(srv.Cluster.State())
-		if !ok || !rt.steers() && !p.Records(at.entry.Kind, at.entry.User) {
+		at, ok := r.Context().Value(callKey{}).(*auditedCall)
+		p := auditlog.Policy(srv.Cluster.State())
+		if !ok || !rt.mayChangeAudit() && !p.Records(at.entry.Kind, at.entry.User) {
 			next.ServeHTTP(w, r)
 			return
 		}
-		at.entry.Statement = shownAddress(r.URL)
+		at.entry.Statement = redactedURL(r.URL)
 		if !rt.File && at.entry.Kind != audit.Erasure { // an erasure's predicate identifies the data subject
-			at.entry.Statement += shownBody(r)
+			at.entry.Statement += redactedBody(r)
 		}
 		if p != nil && at.entry.Kind != audit.Trail {
 			at.entry.ID, at.entry.Outcome = srv.Recorder.NewID(), audit.Begun
@@ -129,8 +130,8 @@ func (srv *ServerService) announced(rt *Route, next http.Handler) http.Handler {
 	})
 }
 
-// shownAddress returns the path and query without secrets.
-func shownAddress(u *url.URL) string {
+// redactedURL returns the path and query without secrets.
+func redactedURL(u *url.URL) string {
 	query := u.Query()
 	for name, values := range query {
 		if slices.ContainsFunc(values, func(v string) bool { return audit.IsSecret(name, v) }) {
@@ -140,13 +141,13 @@ func shownAddress(u *url.URL) string {
 	return (&url.URL{Path: u.Path, RawQuery: query.Encode()}).String()
 }
 
-// maxShownBody limits the body that is scanned for secrets.
-const maxShownBody = 256 << 10
+// maxAuditedBody limits the body that is scanned for secrets.
+const maxAuditedBody = 256 << 10
 
-// shownBody returns the request body without secrets, and leaves r.Body readable. A non-JSON body
+// redactedBody returns the request body without secrets, and leaves r.Body readable. A non-JSON body
 // cannot be redacted and is omitted.
-func shownBody(r *http.Request) string {
-	body, err := io.ReadAll(io.LimitReader(r.Body, maxShownBody))
+func redactedBody(r *http.Request) string {
+	body, err := io.ReadAll(io.LimitReader(r.Body, maxAuditedBody))
 	r.Body = struct {
 		io.Reader
 		io.Closer
@@ -162,13 +163,13 @@ func shownBody(r *http.Request) string {
 	return " " + short.String()
 }
 
-// answerHook calls a function before the first byte of the response.
-type answerHook struct {
+// responseHook calls a function before the first byte of the response.
+type responseHook struct {
 	http.ResponseWriter
 	before func(status int)
 }
 
-func (h *answerHook) once(status int) {
+func (h *responseHook) once(status int) {
 	if f := h.before; f != nil {
 		h.before = nil
 		f(status)
@@ -176,16 +177,16 @@ func (h *answerHook) once(status int) {
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (h *answerHook) WriteHeader(status int) {
+func (h *responseHook) WriteHeader(status int) {
 	h.once(status)
 	h.ResponseWriter.WriteHeader(status)
 }
 
 // Write implements http.ResponseWriter.
-func (h *answerHook) Write(b []byte) (int, error) {
+func (h *responseHook) Write(b []byte) (int, error) {
 	h.once(http.StatusOK)
 	return h.ResponseWriter.Write(b)
 }
 
 // Unwrap lets http.ResponseController reach the connection.
-func (h *answerHook) Unwrap() http.ResponseWriter { return h.ResponseWriter }
+func (h *responseHook) Unwrap() http.ResponseWriter { return h.ResponseWriter }

@@ -13,8 +13,8 @@ const (
 	LatestValue  = "latest"
 )
 
-// latest catches up with the leader if the request asks for a linearizable read.
-func (a *httpAPI) latest(next http.Handler) http.Handler {
+// catchUpForRead catches up with the leader if the request asks for a linearizable read.
+func (a *router) catchUpForRead(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get(LatestHeader) == LatestValue {
 			if err := a.srv.Cluster.CatchUp(r.Context()); err != nil {
@@ -26,15 +26,15 @@ func (a *httpAPI) latest(next http.Handler) http.Handler {
 	})
 }
 
-// informedTime limits the best-effort catch-up before a change.
-const informedTime = time.Second
+// catchUpTimeout limits the best-effort catch-up before a change.
+const catchUpTimeout = time.Second
 
-// informed keeps a stale follower from rejecting a valid change. Without a leader the request
+// catchUpForWrite keeps a stale follower from rejecting a valid change. Without a leader the request
 // proceeds: it either fails by itself or repairs the cluster.
-func (a *httpAPI) informed(next http.Handler) http.Handler {
+func (a *router) catchUpForWrite(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if srv := a.srv; srv.Cluster.Node != nil && !srv.Cluster.Leads() {
-			ctx, cancel := context.WithTimeout(r.Context(), informedTime)
+		if srv := a.srv; srv.Cluster.Node != nil && !srv.Cluster.IsLeader() {
+			ctx, cancel := context.WithTimeout(r.Context(), catchUpTimeout)
 			if index, err := srv.Cluster.LatestIndex(ctx); err == nil {
 				srv.Cluster.Node.WaitIndex(ctx, index) // best effort
 			}

@@ -11,66 +11,66 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// halfRule defines how a route treats a hybrid table that is named without a type.
-type halfRule uint8
+// hybridRule defines how a route treats a hybrid table that is named without a type.
+type hybridRule uint8
 
 const (
-	realtimeHalf halfRule = iota // use the REALTIME table
-	offlineHalf                  // use the OFFLINE table
-	bothHalves                   // call the handler for both and merge the responses
-	sayWhich                     // reject the request, because a wrong guess could destroy data
+	useRealtime hybridRule = iota // use the REALTIME table
+	useOffline                    // use the OFFLINE table
+	mergeBoth                     // call the handler for both and merge the responses
+	requireType                   // reject the request, because a wrong guess could destroy data
 )
 
-// HalfRules lists the routes that do not default to the REALTIME table.
-var HalfRules = map[string]halfRule{
-	"GET /tables/{table}":                                bothHalves,
-	"GET /tableConfigs/{table}":                          bothHalves,
-	"GET /tables/{table}/size":                           bothHalves,
-	"GET /tables/{table}/idealstate":                     bothHalves,
-	"GET /tables/{table}/externalview":                   bothHalves,
-	"GET /tables/{table}/instances":                      bothHalves,
-	"GET /tables/{table}/stats":                          bothHalves,
-	"GET /tables/{table}/metadata":                       bothHalves,
-	"GET /tables/{table}/aggregateMetadata":              bothHalves,
-	"POST /segments/{table}/uploadFromServerToDeepstore": bothHalves,
-	"GET /tables/{table}/segmentsStatus":                 bothHalves,
-	"GET /debug/tables/{table}":                          bothHalves,
-	"GET /segments/{table}":                              bothHalves,
-	"GET /segments/{table}/servers":                      bothHalves,
-	"GET /segments/{table}/metadata":                     bothHalves,
-	"GET /segments/{table}/zkmetadata":                   bothHalves,
-	"GET /segments/{table}/select":                       bothHalves,
-	"GET /segments/{table}/crc":                          bothHalves,
-	"GET /segments/{table}/needReload":                   bothHalves,
-	"POST /segments/{table}/reload":                      bothHalves,
-	"GET /v1/tables/{table}/segments":                    bothHalves,
-	"POST /v1/tables/{table}/purge":                      sayWhich,
-	"PUT /v1/tables/{table}/key":                         sayWhich,
-	"DELETE /segments/{table}":                           sayWhich,
-	"DELETE /segments/{table}/choose":                    sayWhich,
-	"POST /segments/{table}/delete":                      sayWhich,
-	"POST /tables/{table}/rebalance":                     sayWhich,
-	"DELETE /tables/{table}/rebalance":                   bothHalves,
-	"GET /table/{table}/jobs":                            bothHalves,
-	"GET /v1/tables/{table}/loads":                       bothHalves,
-	"GET /v1/tables/{table}/definition":                  offlineHalf,
-	"POST /v1/tables/{table}/loads":                      offlineHalf,
-	"POST /v1/tables/{table}/loadedFiles":                offlineHalf,
-	"GET /segments/{table}/lineage":                      offlineHalf,
-	"POST /segments/{table}/startReplaceSegments":        offlineHalf,
-	"POST /segments/{table}/endReplaceSegments":          offlineHalf,
-	"POST /segments/{table}/revertReplaceSegments":       offlineHalf,
-	"PUT /tables/{table}/state":                          sayWhich,
-	"GET /tables/{table}/indexes":                        bothHalves,
-	"GET /segments/{table}/isStale":                      bothHalves,
-	"POST /segments/{table}/reset":                       bothHalves,
-	"GET /segments/{table}/invalidPartitionMetadata":     bothHalves,
+// HybridRules lists the routes that do not default to the REALTIME table.
+var HybridRules = map[string]hybridRule{
+	"GET /tables/{table}":                                mergeBoth,
+	"GET /tableConfigs/{table}":                          mergeBoth,
+	"GET /tables/{table}/size":                           mergeBoth,
+	"GET /tables/{table}/idealstate":                     mergeBoth,
+	"GET /tables/{table}/externalview":                   mergeBoth,
+	"GET /tables/{table}/instances":                      mergeBoth,
+	"GET /tables/{table}/stats":                          mergeBoth,
+	"GET /tables/{table}/metadata":                       mergeBoth,
+	"GET /tables/{table}/aggregateMetadata":              mergeBoth,
+	"POST /segments/{table}/uploadFromServerToDeepstore": mergeBoth,
+	"GET /tables/{table}/segmentsStatus":                 mergeBoth,
+	"GET /debug/tables/{table}":                          mergeBoth,
+	"GET /segments/{table}":                              mergeBoth,
+	"GET /segments/{table}/servers":                      mergeBoth,
+	"GET /segments/{table}/metadata":                     mergeBoth,
+	"GET /segments/{table}/zkmetadata":                   mergeBoth,
+	"GET /segments/{table}/select":                       mergeBoth,
+	"GET /segments/{table}/crc":                          mergeBoth,
+	"GET /segments/{table}/needReload":                   mergeBoth,
+	"POST /segments/{table}/reload":                      mergeBoth,
+	"GET /v1/tables/{table}/segments":                    mergeBoth,
+	"POST /v1/tables/{table}/purge":                      requireType,
+	"PUT /v1/tables/{table}/key":                         requireType,
+	"DELETE /segments/{table}":                           requireType,
+	"DELETE /segments/{table}/choose":                    requireType,
+	"POST /segments/{table}/delete":                      requireType,
+	"POST /tables/{table}/rebalance":                     requireType,
+	"DELETE /tables/{table}/rebalance":                   mergeBoth,
+	"GET /table/{table}/jobs":                            mergeBoth,
+	"GET /v1/tables/{table}/loads":                       mergeBoth,
+	"GET /v1/tables/{table}/definition":                  useOffline,
+	"POST /v1/tables/{table}/loads":                      useOffline,
+	"POST /v1/tables/{table}/loadedFiles":                useOffline,
+	"GET /segments/{table}/lineage":                      useOffline,
+	"POST /segments/{table}/startReplaceSegments":        useOffline,
+	"POST /segments/{table}/endReplaceSegments":          useOffline,
+	"POST /segments/{table}/revertReplaceSegments":       useOffline,
+	"PUT /tables/{table}/state":                          requireType,
+	"GET /tables/{table}/indexes":                        mergeBoth,
+	"GET /segments/{table}/isStale":                      mergeBoth,
+	"POST /segments/{table}/reset":                       mergeBoth,
+	"GET /segments/{table}/invalidPartitionMetadata":     mergeBoth,
 }
 
-// onHalves wraps a route's handler according to HalfRules.
-func (srv *ServerService) onHalves(rt *Route) {
-	rule := HalfRules[rt.Method+" "+rt.Path]
-	if rule == realtimeHalf {
+// applyHybridRule wraps a route's handler according to HybridRules.
+func (srv *Server) applyHybridRule(rt *Route) {
+	rule := HybridRules[rt.Method+" "+rt.Path]
+	if rule == useRealtime {
 		return
 	}
 	hybrid := func(r *http.Request) []*pb.Table {
@@ -82,7 +82,7 @@ func (srv *ServerService) onHalves(rt *Route) {
 	if raw := rt.Raw; raw != nil {
 		rt.Raw = func(w http.ResponseWriter, r *http.Request) {
 			if list := hybrid(r); list != nil {
-				r = aboutHalf(r, list[1])
+				r = withTableType(r, list[1])
 			}
 			raw(w, r)
 		}
@@ -94,26 +94,26 @@ func (srv *ServerService) onHalves(rt *Route) {
 		switch {
 		case list == nil:
 			return handle(r)
-		case rule == sayWhich:
+		case rule == requireType:
 			return nil, apierr.Invalid("%s is a hybrid table: specify %s or %s, or set the type parameter",
 				list[0].Name, lookup.TypedName(list[0]), lookup.TypedName(list[1]))
-		case rule == offlineHalf:
-			return handle(aboutHalf(r, list[1]))
+		case rule == useOffline:
+			return handle(withTableType(r, list[1]))
 		}
-		a, err := handle(aboutHalf(r, list[0]))
+		a, err := handle(withTableType(r, list[0]))
 		if err != nil {
 			return nil, err
 		}
-		b, err := handle(aboutHalf(r, list[1]))
+		b, err := handle(withTableType(r, list[1]))
 		if err != nil {
 			return nil, err
 		}
-		return together(reflect.ValueOf(a), reflect.ValueOf(b)).Interface(), nil
+		return mergeResponses(reflect.ValueOf(a), reflect.ValueOf(b)).Interface(), nil
 	}
 }
 
-// aboutHalf returns a copy of r with the type parameter set.
-func aboutHalf(r *http.Request, half *pb.Table) *http.Request {
+// withTableType returns a copy of r with the type parameter set.
+func withTableType(r *http.Request, half *pb.Table) *http.Request {
 	out, at := *r, *r.URL
 	q := at.Query()
 	q.Set("type", half.Type)
@@ -122,18 +122,18 @@ func aboutHalf(r *http.Request, half *pb.Table) *http.Request {
 	return &out
 }
 
-// together merges the responses for a hybrid pair: it adds numbers, concatenates slices and merges
+// mergeResponses merges the responses for a hybrid pair: it adds numbers, concatenates slices and merges
 // maps.
-func together(a, b reflect.Value) reflect.Value {
+func mergeResponses(a, b reflect.Value) reflect.Value {
 	out := reflect.New(a.Type()).Elem()
 	out.Set(a)
 	switch a.Kind() {
 	case reflect.Struct:
 		for i := range a.NumField() {
-			out.Field(i).Set(together(a.Field(i), b.Field(i)))
+			out.Field(i).Set(mergeResponses(a.Field(i), b.Field(i)))
 		}
 	case reflect.Map:
-		return joinedMaps(a, b)
+		return mergeMaps(a, b)
 	case reflect.Slice:
 		if a.Type().Elem().Kind() != reflect.Uint8 { // a byte slice is raw JSON
 			return reflect.AppendSlice(a.Slice3(0, a.Len(), a.Len()), b)
@@ -147,7 +147,7 @@ func together(a, b reflect.Value) reflect.Value {
 		}
 		if !b.IsNil() && a.Kind() == reflect.Pointer {
 			out.Set(reflect.New(a.Type().Elem()))
-			out.Elem().Set(together(a.Elem(), b.Elem()))
+			out.Elem().Set(mergeResponses(a.Elem(), b.Elem()))
 		}
 	case reflect.Bool:
 		out.SetBool(a.Bool() || b.Bool())
@@ -156,18 +156,18 @@ func together(a, b reflect.Value) reflect.Value {
 	case reflect.Uint32, reflect.Uint64:
 		out.SetUint(a.Uint() + b.Uint())
 	case reflect.String:
-		out.SetString(joinedTexts(a.String(), b.String()))
+		out.SetString(mergeStrings(a.String(), b.String()))
 	}
 	return out
 }
 
-func joinedMaps(a, b reflect.Value) reflect.Value {
+func mergeMaps(a, b reflect.Value) reflect.Value {
 	out := reflect.MakeMap(a.Type())
 	for _, m := range []reflect.Value{a, b} {
 		for it := m.MapRange(); it.Next(); {
 			v := it.Value()
 			if old := out.MapIndex(it.Key()); old.IsValid() {
-				v = together(old, v)
+				v = mergeResponses(old, v)
 			}
 			out.SetMapIndex(it.Key(), v)
 		}
@@ -175,9 +175,9 @@ func joinedMaps(a, b reflect.Value) reflect.Value {
 	return out
 }
 
-// joinedTexts reduces two typed table names to the raw name, merges JSON objects, and joins other
+// mergeStrings reduces two typed table names to the raw name, merges JSON objects, and joins other
 // strings.
-func joinedTexts(a, b string) string {
+func mergeStrings(a, b string) string {
 	nameA, _ := schema.SplitTableName(a)
 	nameB, _ := schema.SplitTableName(b)
 	var docs map[string]json.RawMessage

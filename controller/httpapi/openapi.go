@@ -11,6 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/apierr"
 )
 
+// PathParam matches a wildcard in a route's path.
 var PathParam = regexp.MustCompile(`\{(\w+)\}`)
 
 // OpenAPI returns the OpenAPI 3 document of routes. Schemas are derived from the Go types, so the
@@ -21,7 +22,7 @@ func OpenAPI(routes []Route, version string) map[string]any {
 	types.of(reflect.TypeFor[apierr.Error]())
 	for i := range routes {
 		rt := &routes[i]
-		if rt.Lacks != "" {
+		if rt.Unsupported != "" {
 			continue
 		}
 		if paths[rt.Path] == nil {

@@ -20,6 +20,7 @@ import (
 // Requester returns the name of the authenticated user.
 func Requester(r *http.Request) string { return auth.User(r.Context()) }
 
+// HasWords reports whether name contains all words, ignoring its case. The words must be lowercase.
 func HasWords(name string, words []string) bool {
 	name = strings.ToLower(name)
 	return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(name, w) })
@@ -120,8 +121,8 @@ func ReadJSON(r *http.Request, doc any) error {
 	return nil
 }
 
-// FileOf returns the request body, or the first part of a multipart form.
-func FileOf(r *http.Request) (io.Reader, error) {
+// UploadedFile returns the request body, or the first part of a multipart form.
+func UploadedFile(r *http.Request) (io.Reader, error) {
 	if kind, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type")); !strings.HasPrefix(kind, "multipart/") {
 		return r.Body, nil
 	}

@@ -18,39 +18,39 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// ResolveService finds the objects that a request names. Missing objects are 404 errors.
+// Resolver finds the objects that a request names. Missing objects are 404 errors.
 // Set its exported fields before use; options are documented in controller.Config.
-type ResolveService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
-	Authz    *authz.AuthzService
+type Resolver struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
+	Authz    *authz.Authorizer
 }
 
-// Refusal returns an error if a non-administrator may not call a route. A nonzero need overrides
+// CheckAccess returns an error if a non-administrator may not call a route. A nonzero need overrides
 // the default privilege.
-func (rs *ResolveService) Refusal(r *http.Request, rt *Route, need access.Action) error {
-	rights := rs.Authz.Rights(r.Context())
-	table, ofTable := authz.Protected(rs.Cluster.State(), r.PathValue("table"))
-	switch reads := !rt.changes(); {
+func (rs *Resolver) CheckAccess(r *http.Request, rt *Route, need access.Action) error {
+	rights := rs.Authz.Privileges(r.Context())
+	table, ofTable := authz.TableObject(rs.Cluster.State(), r.PathValue("table"))
+	switch reads := !rt.mutates(); {
 	case need != 0:
-	case rt.Own && len(rights.Filters()) > 0:
+	case rt.SelfService && len(rights.Filters()) > 0:
 		need = access.Administer
-	case rt.Own, rt.Asks, reads && forEverybody[rt.Path]:
+	case rt.SelfService, rt.ReadOnly, reads && readableByAll[rt.Path]:
 		return nil
-	case reads && withValues[rt.Path]:
-		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(rs.Authz.MadeOf(table.ID), rights.Restricted) {
+	case reads && exposesRows[rt.Path]:
+		if !ofTable || rights.ReadsWholly(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), rights.Restricted) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 	case reads && ofTable:
 		hidden := func(from access.Object) bool { return rights.Restricted(from) && !rights.SeesFigures(from) }
-		if rights.SeesFigures(table) && !slices.ContainsFunc(rs.Authz.MadeOf(table.ID), hidden) {
+		if rights.SeesFigures(table) && !slices.ContainsFunc(rs.Authz.ViewSources(table.ID), hidden) {
 			return nil
 		}
 		return authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q (or MONITOR, if no policy hides its rows)", table.Name)
 	case reads:
 		need = access.Monitor
-	case ofTable && ofOneTable[rt.Path[strings.LastIndex(rt.Path, "/")+1:]] && len(rights.Filters()) == 0 && rights.On(table, 0).Has(access.Operate):
+	case ofTable && tableScoped[rt.Path[strings.LastIndex(rt.Path, "/")+1:]] && len(rights.Filters()) == 0 && rights.On(table, 0).Has(access.Operate):
 		return nil
 	default:
 		need = access.Operate
@@ -59,7 +59,7 @@ func (rs *ResolveService) Refusal(r *http.Request, rt *Route, need access.Action
 }
 
 // Tables returns the table in the request path, or both tables of a hybrid pair, REALTIME first.
-func (rs *ResolveService) Tables(r *http.Request) ([]*pb.Table, error) {
+func (rs *Resolver) Tables(r *http.Request) ([]*pb.Table, error) {
 	name := r.PathValue("table")
 	raw, typ := schema.SplitTableName(name)
 	list := rs.Cluster.State().TablesNamed(raw)
@@ -87,8 +87,8 @@ func ofType(list []*pb.Table, typ string) (out []*pb.Table) {
 }
 
 // Table returns the table in the request path. For a hybrid pair it is the REALTIME table, unless
-// HalfRules selects the other.
-func (rs *ResolveService) Table(r *http.Request) (*pb.Table, error) {
+// HybridRules selects the other.
+func (rs *Resolver) Table(r *http.Request) (*pb.Table, error) {
 	list, err := rs.Tables(r)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (rs *ResolveService) Table(r *http.Request) (*pb.Table, error) {
 }
 
 // ForTable adapts a handler that needs the table in the request path.
-func (rs *ResolveService) ForTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {
+func (rs *Resolver) ForTable(f func(*http.Request, *pb.Table) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		tab, err := rs.Table(r)
 		if err != nil {
@@ -107,8 +107,8 @@ func (rs *ResolveService) ForTable(f func(*http.Request, *pb.Table) (any, error)
 	}
 }
 
-// Hybrid returns the OFFLINE table of the hybrid table in the request path.
-func (rs *ResolveService) Hybrid(r *http.Request) (*pb.Table, *schema.Table, error) {
+// HybridTable returns the OFFLINE table of the hybrid table in the request path.
+func (rs *Resolver) HybridTable(r *http.Request) (*pb.Table, *schema.Table, error) {
 	if _, err := rs.Tables(r); err != nil {
 		return nil, nil, err
 	}
@@ -122,23 +122,23 @@ func (rs *ResolveService) Hybrid(r *http.Request) (*pb.Table, *schema.Table, err
 }
 
 // Segment returns the segment that a request names.
-func (rs *ResolveService) Segment(r *http.Request) (*pb.Table, *pb.Segment, error) {
+func (rs *Resolver) Segment(r *http.Request) (*pb.Table, *pb.Segment, error) {
 	list, err := rs.Tables(r)
 	if err != nil {
 		return nil, nil, err
 	}
 	name := r.PathValue("segment")
 	for _, tab := range list {
-		if s := loads.SegmentCalled(rs.Cluster.State(), tab, name); s != nil {
+		if s := loads.FindSegment(rs.Cluster.State(), tab, name); s != nil {
 			return tab, s, nil
 		}
 	}
 	return nil, nil, apierr.NotFound("table %q has no segment %q", list[0].Name, name)
 }
 
-// Streamed returns the REALTIME table in the request path. For a disabled table, only GET is
+// RealtimeTable returns the REALTIME table in the request path. For a disabled table, only GET is
 // allowed.
-func (rs *ResolveService) Streamed(r *http.Request) (*pb.Table, error) {
+func (rs *Resolver) RealtimeTable(r *http.Request) (*pb.Table, error) {
 	tab, err := rs.Table(r)
 	switch {
 	case err != nil:
@@ -159,9 +159,9 @@ type Broker struct {
 
 // BrokersOf returns the brokers of a tenant in the state that the request asks
 // for: ONLINE, OFFLINE, or any.
-func (rs *ResolveService) BrokersOf(r *http.Request, tenant string) []Broker {
+func (rs *Resolver) BrokersOf(r *http.Request, tenant string) []Broker {
 	want := r.URL.Query().Get("state")
-	observed := rs.Liveness.Observed(r.Context())
+	observed := rs.Liveness.Observe(r.Context())
 	out := []Broker{}
 	for in := range rs.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_BROKER || !assign.Carries(in, assign.BrokerTag(tenant)) {
@@ -176,7 +176,7 @@ func (rs *ResolveService) BrokersOf(r *http.Request, tenant string) []Broker {
 }
 
 // KnownTenant returns the tenant of a request, which must have an instance or a table.
-func (rs *ResolveService) KnownTenant(r *http.Request) (string, error) {
+func (rs *Resolver) KnownTenant(r *http.Request) (string, error) {
 	name := r.PathValue("tenant")
 	known := append(lookup.Tenants(rs.Cluster.State(), pb.Role_ROLE_SERVER), lookup.Tenants(rs.Cluster.State(), pb.Role_ROLE_BROKER)...)
 	if !slices.Contains(known, name) && len(lookup.TablesOfTenant(rs.Cluster.State(), name, "")) == 0 {

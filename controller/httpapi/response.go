@@ -13,6 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
+// WriteJSON sends v as an uncacheable JSON response.
 func WriteJSON(w http.ResponseWriter, status int, v any, log *slog.Logger) {
 	var body []byte
 	var err error
@@ -29,6 +30,7 @@ func WriteJSON(w http.ResponseWriter, status int, v any, log *slog.Logger) {
 	w.Write(body) // an error means that the client is gone
 }
 
+// WriteError sends err as JSON, with the status of an *api.Error or else 500.
 func WriteError(w http.ResponseWriter, err error) {
 	var e *api.Error
 	if !errors.As(err, &e) {
@@ -48,6 +50,7 @@ type Change struct {
 	Unrecognized map[string]any `json:"unrecognizedProperties"`
 }
 
+// Changed returns the response to a successful change.
 func Changed(status string, warnings []string) Change {
 	if warnings == nil {
 		warnings = []string{}
@@ -55,6 +58,7 @@ func Changed(status string, warnings []string) Change {
 	return Change{Status: status, Warnings: slices.Compact(warnings), Unrecognized: map[string]any{}}
 }
 
+// TableList is a response with table names.
 type TableList struct {
 	Tables []string `json:"tables"`
 }
@@ -77,6 +81,7 @@ type JobInfo struct {
 	Progress   json.RawMessage `json:"progress,omitempty"`
 }
 
+// JobInfoOf converts a job without redacting it.
 func JobInfoOf(j *pb.Job) JobInfo {
 	return JobInfo{
 		ID: j.Id, Kind: j.Kind, Subject: j.Subject, Status: state.JobStatusName(j.Status), Owner: j.Owner, Done: j.Done, Total: j.Total,

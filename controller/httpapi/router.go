@@ -1,3 +1,6 @@
+// Package httpapi is the framework of the admin API: routing, authentication, authorization,
+// auditing, OpenAPI, and helpers for requests and responses. Its subpackages declare the routes,
+// grouped by resource.
 package httpapi
 
 import (
@@ -23,11 +26,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/invariants"
 )
 
-// ServerService holds the dependencies of the middleware that wraps every route.
+// Server holds the dependencies of the middleware that wraps every route.
 // Set its exported fields before use; options are documented in controller.Config.
-type ServerService struct {
-	Cluster *proposer.ClusterService
-	Resolve *ResolveService
+type Server struct {
+	Cluster *proposer.Proposer
+	Resolve *Resolver
 
 	Log            *slog.Logger
 	Gate           *auth.Gate
@@ -40,21 +43,21 @@ type ServerService struct {
 const (
 	// MaxBodyBytes limits the body of a request that is not a file upload.
 	MaxBodyBytes = 8 << 20
-	// maxUploadPause is the idle timeout of an upload, which occupies one of a few slots.
-	maxUploadPause = time.Minute
+	// uploadIdleTimeout is the idle timeout of an upload, which occupies one of a few slots.
+	uploadIdleTimeout = time.Minute
 )
 
 // Route describes one operation. Routing, authorization and the OpenAPI document all derive from
 // it.
 type Route struct {
 	Method, Path string
-	// Word marks a path with a literal where another route has a wildcard, which ServeMux rejects
+	// Literal marks a path with a literal where another route has a wildcard, which ServeMux rejects
 	// as a conflict.
-	Word    bool
+	Literal bool
 	Summary string
-	// Lacks is the message of a Pinot operation that returns 501. Such routes are omitted from
+	// Unsupported is the message of a Pinot operation that returns 501. Such routes are omitted from
 	// OpenAPI.
-	Lacks string
+	Unsupported string
 	// Params are query parameters, name and description.
 	Params [][2]string
 	// In and Out are zero values of the request and response types.
@@ -65,7 +68,7 @@ type Route struct {
 	Download, Redirects bool
 	// Public routes need no credentials. SelfService routes check ownership in the handler.
 	// ReadOnly routes have no side effects, whatever their method.
-	Public, Own, Asks bool
+	Public, SelfService, ReadOnly bool
 	// Needs overrides the default privilege; see access.go.
 	Needs access.Action
 	// Text marks a plain text response, and Records a JSON Lines response.
@@ -75,18 +78,21 @@ type Route struct {
 	Handle func(r *http.Request) (any, error)
 }
 
-// changes reports whether an operation changes state, or makes a server use addresses and secrets
+// mutates reports whether an operation changes state, or makes a server use addresses and secrets
 // from the request.
-func (rt *Route) changes() bool { return rt.Method != http.MethodGet && !rt.Own && !rt.Asks }
-
-// httpAPI dispatches requests to routes.
-type httpAPI struct {
-	srv        *ServerService
-	mux, words *http.ServeMux // the second mux has the Literal routes
+func (rt *Route) mutates() bool {
+	return rt.Method != http.MethodGet && !rt.SelfService && !rt.ReadOnly
 }
 
-func (srv *ServerService) Mount(routes []Route) http.Handler {
-	a := &httpAPI{srv: srv, mux: http.NewServeMux(), words: http.NewServeMux()}
+// router dispatches requests to routes.
+type router struct {
+	srv           *Server
+	mux, literals *http.ServeMux // the second mux has the Literal routes
+}
+
+// Mount returns a handler for routes and the console. It takes ownership of routes.
+func (srv *Server) Mount(routes []Route) http.Handler {
+	a := &router{srv: srv, mux: http.NewServeMux(), literals: http.NewServeMux()}
 	for i := range routes {
 		a.add(&routes[i])
 	}
@@ -97,32 +103,32 @@ func (srv *ServerService) Mount(routes []Route) http.Handler {
 }
 
 // add mounts a route behind authentication and metrics.
-func (a *httpAPI) add(rt *Route) {
-	a.srv.onHalves(rt)
-	h := a.srv.announced(rt, rt.handler(a.srv.Log))
+func (a *router) add(rt *Route) {
+	a.srv.applyHybridRule(rt)
+	h := a.srv.auditIntent(rt, rt.handler(a.srv.Log))
 	switch {
 	case rt.Public:
-	case rt.changes():
-		h = a.syncedOnly(a.srv.Gate.Users(a.informed(a.permitted(rt, h))))
+	case rt.mutates():
+		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForWrite(a.permitted(rt, h))))
 	default:
-		h = a.syncedOnly(a.srv.Gate.Users(a.latest(a.permitted(rt, h))))
+		h = a.syncedOnly(a.srv.Gate.Users(a.catchUpForRead(a.permitted(rt, h))))
 	}
 	mux := a.mux
-	if rt.Word {
-		mux = a.words
+	if rt.Literal {
+		mux = a.literals
 	}
-	mux.Handle(rt.Method+" "+rt.Path, a.measured(rt.Method+" "+rt.Path, a.srv.audited(rt, h)))
+	mux.Handle(rt.Method+" "+rt.Path, a.measured(rt.Method+" "+rt.Path, a.srv.auditOutcome(rt, h)))
 }
 
 // find returns the mux that matches a request, or nil. A pattern that ends in a literal wins over
 // one that ends in a job ID, because a table may have any name.
-func (a *httpAPI) find(r *http.Request) *http.ServeMux {
+func (a *router) find(r *http.Request) *http.ServeMux {
 	_, pattern := a.mux.Handler(r)
 	if pattern != "" && !strings.HasSuffix(pattern, "}") {
 		return a.mux
 	}
-	if _, word := a.words.Handler(r); word != "" {
-		return a.words
+	if _, word := a.literals.Handler(r); word != "" {
+		return a.literals
 	}
 	if pattern != "" {
 		return a.mux
@@ -139,10 +145,10 @@ func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		if rt.File {
-			r.Body = &moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: maxUploadPause}
+			r.Body = &idleTimeoutBody{ReadCloser: r.Body, conn: http.NewResponseController(w), timeout: uploadIdleTimeout}
 		}
-		if rt.Lacks != "" {
-			WriteError(w, api.Errorf(http.StatusNotImplemented, "%s", rt.Lacks))
+		if rt.Unsupported != "" {
+			WriteError(w, api.Errorf(http.StatusNotImplemented, "%s", rt.Unsupported))
 			return
 		}
 		if rt.Raw != nil {
@@ -164,7 +170,7 @@ func (rt *Route) handler(log *slog.Logger) http.HandlerFunc {
 
 // syncedOnly returns 503 until the controller has caught up, because an incomplete state would
 // report existing users and tables as missing.
-func (a *httpAPI) syncedOnly(next http.Handler) http.Handler {
+func (a *router) syncedOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if !a.srv.Cluster.Synced() {
 			if err := a.srv.Cluster.Halted(); err != nil {
@@ -179,7 +185,7 @@ func (a *httpAPI) syncedOnly(next http.Handler) http.Handler {
 }
 
 // measured counts requests by route and status.
-func (a *httpAPI) measured(name string, next http.Handler) http.Handler {
+func (a *router) measured(name string, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		start := time.Now()
 		rec := &statusRecorder{ResponseWriter: w, status: http.StatusOK}
@@ -207,7 +213,7 @@ func (r *statusRecorder) Unwrap() http.ResponseWriter { return r.ResponseWriter 
 var methods = []string{http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodPatch}
 
 // ServeHTTP implements http.Handler. Unmatched requests get a JSON error.
-func (a *httpAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (a *router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if mux := a.find(r); mux != nil {
 		mux.ServeHTTP(w, r)
 		return
@@ -249,17 +255,17 @@ func secureHeaders(next http.Handler) http.Handler {
 	})
 }
 
-// moving is a request body whose reads fail after an idle period.
-type moving struct {
+// idleTimeoutBody is a request body whose reads fail after an idle period.
+type idleTimeoutBody struct {
 	io.ReadCloser
-	conn  *http.ResponseController
-	pause time.Duration
+	conn    *http.ResponseController
+	timeout time.Duration
 }
 
 // Read implements io.Reader. It clears the deadline at the end of the body, because an expired
 // deadline would cancel the request context.
-func (m *moving) Read(p []byte) (int, error) {
-	m.conn.SetReadDeadline(time.Now().Add(m.pause)) // an error means that the connection has no deadlines
+func (m *idleTimeoutBody) Read(p []byte) (int, error) {
+	m.conn.SetReadDeadline(time.Now().Add(m.timeout)) // an error means that the connection has no deadlines
 	n, err := m.ReadCloser.Read(p)
 	if err != nil {
 		m.conn.SetReadDeadline(time.Time{})

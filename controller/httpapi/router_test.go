@@ -17,7 +17,7 @@ import (
 func TestStalledUpload(t *testing.T) {
 	got := make(chan error, 2)
 	handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_, err := io.ReadAll(&moving{ReadCloser: r.Body, conn: http.NewResponseController(w), pause: 50 * time.Millisecond})
+		_, err := io.ReadAll(&idleTimeoutBody{ReadCloser: r.Body, conn: http.NewResponseController(w), timeout: 50 * time.Millisecond})
 		got <- err
 		time.Sleep(100 * time.Millisecond)
 		got <- r.Context().Err()

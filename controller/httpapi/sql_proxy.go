@@ -12,17 +12,17 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proxy"
 )
 
-// SQLService forwards SQL requests to brokers.
+// SQLProxy forwards SQL requests to brokers.
 // Set its exported fields before use; options are documented in controller.Config.
-type SQLService struct {
-	Proxy *proxy.ProxyService
+type SQLProxy struct {
+	Proxy *proxy.Client
 
 	ReadsOnly func(sql string) bool
 }
 
-// ProxySQL forwards a query to a broker that serves its tables, failing over to the next one. If a
+// Serve forwards a query to a broker that serves its tables, failing over to the next one. If a
 // connection breaks after the request was sent, only read-only statements are retried.
-func (p *SQLService) ProxySQL(w http.ResponseWriter, r *http.Request) {
+func (p *SQLProxy) Serve(w http.ResponseWriter, r *http.Request) {
 	var body []byte
 	if r.Method == http.MethodPost {
 		var err error
@@ -40,13 +40,13 @@ func (p *SQLService) ProxySQL(w http.ResponseWriter, r *http.Request) {
 	var errs []error
 	first := p.Proxy.NextBrokerIndex()
 	for i := range brokers {
-		res, err := p.Proxy.AskBroker(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
+		res, err := p.Proxy.ForwardQuery(r, brokers[(first+i)%len(brokers)].HttpAddr, body)
 		if err == nil && res.StatusCode == http.StatusServiceUnavailable && i < len(brokers)-1 {
 			res.Body.Close() // the broker is starting or stopping and ran nothing
 			continue
 		}
 		if err == nil {
-			copyAnswer(w, res)
+			copyResponse(w, res)
 			return
 		}
 		errs = append(errs, err)
@@ -79,12 +79,12 @@ func statementOf(r *http.Request, body []byte) string {
 	return req.SQL
 }
 
-// answerHeaders are copied from the broker's response.
-var answerHeaders = []string{"Content-Type", "Alluvium-Query-Id", "Alluvium-Warning"}
+// responseHeaders are copied from the broker's response.
+var responseHeaders = []string{"Content-Type", "Alluvium-Query-Id", "Alluvium-Warning"}
 
-func copyAnswer(w http.ResponseWriter, res *http.Response) {
+func copyResponse(w http.ResponseWriter, res *http.Response) {
 	defer res.Body.Close()
-	for _, h := range answerHeaders {
+	for _, h := range responseHeaders {
 		if v := res.Header.Values(h); len(v) > 0 {
 			w.Header()[h] = v
 		}
@@ -93,21 +93,21 @@ func copyAnswer(w http.ResponseWriter, res *http.Response) {
 	w.WriteHeader(res.StatusCode)
 	var to io.Writer = w
 	if res.ContentLength < 0 { // a streamed result
-		to = &flushing{w, http.NewResponseController(w)}
+		to = &flushWriter{w, http.NewResponseController(w)}
 	}
 	if _, err := io.Copy(to, res.Body); err != nil {
 		panic(http.ErrAbortHandler) // a truncated response must not look complete
 	}
 }
 
-// flushing flushes after every write.
-type flushing struct {
+// flushWriter flushes after every write.
+type flushWriter struct {
 	w       io.Writer
 	control *http.ResponseController
 }
 
 // Write implements io.Writer.
-func (f *flushing) Write(b []byte) (int, error) {
+func (f *flushWriter) Write(b []byte) (int, error) {
 	n, err := f.w.Write(b)
 	f.control.Flush() // the next write reports any error
 	return n, err

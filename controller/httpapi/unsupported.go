@@ -2,8 +2,8 @@ package httpapi
 
 import "strings"
 
-// Lacking lists the Pinot operations that return 501, with their alternatives.
-var Lacking = []struct {
+// Unsupported lists the Pinot operations that return 501, with their alternatives.
+var Unsupported = []struct {
 	Why string
 	Ops []string // method and path
 }{
@@ -34,12 +34,13 @@ var Lacking = []struct {
 	{"Servers re-ingest a lost segment from its stream automatically. Use POST /segments/{table}/{segment}/reset to retry immediately.", []string{"POST /segments/reingested"}},
 }
 
-func LackingRoutes() []Route {
+// UnsupportedRoutes returns a 501 route for each operation in Unsupported.
+func UnsupportedRoutes() []Route {
 	var out []Route
-	for _, l := range Lacking {
+	for _, l := range Unsupported {
 		for _, op := range l.Ops {
 			method, path, _ := strings.Cut(op, " ")
-			out = append(out, Route{Method: method, Path: path, Lacks: l.Why})
+			out = append(out, Route{Method: method, Path: path, Unsupported: l.Why})
 		}
 	}
 	return out

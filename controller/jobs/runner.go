@@ -1,3 +1,5 @@
+// Package jobs runs long-lived jobs, such as rebalances and purges. A job is stored in the cluster
+// state and advanced by a registered step function, so it survives leader changes.
 package jobs
 
 import (
@@ -15,67 +17,68 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// JobsService starts, steps and cancels jobs.
+// Runner starts, steps and cancels jobs.
 // Set its exported fields before use; options are documented in controller.Config.
-type JobsService struct {
-	Cluster *proposer.ClusterService
+type Runner struct {
+	Cluster *proposer.Proposer
 
 	Log *slog.Logger
 
-	jobs jobSteps
+	steps registry
 }
 
-// jobStep advances a running job and returns the progress or outcome to record, or nil if nothing
-// changed. The leader calls it every JobPeriod.
+// StepFunc advances a running job and returns the progress or outcome to record, or nil if nothing
+// changed. The leader calls it every Period.
 //
 // A step must not block for long, and must derive the job's position from the state alone, because
 // the previous leader may have died during a step. An error is logged and the step retried; a job
 // that cannot succeed returns the status FAILED.
-type jobStep func(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error)
+type StepFunc func(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error)
 
-// jobSteps holds the steps by job kind. Jobs without a step are advanced by their workers.
-type jobSteps struct {
+// registry holds the steps by job kind. Jobs without a step are advanced by their workers.
+type registry struct {
 	mu    sync.Mutex // guards steps
-	steps map[string]jobStep
+	steps map[string]StepFunc
 }
 
-func (s *jobSteps) put(kind string, step jobStep) {
+func (s *registry) put(kind string, step StepFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.steps == nil {
-		s.steps = map[string]jobStep{}
+		s.steps = map[string]StepFunc{}
 	}
 	s.steps[kind] = step
 }
 
-func (s *jobSteps) get(kind string) jobStep {
+func (s *registry) get(kind string) StepFunc {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.steps[kind]
 }
 
-// RunJobs runs one step of every running job.
-func (r *JobsService) RunJobs(ctx context.Context) error {
+// StepAll runs one step of every running job.
+func (r *Runner) StepAll(ctx context.Context) error {
 	st := r.Cluster.State()
 	var errs []error
 	for job := range st.Jobs() {
-		step := r.jobs.get(job.Kind)
+		step := r.steps.get(job.Kind)
 		if job.Status != pb.JobStatus_JOB_RUNNING || step == nil {
 			continue
 		}
-		if err := r.RunJob(ctx, st, job, step); err != nil {
+		if err := r.Step(ctx, st, job, step); err != nil {
 			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (r *JobsService) RunJob(ctx context.Context, st *state.State, job *pb.Job, step jobStep) error {
+// Step runs one step of a job and records the result, unless the job has changed meanwhile.
+func (r *Runner) Step(ctx context.Context, st *state.State, job *pb.Job, step StepFunc) error {
 	next, err := step(ctx, st, job)
 	if err != nil || next == nil {
 		return err
 	}
-	_, err = r.advanceJob(ctx, job, next)
+	_, err = r.advance(ctx, job, next)
 	if errors.Is(err, api.ErrConflict) {
 		return nil // it was paused or cancelled meanwhile
 	}
@@ -85,8 +88,8 @@ func (r *JobsService) RunJob(ctx context.Context, st *state.State, job *pb.Job, 
 	return err
 }
 
-// BeginJob starts a job. It returns api.ErrConflict if another job holds one of its locks.
-func (r *JobsService) BeginJob(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+// Begin starts a job. It returns api.ErrConflict if another job holds one of its locks.
+func (r *Runner) Begin(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	out, err := r.jobCommand(ctx, &pb.Command{Body: &pb.Command_BeginJob{BeginJob: &pb.BeginJob{Job: job}}})
 	if err == nil {
 		r.Log.Info("job started", "job", out.Id, "subject", out.Subject, "owner", out.Owner)
@@ -94,18 +97,18 @@ func (r *JobsService) BeginJob(ctx context.Context, job *pb.Job) (*pb.Job, error
 	return out, err
 }
 
-// advanceJob records progress, provided that the job's version is unchanged.
-func (r *JobsService) advanceJob(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) (*pb.Job, error) {
+// advance records progress, provided that the job's version is unchanged.
+func (r *Runner) advance(ctx context.Context, job *pb.Job, next *pb.AdvanceJob) (*pb.Job, error) {
 	next.Id, next.ExpectedVersion = job.Id, job.Version
 	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_AdvanceJob{AdvanceJob: next}})
 }
 
-// SteerJob pauses, resumes or cancels a job.
-func (r *JobsService) SteerJob(ctx context.Context, id string, to pb.JobStatus, reason string) (*pb.Job, error) {
+// SetStatus pauses, resumes or cancels a job.
+func (r *Runner) SetStatus(ctx context.Context, id string, to pb.JobStatus, reason string) (*pb.Job, error) {
 	return r.jobCommand(ctx, &pb.Command{Body: &pb.Command_SteerJob{SteerJob: &pb.SteerJob{Id: id, Status: to, Reason: reason}}})
 }
 
-func (r *JobsService) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, error) {
+func (r *Runner) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job, error) {
 	cmd.Key = proposer.NewKey()
 	res, err := r.Cluster.Propose(ctx, cmd)
 	if err != nil {
@@ -115,19 +118,19 @@ func (r *JobsService) jobCommand(ctx context.Context, cmd *pb.Command) (*pb.Job,
 	return job, proto.Unmarshal(res.Result, job)
 }
 
-// JobPeriod is the interval between two steps of a job.
-const JobPeriod = time.Second
+// Period is the interval between two steps of a job.
+const Period = time.Second
 
-// RegisterStep sets the step that advances jobs of a kind.
-func (r *JobsService) RegisterStep(kind string, step jobStep) { r.jobs.put(kind, step) }
+// Register sets the step that advances jobs of a kind.
+func (r *Runner) Register(kind string, step StepFunc) { r.steps.put(kind, step) }
 
-// SteerTasks pauses, resumes or cancels the open jobs in a list.
-func (r *JobsService) SteerTasks(ctx context.Context, jobs []*pb.Job, to pb.JobStatus, reason string) error {
+// SetStatusAll pauses, resumes or cancels the open jobs in a list.
+func (r *Runner) SetStatusAll(ctx context.Context, jobs []*pb.Job, to pb.JobStatus, reason string) error {
 	for _, job := range jobs {
 		if !state.JobOpen(job) || job.Status == to {
 			continue
 		}
-		if _, err := r.SteerJob(ctx, job.Id, to, reason); err != nil && !errors.Is(err, api.ErrConflict) { // it ended meanwhile
+		if _, err := r.SetStatus(ctx, job.Id, to, reason); err != nil && !errors.Is(err, api.ErrConflict) { // it ended meanwhile
 			return err
 		}
 	}

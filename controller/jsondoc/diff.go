@@ -1,3 +1,4 @@
+// Package jsondoc compares and encodes JSON documents, such as schemas and table configs.
 package jsondoc
 
 import (
@@ -28,9 +29,9 @@ func (d Difference) String() string {
 	return fmt.Sprintf("~ %s: %s -> %s", d.Path, d.From, d.To)
 }
 
-// DiffJSON compares two JSON documents, ignoring whitespace, key order and null members. Arrays of
+// Diff compares two JSON documents, ignoring whitespace, key order and null members. Arrays of
 // named objects are matched by name, so an added column is one difference.
-func DiffJSON(path string, from, to []byte) ([]Difference, error) {
+func Diff(path string, from, to []byte) ([]Difference, error) {
 	a, err := decodeJSON(from)
 	if err != nil {
 		return nil, err
@@ -57,13 +58,13 @@ func diffValues(out []Difference, path string, a, b any) []Difference {
 	if reflect.DeepEqual(a, b) {
 		return out
 	}
-	left, okA := keyed(a)
-	right, okB := keyed(b)
+	left, okA := childrenByPath(a)
+	right, okB := childrenByPath(b)
 	if !okA || !okB {
-		return append(out, Difference{path, EncodeJSON(a), EncodeJSON(b)})
+		return append(out, Difference{path, Encode(a), Encode(b)})
 	}
 	if !sameOrder(a, b) {
-		out = append(out, Difference{path + ".order", EncodeJSON(names(a)), EncodeJSON(names(b))})
+		out = append(out, Difference{path + ".order", Encode(names(a)), Encode(names(b))})
 	}
 	keys := maps.Clone(left)
 	maps.Copy(keys, right)
@@ -73,8 +74,8 @@ func diffValues(out []Difference, path string, a, b any) []Difference {
 	return out
 }
 
-// keyed returns the members of an object, or of an array of named objects, by path suffix.
-func keyed(v any) (map[string]any, bool) {
+// childrenByPath returns the members of an object, or of an array of named objects, by path suffix.
+func childrenByPath(v any) (map[string]any, bool) {
 	out := map[string]any{}
 	switch v := v.(type) {
 	case map[string]any:
@@ -117,7 +118,8 @@ func sameOrder(a, b any) bool {
 	return slices.Equal(common(left, right), common(right, left))
 }
 
-func EncodeJSON(v any) json.RawMessage {
+// Encode marshals v. It returns nil if v is nil or cannot be encoded.
+func Encode(v any) json.RawMessage {
 	if v == nil {
 		return nil
 	}
@@ -128,16 +130,17 @@ func EncodeJSON(v any) json.RawMessage {
 	return raw
 }
 
-// SameJSON reports whether two JSON documents have no differences.
-func SameJSON(a, b []byte) bool {
+// Equal reports whether two JSON documents have no differences.
+func Equal(a, b []byte) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}
-	diff, err := DiffJSON("", a, b)
+	diff, err := Diff("", a, b)
 	return err == nil && len(diff) == 0
 }
 
-func Present(doc json.RawMessage) json.RawMessage {
+// NonNull returns doc, or nil if it is empty or JSON null.
+func NonNull(doc json.RawMessage) json.RawMessage {
 	if len(doc) == 0 || string(doc) == "null" {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 func TestDiffJSON(t *testing.T) {
 	f := func(from, to string, want ...string) {
 		t.Helper()
-		list, err := DiffJSON("", []byte(from), []byte(to))
+		list, err := Diff("", []byte(from), []byte(to))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -28,7 +28,7 @@ func TestDiffJSON(t *testing.T) {
 	f(`{"l":[1,2]}`, `{"l":[2,1]}`, `~ .l: [1,2] -> [2,1]`)
 	f(`{"l":[{"name":"a"},{"name":"b"}]}`, `{"l":[{"name":"b"},{"name":"a"}]}`, `~ .l.order: ["a","b"] -> ["b","a"]`)
 	f(``, `{"a":1}`, `+ : {"a":1}`)
-	if _, err := DiffJSON("", []byte("{"), nil); err == nil {
+	if _, err := Diff("", []byte("{"), nil); err == nil {
 		t.Error("half a document is compared")
 	}
 }

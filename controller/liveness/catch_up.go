@@ -9,24 +9,24 @@ import (
 )
 
 const (
-	// currentWithin is how long a new watcher waits for this controller to catch
+	// catchUpTimeout is how long a new watcher waits for this controller to catch
 	// up with the cluster.
-	currentWithin = 5 * time.Second
-	currentPause  = 10 * time.Millisecond
+	catchUpTimeout = 5 * time.Second
+	catchUpPoll    = 10 * time.Millisecond
 )
 
-// Current waits until the local state has caught up with the leader, if there is one. Log replay at
+// AwaitCurrent waits until the local state has caught up with the leader, if there is one. Log replay at
 // startup passes through old states; a server that saw one would consume segments that ended long
 // ago, and a broker would miss rows.
-func (t *LivenessService) Current(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, currentWithin)
+func (t *Tracker) AwaitCurrent(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	for !t.Cluster.Synced() {
-		if !t.Cluster.Sleep(ctx, currentPause) {
+		if !t.Cluster.Sleep(ctx, catchUpPoll) {
 			return api.Errorf(http.StatusServiceUnavailable, "this controller has not caught up with the cluster yet")
 		}
 	}
-	if t.Cluster.Leads() {
+	if t.Cluster.IsLeader() {
 		return nil
 	}
 	if leader, err := t.Status(ctx); err == nil && t.Cluster.Node.WaitIndex(ctx, leader.Index) != nil {

@@ -9,16 +9,16 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// folders detects two processes that run on copies of one data directory. The second is rejected
+// dataDirs detects two processes that run on copies of one data directory. The second is rejected
 // once the first sends another heartbeat, which distinguishes a copy from a restart.
-type folders struct {
+type dataDirs struct {
 	mu sync.Mutex
-	m  map[string]*folderUse
+	m  map[string]*dirClaim
 }
 
-const folderSilence = 3 * time.Second
+const dirClaimExpiry = 3 * time.Second
 
-type folderUse struct {
+type dirClaim struct {
 	process, instance string
 	heard             time.Time
 	// rival is a second process, first seen at since.
@@ -26,31 +26,31 @@ type folderUse struct {
 	since time.Time
 }
 
-// forget drops expired claims. The caller holds mu.
-func (f *folders) forget(now time.Time) {
+// evict drops expired claims. The caller holds mu.
+func (f *dataDirs) evict(now time.Time) {
 	for name, u := range f.m {
-		if now.Sub(u.heard) > folderSilence {
+		if now.Sub(u.heard) > dirClaimExpiry {
 			delete(f.m, name)
 		}
 	}
 }
 
 // claim records the sender as the user of its directory, or rejects it as a copy.
-func (f *folders) claim(r *pb.HeartbeatRequest, now time.Time) error {
+func (f *dataDirs) claim(r *pb.HeartbeatRequest, now time.Time) error {
 	if r.Folder == "" {
 		return nil
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.m == nil {
-		f.m = map[string]*folderUse{}
+		f.m = map[string]*dirClaim{}
 	}
 	u := f.m[r.Folder]
 	switch {
-	case u == nil || u.process == r.Incarnation || now.Sub(u.heard) > folderSilence:
+	case u == nil || u.process == r.Incarnation || now.Sub(u.heard) > dirClaimExpiry:
 		if u == nil || u.process != r.Incarnation {
-			f.forget(now)
-			u = &folderUse{process: r.Incarnation, instance: r.InstanceId}
+			f.evict(now)
+			u = &dirClaim{process: r.Incarnation, instance: r.InstanceId}
 			f.m[r.Folder] = u
 		}
 		u.heard = now

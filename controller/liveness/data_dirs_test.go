@@ -8,8 +8,8 @@ import (
 )
 
 // A quick restart is accepted, but a second process on a copied data directory is rejected.
-func TestFolders(t *testing.T) {
-	var f folders
+func TestCopiedDataDirectory(t *testing.T) {
+	var f dataDirs
 	now := time.Unix(1000, 0)
 	beat := func(process string, refused bool) {
 		t.Helper()

@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// completed expands the delta heartbeat r in place with the segment reports of last, sorted by
+// mergeHeartbeat expands the delta heartbeat r in place with the segment reports of last, sorted by
 // name. It returns false if r does not directly follow last.
-func completed(last, r *pb.HeartbeatRequest) bool {
+func mergeHeartbeat(last, r *pb.HeartbeatRequest) bool {
 	byName := func(a, b *pb.SegmentReport) int { return strings.Compare(a.Name, b.Name) }
 	if !r.Continued {
 		slices.SortFunc(r.Segments, byName)

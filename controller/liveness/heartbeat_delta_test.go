@@ -7,15 +7,15 @@ import (
 )
 
 // Delta heartbeats are merged with the previous report.
-func TestContinuedHeartbeats(t *testing.T) {
+func TestDeltaHeartbeats(t *testing.T) {
 	report := func(name, state string) *pb.SegmentReport { return &pb.SegmentReport{Name: name, State: state} }
 	first := &pb.HeartbeatRequest{Incarnation: "a", Number: 1, Segments: []*pb.SegmentReport{report("y", "ONLINE"), report("x", "LOADING"), report("z", "ONLINE")}}
-	if !completed(nil, first) {
+	if !mergeHeartbeat(nil, first) {
 		t.Fatal("a whole heartbeat needs no other")
 	}
 	second := &pb.HeartbeatRequest{Incarnation: "a", Number: 2, Continued: true, Gone: []string{"y"}, Segments: []*pb.SegmentReport{report("x", "ONLINE")}}
 	third := &pb.HeartbeatRequest{Incarnation: "a", Number: 3, Continued: true}
-	if !completed(first, second) || !completed(second, third) {
+	if !mergeHeartbeat(first, second) || !mergeHeartbeat(second, third) {
 		t.Fatal("heartbeats do not continue each other")
 	}
 	for _, r := range []*pb.HeartbeatRequest{second, third} {
@@ -24,7 +24,7 @@ func TestContinuedHeartbeats(t *testing.T) {
 		}
 	}
 	for what, last := range map[string]*pb.HeartbeatRequest{"unknown": nil, "another one": first, "another process": {Incarnation: "b", Number: 3}} {
-		if completed(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Continued: true}) {
+		if mergeHeartbeat(last, &pb.HeartbeatRequest{Incarnation: "a", Number: 4, Continued: true}) {
 			t.Errorf("a heartbeat continues one that is %s", what)
 		}
 	}

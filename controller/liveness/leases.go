@@ -8,9 +8,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// leases records the last heartbeat of every instance. It is soft state of the leader, and safe for
+// Leases records the last heartbeat of every instance. It is soft state of the leader, and safe for
 // concurrent use.
-type leases struct {
+type Leases struct {
 	lease time.Duration
 	now   func() time.Time
 
@@ -26,26 +26,26 @@ type report struct {
 	at   time.Time
 }
 
-func newLeases(lease time.Duration, now func() time.Time) *leases {
-	return &leases{lease: lease, now: now, seen: map[string]report{}}
+func newLeases(lease time.Duration, now func() time.Time) *Leases {
+	return &Leases{lease: lease, now: now, seen: map[string]report{}}
 }
 
-// Begin discards all heartbeats at the start of a leader's term.
-func (l *leases) Begin() {
+// Reset discards all heartbeats at the start of a leader's term.
+func (l *Leases) Reset() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.since = l.now()
 	l.seen = map[string]report{}
 }
 
-// heard stores a heartbeat. It returns the number that the next delta may build on, or 0 to request
+// record stores a heartbeat. It returns the number that the next delta may build on, or 0 to request
 // a full report.
-func (l *leases) heard(r *pb.HeartbeatRequest) uint64 {
+func (l *Leases) record(r *pb.HeartbeatRequest) uint64 {
 	l.mu.Lock()
 	last := l.seen[r.InstanceId].beat
 	l.mu.Unlock()
 	next := r.Number
-	if !completed(last, r) {
+	if !mergeHeartbeat(last, r) {
 		next = 0
 		if last.GetIncarnation() == r.Incarnation {
 			r.Segments = last.GetSegments()
@@ -58,7 +58,7 @@ func (l *leases) heard(r *pb.HeartbeatRequest) uint64 {
 }
 
 // Touch renews the lease of an instance that has registered.
-func (l *leases) Touch(id string) {
+func (l *Leases) Touch(id string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	r := l.seen[id]
@@ -66,9 +66,9 @@ func (l *leases) Touch(id string) {
 	l.seen[id] = r
 }
 
-// Silent returns the time since an instance's last heartbeat, or since the start of the term if
+// SinceHeartbeat returns the time since an instance's last heartbeat, or since the start of the term if
 // that is later.
-func (l *leases) Silent(id string) time.Duration {
+func (l *Leases) SinceHeartbeat(id string) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := l.since
@@ -79,8 +79,8 @@ func (l *leases) Silent(id string) time.Duration {
 }
 
 // Alive reports whether an instance has a valid lease and is not draining.
-func (l *leases) Alive(id string) bool {
-	if l.Silent(id) > l.lease {
+func (l *Leases) Alive(id string) bool {
+	if l.SinceHeartbeat(id) > l.lease {
 		return false
 	}
 	l.mu.Lock()
@@ -89,19 +89,19 @@ func (l *leases) Alive(id string) bool {
 }
 
 // All returns the reports with their age.
-func (l *leases) All() map[string]Observation {
+func (l *Leases) All() map[string]Observation {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	out := make(map[string]Observation, len(l.seen))
 	now := l.now()
 	for id, r := range l.seen {
-		out[id] = Observe(r.beat, true, now.Sub(r.at), l.lease)
+		out[id] = NewObservation(r.beat, true, now.Sub(r.at), l.lease)
 	}
 	return out
 }
 
-// Leading returns how long this controller has been the leader.
-func (l *leases) Leading() time.Duration {
+// TermAge returns how long this controller has been the leader.
+func (l *Leases) TermAge() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.now().Sub(l.since)
@@ -109,18 +109,20 @@ func (l *leases) Leading() time.Duration {
 
 // Observation is the leader's view of one instance. The zero value means unknown.
 type Observation struct {
-	Beat  *pb.HeartbeatRequest // nil before the first heartbeat
-	Age   time.Duration        // since the last heartbeat or the start of the term
-	Alive bool
-	State string // see api.InstanceState
+	Heartbeat *pb.HeartbeatRequest // nil before the first heartbeat
+	Age       time.Duration        // since the last heartbeat or the start of the term
+	Alive     bool
+	State     string // see api.InstanceState
 }
 
-func Observe(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
-	return Observation{Beat: beat, Age: age, Alive: heard && age <= lease, State: api.InstanceState(heard, beat.GetDraining(), age, lease)}
+// NewObservation describes an instance after age without a heartbeat. heard is false if it has not
+// contacted this leader.
+func NewObservation(beat *pb.HeartbeatRequest, heard bool, age, lease time.Duration) Observation {
+	return Observation{Heartbeat: beat, Age: age, Alive: heard && age <= lease, State: api.InstanceState(heard, beat.GetDraining(), age, lease)}
 }
 
 // Serves reports whether the instance is alive and not draining.
-func (o Observation) Serves() bool { return o.Alive && !o.Beat.GetDraining() }
+func (o Observation) Serves() bool { return o.Alive && !o.Heartbeat.GetDraining() }
 
 // Silence describes the missed heartbeats of an unresponsive instance, or returns "".
 func (o Observation) Silence() string {

@@ -8,44 +8,44 @@ import (
 )
 
 // UnsealedReports groups the reports of live instances by segment, omitting sealed segments.
-func UnsealedReports(observed map[string]Observation) map[string][]ObservedReport {
-	out := map[string][]ObservedReport{}
+func UnsealedReports(observed map[string]Observation) map[string][]ReplicaReport {
+	out := map[string][]ReplicaReport{}
 	for id, o := range observed {
 		if !o.Alive {
 			continue
 		}
-		for _, s := range o.Beat.GetSegments() {
+		for _, s := range o.Heartbeat.GetSegments() {
 			if s.State != "ONLINE" {
-				out[s.Name] = append(out[s.Name], ObservedReport{id, s})
+				out[s.Name] = append(out[s.Name], ReplicaReport{id, s})
 			}
 		}
 	}
 	return out
 }
 
-// ObservedReport is one instance's report on one segment.
-type ObservedReport struct {
+// ReplicaReport is one instance's report on one segment.
+type ReplicaReport struct {
 	Instance string
 	Report   *pb.SegmentReport
 }
 
-// ReportsOf groups the reports of live instances by segment name.
-func ReportsOf(observed map[string]Observation) map[string][]ObservedReport {
-	out := map[string][]ObservedReport{}
+// ReportsBySegment groups the reports of live instances by segment name.
+func ReportsBySegment(observed map[string]Observation) map[string][]ReplicaReport {
+	out := map[string][]ReplicaReport{}
 	for id, o := range observed {
 		if !o.Alive {
 			continue
 		}
-		for _, s := range o.Beat.GetSegments() {
-			out[s.Name] = append(out[s.Name], ObservedReport{id, s})
+		for _, s := range o.Heartbeat.GetSegments() {
+			out[s.Name] = append(out[s.Name], ReplicaReport{id, s})
 		}
 	}
 	return out
 }
 
-// ReportsAbout is ReportsOf for some segments.
-func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[string][]ObservedReport {
-	out := make(map[string][]ObservedReport, len(segs))
+// ReportsAbout is ReportsBySegment for some segments.
+func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[string][]ReplicaReport {
+	out := make(map[string][]ReplicaReport, len(segs))
 	for _, s := range segs {
 		out[s.Name] = nil
 	}
@@ -53,9 +53,9 @@ func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[strin
 		if !o.Alive {
 			continue
 		}
-		for _, s := range o.Beat.GetSegments() {
+		for _, s := range o.Heartbeat.GetSegments() {
 			if list, wanted := out[s.Name]; wanted {
-				out[s.Name] = append(list, ObservedReport{id, s})
+				out[s.Name] = append(list, ReplicaReport{id, s})
 			}
 		}
 	}
@@ -64,16 +64,16 @@ func ReportsAbout(observed map[string]Observation, segs []*pb.Segment) map[strin
 
 // ConsumersOf returns what live servers report of a table's consuming
 // partitions, by partition, with the server.
-func ConsumersOf(observed map[string]Observation, tableID uint32) []ConsumerOf {
-	var out []ConsumerOf
+func ConsumersOf(observed map[string]Observation, tableID uint32) []Consumer {
+	var out []Consumer
 	for id, o := range observed {
-		for _, r := range o.Beat.GetConsumers() {
+		for _, r := range o.Heartbeat.GetConsumers() {
 			if r.TableId == tableID && o.Alive {
-				out = append(out, ConsumerOf{id, r})
+				out = append(out, Consumer{id, r})
 			}
 		}
 	}
-	slices.SortFunc(out, func(a, b ConsumerOf) int {
+	slices.SortFunc(out, func(a, b Consumer) int {
 		if a.Report.Partition != b.Report.Partition {
 			return int(a.Report.Partition) - int(b.Report.Partition)
 		}
@@ -82,7 +82,8 @@ func ConsumersOf(observed map[string]Observation, tableID uint32) []ConsumerOf {
 	return out
 }
 
-type ConsumerOf struct {
+// Consumer is one server's report on a consuming partition.
+type Consumer struct {
 	Server string
 	Report *pb.ConsumerReport
 }
@@ -95,7 +96,7 @@ func ReportsByServer(observed map[string]Observation) map[string]map[string]*pb.
 			continue
 		}
 		out[id] = map[string]*pb.SegmentReport{}
-		for _, s := range o.Beat.GetSegments() {
+		for _, s := range o.Heartbeat.GetSegments() {
 			out[id][s.Name] = s
 		}
 	}

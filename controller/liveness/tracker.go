@@ -1,3 +1,6 @@
+// Package liveness tracks heartbeats: which instances are alive, and what they report about their
+// segments and consumers. This is soft state of the leader. It is not replicated, so a new leader
+// waits one lease before it treats any instance as dead.
 package liveness
 
 import (
@@ -13,9 +16,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
 
-// LivenessServiceConfig holds the dependencies of Tracker. Options are documented in controller.Config.
-type LivenessServiceConfig struct {
-	Cluster *proposer.ClusterService
+// Config holds the dependencies of Tracker. Options are documented in controller.Config.
+type Config struct {
+	Cluster *proposer.Proposer
 
 	Log           *slog.Logger
 	ID            string
@@ -25,23 +28,23 @@ type LivenessServiceConfig struct {
 	Now           func() time.Time
 }
 
-// LivenessService receives heartbeats and reports which instances are alive.
+// Tracker receives heartbeats and reports which instances are alive.
 // It is safe for concurrent use.
-type LivenessService struct {
-	LivenessServiceConfig
+type Tracker struct {
+	Config
 	// Leases is meaningful only on the leader.
-	Leases  *leases
-	folders folders
+	Leases   *Leases
+	dataDirs dataDirs
 }
 
-// NewlivenessService returns a Tracker for cfg. It starts no goroutines.
-func NewlivenessService(cfg LivenessServiceConfig) *LivenessService {
-	return &LivenessService{LivenessServiceConfig: cfg, Leases: newLeases(cfg.Lease, cfg.Now)}
+// New returns a Tracker for cfg. It starts no goroutines.
+func New(cfg Config) *Tracker {
+	return &Tracker{Config: cfg, Leases: newLeases(cfg.Lease, cfg.Now)}
 }
 
-// BrokersFor returns the number of live brokers that share a tenant, and thus table quotas, with
+// CountPeerBrokers returns the number of live brokers that share a tenant, and thus table quotas, with
 // the broker id, including itself. It returns 0 for other roles.
-func (t *LivenessService) BrokersFor(id string) (n uint32) {
+func (t *Tracker) CountPeerBrokers(id string) (n uint32) {
 	st := t.Cluster.State()
 	self := st.Instance(id)
 	if self.GetRole() != pb.Role_ROLE_BROKER {
@@ -58,8 +61,8 @@ func (t *LivenessService) BrokersFor(id string) (n uint32) {
 }
 
 // Status returns the leader's identity and the latest heartbeats. A follower forwards the call.
-func (t *LivenessService) Status(ctx context.Context) (*pb.StatusResponse, error) {
-	if !t.Cluster.Leads() {
+func (t *Tracker) Status(ctx context.Context) (*pb.StatusResponse, error) {
+	if !t.Cluster.IsLeader() {
 		leader, err := t.Cluster.LeaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
@@ -68,9 +71,9 @@ func (t *LivenessService) Status(ctx context.Context) (*pb.StatusResponse, error
 		return res, api.FromStatus(err)
 	}
 	res := &pb.StatusResponse{LeaderId: t.ID, LeaderGrpc: t.AdvertiseGRPC, Index: t.Cluster.State().Index,
-		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.Leading().Milliseconds()}
+		LeaseMillis: t.Lease.Milliseconds(), LeadingMillis: t.Leases.TermAge().Milliseconds()}
 	for id, o := range t.Leases.All() {
-		beat := o.Beat
+		beat := o.Heartbeat
 		if beat == nil {
 			beat = &pb.HeartbeatRequest{InstanceId: id}
 		}
@@ -80,26 +83,26 @@ func (t *LivenessService) Status(ctx context.Context) (*pb.StatusResponse, error
 	return res, nil
 }
 
-// Observed returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
+// Observe returns the leader's view of every instance, by ID. On a follower it costs an RPC; if
 // that fails, no instance is alive.
-func (t *LivenessService) Observed(ctx context.Context) map[string]Observation {
+func (t *Tracker) Observe(ctx context.Context) map[string]Observation {
 	var out map[string]Observation
 	var leading time.Duration
 	lease := t.Lease
-	if t.Cluster.Leads() {
-		out, leading = t.Leases.All(), t.Leases.Leading()
+	if t.Cluster.IsLeader() {
+		out, leading = t.Leases.All(), t.Leases.TermAge()
 	} else if res, err := t.Status(ctx); err == nil {
 		leading, lease = millis(res.LeadingMillis), millis(res.LeaseMillis)
 		out = make(map[string]Observation, len(res.Heartbeats))
 		for i, h := range res.Heartbeats {
-			out[h.InstanceId] = Observe(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
+			out[h.InstanceId] = NewObservation(h, true, millis(res.HeartbeatAgeMillis[i]), lease)
 		}
 	} else {
 		out = map[string]Observation{}
 	}
 	for in := range t.Cluster.State().Instances() {
 		if _, heard := out[in.Id]; !heard {
-			out[in.Id] = Observe(nil, false, leading, lease)
+			out[in.Id] = NewObservation(nil, false, leading, lease)
 		}
 	}
 	return out
@@ -108,7 +111,7 @@ func (t *LivenessService) Observed(ctx context.Context) map[string]Observation {
 func millis(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 // Heartbeat records a heartbeat. A follower forwards it to the leader.
-func (t *LivenessService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
+func (t *Tracker) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest) (*pb.HeartbeatResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
@@ -120,41 +123,41 @@ func (t *LivenessService) Heartbeat(ctx context.Context, r *pb.HeartbeatRequest)
 		res, err := leader.Heartbeat(proposer.Forwarded(ctx), r)
 		return res, api.FromStatus(err)
 	}
-	if err := t.folders.claim(r, t.Now()); err != nil {
+	if err := t.dataDirs.claim(r, t.Now()); err != nil {
 		return nil, err
 	}
-	if err := t.forgetDropped(ctx, r); err != nil {
+	if err := t.removeIfReplaced(ctx, r); err != nil {
 		return nil, err
 	}
-	return t.heartbeatHere(r), nil
+	return t.recordHeartbeat(r), nil
 }
 
-func (t *LivenessService) heartbeatHere(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
+func (t *Tracker) recordHeartbeat(r *pb.HeartbeatRequest) *pb.HeartbeatResponse {
 	known := t.Cluster.State().Instance(r.InstanceId) != nil
-	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.BrokersFor(r.InstanceId)}
+	res := &pb.HeartbeatResponse{LeaseMillis: t.Lease.Milliseconds(), UnknownInstance: !known, Brokers: t.CountPeerBrokers(r.InstanceId)}
 	if known {
-		res.Heard = t.Leases.heard(r)
+		res.Heard = t.Leases.record(r)
 	}
 	return res
 }
 
-// AllKnowHorizons returns an error that names a live broker or server without support for history
+// RequireHorizons returns an error that names a live broker or server without support for history
 // retention.
-func (t *LivenessService) AllKnowHorizons() error {
+func (t *Tracker) RequireHorizons() error {
 	for in := range t.Cluster.State().Instances() {
-		if !api.KnowsHorizons(in) && t.Leases.Silent(in.Id) <= t.Lease {
+		if !api.KnowsHorizons(in) && t.Leases.SinceHeartbeat(in.Id) <= t.Lease {
 			return api.Errorf(http.StatusServiceUnavailable, "%s %s does not support history retention for temporal tables: upgrade it and retry", in.Id, in.Build)
 		}
 	}
 	return nil
 }
 
-// StreamCheckTime limits a request about a stream, across all servers tried.
-const StreamCheckTime = 10 * time.Second
+// StreamTimeout limits a request about a stream, across all servers tried.
+const StreamTimeout = 10 * time.Second
 
-// AskServers calls ask on each live server until one call succeeds.
-func (t *LivenessService) AskServers(ctx context.Context, ask func(pb.ServerClient) error) error {
-	observed := t.Observed(ctx)
+// TryServers calls ask on each live server until one call succeeds.
+func (t *Tracker) TryServers(ctx context.Context, ask func(pb.ServerClient) error) error {
+	observed := t.Observe(ctx)
 	err := error(api.Errorf(http.StatusServiceUnavailable, "no server is available"))
 	for in := range t.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_SERVER || in.GrpcAddr == "" || !observed[in.Id].Alive {

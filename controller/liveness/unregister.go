@@ -10,10 +10,10 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// ForgetSilent unregisters instances that hold no segments and have sent no heartbeat for
+// RemoveUnresponsive unregisters instances that hold no segments and have sent no heartbeat for
 // ForgetAfter. Ephemeral hosts would otherwise accumulate and keep alerts firing. Instances with
 // operator-assigned tags or pools stay, because they would come back without them.
-func (t *LivenessService) ForgetSilent(ctx context.Context) error {
+func (t *Tracker) RemoveUnresponsive(ctx context.Context) error {
 	if t.ForgetAfter <= 0 {
 		return nil
 	}
@@ -21,10 +21,10 @@ func (t *LivenessService) ForgetSilent(ctx context.Context) error {
 	for in := range st.Instances() {
 		tuned := in.TagsSet && len(in.Tags) > 0 || in.PoolSet
 		if in.Role == pb.Role_ROLE_CONTROLLER || tuned || st.Held(0, in.Id) != (state.Held{}) ||
-			t.Leases.Silent(in.Id) <= max(t.ForgetAfter, t.Lease) {
+			t.Leases.SinceHeartbeat(in.Id) <= max(t.ForgetAfter, t.Lease) {
 			continue
 		}
-		if err := t.forgetInstance(ctx, in.Id); err != nil {
+		if err := t.removeInstance(ctx, in.Id); err != nil {
 			return err
 		}
 		t.Log.Info("removing unresponsive instance", "instance", in.Id)
@@ -32,20 +32,20 @@ func (t *LivenessService) ForgetSilent(ctx context.Context) error {
 	return nil
 }
 
-// forgetDropped unregisters an instance that was dropped while running, once a new process reports
+// removeIfReplaced unregisters an instance that was dropped while running, once a new process reports
 // under its ID. The new process then registers again, instead of inheriting the dropped status.
-func (t *LivenessService) forgetDropped(ctx context.Context, r *pb.HeartbeatRequest) error {
+func (t *Tracker) removeIfReplaced(ctx context.Context, r *pb.HeartbeatRequest) error {
 	if !t.Cluster.State().Instance(r.InstanceId).GetRemoved() {
 		return nil
 	}
-	if last := t.Leases.All()[r.InstanceId].Beat; last == nil || last.Incarnation == r.Incarnation {
+	if last := t.Leases.All()[r.InstanceId].Heartbeat; last == nil || last.Incarnation == r.Incarnation {
 		return nil
 	}
-	return t.forgetInstance(ctx, r.InstanceId)
+	return t.removeInstance(ctx, r.InstanceId)
 }
 
-// forgetInstance unregisters an instance, unless it no longer exists or has received segments.
-func (t *LivenessService) forgetInstance(ctx context.Context, id string) error {
+// removeInstance unregisters an instance, unless it no longer exists or has received segments.
+func (t *Tracker) removeInstance(ctx context.Context, id string) error {
 	_, err := t.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_RemoveInstance{RemoveInstance: &pb.RemoveInstance{Id: id}}})
 	if errors.Is(err, api.ErrNotFound) || errors.Is(err, api.ErrConflict) {
 		return nil

@@ -38,8 +38,8 @@ type FileLoad struct {
 	Emit func(ctx context.Context, name, path string, crc uint32) error
 }
 
-// Options applies Pinot's batch config map.
-func (l *FileLoad) Options(values map[string]string) error {
+// SetOptions applies Pinot's batch config map.
+func (l *FileLoad) SetOptions(values map[string]string) error {
 	known := map[string]func(string){
 		"inputFormat":                       func(v string) { l.Format = strings.ToLower(v) },
 		"recordReader.prop.delimiter":       func(v string) { l.Delimiter = v },
@@ -66,21 +66,21 @@ func (l *FileLoad) Options(values map[string]string) error {
 	return nil
 }
 
-// BuildLoad builds the segments of an open load and commits it.
-func (mgr *LoadsService) BuildLoad(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
+// BuildAndCommit builds the segments of an open load and commits it.
+func (mgr *Manager) BuildAndCommit(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (_ *pb.Load, names, unused []string, err error) {
 	if names, unused, err = mgr.stageBuilt(ctx, tab, l, load); err != nil {
-		mgr.AbortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
+		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
 		return nil, nil, nil, err
 	}
-	if l, err = mgr.staged(l); err != nil {
+	if l, err = mgr.refresh(l); err != nil {
 		return nil, nil, nil, err
 	}
-	l, err = mgr.CommitLoad(ctx, l, uint64(len(names)), DefaultCommitWait)
+	l, err = mgr.Commit(ctx, l, uint64(len(names)), DefaultCommitWait)
 	return l, names, unused, err
 }
 
 // stageBuilt builds segments and stages them in an open load.
-func (mgr *LoadsService) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
+func (mgr *Manager) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Load, load *FileLoad) (names, unused []string, err error) {
 	if load.Dir, err = os.MkdirTemp(mgr.UploadDir, "build-*"); err != nil {
 		return nil, nil, err
 	}
@@ -97,7 +97,7 @@ func (mgr *LoadsService) stageBuilt(ctx context.Context, tab *pb.Table, l *pb.Lo
 		if err != nil {
 			return err
 		}
-		_, err = mgr.stageFile(ctx, tab, l, name, &upload{file: f, Path: path, Size: size, Crc: crc})
+		_, err = mgr.stageFile(ctx, tab, l, name, &Upload{file: f, Path: path, Size: size, CRC: crc})
 		return err
 	}
 	names, unused, err = mgr.BuildFile(ctx, load)

@@ -1,3 +1,6 @@
+// Package loads adds files to tables atomically. A load stages segments in the deep store, waits
+// for servers to fetch them, and makes them visible in one log entry. Uploads, Pinot segment
+// pushes, scheduled batch ingestion and Pinot materialized views are all loads.
 package loads
 
 import (
@@ -30,15 +33,15 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// LoadsServiceConfig holds the dependencies of Manager. Options are documented in controller.Config.
-type LoadsServiceConfig struct {
-	Cluster    *proposer.ClusterService
-	Liveness   *liveness.LivenessService
-	Authz      *authz.AuthzService
-	Proxy      *proxy.ProxyService
-	Usage      *usage.UsageService
-	Boundaries *timeboundary.BoundariesService
-	Encryption *encryption.EncryptionService
+// Config holds the dependencies of Manager. Options are documented in controller.Config.
+type Config struct {
+	Cluster    *proposer.Proposer
+	Liveness   *liveness.Tracker
+	Authz      *authz.Authorizer
+	Proxy      *proxy.Client
+	Usage      *usage.Accountant
+	Boundaries *timeboundary.Manager
+	Encryption *encryption.Monitor
 
 	Log              *slog.Logger
 	UploadDir        string
@@ -55,27 +58,27 @@ type LoadsServiceConfig struct {
 	FindFiles        func(ctx context.Context, s schema.BatchSource) ([]BatchFile, error)
 }
 
-// LoadsService begins, stages, commits and aborts loads.
+// Manager begins, stages, commits and aborts loads.
 // It is safe for concurrent use.
-type LoadsService struct {
-	LoadsServiceConfig
+type Manager struct {
+	Config
 	uploads chan struct{} // semaphore for uploads
 }
 
-// NewloadsService returns a Manager for cfg. It starts no goroutines.
-func NewloadsService(cfg LoadsServiceConfig) *LoadsService {
-	return &LoadsService{LoadsServiceConfig: cfg, uploads: make(chan struct{}, maxUploads)}
+// New returns a Manager for cfg. It starts no goroutines.
+func New(cfg Config) *Manager {
+	return &Manager{Config: cfg, uploads: make(chan struct{}, maxUploads)}
 }
 
-// LoadsPeriod is the interval between checks for expired loads and retired segments.
-const LoadsPeriod = 10 * time.Second
+// Period is the interval between checks for expired loads and retired segments.
+const Period = 10 * time.Second
 
 // commitPoll is the initial interval at which a commit polls the servers' reports.
 const commitPoll = 50 * time.Millisecond
 
-// takesFiles rejects a file load into a table that cannot take one, such as a table with key
+// checkAcceptsFiles rejects a file load into a table that cannot take one, such as a table with key
 // constraints. It sets BesideStream for a REALTIME table.
-func (mgr *LoadsService) takesFiles(b *pb.BeginLoad) error {
+func (mgr *Manager) checkAcceptsFiles(b *pb.BeginLoad) error {
 	tab := mgr.Cluster.State().Table(b.TableId)
 	if tab == nil || b.Mode == pb.LoadMode_LOAD_SWAP || b.Mode == pb.LoadMode_LOAD_REREAD {
 		return nil
@@ -98,19 +101,20 @@ func (mgr *LoadsService) takesFiles(b *pb.BeginLoad) error {
 	return nil
 }
 
-func (mgr *LoadsService) BeginLoad(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
+// Begin opens a load, or returns the existing load with the same key.
+func (mgr *Manager) Begin(ctx context.Context, b *pb.BeginLoad) (*pb.Load, error) {
 	if mgr.DeepStore == nil {
-		return nil, apierr.ErrNoDeepStore()
+		return nil, apierr.NoDeepStore()
 	}
-	if err := mgr.takesFiles(b); err != nil {
+	if err := mgr.checkAcceptsFiles(b); err != nil {
 		return nil, err
 	}
 	return mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginLoad{BeginLoad: b}})
 }
 
-// CommitLoad waits up to wait for servers to load the staged segments, and then makes them visible
+// Commit waits up to wait for servers to load the staged segments, and then makes them visible
 // atomically. segments is the expected count.
-func (mgr *LoadsService) CommitLoad(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
+func (mgr *Manager) Commit(ctx context.Context, l *pb.Load, segments uint64, wait time.Duration) (*pb.Load, error) {
 	if l.Status == pb.LoadStatus_LOAD_OPEN && l.Segments == segments { // otherwise there is nothing to wait for
 		if err := mgr.awaitStaged(ctx, l, wait); err != nil {
 			return nil, err
@@ -125,10 +129,10 @@ func (mgr *LoadsService) CommitLoad(ctx context.Context, l *pb.Load, segments ui
 
 // awaitStaged waits until every staged segment of a load is served by all of
 // its servers that are alive, and by one at least.
-func (mgr *LoadsService) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
+func (mgr *Manager) awaitStaged(ctx context.Context, l *pb.Load, wait time.Duration) error {
 	deadline := mgr.Now().Add(wait)
 	for pause := commitPoll; ; pause = min(2*pause, time.Second) {
-		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observed(ctx))
+		missing := Unloaded(mgr.Cluster.State(), l, mgr.Liveness.Observe(ctx))
 		if len(missing) == 0 {
 			return nil
 		}
@@ -157,7 +161,7 @@ func stagedReports(st *state.State, l *pb.Load, observed map[string]liveness.Obs
 	for id, o := range observed {
 		if o.Alive {
 			reports[id] = map[string]*pb.SegmentReport{}
-			for _, r := range o.Beat.GetSegments() {
+			for _, r := range o.Heartbeat.GetSegments() {
 				if want[r.Name] {
 					reports[id][r.Name] = r
 				}
@@ -172,15 +176,15 @@ func Unloaded(st *state.State, l *pb.Load, observed map[string]liveness.Observat
 	reports := stagedReports(st, l, observed)
 	var out []string
 	for seg := range st.LoadSegments(l) {
-		if why := missingAt(seg, reports); why != "" {
+		if why := notServedReason(seg, reports); why != "" {
 			out = append(out, "segment "+seg.Name+" "+why)
 		}
 	}
 	return out
 }
 
-// missingAt returns why a segment is not served yet, or "".
-func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
+// notServedReason returns why a segment is not served yet, or "".
+func notServedReason(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport) string {
 	if len(seg.Replicas) == 0 {
 		return "has no server: no live server in the table's tenant has at least a tenth of its disk free"
 	}
@@ -206,7 +210,8 @@ func missingAt(seg *pb.Segment, reports map[string]map[string]*pb.SegmentReport)
 	return ""
 }
 
-func (mgr *LoadsService) AbortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error) {
+// Abort aborts a load and discards its staged segments.
+func (mgr *Manager) Abort(ctx context.Context, a *pb.AbortLoad) (*pb.Load, error) {
 	l, err := mgr.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_AbortLoad{AbortLoad: a}})
 	if err == nil && l.Status == pb.LoadStatus_LOAD_ABORTED {
 		mgr.Log.Info("load aborted", "load", l.Id, "reason", l.Reason)
@@ -214,25 +219,26 @@ func (mgr *LoadsService) AbortLoad(ctx context.Context, a *pb.AbortLoad) (*pb.Lo
 	return l, err
 }
 
-func (mgr *LoadsService) ExpireLoads(ctx context.Context) error {
+// AbortIdle aborts the open loads that have been idle for longer than the load expiry.
+func (mgr *Manager) AbortIdle(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	limit := settings.DurationSetting(st, settings.SettingLoadExpiry, mgr.LoadExpiry)
+	limit := settings.Duration(st, settings.LoadExpiry, mgr.LoadExpiry)
 	oldest := mgr.Now().Add(-limit).UnixMicro()
 	for l := range st.Loads() {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || l.TouchedMicros > oldest {
 			continue
 		}
 		reason := fmt.Sprintf("no activity for %v", limit)
-		if _, err := mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason, TouchedMicros: l.TouchedMicros}); err != nil {
+		if _, err := mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason, TouchedMicros: l.TouchedMicros}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// TidyLoads deletes the files of finished loads that were uploaded but never recorded, for example
+// DeleteLeftovers deletes the files of finished loads that were uploaded but never recorded, for example
 // because a controller crashed.
-func (mgr *LoadsService) TidyLoads(ctx context.Context) error {
+func (mgr *Manager) DeleteLeftovers(ctx context.Context) error {
 	if mgr.DeepStore == nil {
 		return nil
 	}
@@ -242,7 +248,7 @@ func (mgr *LoadsService) TidyLoads(ctx context.Context) error {
 		if l.Status == pb.LoadStatus_LOAD_OPEN || l.Tidied {
 			continue
 		}
-		if err := mgr.tidy(ctx, st, l); err != nil {
+		if err := mgr.deleteLoadLeftovers(ctx, st, l); err != nil {
 			return fmt.Errorf("could not clean up after load %d: %w", l.Id, err)
 		}
 		done = append(done, l.Id)
@@ -254,7 +260,7 @@ func (mgr *LoadsService) TidyLoads(ctx context.Context) error {
 	return err
 }
 
-func (mgr *LoadsService) tidy(ctx context.Context, st *state.State, l *pb.Load) error {
+func (mgr *Manager) deleteLoadLeftovers(ctx context.Context, st *state.State, l *pb.Load) error {
 	if l.TableId == 0 {
 		return nil // the load produced no files
 	}
@@ -281,7 +287,7 @@ func (mgr *LoadsService) tidy(ctx context.Context, st *state.State, l *pb.Load) 
 		return err // an unresolved key could belong to a live segment
 	}
 	var orphans []string
-	err := mgr.DeepStore.List(ctx, LoadPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
+	err := mgr.DeepStore.List(ctx, KeyPrefix(st.Table(l.TableId).GetName(), l.Id), func(i objstore.Info) error {
 		if !known[i.Key] && !st.Lent(i.Key) {
 			orphans = append(orphans, i.Key)
 		}
@@ -293,9 +299,9 @@ func (mgr *LoadsService) tidy(ctx context.Context, st *state.State, l *pb.Load) 
 	return err
 }
 
-// LoadFailure describes an error that a live replica reports for a staged segment of a load. It
+// Failure describes an error that a live replica reports for a staged segment of a load. It
 // returns "" if there is none.
-func LoadFailure(st *state.State, l *pb.Load, observed map[string]liveness.Observation) string {
+func Failure(st *state.State, l *pb.Load, observed map[string]liveness.Observation) string {
 	reports := stagedReports(st, l, observed)
 	for seg := range st.LoadSegments(l) {
 		for _, id := range seg.Replicas {
@@ -313,8 +319,8 @@ const (
 	MaxCommitWait     = 10 * time.Minute
 )
 
-// staged returns the current version of a load.
-func (mgr *LoadsService) staged(l *pb.Load) (*pb.Load, error) {
+// refresh returns the current version of a load.
+func (mgr *Manager) refresh(l *pb.Load) (*pb.Load, error) {
 	if now := mgr.Cluster.State().Load(l.Id); now != nil {
 		return now, nil
 	}

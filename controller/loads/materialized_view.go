@@ -31,19 +31,19 @@ import (
 // are separate, and brokers refresh them.
 
 // loadView refreshes a view unless its sources are unchanged. It returns nil if it began no load.
-func (mgr *LoadsService) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
+func (mgr *Manager) loadView(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	text := lookup.ViewQuery(def.Config)
 	if err := mgr.Encryption.InheritKey(ctx, tab, lookup.SourcesOfQuery(mgr.TableNames, mgr.Cluster.State(), tab, text)); err != nil {
 		return nil, err
 	}
 	if now := mgr.Cluster.State().Table(tab.Id); now.GetVersion() > tab.Version {
-		if def = lookup.LoadsFiles(now); def == nil {
+		if def = lookup.ScheduledLoadTable(now); def == nil {
 			return nil, nil
 		}
 		return mgr.loadBatch(ctx, now, def)
 	}
 	marks := mgr.sourceMarks(tab, text)
-	if marks != nil && hasJust(mgr.Cluster.State(), mgr.Cluster.State().LoadedFiles(tab.Id, marks)) {
+	if marks != nil && isCurrentLoad(mgr.Cluster.State(), mgr.Cluster.State().LoadedFiles(tab.Id, marks)) {
 		return nil, nil
 	}
 	path := filepath.Join(mgr.UploadDir, "view-"+proposer.NewKey()+".json")
@@ -52,10 +52,10 @@ func (mgr *LoadsService) loadView(ctx context.Context, tab *pb.Table, def *schem
 		return nil, err
 	}
 	defer mgr.TempFS.Remove(path)
-	if err := errors.Join(mgr.askView(ctx, def, text, f), f.Close()); err != nil {
+	if err := errors.Join(mgr.queryView(ctx, def, text, f), f.Close()); err != nil {
 		return nil, fmt.Errorf("%s: %w", schema.ViewQuery, err)
 	}
-	l, err := mgr.BeginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: "view-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_REPLACE_ALL, Files: marks})
+	l, err := mgr.Begin(ctx, &pb.BeginLoad{TableId: tab.Id, Key: "view-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_REPLACE_ALL, Files: marks})
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (mgr *LoadsService) loadView(ctx context.Context, tab *pb.Table, def *schem
 
 // sourceMarks fingerprints a view's inputs in the form of pb.Load.Files. It returns nil if the
 // state cannot show changes, as for consuming tables and other views.
-func (mgr *LoadsService) sourceMarks(view *pb.Table, text string) []uint64 {
+func (mgr *Manager) sourceMarks(view *pb.Table, text string) []uint64 {
 	names, err := mgr.TableNames(text)
 	if err != nil {
 		return nil
@@ -104,10 +104,10 @@ func describeRows(w io.Writer, st *state.State, tab *pb.Table) bool {
 	return tab.Type == string(schema.Offline) && !tab.Temporal
 }
 
-// askView runs a view's query on a broker and writes the rows to w as JSON objects.
-func (mgr *LoadsService) askView(ctx context.Context, def *schema.Table, text string, w io.Writer) error {
+// queryView runs a view's query on a broker and writes the rows to w as JSON objects.
+func (mgr *Manager) queryView(ctx context.Context, def *schema.Table, text string, w io.Writer) error {
 	sources := mgr.Proxy.TablesOfQuery(text)
-	brokers := slices.DeleteFunc(mgr.Proxy.LiveBrokers(ctx), func(in *pb.Instance) bool { return !proxy.AnswersAll(in, sources) })
+	brokers := slices.DeleteFunc(mgr.Proxy.LiveBrokers(ctx), func(in *pb.Instance) bool { return !proxy.ServesAll(in, sources) })
 	if len(brokers) == 0 {
 		return errors.New("no broker is available for the view's source tables")
 	}
@@ -128,7 +128,7 @@ func (mgr *LoadsService) askView(ctx context.Context, def *schema.Table, text st
 	}
 	req.Header.Set("Authorization", "Bearer "+mgr.Secret)
 	req.Header.Set("Accept", "application/vnd.alluvium.rows")
-	res, err := mgr.Proxy.Brokers.Do(req)
+	res, err := mgr.Proxy.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
@@ -136,8 +136,8 @@ func (mgr *LoadsService) askView(ctx context.Context, def *schema.Table, text st
 	return copyRows(w, res.Body, def.Schema)
 }
 
-// answerLine is the header (columns) or trailer (outcome) of a streamed broker response.
-type answerLine struct {
+// responseLine is the header (columns) or trailer (outcome) of a streamed broker response.
+type responseLine struct {
 	DataSchema    *struct{ ColumnNames []string }
 	Exceptions    []struct{ Message string }
 	Error         string
@@ -160,7 +160,7 @@ func copyRows(w io.Writer, answer io.Reader, s *schema.Schema) error {
 			}
 			continue
 		}
-		var l answerLine
+		var l responseLine
 		switch err := json.Unmarshal(line, &l); {
 		case err != nil:
 			return err

@@ -38,8 +38,8 @@ type Push struct {
 	Warnings                  []string
 }
 
-// allows enforces the refresh options, given whether the segment exists.
-func (p *Push) allows(name string, there bool) error {
+// checkRefresh enforces the refresh options, given whether the segment exists.
+func (p *Push) checkRefresh(name string, there bool) error {
 	switch {
 	case there && !p.AllowRefresh:
 		return apierr.Conflict("segment %s already exists and allowRefresh is false", name)
@@ -49,9 +49,9 @@ func (p *Push) allows(name string, there bool) error {
 	return nil
 }
 
-// FetchPushed loads a segment from a URI. It requires an administrator, because the controller uses
+// PushFromURI loads a segment from a URI. It requires an administrator, because the controller uses
 // its own credentials.
-func (mgr *LoadsService) FetchPushed(ctx context.Context, p *Push, uri string) (*pb.Table, string, error) {
+func (mgr *Manager) PushFromURI(ctx context.Context, p *Push, uri string) (*pb.Table, string, error) {
 	if err := mgr.Authz.Require(ctx, access.Administer); err != nil {
 		return nil, "", err
 	}
@@ -66,12 +66,12 @@ func (mgr *LoadsService) FetchPushed(ctx context.Context, p *Push, uri string) (
 		return nil, "", apierr.Invalid("could not download segment: %s", apierr.OneLine(err))
 	}
 	defer file.Close()
-	return mgr.TakePushed(ctx, p, http.MaxBytesReader(nil, file, MaxSegmentBytes))
+	return mgr.PushSegment(ctx, p, http.MaxBytesReader(nil, file, MaxSegmentBytes))
 }
 
-// TakePushed loads a Pinot or Alluvium segment, and returns its table and original name.
-func (mgr *LoadsService) TakePushed(ctx context.Context, p *Push, body io.Reader) (*pb.Table, string, error) {
-	f, done, err := mgr.TakeIn(ctx, body)
+// PushSegment loads a Pinot or Alluvium segment, and returns its table and original name.
+func (mgr *Manager) PushSegment(ctx context.Context, p *Push, body io.Reader) (*pb.Table, string, error) {
+	f, done, err := mgr.Receive(ctx, body)
 	if err != nil {
 		return nil, "", err
 	}
@@ -82,16 +82,16 @@ func (mgr *LoadsService) TakePushed(ctx context.Context, p *Push, body io.Reader
 	case n == 0:
 		return nil, "", apierr.Invalid("the segment is empty")
 	case strings.HasPrefix(magic, "\x1f\x8b"):
-		return mgr.takeArchive(ctx, p, f)
+		return mgr.pushPinotArchive(ctx, p, f)
 	case magic == "\x28\xb5\x2f\xfd" || magic == "\x04\x22\x4d\x18" || magic == "PK\x03\x04":
 		return nil, "", api.Errorf(http.StatusUnsupportedMediaType, "Zstandard, LZ4 and ZIP archives are not supported: send a tar.gz file")
 	}
-	return mgr.takeSegment(ctx, p, f)
+	return mgr.pushNative(ctx, p, f)
 }
 
-// pushedTo returns the target table. It catches up first, because another controller may have
+// pushTarget returns the target table. It catches up first, because another controller may have
 // handled startReplaceSegments or the previous push.
-func (mgr *LoadsService) pushedTo(ctx context.Context, p *Push, table, name string) (*pb.Table, error) {
+func (mgr *Manager) pushTarget(ctx context.Context, p *Push, table, name string) (*pb.Table, error) {
 	if err := CheckSegmentName(name); err != nil {
 		return nil, err
 	}
@@ -101,12 +101,12 @@ func (mgr *LoadsService) pushedTo(ctx context.Context, p *Push, table, name stri
 	return lookup.OfflineTable(mgr.Cluster.State(), cmp.Or(p.Table, table))
 }
 
-// takeArchive converts and loads a Pinot segment.
-func (mgr *LoadsService) takeArchive(ctx context.Context, p *Push, f *upload) (tab *pb.Table, name string, err error) {
+// pushPinotArchive converts and loads a Pinot segment.
+func (mgr *Manager) pushPinotArchive(ctx context.Context, p *Push, f *Upload) (tab *pb.Table, name string, err error) {
 	if mgr.BuildFile == nil {
 		return nil, "", api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
-	meta, err := Archived(io.NewSectionReader(f.file, 0, f.Size), "metadata.properties")
+	meta, err := ExtractFile(io.NewSectionReader(f.file, 0, f.Size), "metadata.properties")
 	if err != nil {
 		return nil, "", err
 	}
@@ -115,7 +115,7 @@ func (mgr *LoadsService) takeArchive(ctx context.Context, p *Push, f *upload) (t
 		return nil, "", apierr.Invalid(`segment name %q contains "~", which is reserved for refreshed segments`, name)
 	}
 	table, _ := schema.SplitTableName(Property(meta, "segment.table.name")) // a REALTIME segment may be loaded into an OFFLINE table
-	if tab, err = mgr.pushedTo(ctx, p, table, name); err != nil {
+	if tab, err = mgr.pushTarget(ctx, p, table, name); err != nil {
 		return nil, "", err
 	}
 	// Omit the modification time so that the output is deterministic.
@@ -127,7 +127,7 @@ func (mgr *LoadsService) takeArchive(ctx context.Context, p *Push, f *upload) (t
 	if l := mgr.Cluster.State().AnnouncedBy(tab.Id, name); l != nil && !IsPush(l) { // endReplaceSegments commits it
 		_, unused, err = mgr.stageBuilt(ctx, tab, l, load)
 	} else {
-		unused, err = mgr.loadPushed(ctx, p, tab, load, xxhash.Sum64String(fmt.Sprint(name, f.Size, f.Crc)))
+		unused, err = mgr.loadPushed(ctx, p, tab, load, xxhash.Sum64String(fmt.Sprint(name, f.Size, f.CRC)))
 	}
 	p.Warnings = append(p.Warnings, unused...)
 	return tab, name, err
@@ -135,14 +135,14 @@ func (mgr *LoadsService) takeArchive(ctx context.Context, p *Push, f *upload) (t
 
 // loadPushed replaces the segment previously pushed under the same name, unless the content is
 // identical.
-func (mgr *LoadsService) loadPushed(ctx context.Context, p *Push, tab *pb.Table, load *FileLoad, content uint64) (unused []string, err error) {
-	name, place := load.Name, PlaceOfPush(load.Name)
-	if err := mgr.endPushes(ctx, tab, place); err != nil {
+func (mgr *Manager) loadPushed(ctx context.Context, p *Push, tab *pb.Table, load *FileLoad, content uint64) (unused []string, err error) {
+	name, place := load.Name, PushLocation(load.Name)
+	if err := mgr.abortPushes(ctx, tab, place); err != nil {
 		return nil, err
 	}
 	st := mgr.Cluster.State()
 	old, mixed := pushedAs(st, tab, name)
-	if err := p.allows(name, len(old) > 0); err != nil {
+	if err := p.checkRefresh(name, len(old) > 0); err != nil {
 		return nil, err
 	}
 	begin := &pb.BeginLoad{TableId: tab.Id, Key: "push-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Files: []uint64{place, content}}
@@ -158,24 +158,24 @@ func (mgr *LoadsService) loadPushed(ctx context.Context, p *Push, tab *pb.Table,
 	// Concurrent pushes announce the same name, so the second is rejected.
 	load.Name = freeName(st, name)
 	begin.Announced = []string{load.Name}
-	l, err := mgr.BeginLoad(ctx, begin)
+	l, err := mgr.Begin(ctx, begin)
 	if err != nil {
 		return nil, err
 	}
-	if _, _, unused, err = mgr.BuildLoad(ctx, tab, l, load); err != nil {
-		mgr.AbortLoad(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+	if _, _, unused, err = mgr.BuildAndCommit(ctx, tab, l, load); err != nil {
+		mgr.Abort(context.WithoutCancel(ctx), &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
 	}
 	return unused, err
 }
 
-// endPushes aborts open pushes of a name, for example from a crashed controller. The latest push
+// abortPushes aborts open pushes of a name, for example from a crashed controller. The latest push
 // wins.
-func (mgr *LoadsService) endPushes(ctx context.Context, tab *pb.Table, place uint64) error {
+func (mgr *Manager) abortPushes(ctx context.Context, tab *pb.Table, place uint64) error {
 	for l := range mgr.Cluster.State().TableLoads(tab.Id) {
 		if l.Status != pb.LoadStatus_LOAD_OPEN || !IsPush(l) || l.Files[0] != place {
 			continue
 		}
-		if _, err := mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the segment was pushed again"}); err != nil {
+		if _, err := mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the segment was pushed again"}); err != nil {
 			return err
 		}
 	}
@@ -187,7 +187,8 @@ func IsPush(l *pb.Load) bool {
 	return l.Mode == pb.LoadMode_LOAD_REPLACE_SEGMENTS && len(l.Files) == 2
 }
 
-func PlaceOfPush(name string) uint64 { return xxhash.Sum64String("pinot:" + name) }
+// PushLocation returns the file location hash under which pushes of a segment name are recorded.
+func PushLocation(name string) uint64 { return xxhash.Sum64String("pinot:" + name) }
 
 // pushedAs returns the visible segments that hold the rows pushed under name. mixed is true if they
 // also hold other rows.
@@ -195,11 +196,11 @@ func pushedAs(st *state.State, tab *pb.Table, name string) (list []*pb.Segment, 
 	if seg := st.Segment(name); seg != nil && seg.TableId == tab.Id && api.Visible(seg) {
 		return []*pb.Segment{seg}, false
 	}
-	return st.SegmentsOfFile(tab.Id, PlaceOfPush(name))
+	return st.SegmentsOfFile(tab.Id, PushLocation(name))
 }
 
-// SegmentCalled returns a segment by its pushed or actual name, or nil.
-func SegmentCalled(st *state.State, tab *pb.Table, name string) *pb.Segment {
+// FindSegment returns a segment by its pushed or actual name, or nil.
+func FindSegment(st *state.State, tab *pb.Table, name string) *pb.Segment {
 	if list, mixed := pushedAs(st, tab, name); len(list) == 1 && !mixed {
 		return list[0]
 	}
@@ -223,8 +224,8 @@ func freeName(st *state.State, name string) string {
 	return free
 }
 
-// Archived returns the first file with a base name in a tar.gz archive.
-func Archived(r io.Reader, name string) ([]byte, error) {
+// ExtractFile returns the first file with a base name in a tar.gz archive.
+func ExtractFile(r io.Reader, name string) ([]byte, error) {
 	const maxUnpackedBytes, maxFileBytes = 64 << 30, 64 << 20
 	z, err := gzip.NewReader(r)
 	if err != nil {
@@ -260,20 +261,20 @@ func Property(text []byte, key string) string {
 	return ""
 }
 
-// takeSegment loads one Alluvium segment. The load key derives from the content, so a retry is
+// pushNative loads one Alluvium segment. The load key derives from the content, so a retry is
 // idempotent.
-func (mgr *LoadsService) takeSegment(ctx context.Context, p *Push, f *upload) (tab *pb.Table, name string, err error) {
+func (mgr *Manager) pushNative(ctx context.Context, p *Push, f *Upload) (tab *pb.Table, name string, err error) {
 	footer, err := readFooter(f.file, f.Size)
 	if err != nil {
 		return nil, "", apierr.Invalid("the file is neither an Alluvium segment nor a Pinot segment archive: %v", err)
 	}
 	name = footer.Meta.Name
-	if tab, err = mgr.pushedTo(ctx, p, footer.Meta.Table, name); err != nil {
+	if tab, err = mgr.pushTarget(ctx, p, footer.Meta.Table, name); err != nil {
 		return nil, "", err
 	}
 	old := mgr.Cluster.State().Segment(name)
 	there := old != nil && old.TableId == tab.Id && api.Visible(old)
-	if err := p.allows(name, there); err != nil || there && old.Crc == f.Crc { // the same file is already loaded
+	if err := p.checkRefresh(name, there); err != nil || there && old.Crc == f.CRC { // the same file is already loaded
 		return tab, name, err
 	}
 	if err := mgr.clearName(ctx, tab, name); err != nil {
@@ -283,22 +284,22 @@ func (mgr *LoadsService) takeSegment(ctx context.Context, p *Push, f *upload) (t
 		_, err = mgr.stageFile(ctx, tab, l, name, f)
 		return tab, name, err
 	}
-	l, err := mgr.BeginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: fmt.Sprintf("upload-%s-%08x", name, f.Crc), Mode: pb.LoadMode_LOAD_APPEND})
+	l, err := mgr.Begin(ctx, &pb.BeginLoad{TableId: tab.Id, Key: fmt.Sprintf("upload-%s-%08x", name, f.CRC), Mode: pb.LoadMode_LOAD_APPEND})
 	if err != nil || l.Status == pb.LoadStatus_LOAD_COMMITTED {
 		return tab, name, err
 	}
 	if _, err := mgr.stageFile(ctx, tab, l, name, f); err != nil {
-		mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
+		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // on failure, the load expires
 		return nil, "", err
 	}
-	if l, err = mgr.staged(l); err == nil {
-		_, err = mgr.CommitLoad(ctx, l, l.Segments, DefaultCommitWait)
+	if l, err = mgr.refresh(l); err == nil {
+		_, err = mgr.Commit(ctx, l, l.Segments, DefaultCommitWait)
 	}
 	return tab, name, err
 }
 
 // clearName deletes a retired segment so that its name can be reused.
-func (mgr *LoadsService) clearName(ctx context.Context, tab *pb.Table, name string) error {
+func (mgr *Manager) clearName(ctx context.Context, tab *pb.Table, name string) error {
 	old := mgr.Cluster.State().Segment(name)
 	if old == nil || old.TableId != tab.Id || old.RetiredMicros == 0 {
 		return nil

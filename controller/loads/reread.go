@@ -13,9 +13,9 @@ import (
 const maxWaiting = 10
 
 // WaitingFor lists what blocks the commit of an open load.
-func (mgr *LoadsService) WaitingFor(ctx context.Context, l *pb.Load) []string {
+func (mgr *Manager) WaitingFor(ctx context.Context, l *pb.Load) []string {
 	st := mgr.Cluster.State()
-	out := Unloaded(st, l, mgr.Liveness.Observed(ctx))
+	out := Unloaded(st, l, mgr.Liveness.Observe(ctx))
 	if st.WaitsForEnd(l) {
 		out = append([]string{"a consuming segment has not been sealed yet"}, out...)
 	}
@@ -24,7 +24,7 @@ func (mgr *LoadsService) WaitingFor(ctx context.Context, l *pb.Load) []string {
 
 // FinishRereads commits reread loads once servers have all their segments. It aborts a load whose
 // original segments were replaced meanwhile, which would duplicate rows.
-func (mgr *LoadsService) FinishRereads(ctx context.Context) error {
+func (mgr *Manager) FinishRereads(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var observed map[string]liveness.Observation
 	for l := range st.Loads() {
@@ -32,14 +32,14 @@ func (mgr *LoadsService) FinishRereads(ctx context.Context) error {
 			continue
 		}
 		if observed == nil {
-			observed = mgr.Liveness.Observed(ctx)
+			observed = mgr.Liveness.Observe(ctx)
 		}
 		if len(Unloaded(st, l, observed)) > 0 {
 			continue
 		}
-		_, err := mgr.CommitLoad(ctx, l, l.Segments, 0)
+		_, err := mgr.Commit(ctx, l, l.Segments, 0)
 		if errors.Is(err, api.ErrConflict) {
-			_, err = mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
+			_, err = mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		}
 		if err != nil {
 			return err

@@ -11,11 +11,11 @@ import (
 func TestRereadWaitsForCommittedFiles(t *testing.T) {
 	reports := map[string]map[string]*pb.SegmentReport{"a": {"s": {Name: "s", State: "ONLINE"}}}
 	seg := &pb.Segment{Name: "s", Replicas: []string{"a"}, Status: pb.SegmentStatus_SEGMENT_ENDED}
-	if missingAt(seg, reports) == "" {
+	if notServedReason(seg, reports) == "" {
 		t.Error("a segment without a committed file counts as loaded")
 	}
 	seg.Status = pb.SegmentStatus_SEGMENT_COMMITTED
-	if why := missingAt(seg, reports); why != "" {
+	if why := notServedReason(seg, reports); why != "" {
 		t.Errorf("a loaded segment %s", why)
 	}
 }

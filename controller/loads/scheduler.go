@@ -31,28 +31,28 @@ type BatchFile struct {
 const (
 	// batchPeriod is the polling interval for tables without a schedule.
 	batchPeriod = time.Minute
-	// batchesAtOnce is above one so that a table with large files does not block all others.
-	batchesAtOnce = 2
+	// maxConcurrentBatches is above one so that a table with large files does not block all others.
+	maxConcurrentBatches = 2
 	// maxBatchFiles limits an appending load. Later loads pick up the remaining files.
 	maxBatchFiles = 1000
 )
 
 // batchTable is the scheduler's state for one table.
 type batchTable struct {
-	msg     *pb.Table
-	def     *schema.Table // nil for a table that loads nothing
-	next    time.Time
-	running atomic.Bool
-	fault   string // error of the last run; owned by the running goroutine
+	msg       *pb.Table
+	def       *schema.Table // nil for a table that loads nothing
+	next      time.Time
+	running   atomic.Bool
+	lastError string // error of the last run; owned by the running goroutine
 }
 
-// KeepBatches loads tables that have a SegmentGenerationAndPushTask or are materialized views,
+// RunScheduler loads tables that have a SegmentGenerationAndPushTask or are materialized views,
 // immediately and then on their schedules. It runs on the leader. The cluster state records the
 // loaded files, so a new leader needs no handoff.
-func (mgr *LoadsService) KeepBatches(ctx context.Context) {
+func (mgr *Manager) RunScheduler(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
-	seats, known := make(chan struct{}, batchesAtOnce), map[uint32]*batchTable{}
+	seats, known := make(chan struct{}, maxConcurrentBatches), map[uint32]*batchTable{}
 	for mgr.FindFiles != nil && mgr.Cluster.Sleep(ctx, time.Second) {
 		st, now := mgr.Cluster.State(), mgr.Now()
 		for id := range known {
@@ -71,7 +71,7 @@ func (mgr *LoadsService) KeepBatches(ctx context.Context) {
 			b.running.Store(true)
 			running.Go(func() {
 				seats <- struct{}{}
-				mgr.lookAtBatch(ctx, b)
+				mgr.runBatch(ctx, b)
 				<-seats
 				b.running.Store(false)
 			})
@@ -82,7 +82,7 @@ func (mgr *LoadsService) KeepBatches(ctx context.Context) {
 // due reports whether the table should be loaded now, and if so schedules the next run.
 func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 	if b.msg.GetVersion() != tab.Version {
-		b.def, b.next = lookup.LoadsFiles(tab), now
+		b.def, b.next = lookup.ScheduledLoadTable(tab), now
 	}
 	if b.msg = tab; b.def == nil || now.Before(b.next) || b.def.Config.Tasks[lookup.LoadTask(b.def)].Off() {
 		return false
@@ -94,29 +94,29 @@ func (b *batchTable) due(tab *pb.Table, now time.Time) bool {
 	return true
 }
 
-// lookAtBatch loads a table once. An error that occurs before a load begins is recorded as an
+// runBatch loads a table once. An error that occurs before a load begins is recorded as an
 // aborted load, so that users can see it, unless it repeats the previous error.
-func (mgr *LoadsService) lookAtBatch(ctx context.Context, b *batchTable) {
-	before := b.fault
-	b.fault = ""
+func (mgr *Manager) runBatch(ctx context.Context, b *batchTable) {
+	before := b.lastError
+	b.lastError = ""
 	l, err := mgr.loadBatch(ctx, b.msg, b.def)
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	if b.fault = err.Error(); b.fault == before {
+	if b.lastError = err.Error(); b.lastError == before {
 		return
 	}
 	mgr.Log.Warn("could not load table", "table", b.def.Name, "err", err)
 	if l == nil {
-		if l, err = mgr.BeginLoad(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
-			mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.fault}) // on failure, the load expires
+		if l, err = mgr.Begin(ctx, &pb.BeginLoad{TableId: b.msg.Id, Key: "files-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_APPEND}); err == nil {
+			mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: b.lastError}) // on failure, the load expires
 		}
 	}
 }
 
 // loadBatch appends new files or, in refresh mode, replaces all rows if the set of files has
 // changed. It returns nil if it began no load.
-func (mgr *LoadsService) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
+func (mgr *Manager) loadBatch(ctx context.Context, tab *pb.Table, def *schema.Table) (*pb.Load, error) {
 	if lookup.LoadTask(def) == schema.TaskMaterializedView {
 		return mgr.loadView(ctx, tab, def)
 	}
@@ -140,7 +140,7 @@ func (mgr *LoadsService) loadBatch(ctx context.Context, tab *pb.Table, def *sche
 	st := mgr.Cluster.State()
 	loaded := st.LoadedFiles(tab.Id, marksOf(files))
 	if def.Config.Batch.Refresh {
-		if hasJust(st, loaded) {
+		if isCurrentLoad(st, loaded) {
 			return nil, nil
 		}
 		begin.Mode = pb.LoadMode_LOAD_REPLACE_ALL
@@ -148,17 +148,17 @@ func (mgr *LoadsService) loadBatch(ctx context.Context, tab *pb.Table, def *sche
 		return nil, nil
 	}
 	begin.Files = marksOf(files)
-	l, err := mgr.BeginLoad(ctx, begin)
+	l, err := mgr.Begin(ctx, begin)
 	if err != nil {
 		return nil, err
 	}
 	return l, mgr.buildOrAbort(ctx, tab, l, &FileLoad{Table: def, Files: files})
 }
 
-func (mgr *LoadsService) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
-	_, _, _, err := mgr.BuildLoad(ctx, tab, l, what)
+func (mgr *Manager) buildOrAbort(ctx context.Context, tab *pb.Table, l *pb.Load, what *FileLoad) error {
+	_, _, _, err := mgr.BuildAndCommit(ctx, tab, l, what)
 	if err != nil {
-		mgr.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
+		mgr.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()}) // if it is still open
 	}
 	return err
 }
@@ -170,8 +170,8 @@ func marksOf(files []BatchFile) (out []uint64) {
 	return out
 }
 
-// hasJust reports whether files are exactly the files of one load that has not been replaced.
-func hasJust(st *state.State, files []state.LoadedFile) bool {
+// isCurrentLoad reports whether files are exactly the files of one load that has not been replaced.
+func isCurrentLoad(st *state.State, files []state.LoadedFile) bool {
 	l := st.Load(files[0].Load)
 	if len(l.GetFiles()) != 2*len(files) || slices.ContainsFunc(files, func(f state.LoadedFile) bool { return f.State != state.FileLoaded || f.Load != l.Id }) {
 		return false
@@ -195,9 +195,9 @@ func newFiles(files []BatchFile, loaded []state.LoadedFile) (out []BatchFile) {
 	return out
 }
 
-// LoadBatchesNow synchronously runs a LoadTask for one table, or for all if table is "". It returns
+// RunNow synchronously runs a LoadTask for one table, or for all if table is "". It returns
 // Pinot-style task names.
-func (mgr *LoadsService) LoadBatchesNow(ctx context.Context, kind, table string) (names []string, err error) {
+func (mgr *Manager) RunNow(ctx context.Context, kind, table string) (names []string, err error) {
 	tables := slices.Collect(mgr.Cluster.State().Tables())
 	if table != "" {
 		tab, err := lookup.OfflineTable(mgr.Cluster.State(), table)
@@ -207,7 +207,7 @@ func (mgr *LoadsService) LoadBatchesNow(ctx context.Context, kind, table string)
 		tables = []*pb.Table{tab}
 	}
 	for _, tab := range tables {
-		def := lookup.LoadsFiles(tab)
+		def := lookup.ScheduledLoadTable(tab)
 		if def == nil || lookup.LoadTask(def) != kind || mgr.FindFiles == nil {
 			continue
 		}

@@ -14,8 +14,8 @@ import (
 
 var errTimeText = errors.New("must be a date or timestamp, such as 2024-01-31 or 2024-01-31T12:00:00Z, or a number in the time column's unit")
 
-// LoadRange parses the time range [from, to) into the unit of the table's time column.
-func LoadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
+// ParseRange parses the time range [from, to) into the unit of the table's time column.
+func ParseRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return 0, 0, err
@@ -28,10 +28,10 @@ func LoadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	if !f.Type.IsTime() && f.Format.Kind != schema.FormatEpoch {
 		return 0, 0, apierr.Invalid("cannot replace a time range: time column %q of table %q is a string column", f.Name, tab.Name)
 	}
-	if lo, err = TimeOf(f, from); err != nil {
+	if lo, err = ParseColumnTime(f, from); err != nil {
 		return 0, 0, apierr.Invalid("from: %v", err)
 	}
-	if hi, err = TimeOf(f, to); err != nil {
+	if hi, err = ParseColumnTime(f, to); err != nil {
 		return 0, 0, apierr.Invalid("to: %v", err)
 	}
 	if lo >= hi {
@@ -40,9 +40,9 @@ func LoadRange(tab *pb.Table, from, to string) (lo, hi int64, err error) {
 	return lo, hi, nil
 }
 
-// TimeOf parses a time into microseconds for timestamp and date columns, or into the column's unit
+// ParseColumnTime parses a time into microseconds for timestamp and date columns, or into the column's unit
 // for epoch columns. It rounds up, so that [from, to) selects the same rows.
-func TimeOf(f *schema.Field, text string) (int64, error) {
+func ParseColumnTime(f *schema.Field, text string) (int64, error) {
 	if n, err := strconv.ParseInt(text, 10, 64); err == nil && !f.Type.IsTime() {
 		return n, nil
 	}
@@ -68,11 +68,11 @@ func ceilDiv(n, d int64) int64 {
 	return q
 }
 
-// timeForms lists the accepted formats. The default zone is UTC.
-var timeForms = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly}
+// timeLayouts lists the accepted formats. The default zone is UTC.
+var timeLayouts = []string{time.RFC3339Nano, "2006-01-02T15:04:05.999999999", "2006-01-02 15:04:05.999999999", "2006-01-02T15:04", "2006-01-02 15:04", time.DateOnly}
 
 func parseTime(text string) (time.Time, error) {
-	for _, form := range timeForms {
+	for _, form := range timeLayouts {
 		if t, err := time.Parse(form, text); err == nil {
 			return t, nil
 		}

@@ -9,7 +9,7 @@ import (
 func TestLoadRange(t *testing.T) {
 	f := func(field schema.Field, text string, want int64) {
 		t.Helper()
-		if got, err := TimeOf(&field, text); err != nil || got != want {
+		if got, err := ParseColumnTime(&field, text); err != nil || got != want {
 			t.Errorf("%q: %d, %v; want %d", text, got, err, want)
 		}
 	}
@@ -25,7 +25,7 @@ func TestLoadRange(t *testing.T) {
 	f(epoch(schema.UnitDays, 1), "19700", 19700)
 	f(epoch(schema.UnitMillis, 0), "1970-01-01T00:00:01", 1000)
 	f(epoch(schema.UnitNanos, 1), "1970-01-01T00:00:01", 1e9)
-	if _, err := TimeOf(&stamp, "17"); err == nil {
+	if _, err := ParseColumnTime(&stamp, "17"); err == nil {
 		t.Error("a number passes for a timestamp")
 	}
 }

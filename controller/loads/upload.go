@@ -32,31 +32,31 @@ const (
 	MaxSegmentBytes = 5 << 30
 )
 
-// LoadPrefix returns the deep store prefix of a load's files.
-func LoadPrefix(table string, load uint64) string { return fmt.Sprintf("loads/%s/%d/", table, load) }
+// KeyPrefix returns the deep store prefix of a load's files.
+func KeyPrefix(table string, load uint64) string { return fmt.Sprintf("loads/%s/%d/", table, load) }
 
 // Stage adds a segment file to an open load. It spools and validates the file, uploads it under a
 // content-derived key, and records it in the log. wantCRC, if not nil, is the expected CRC32C.
-func (mgr *LoadsService) Stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
+func (mgr *Manager) Stage(ctx context.Context, tab *pb.Table, l *pb.Load, name string, wantCRC *uint32, body io.Reader) (*pb.Segment, error) {
 	if err := CheckSegmentName(name); err != nil {
 		return nil, err
 	}
-	f, done, err := mgr.TakeIn(ctx, body)
+	f, done, err := mgr.Receive(ctx, body)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	if wantCRC != nil && *wantCRC != f.Crc {
-		return nil, apierr.Invalid("segment %s arrived with checksum %08x, expected %08x", name, f.Crc, *wantCRC)
+	if wantCRC != nil && *wantCRC != f.CRC {
+		return nil, apierr.Invalid("segment %s arrived with checksum %08x, expected %08x", name, f.CRC, *wantCRC)
 	}
 	return mgr.stageFile(ctx, tab, l, name, f)
 }
 
-// TakeIn waits for an upload slot and spools body to a temporary file. done removes the file and
+// Receive waits for an upload slot and spools body to a temporary file. done removes the file and
 // frees the slot.
-func (mgr *LoadsService) TakeIn(ctx context.Context, body io.Reader) (f *upload, done func(), err error) {
+func (mgr *Manager) Receive(ctx context.Context, body io.Reader) (f *Upload, done func(), err error) {
 	if mgr.DeepStore == nil {
-		return nil, nil, apierr.ErrNoDeepStore()
+		return nil, nil, apierr.NoDeepStore()
 	}
 	select {
 	case mgr.uploads <- struct{}{}:
@@ -71,7 +71,7 @@ func (mgr *LoadsService) TakeIn(ctx context.Context, body io.Reader) (f *upload,
 }
 
 // stageFile adds a spooled file to an open load.
-func (mgr *LoadsService) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *upload) (*pb.Segment, error) {
+func (mgr *Manager) stageFile(ctx context.Context, tab *pb.Table, l *pb.Load, name string, f *Upload) (*pb.Segment, error) {
 	if err := mgr.Usage.CheckQuota(tab, f.Size); err != nil {
 		return nil, err
 	}
@@ -81,12 +81,12 @@ func (mgr *LoadsService) stageFile(ctx context.Context, tab *pb.Table, l *pb.Loa
 	}
 	seg, err := f.describe(tab, name, mgr.partitionsOf(def, name, f))
 	if err == nil {
-		err = mgr.Boundaries.ReachOfImport(tab, seg)
+		err = mgr.Boundaries.ExtendImportedRange(tab, seg)
 	}
 	if err != nil {
 		return nil, err
 	}
-	key := fmt.Sprintf("%s%s-%08x.seg", LoadPrefix(tab.Name, l.Id), name, f.Crc)
+	key := fmt.Sprintf("%s%s-%08x.seg", KeyPrefix(tab.Name, l.Id), name, f.CRC)
 	seg.Uri = mgr.DeepStore.URI(key)
 	if old := mgr.Cluster.State().Segment(name); old != nil && old.Load == l.Id && old.Uri == seg.Uri {
 		return old, nil // staged before
@@ -98,12 +98,12 @@ func (mgr *LoadsService) stageFile(ctx context.Context, tab *pb.Table, l *pb.Loa
 	}
 	mgr.Usage.ChargeUpload(tab, f.Size)
 	seg.Encryption, seg.KmsKey, seg.EncryptedBy = kept.SSE, kept.KMSKey, kept.EncryptedBy
-	return mgr.enter(ctx, l, seg, key)
+	return mgr.proposeStaged(ctx, l, seg, key)
 }
 
 // partitionsOf returns the partitions of a file's values. A failure only disables pruning for the
 // segment.
-func (mgr *LoadsService) partitionsOf(def *schema.Table, name string, f *upload) map[uint32]*segment.Partitions {
+func (mgr *Manager) partitionsOf(def *schema.Table, name string, f *Upload) map[uint32]*segment.Partitions {
 	if mgr.FindPartitions == nil || len(def.Config.Indexing.Partition) == 0 {
 		return nil
 	}
@@ -114,9 +114,9 @@ func (mgr *LoadsService) partitionsOf(def *schema.Table, name string, f *upload)
 	return found
 }
 
-// enter records a staged segment. If the command is rejected, it deletes the object unless
+// proposeStaged records a staged segment. If the command is rejected, it deletes the object unless
 // something else refers to it.
-func (mgr *LoadsService) enter(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
+func (mgr *Manager) proposeStaged(ctx context.Context, l *pb.Load, seg *pb.Segment, key string) (*pb.Segment, error) {
 	res, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_StageSegment{StageSegment: &pb.StageSegment{Load: l.Id, Segment: seg}}})
 	if err == nil {
 		out := &pb.Segment{}
@@ -148,25 +148,25 @@ func CheckSegmentName(name string) error {
 	return nil
 }
 
-// upload is a spooled file.
-type upload struct {
+// Upload is a spooled file.
+type Upload struct {
 	file vfs.File
 	Path string
 	Size int64
-	Crc  uint32
+	CRC  uint32
 }
 
 // spool reads a body into a temporary file.
-func (mgr *LoadsService) spool(body io.Reader) (*upload, error) {
+func (mgr *Manager) spool(body io.Reader) (*Upload, error) {
 	path := filepath.Join(mgr.UploadDir, "segment-"+rand.Text())
 	f, err := mgr.TempFS.Create(path)
 	if err != nil {
 		return nil, err
 	}
-	u := &upload{file: f, Path: path}
+	u := &Upload{file: f, Path: path}
 	h := crc32.New(crc32.MakeTable(crc32.Castagnoli))
 	u.Size, err = io.Copy(io.MultiWriter(f, h), body)
-	u.Crc = h.Sum32()
+	u.CRC = h.Sum32()
 	if err == nil {
 		return u, nil
 	}
@@ -181,13 +181,13 @@ func (mgr *LoadsService) spool(body io.Reader) (*upload, error) {
 	return nil, apierr.Invalid("segment upload was incomplete: %v", err)
 }
 
-func (u *upload) drop() {
+func (u *Upload) drop() {
 	u.file.Close()
 	os.Remove(u.Path) // leftovers are removed at the next start
 }
 
 // describe validates the footer against the table and returns the segment's metadata.
-func (u *upload) describe(tab *pb.Table, name string, partitions map[uint32]*segment.Partitions) (*pb.Segment, error) {
+func (u *Upload) describe(tab *pb.Table, name string, partitions map[uint32]*segment.Partitions) (*pb.Segment, error) {
 	f, err := readFooter(u.file, u.Size)
 	if err != nil {
 		return nil, apierr.Invalid("segment %s: %v", name, err)
@@ -198,7 +198,7 @@ func (u *upload) describe(tab *pb.Table, name string, partitions map[uint32]*seg
 	m := f.Meta
 	return &pb.Segment{
 		Name: name, Rows: uint64(m.NumDocs), Records: m.Records, Rejected: m.Rejected, SchemaVersion: m.SchemaVersion,
-		Crc: u.Crc, Bytes: uint64(u.Size), RowSum: m.RowSum, HasTime: m.HasTime, MinTime: m.MinTime, MaxTime: m.MaxTime,
+		Crc: u.CRC, Bytes: uint64(u.Size), RowSum: m.RowSum, HasTime: m.HasTime, MinTime: m.MinTime, MaxTime: m.MaxTime,
 		ColumnStats: segment.EncodeStats(m, partitions),
 	}, nil
 }

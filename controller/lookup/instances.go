@@ -12,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// SplitAddr splits host:port. The port is 0 if it is missing or invalid.
 func SplitAddr(addr string) (host string, port uint32) {
 	h, p, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -36,8 +37,8 @@ func Tenants(st *state.State, role pb.Role) []string {
 	return slices.Compact(out)
 }
 
-// MembersOf returns the IDs of the instances of a role that have any of the tags.
-func MembersOf(st *state.State, role pb.Role, tags ...string) []string {
+// InstancesWithTag returns the IDs of the instances of a role that have any of the tags.
+func InstancesWithTag(st *state.State, role pb.Role, tags ...string) []string {
 	out := []string{}
 	for in := range st.Instances() {
 		if in.Role == role && slices.ContainsFunc(tags, func(tag string) bool { return assign.Carries(in, tag) }) {
@@ -70,4 +71,5 @@ func NeverStarted(in *pb.Instance) bool {
 	return in.Build == "" && in.CommandVersion == 0 && in.SegmentFormat == 0
 }
 
+// RoleName returns a role's name in the API, such as SERVER.
 func RoleName(r pb.Role) string { return strings.TrimPrefix(r.String(), "ROLE_") }

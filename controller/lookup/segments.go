@@ -5,9 +5,9 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// StatusName returns CONSUMING, ENDED, COMMITTED or DURABLE for a visible segment, and otherwise
+// SegmentStatus returns CONSUMING, ENDED, COMMITTED or DURABLE for a visible segment, and otherwise
 // STAGED or RETIRED.
-func StatusName(s *pb.Segment) string {
+func SegmentStatus(s *pb.Segment) string {
 	switch {
 	case s.Staged:
 		return "STAGED"

@@ -1,3 +1,5 @@
+// Package lookup has the read-only queries over the cluster state that several controller services
+// share. All functions are pure.
 package lookup
 
 import (
@@ -10,6 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
+// SchemaNames returns the names of all schemas.
 func SchemaNames(st *state.State) []string {
 	var out []string
 	for s := range st.Schemas() {
@@ -18,6 +21,7 @@ func SchemaNames(st *state.State) []string {
 	return out
 }
 
+// ColumnNames returns a schema's column names in order.
 func ColumnNames(s *schema.Schema) []string {
 	out := make([]string, len(s.Fields))
 	for i := range s.Fields {
@@ -26,8 +30,10 @@ func ColumnNames(s *schema.Schema) []string {
 	return out
 }
 
+// QuoteName quotes a SQL identifier.
 func QuoteName(name string) string { return `"` + strings.ReplaceAll(name, `"`, `""`) + `"` }
 
+// TableNames returns the sorted raw names of the tables of a type, or of all tables if typ is "".
 func TableNames(st *state.State, typ string) []string {
 	out := []string{}
 	for t := range st.Tables() {
@@ -39,6 +45,7 @@ func TableNames(st *state.State, typ string) []string {
 	return slices.Compact(out) // list a hybrid pair once
 }
 
+// TypedName returns a table's name with its type suffix, such as events_REALTIME.
 func TypedName(t *pb.Table) string { return t.Name + "_" + t.Type }
 
 // OfflineTable returns the OFFLINE table with a name, or a 404 error.
@@ -51,6 +58,7 @@ func OfflineTable(st *state.State, name string) (*pb.Table, error) {
 	return tab, nil
 }
 
+// TypedNames returns the TypedName of every table.
 func TypedNames(st *state.State) []string {
 	out := []string{}
 	for tab := range st.Tables() {

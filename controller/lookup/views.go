@@ -30,11 +30,11 @@ func SourcesOfQuery(parseNames func(sql string) ([]string, error), st *state.Sta
 			add(o.Id, o.Name)
 		}
 	}
-	return TablesBelow(st, ids, view.Id)
+	return BaseTables(st, ids, view.Id)
 }
 
-// TablesBelow returns the tables reachable from ids through view dependencies, except but.
-func TablesBelow(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
+// BaseTables returns the tables reachable from ids through view dependencies, except but.
+func BaseTables(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 	seen := map[uint32]bool{but: true}
 	for ids = slices.Clone(ids); len(ids) > 0; ids = ids[1:] {
 		if seen[ids[0]] {
@@ -52,8 +52,8 @@ func TablesBelow(st *state.State, ids []uint32, but uint32) (out []*pb.Table) {
 	return out
 }
 
-// LoadsFiles returns the definition of a table that has a LoadTask, or nil.
-func LoadsFiles(tab *pb.Table) *schema.Table {
+// ScheduledLoadTable returns the definition of a table that has a LoadTask, or nil.
+func ScheduledLoadTable(tab *pb.Table) *schema.Table {
 	def, err := api.DecodeTable(tab)
 	if err != nil || LoadTask(def) == "" {
 		return nil

@@ -14,30 +14,30 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
 
-// introducePeriod is how often a leaderless controller contacts its peers.
-const introducePeriod = time.Second
+// joinPeriod is how often a leaderless controller contacts its peers.
+const joinPeriod = time.Second
 
 // electionGrace is how long a controller may be without a leader before the log warns about it.
 const electionGrace = 10 * time.Second
 
-// Introduce sends join requests whenever this controller has no leader, until shutdown. The causes
+// RunJoinLoop sends join requests whenever this controller has no leader, until shutdown. The causes
 // include an empty disk, removal, a changed address and a copied data directory. If all peers are
 // empty too, it bootstraps a new cluster.
-func (mgr *MembersService) Introduce() {
+func (mgr *Manager) RunJoinLoop() {
 	lastLeader, warned := time.Now(), ""
 	for {
 		if mgr.Cluster.Node.Leader() != "" && !mgr.Cluster.Node.Waiting() {
-			mgr.outside.Store(nil)
+			mgr.leaderless.Store(nil)
 			lastLeader, warned = time.Now(), ""
 		} else if others := mgr.others(); len(others) > 0 {
-			why := mgr.introduceTo(others)
-			mgr.outside.Store(&why)
+			why := mgr.requestJoin(others)
+			mgr.leaderless.Store(&why)
 			if why != "" && why != warned && time.Since(lastLeader) > electionGrace {
 				warned = why
 				mgr.Log.Warn("no contact with a leader", "reason", why)
 			}
 		}
-		if !mgr.Cluster.Sleep(mgr.Ctx, min(introducePeriod, mgr.Lease/4)) {
+		if !mgr.Cluster.Sleep(mgr.Ctx, min(joinPeriod, mgr.Lease/4)) {
 			return
 		}
 	}
@@ -45,7 +45,7 @@ func (mgr *MembersService) Introduce() {
 
 // others returns the gRPC addresses of the other controllers, as far as they are
 // known.
-func (mgr *MembersService) others() []string {
+func (mgr *Manager) others() []string {
 	out := slices.Clone(mgr.Others)
 	for in := range mgr.Cluster.State().Instances() {
 		if in.Role == pb.Role_ROLE_CONTROLLER && in.GrpcAddr != "" {
@@ -57,11 +57,11 @@ func (mgr *MembersService) others() []string {
 	return slices.Compact(out)
 }
 
-// introduceTo contacts the other controllers and returns why this one has no leader, if they know.
-func (mgr *MembersService) introduceTo(others []string) (why string) {
+// requestJoin contacts the other controllers and returns why this one has no leader, if they know.
+func (mgr *Manager) requestJoin(others []string) (why string) {
 	empty := 0
 	for _, addr := range others {
-		res, err := mgr.introduceOne(addr)
+		res, err := mgr.sendJoinRequest(addr)
 		switch {
 		case errors.Is(err, api.ErrUnavailable):
 			why = "the controller at " + addr + " is not responding"
@@ -94,13 +94,13 @@ func (mgr *MembersService) introduceTo(others []string) (why string) {
 }
 
 // exclude stops this controller from voting, because it was removed or another process has its ID.
-func (mgr *MembersService) exclude() {
+func (mgr *Manager) exclude() {
 	if err := mgr.Cluster.Node.Exclude(); err != nil {
 		mgr.Log.Error("could not suspend voting on this controller", "err", err)
 	}
 }
 
-func (mgr *MembersService) introduceOne(addr string) (*pb.JoinResponse, error) {
+func (mgr *Manager) sendJoinRequest(addr string) (*pb.JoinResponse, error) {
 	client, err := mgr.Cluster.Peers.Client(addr)
 	if err != nil {
 		return nil, err
@@ -119,13 +119,13 @@ func (mgr *MembersService) introduceOne(addr string) (*pb.JoinResponse, error) {
 
 // empty reports whether this controller has never been part of a cluster: its log has at most the
 // initial configuration.
-func (mgr *MembersService) empty() bool {
+func (mgr *Manager) empty() bool {
 	return mgr.Cluster.Node.Cluster() == "" && mgr.Cluster.Node.Stats().LastIndex <= 1
 }
 
 // Join handles a join request. A follower forwards it, unless passed shows that it was forwarded
 // already.
-func (mgr *MembersService) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
+func (mgr *Manager) Join(ctx context.Context, r *pb.JoinRequest, passed bool) (*pb.JoinResponse, error) {
 	if mgr.Cluster.Node == nil {
 		return nil, api.ErrUnavailable
 	}
@@ -135,11 +135,11 @@ func (mgr *MembersService) Join(ctx context.Context, r *pb.JoinRequest, passed b
 		return &pb.JoinResponse{Empty: mgr.empty(), Note: "the cluster is not initialized yet"}, nil
 	case r.ClusterId != "" && r.ClusterId != here:
 		return nil, api.Errorf(http.StatusConflict, "the data directory of controller %s belongs to cluster %s, but its peers belong to cluster %s: start it with an empty data directory to join them", r.Id, r.ClusterId, here)
-	case mgr.Cluster.Leads():
+	case mgr.Cluster.IsLeader():
 		index, note, err := mgr.admit(ctx, r)
 		return &pb.JoinResponse{ClusterId: here, Index: index, Note: note}, err
 	case passed:
-		return nil, apierr.ErrNotLeader()
+		return nil, apierr.NotLeader()
 	}
 	leader, err := mgr.Cluster.LeaderClient()
 	if err != nil {
@@ -150,22 +150,22 @@ func (mgr *MembersService) Join(ctx context.Context, r *pb.JoinRequest, passed b
 }
 
 // admit handles a join request on the leader. A voter with an empty disk is demoted first, so that
-// it cannot help elect a leader that lacks entries it once acknowledged. KeepMembers promotes it
+// it cannot help elect a leader that lacks entries it once acknowledged. Run promotes it
 // again.
-func (mgr *MembersService) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, note string, err error) {
+func (mgr *Manager) admit(ctx context.Context, r *pb.JoinRequest) (index uint64, note string, err error) {
 	members := mgr.Cluster.Node.Members()
 	i := slices.IndexFunc(members, func(m member) bool { return m.ID == r.Id })
 	if i < 0 {
 		if !r.Empty {
 			return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s was removed from the cluster: stop it, or start it with an empty data directory to add it again", r.Id)
 		}
-		mgr.guests.seen(r, mgr.Now())
+		mgr.candidates.seen(r, mgr.Now())
 		return 0, "waiting to be added: run alluvium controller add " + r.Id, nil
 	}
 	m := members[i]
 	known := mgr.Cluster.State().Instance(r.Id)
 	moved := m.Address != r.RaftAddr || known != nil && known.GrpcAddr != r.GrpcAddr
-	if silent := mgr.Liveness.Leases.Silent(r.Id); (moved || r.Empty && m.Voter) && silent <= mgr.Lease {
+	if silent := mgr.Liveness.Leases.SinceHeartbeat(r.Id); (moved || r.Empty && m.Voter) && silent <= mgr.Lease {
 		return 0, "", api.Errorf(http.StatusPreconditionFailed, "controller %s is already running at %s (last heartbeat %.0f s ago): a second controller cannot use the same id or a copy of its data directory",
 			r.Id, m.Address, silent.Seconds())
 	}
@@ -189,4 +189,4 @@ func (mgr *MembersService) admit(ctx context.Context, r *pb.JoinRequest) (index 
 }
 
 // LeaderlessReason returns why this controller has no leader, or nil if it has one or has not asked.
-func (mgr *MembersService) LeaderlessReason() *string { return mgr.outside.Load() }
+func (mgr *Manager) LeaderlessReason() *string { return mgr.leaderless.Load() }

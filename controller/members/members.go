@@ -1,3 +1,5 @@
+// Package members manages the Raft membership of controllers: bootstrap, join requests, promotion
+// to voter and removal. It rejects changes that would lose the quorum.
 package members
 
 import (
@@ -20,11 +22,11 @@ import (
 	"github.com/alluviumdb/alluvium/controller/raft"
 )
 
-// MembersService adds and removes Raft members.
+// Manager adds and removes Raft members.
 // Set its exported fields before use; options are documented in controller.Config.
-type MembersService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
+type Manager struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown
@@ -37,9 +39,9 @@ type MembersService struct {
 	Lease         time.Duration
 	Now           func() time.Time
 
-	guests   guests
-	removing sync.Mutex             // serializes removals
-	outside  atomic.Pointer[string] // why this controller has no leader
+	candidates candidates
+	removing   sync.Mutex             // serializes removals
+	leaderless atomic.Pointer[string] // why this controller has no leader
 }
 
 type member = raft.Member
@@ -49,42 +51,42 @@ const maxVoters = 5
 
 // The states of a controller in lists.
 const (
-	MemberLeader     = "LEADER"
-	MemberVoter      = "VOTER"
-	memberCatchingUp = "CATCHING_UP"
-	MemberWaiting    = "WAITING"
+	StateLeader     = "LEADER"
+	StateVoter      = "VOTER"
+	stateCatchingUp = "CATCHING_UP"
+	StateWaiting    = "WAITING"
 )
 
-// guests tracks the empty controllers that have asked to join.
-type guests struct {
+// candidates tracks the empty controllers that have asked to join.
+type candidates struct {
 	mu sync.Mutex
-	m  map[string]guest
+	m  map[string]candidate
 }
 
-type guest struct {
+type candidate struct {
 	r  *pb.JoinRequest
 	at time.Time
 }
 
-// guestExpiry is how long a join request stays valid.
-const guestExpiry = 15 * time.Second
+// candidateExpiry is how long a join request stays valid.
+const candidateExpiry = 15 * time.Second
 
-func (g *guests) seen(r *pb.JoinRequest, now time.Time) {
+func (g *candidates) seen(r *pb.JoinRequest, now time.Time) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.m == nil {
-		g.m = map[string]guest{}
+		g.m = map[string]candidate{}
 	}
-	g.m[r.Id] = guest{r, now}
+	g.m[r.Id] = candidate{r, now}
 }
 
 // all returns the unexpired requests, sorted by ID.
-func (g *guests) all(now time.Time) []*pb.JoinRequest {
+func (g *candidates) all(now time.Time) []*pb.JoinRequest {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	var out []*pb.JoinRequest
 	for id, x := range g.m {
-		if now.Sub(x.at) > guestExpiry {
+		if now.Sub(x.at) > candidateExpiry {
 			delete(g.m, id)
 			continue
 		}
@@ -94,20 +96,20 @@ func (g *guests) all(now time.Time) []*pb.JoinRequest {
 	return out
 }
 
-func (g *guests) forget(id string) {
+func (g *candidates) forget(id string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(g.m, id)
 }
 
-// KeepMembers promotes non-voters that have caught up, and updates the leader's own Raft address,
+// Run promotes non-voters that have caught up, and updates the leader's own Raft address,
 // until ctx is done.
-func (mgr *MembersService) KeepMembers(ctx context.Context) {
+func (mgr *Manager) Run(ctx context.Context) {
 	before := mgr.Cluster.State().Index
 	for mgr.Cluster.Sleep(ctx, min(time.Second, mgr.Lease/8)) {
 		now := mgr.Cluster.State().Index
 		for _, m := range mgr.Cluster.Node.Members() {
-			if err := mgr.keepMember(ctx, m, before); err != nil && ctx.Err() == nil {
+			if err := mgr.reconcileMember(ctx, m, before); err != nil && ctx.Err() == nil {
 				mgr.Log.Warn("could not change voters", "controller", m.ID, "err", err)
 			}
 		}
@@ -115,8 +117,8 @@ func (mgr *MembersService) KeepMembers(ctx context.Context) {
 	}
 }
 
-// keepMember promotes a member once it has applied index, or updates the leader's address.
-func (mgr *MembersService) keepMember(ctx context.Context, m member, index uint64) error {
+// reconcileMember promotes a member once it has applied index, or updates the leader's address.
+func (mgr *Manager) reconcileMember(ctx context.Context, m member, index uint64) error {
 	addr := m.Address
 	switch {
 	case m.ID == mgr.ID:
@@ -127,7 +129,7 @@ func (mgr *MembersService) keepMember(ctx context.Context, m member, index uint6
 	case m.Voter:
 		return nil
 	default:
-		if o := mgr.Liveness.Leases.All()[m.ID]; !o.Alive || o.Beat.GetAppliedIndex() < index {
+		if o := mgr.Liveness.Leases.All()[m.ID]; !o.Alive || o.Heartbeat.GetAppliedIndex() < index {
 			return nil
 		}
 	}
@@ -139,16 +141,16 @@ func (mgr *MembersService) keepMember(ctx context.Context, m member, index uint6
 }
 
 // Controllers lists or changes the membership through the leader, retrying across leader changes.
-func (mgr *MembersService) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *Manager) Controllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, changeWithin)
+		ctx, cancel = context.WithTimeout(ctx, changeTimeout)
 		defer cancel()
 	}
 	r.ProtocolVersion = api.ProtocolVersion
 	for backoff := proposer.MinBackoff; ; backoff = min(2*backoff, proposer.MaxBackoff) {
 		res, err := mgr.controllersOnce(ctx, r)
-		if err == nil || !proposer.TryAgain(err) {
+		if err == nil || !proposer.IsRetryable(err) {
 			return res, err
 		}
 		if !mgr.Cluster.Sleep(ctx, backoff) {
@@ -157,9 +159,9 @@ func (mgr *MembersService) Controllers(ctx context.Context, r *pb.ControllersReq
 	}
 }
 
-func (mgr *MembersService) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
-	if mgr.Cluster.Leads() {
-		return mgr.ChangeControllers(ctx, r)
+func (mgr *Manager) controllersOnce(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+	if mgr.Cluster.IsLeader() {
+		return mgr.Change(ctx, r)
 	}
 	leader, err := mgr.Cluster.LeaderClient()
 	if err != nil {
@@ -167,18 +169,18 @@ func (mgr *MembersService) controllersOnce(ctx context.Context, r *pb.Controller
 	}
 	res, err := leader.Controllers(ctx, r)
 	if err != nil {
-		return nil, proposer.AfterForward(ctx, err)
+		return nil, proposer.ForwardError(ctx, err)
 	}
 	return res, nil
 }
 
-// changeWithin allows time for a new voter to receive the whole state.
-const changeWithin = 50 * time.Second
+// changeTimeout allows time for a new voter to receive the whole state.
+const changeTimeout = 50 * time.Second
 
-// ChangeControllers adds a controller, removes one, or both, on the leader. The new one becomes a
+// Change adds a controller, removes one, or both, on the leader. The new one becomes a
 // voter before the old one is removed, which preserves the quorum. Validation comes first, and each
 // step is idempotent.
-func (mgr *MembersService) ChangeControllers(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
+func (mgr *Manager) Change(ctx context.Context, r *pb.ControllersRequest) (*pb.ControllersResponse, error) {
 	var done []string
 	if err := mgr.checkChange(r); err != nil {
 		return nil, err
@@ -209,7 +211,7 @@ func (mgr *MembersService) ChangeControllers(ctx context.Context, r *pb.Controll
 	return mgr.listControllers(strings.Join(done, ", ")), nil
 }
 
-func (mgr *MembersService) memberOf(id string) (m member, known bool) {
+func (mgr *Manager) memberOf(id string) (m member, known bool) {
 	members := mgr.Cluster.Node.Members()
 	if i := slices.IndexFunc(members, func(m member) bool { return m.ID == id }); i >= 0 {
 		return members[i], true
@@ -218,11 +220,11 @@ func (mgr *MembersService) memberOf(id string) (m member, known bool) {
 }
 
 // checkChange rejects unknown IDs and changes that would lose the quorum.
-func (mgr *MembersService) checkChange(r *pb.ControllersRequest) error {
+func (mgr *Manager) checkChange(r *pb.ControllersRequest) error {
 	voters := mgr.Cluster.Node.Voters()
 	_, added := mgr.memberOf(r.Add)
 	_, there := mgr.memberOf(r.Remove)
-	waits := slices.ContainsFunc(mgr.guests.all(mgr.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
+	waits := slices.ContainsFunc(mgr.candidates.all(mgr.Now()), func(g *pb.JoinRequest) bool { return g.Id == r.Add })
 	switch {
 	case r.Add != "" && r.Add == r.Remove:
 		return apierr.Conflict("controller %s cannot replace itself: restart it with an empty data directory to replicate the log from its peers", r.Add)
@@ -243,10 +245,10 @@ func (mgr *MembersService) checkChange(r *pb.ControllersRequest) error {
 }
 
 // checkMajority rejects a removal that leaves no live majority.
-func (mgr *MembersService) checkMajority(gone string, rest map[string]string) error {
+func (mgr *Manager) checkMajority(gone string, rest map[string]string) error {
 	var silent []string
 	for id := range rest {
-		if _, member := mgr.memberOf(id); member && id != mgr.ID && mgr.Liveness.Leases.Silent(id) > mgr.Lease {
+		if _, member := mgr.memberOf(id); member && id != mgr.ID && mgr.Liveness.Leases.SinceHeartbeat(id) > mgr.Lease {
 			silent = append(silent, id)
 		}
 	}
@@ -262,16 +264,16 @@ func (mgr *MembersService) checkMajority(gone string, rest map[string]string) er
 
 // addController adds a candidate and waits for its promotion. It returns false if that takes too
 // long for ctx.
-func (mgr *MembersService) addController(ctx context.Context, id string) (voter bool, err error) {
+func (mgr *Manager) addController(ctx context.Context, id string) (voter bool, err error) {
 	if _, known := mgr.memberOf(id); !known {
-		for _, g := range mgr.guests.all(mgr.Now()) {
+		for _, g := range mgr.candidates.all(mgr.Now()) {
 			if g.Id == id {
 				if _, err := mgr.Cluster.Node.AddNonvoter(ctx, id, g.RaftAddr); err != nil {
 					return false, err
 				}
 			}
 		}
-		mgr.guests.forget(id)
+		mgr.candidates.forget(id)
 		mgr.Log.Info("replicating log to controller", "controller", id)
 	}
 	wait, cancel := context.WithTimeout(ctx, timeLeft(ctx)*4/5)
@@ -283,7 +285,7 @@ func (mgr *MembersService) addController(ctx context.Context, id string) (voter 
 		if !mgr.Cluster.Sleep(wait, 10*time.Millisecond) {
 			return false, nil
 		}
-		if !mgr.Cluster.Leads() {
+		if !mgr.Cluster.IsLeader() {
 			return false, raft.ErrNotLeader
 		}
 	}
@@ -293,12 +295,12 @@ func timeLeft(ctx context.Context) time.Duration {
 	if d, ok := ctx.Deadline(); ok {
 		return time.Until(d)
 	}
-	return changeWithin
+	return changeTimeout
 }
 
 // removeController removes a member. A leader that is to be removed transfers leadership, and the
 // caller retries on its successor.
-func (mgr *MembersService) removeController(ctx context.Context, id string) error {
+func (mgr *Manager) removeController(ctx context.Context, id string) error {
 	if id == mgr.ID {
 		if err := mgr.Cluster.Node.StepAside(); err != nil {
 			return fmt.Errorf("%w: %w", raft.ErrNotLeader, err)
@@ -325,23 +327,23 @@ func (mgr *MembersService) removeController(ctx context.Context, id string) erro
 }
 
 // listControllers lists the members and candidates.
-func (mgr *MembersService) listControllers(status string) *pb.ControllersResponse {
+func (mgr *Manager) listControllers(status string) *pb.ControllersResponse {
 	res := &pb.ControllersResponse{Status: status}
 	st, seen := mgr.Cluster.State(), mgr.Liveness.Leases.All()
 	for _, m := range mgr.Cluster.Node.Members() {
 		in := st.Instance(m.ID)
-		x := &pb.ControllerMember{Id: m.ID, RaftAddr: m.Address, HttpAddr: in.GetHttpAddr(), Build: in.GetBuild(), State: memberCatchingUp,
-			Index: seen[m.ID].Beat.GetAppliedIndex(), Alive: seen[m.ID].Alive}
+		x := &pb.ControllerMember{Id: m.ID, RaftAddr: m.Address, HttpAddr: in.GetHttpAddr(), Build: in.GetBuild(), State: stateCatchingUp,
+			Index: seen[m.ID].Heartbeat.GetAppliedIndex(), Alive: seen[m.ID].Alive}
 		if m.Voter {
-			x.State = MemberVoter
+			x.State = StateVoter
 		}
 		if m.ID == mgr.ID {
-			x.State, x.Index, x.Alive = MemberLeader, st.Index, true
+			x.State, x.Index, x.Alive = StateLeader, st.Index, true
 		}
 		res.Controllers = append(res.Controllers, x)
 	}
-	for _, g := range mgr.guests.all(mgr.Now()) {
-		res.Controllers = append(res.Controllers, &pb.ControllerMember{Id: g.Id, RaftAddr: g.RaftAddr, HttpAddr: g.HttpAddr, State: MemberWaiting, Alive: true})
+	for _, g := range mgr.candidates.all(mgr.Now()) {
+		res.Controllers = append(res.Controllers, &pb.ControllerMember{Id: g.Id, RaftAddr: g.RaftAddr, HttpAddr: g.HttpAddr, State: StateWaiting, Alive: true})
 	}
 	slices.SortFunc(res.Controllers, func(a, b *pb.ControllerMember) int { return cmp.Compare(a.Id, b.Id) })
 	if n := len(mgr.Cluster.Node.Voters()); n%2 == 0 {

@@ -1,3 +1,5 @@
+// Package offsets skips or rewinds the stream partitions of a table, and pauses upsert tables whose
+// stream is repartitioned.
 package offsets
 
 import (
@@ -17,11 +19,11 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// OffsetsService moves the stream offsets of tables.
+// Manager moves the stream offsets of tables.
 // Set its exported fields before use; options are documented in controller.Config.
-type OffsetsService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
+type Manager struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
 
 	Log *slog.Logger
 }
@@ -70,10 +72,10 @@ func (p *MovePlan) problem() string {
 	return strings.Join(out, "; ")
 }
 
-// MoveOffsets atomically moves partitions to the wanted positions. A dry run only returns the plan.
-func (mgr *OffsetsService) MoveOffsets(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
-	if len(mgr.FedPartitions(tab)) > 0 {
-		return mgr.moveFed(ctx, tab, wanted, dryRun)
+// Move atomically moves partitions to the wanted positions. A dry run only returns the plan.
+func (mgr *Manager) Move(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+	if len(mgr.TransactionalPartitions(tab)) > 0 {
+		return mgr.moveTransactional(ctx, tab, wanted, dryRun)
 	}
 	plan, moves, err := mgr.planMoves(ctx, tab, wanted)
 	if err != nil {
@@ -107,10 +109,10 @@ func (mgr *OffsetsService) MoveOffsets(ctx context.Context, tab *pb.Table, wante
 }
 
 // planMoves resolves the positions through a server and plans each partition's move.
-func (mgr *OffsetsService) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
+func (mgr *Manager) planMoves(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.OffsetMove, error) {
 	st := mgr.Cluster.State()
 	consumers := map[string]*pb.ConsumerReport{} // the most advanced replica, by segment
-	for _, con := range liveness.ConsumersOf(mgr.Liveness.Observed(ctx), tab.Id) {
+	for _, con := range liveness.ConsumersOf(mgr.Liveness.Observe(ctx), tab.Id) {
 		if old := consumers[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
 			consumers[con.Report.Segment] = con.Report
 		}
@@ -160,7 +162,7 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 	if o.Error != "" {
 		return m, nil
 	}
-	m.Problem = outside(o)
+	m.Problem = outOfRange(o)
 	switch ahead := bytes.Compare(o.At, o.Position); {
 	case m.Problem != "":
 	case ahead > 0:
@@ -172,8 +174,8 @@ func planMove(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows ui
 	return m, nil
 }
 
-// outside returns why an offset is not in the stream, or "".
-func outside(o *pb.PartitionOffsets) string {
+// outOfRange returns why an offset is not in the stream, or "".
+func outOfRange(o *pb.PartitionOffsets) string {
 	switch {
 	case bytes.Compare(o.At, o.Latest) > 0:
 		return fmt.Sprintf("offset %s is beyond the end of the stream (%s)", o.AtText, o.LatestText)
@@ -223,11 +225,11 @@ func planReread(st *state.State, open *pb.Segment, o *pb.PartitionOffsets, rows 
 }
 
 // streamOffsets resolves offsets on the first live server that succeeds.
-func (mgr *OffsetsService) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, liveness.StreamCheckTime)
+func (mgr *Manager) streamOffsets(ctx context.Context, r *pb.StreamOffsetsRequest) (*pb.StreamOffsetsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, liveness.StreamTimeout)
 	defer cancel()
 	var res *pb.StreamOffsetsResponse
-	err := mgr.Liveness.AskServers(ctx, func(s pb.ServerClient) (err error) {
+	err := mgr.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {
 		res, err = s.StreamOffsets(ctx, r)
 		return err
 	})

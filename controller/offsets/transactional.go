@@ -16,12 +16,12 @@ import (
 // stored in the write partition. Moving an offset is then a commit without rows. Rewinding commits
 // the records again instead of replacing them.
 
-// moveTries limits the retries of a move that races with ingestion.
-const moveTries = 10
+// maxMoveAttempts limits the retries of a move that races with ingestion.
+const maxMoveAttempts = 10
 
-// FedPartitions returns the stream partitions of a table with transactional ingestion, by number.
+// TransactionalPartitions returns the stream partitions of a table with transactional ingestion, by number.
 // It is empty for other tables.
-func (mgr *OffsetsService) FedPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
+func (mgr *Manager) TransactionalPartitions(tab *pb.Table) map[uint32]*pb.FedPartition {
 	out := map[uint32]*pb.FedPartition{}
 	for _, p := range mgr.Cluster.State().Partition(tab.Id, api.WritePartition).GetFed() {
 		out[p.Partition] = p
@@ -29,10 +29,10 @@ func (mgr *OffsetsService) FedPartitions(tab *pb.Table) map[uint32]*pb.FedPartit
 	return out
 }
 
-// moveFed is MoveOffsets for tables with transactional ingestion.
-func (mgr *OffsetsService) moveFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
+// moveTransactional is Move for tables with transactional ingestion.
+func (mgr *Manager) moveTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string, dryRun bool) (*MovePlan, error) {
 	for try := 1; ; try++ {
-		plan, ranges, err := mgr.planFed(ctx, tab, wanted)
+		plan, ranges, err := mgr.planTransactional(ctx, tab, wanted)
 		if err != nil {
 			return nil, err
 		}
@@ -44,7 +44,7 @@ func (mgr *OffsetsService) moveFed(ctx context.Context, tab *pb.Table, wanted ma
 		}
 		cmd := &pb.CommitWrites{Tables: []*pb.TableWrites{{TableId: tab.Id, Fed: ranges}}}
 		_, err = mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_CommitWrites{CommitWrites: cmd}})
-		if errors.Is(err, api.ErrConflict) && try < moveTries {
+		if errors.Is(err, api.ErrConflict) && try < maxMoveAttempts {
 			continue
 		}
 		if err == nil {
@@ -54,9 +54,9 @@ func (mgr *OffsetsService) moveFed(ctx context.Context, tab *pb.Table, wanted ma
 	}
 }
 
-// planFed plans moving partitions to the wanted positions.
-func (mgr *OffsetsService) planFed(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.FedRange, error) {
-	fed := mgr.FedPartitions(tab)
+// planTransactional plans moving partitions to the wanted positions.
+func (mgr *Manager) planTransactional(ctx context.Context, tab *pb.Table, wanted map[uint32]string) (*MovePlan, []*pb.FedRange, error) {
+	fed := mgr.TransactionalPartitions(tab)
 	r := &pb.StreamOffsetsRequest{ProtocolVersion: api.ProtocolVersion, TableId: tab.Id}
 	for id, at := range wanted {
 		if fed[id] == nil {
@@ -71,7 +71,7 @@ func (mgr *OffsetsService) planFed(ctx context.Context, tab *pb.Table, wanted ma
 	plan := &MovePlan{Table: tab.Name, Moves: []partitionMove{}}
 	var ranges []*pb.FedRange
 	for _, o := range res.Partitions {
-		m, move := moveOfFed(fed[o.Partition], o)
+		m, move := planTransactionalMove(fed[o.Partition], o)
 		if plan.Moves = append(plan.Moves, m); move != nil {
 			ranges = append(ranges, move)
 		}
@@ -80,12 +80,12 @@ func (mgr *OffsetsService) planFed(ctx context.Context, tab *pb.Table, wanted ma
 	return plan, ranges, nil
 }
 
-func moveOfFed(at *pb.FedPartition, o *pb.PartitionOffsets) (partitionMove, *pb.FedRange) {
+func planTransactionalMove(at *pb.FedPartition, o *pb.PartitionOffsets) (partitionMove, *pb.FedRange) {
 	m := partitionMove{Partition: at.Partition, Name: fmt.Sprint(at.Partition), Action: moveNone, From: at.OffsetText, To: o.AtText, Segments: []string{}, Problem: o.Error}
 	if o.Error != "" {
 		return m, nil
 	}
-	m.Problem = outside(o)
+	m.Problem = outOfRange(o)
 	ahead := bytes.Compare(o.At, at.Offset)
 	if m.Problem != "" || ahead == 0 {
 		return m, nil

@@ -6,9 +6,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// Decide chooses servers for the new partitions or segments in cmd. The leader does so before it
+// AssignServers chooses servers for the new partitions or segments in cmd. The leader does so before it
 // appends cmd, because liveness is not part of the replicated state.
-func (mgr *PlacementService) Decide(cmd *pb.Command) {
+func (mgr *Manager) AssignServers(cmd *pb.Command) {
 	st := mgr.Cluster.State()
 	switch b := cmd.Body.(type) {
 	case *pb.Command_ProposePartitions:
@@ -33,7 +33,7 @@ func (mgr *PlacementService) Decide(cmd *pb.Command) {
 }
 
 // place chooses servers for the partitions among the given ones that have none yet.
-func (mgr *PlacementService) place(st *state.State, tab *pb.Table, partitions []*pb.Partition) []*pb.Placement {
+func (mgr *Manager) place(st *state.State, tab *pb.Table, partitions []*pb.Partition) []*pb.Placement {
 	var out []*pb.Placement
 	var fresh []*pb.Segment
 	for _, p := range partitions {
@@ -49,7 +49,7 @@ func (mgr *PlacementService) place(st *state.State, tab *pb.Table, partitions []
 }
 
 // serversFor chooses servers for new segments of a table.
-func (mgr *PlacementService) serversFor(st *state.State, tab *pb.Table, segments []*pb.Segment) [][]string {
+func (mgr *Manager) serversFor(st *state.State, tab *pb.Table, segments []*pb.Segment) [][]string {
 	if len(segments) == 0 {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (mgr *PlacementService) serversFor(st *state.State, tab *pb.Table, segments
 }
 
 // placeStaged chooses the servers of a staged segment.
-func (mgr *PlacementService) placeStaged(st *state.State, s *pb.StageSegment) {
+func (mgr *Manager) placeStaged(st *state.State, s *pb.StageSegment) {
 	seg, l := s.GetSegment(), st.Load(s.GetLoad())
 	if seg == nil || l == nil || len(seg.Replicas) > 0 {
 		return
@@ -80,7 +80,7 @@ func asStaged(seg *pb.Segment) *pb.Segment {
 }
 
 // placeSwapped chooses the servers of the segments that a task made.
-func (mgr *PlacementService) placeSwapped(st *state.State, s *pb.StageSwap) {
+func (mgr *Manager) placeSwapped(st *state.State, s *pb.StageSwap) {
 	l := st.Load(s.GetLoad())
 	tab := st.Table(l.GetTableId())
 	if tab == nil || len(s.Segments) == 0 || len(s.Segments[0].Replicas) > 0 {

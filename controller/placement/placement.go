@@ -1,3 +1,6 @@
+// Package placement supplies liveness to the pure planners in packages assign, balance and scale,
+// and executes their decisions. It places new segments, repairs and rebalances replicas, and
+// publishes autoscaling advice.
 package placement
 
 import (
@@ -21,12 +24,12 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// PlacementService assigns segments to servers and moves them.
+// Manager assigns segments to servers and moves them.
 // Set its exported fields before use; options are documented in controller.Config.
-type PlacementService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
-	Jobs     *jobs.JobsService
+type Manager struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
+	Jobs     *jobs.Runner
 
 	Log                *slog.Logger
 	Ctx                context.Context // cancelled at shutdown
@@ -55,11 +58,11 @@ func rebalanceLimits(st *state.State) balance.Limits {
 		return def
 	}
 	return balance.Limits{
-		Auto:    st.Setting(settings.SettingRebalance) != "off",
-		Delay:   settings.DurationSetting(st, settings.SettingRebalanceDelay, defaultRebalanceDelay),
-		Moves:   int(number(settings.SettingRebalanceMoves, defaultRebalanceMoves)),
-		Bytes:   number(settings.SettingRebalanceBytes, 0),
-		Timeout: settings.DurationSetting(st, settings.SettingRebalanceTimeout, defaultRebalanceTimeout),
+		Auto:    st.Setting(settings.Rebalance) != "off",
+		Delay:   settings.Duration(st, settings.RebalanceDelay, defaultRebalanceDelay),
+		Moves:   int(number(settings.RebalanceMoves, defaultRebalanceMoves)),
+		Bytes:   number(settings.RebalanceBytes, 0),
+		Timeout: settings.Duration(st, settings.RebalanceTimeout, defaultRebalanceTimeout),
 	}
 }
 
@@ -67,20 +70,20 @@ func rebalanceLimits(st *state.State) balance.Limits {
 const diskReserve = 10
 
 // HealthOf converts observations to the input of package assign.
-func (mgr *PlacementService) HealthOf(st *state.State, observed map[string]liveness.Observation) assign.Health {
+func (mgr *Manager) HealthOf(st *state.State, observed map[string]liveness.Observation) assign.Health {
 	lost := mgr.Lease + mgr.Grace(st)
 	return assign.Health{
-		Alive: func(id string) bool { return observed[id].Age <= mgr.Lease && !observed[id].Beat.GetDraining() },
+		Alive: func(id string) bool { return observed[id].Age <= mgr.Lease && !observed[id].Heartbeat.GetDraining() },
 		Gone:  func(id string) bool { return observed[id].Age > lost },
 		Free: func(id string) int64 {
-			u := observed[id].Beat.GetUsage()
+			u := observed[id].Heartbeat.GetUsage()
 			if u.GetDiskTotal() == 0 {
 				return -1
 			}
 			return max(int64(u.DiskTotal-u.DiskTotal/diskReserve)-int64(u.DiskUsed), 0)
 		},
 		Reports: func(id, segment string) bool {
-			for _, s := range observed[id].Beat.GetSegments() {
+			for _, s := range observed[id].Heartbeat.GetSegments() {
 				if s.Name == segment {
 					return s.State == "ONLINE" || s.State == "CONSUMING" || s.State == "BUILDING"
 				}
@@ -91,23 +94,23 @@ func (mgr *PlacementService) HealthOf(st *state.State, observed map[string]liven
 }
 
 // Survey returns the servers with their current health and load.
-func (mgr *PlacementService) Survey(ctx context.Context, st *state.State) *assign.Cluster {
-	return assign.Survey(st, mgr.HealthOf(st, mgr.Liveness.Observed(ctx)))
+func (mgr *Manager) Survey(ctx context.Context, st *state.State) *assign.Cluster {
+	return assign.Survey(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)))
 }
 
-// Tend runs one pass of balance.Keeper. Only the leader loop may call it.
-func (mgr *PlacementService) Tend(ctx context.Context) error {
+// Reconcile runs one pass of balance.Keeper. Only the leader loop may call it.
+func (mgr *Manager) Reconcile(ctx context.Context) error {
 	st := mgr.Cluster.State()
-	return mgr.carryOut(ctx, mgr.keeper.Look(st, mgr.HealthOf(st, mgr.Liveness.Observed(ctx)), rebalanceLimits(st), mgr.Now()))
+	return mgr.execute(ctx, mgr.keeper.Look(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now()))
 }
 
-// carryOut proposes the keeper's commands. After an error with an unknown outcome it resets the
+// execute proposes the keeper's commands. After an error with an unknown outcome it resets the
 // keeper.
-func (mgr *PlacementService) carryOut(ctx context.Context, cmds []*pb.Command) error {
+func (mgr *Manager) execute(ctx context.Context, cmds []*pb.Command) error {
 	for _, cmd := range cmds {
 		moves := cmd.GetAssignSegments().GetAssignments()
 		if moves != nil {
-			mgr.noteShown(cmd, moves)
+			mgr.setReadWatermarks(cmd, moves)
 		}
 		_, err := mgr.Cluster.Propose(ctx, cmd)
 		var refused *api.Error
@@ -127,15 +130,15 @@ func (mgr *PlacementService) carryOut(ctx context.Context, cmds []*pb.Command) e
 }
 
 // MoveSegments is the step of jobs that move segments.
-func (mgr *PlacementService) MoveSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
-	cmds, next := mgr.keeper.Step(st, mgr.HealthOf(st, mgr.Liveness.Observed(ctx)), rebalanceLimits(st), mgr.Now(), job)
-	return next, mgr.carryOut(ctx, cmds)
+func (mgr *Manager) MoveSegments(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+	cmds, next := mgr.keeper.Step(st, mgr.HealthOf(st, mgr.Liveness.Observe(ctx)), rebalanceLimits(st), mgr.Now(), job)
+	return next, mgr.execute(ctx, cmds)
 }
 
-// ResetPlacement discards the state of the previous term. Only the leader loop may call it.
-func (mgr *PlacementService) ResetPlacement() { mgr.keeper = balance.NewKeeper() }
+// Reset discards the state of the previous term. Only the leader loop may call it.
+func (mgr *Manager) Reset() { mgr.keeper = balance.NewKeeper() }
 
 // Grace returns how long a server keeps its segments after its lease expires.
-func (mgr *PlacementService) Grace(st *state.State) time.Duration {
-	return settings.DurationSetting(st, settings.SettingGrace, mgr.ReassignGrace)
+func (mgr *Manager) Grace(st *state.State) time.Duration {
+	return settings.Duration(st, settings.ReassignGrace, mgr.ReassignGrace)
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// noteShown records how many rows the previous replicas exposed to queries. The new replicas
+// setReadWatermarks records how many rows the previous replicas exposed to queries. The new replicas
 // re-ingest the segment, and use the watermark to keep reads monotonic. It is omitted if a voter
 // does not support it.
-func (mgr *PlacementService) noteShown(cmd *pb.Command, moves []*pb.Assignment) {
+func (mgr *Manager) setReadWatermarks(cmd *pb.Command, moves []*pb.Assignment) {
 	reports := mgr.Liveness.Leases.All()
 	for _, a := range moves {
-		a.ShownRows = shownRows(reports, a)
+		a.ShownRows = readWatermark(reports, a)
 	}
 	level, _ := mgr.Cluster.VotersVersion(mgr.Cluster.State())
 	if state.SetVersion(cmd, level) {
@@ -25,10 +25,10 @@ func (mgr *PlacementService) noteShown(cmd *pb.Command, moves []*pb.Assignment) 
 	}
 }
 
-// shownRows returns the highest row count that a departing replica exposed.
-func shownRows(reports map[string]liveness.Observation, a *pb.Assignment) (rows uint64) {
+// readWatermark returns the highest row count that a departing replica exposed.
+func readWatermark(reports map[string]liveness.Observation, a *pb.Assignment) (rows uint64) {
 	for _, id := range a.Expected {
-		for _, r := range reports[id].Beat.GetConsumers() {
+		for _, r := range reports[id].Heartbeat.GetConsumers() {
 			if r.Segment == a.Segment && !slices.Contains(a.Replicas, id) {
 				rows = max(rows, r.ShownRows)
 			}

@@ -8,14 +8,14 @@ import (
 )
 
 // Only departing replicas contribute to the read watermark.
-func TestShownRows(t *testing.T) {
+func TestReadWatermark(t *testing.T) {
 	beat := func(segment string, rows uint64) liveness.Observation {
-		return liveness.Observation{Beat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}
+		return liveness.Observation{Heartbeat: &pb.HeartbeatRequest{Consumers: []*pb.ConsumerReport{{Segment: "x", ShownRows: 9}, {Segment: segment, ShownRows: rows}}}}
 	}
 	reports := map[string]liveness.Observation{"a": beat("s", 100), "b": beat("s", 300), "c": beat("other", 500), "d": {}}
 	f := func(want uint64, from, to []string) {
 		t.Helper()
-		if got := shownRows(reports, &pb.Assignment{Segment: "s", Expected: from, Replicas: to}); got != want {
+		if got := readWatermark(reports, &pb.Assignment{Segment: "s", Expected: from, Replicas: to}); got != want {
 			t.Errorf("%v to %v: %d rows, want %d", from, to, got, want)
 		}
 	}

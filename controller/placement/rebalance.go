@@ -21,7 +21,7 @@ type TenantParams struct {
 }
 
 // TenantStep is the job step that rebalances a tenant's tables, AtOnce at a time.
-func (mgr *PlacementService) TenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (mgr *Manager) TenantStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	var p TenantParams
 	if err := json.Unmarshal(job.Parameters, &p); err != nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
@@ -66,14 +66,14 @@ func (mgr *PlacementService) TenantStep(ctx context.Context, st *state.State, jo
 }
 
 // StartRebalance starts a rebalance job, cancelling an automatic one for the same table.
-func (mgr *PlacementService) StartRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
+func (mgr *Manager) StartRebalance(ctx context.Context, job *pb.Job) (*pb.Job, error) {
 	for other := range mgr.Cluster.State().Jobs() {
 		if other.Kind == job.Kind && other.TableId == job.TableId && other.Owner == "" && other.Parent == 0 && state.JobOpen(other) {
-			if _, err := mgr.Jobs.SteerJob(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
+			if _, err := mgr.Jobs.SetStatus(ctx, other.Id, pb.JobStatus_JOB_CANCELLED, "superseded by another rebalance"); err != nil && !errors.Is(err, api.ErrConflict) {
 				return nil, err
 			}
 		}
 	}
 	job.Owner = cmp.Or(job.Owner, "operator")
-	return mgr.Jobs.BeginJob(ctx, job)
+	return mgr.Jobs.Begin(ctx, job)
 }

@@ -21,11 +21,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// AdvisorService recommends replica counts for autoscalers.
+// ScaleAdvisor recommends replica counts for autoscalers.
 // Set its exported fields before use; options are documented in controller.Config.
-type AdvisorService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
+type ScaleAdvisor struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
 
 	Lease time.Duration
 	Now   func() time.Time
@@ -51,8 +51,8 @@ type ScaleAdvice struct {
 }
 
 // Scale returns the leader's advice.
-func (adv *AdvisorService) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
-	if !adv.Cluster.Leads() {
+func (adv *ScaleAdvisor) Scale(ctx context.Context) (*pb.ScaleResponse, error) {
+	if !adv.Cluster.IsLeader() {
 		leader, err := adv.Cluster.LeaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
@@ -70,18 +70,19 @@ func (adv *AdvisorService) Scale(ctx context.Context) (*pb.ScaleResponse, error)
 	return &pb.ScaleResponse{Advice: raw}, err
 }
 
-// KeepScaling updates the recommendation until ctx is done. It runs on the leader.
-func (adv *AdvisorService) KeepScaling(ctx context.Context) {
+// Run updates the recommendation until ctx is done. It runs on the leader.
+func (adv *ScaleAdvisor) Run(ctx context.Context) {
 	adv.scaling.mu.Lock()
 	adv.scaling.history, adv.scaling.advice = &scale.History{}, ScaleAdvice{}
 	adv.scaling.mu.Unlock()
 	// Wait one lease first. Before all instances have reported, the cluster looks too small.
 	for wait := adv.Lease; adv.Cluster.Sleep(ctx, wait); wait = scalingPeriod {
-		adv.LookAtLoad(adv.Cluster.State(), adv.Liveness.Leases.All())
+		adv.Recommend(adv.Cluster.State(), adv.Liveness.Leases.All())
 	}
 }
 
-func (adv *AdvisorService) LookAtLoad(st *state.State, observed map[string]liveness.Observation) {
+// Recommend updates the recommendation from one set of observations. Run must have started.
+func (adv *ScaleAdvisor) Recommend(st *state.State, observed map[string]liveness.Observation) {
 	now, settings := adv.Now(), map[string]string{}
 	for k, v := range st.Settings() {
 		settings[k] = v
@@ -143,11 +144,11 @@ func scaleGroups(st *state.State, observed map[string]liveness.Observation) []sc
 		}
 		o := observed[in.Id]
 		for _, tenant := range assign.Tenants(in) {
-			if g := x.of(role, tenant); o.Alive && !o.Beat.GetDraining() {
-				g.Instances = append(g.Instances, usageOf(o.Beat))
+			if g := x.of(role, tenant); o.Alive && !o.Heartbeat.GetDraining() {
+				g.Instances = append(g.Instances, usageOf(o.Heartbeat))
 			}
 		}
-		for _, consumer := range o.Beat.GetConsumers() {
+		for _, consumer := range o.Heartbeat.GetConsumers() {
 			g := x.of(scale.Server, tenants[consumer.TableId])
 			g.Consuming++
 			// More servers do not reduce the lag of a partition that is paused or stopped.
@@ -171,18 +172,18 @@ func usageOf(beat *pb.HeartbeatRequest) scale.Instance {
 	return in
 }
 
-// desired exports the recommendation on the leader.
-type desired struct{ adv *AdvisorService }
+// replicasCollector exports the recommendation on the leader.
+type replicasCollector struct{ adv *ScaleAdvisor }
 
 var desiredDesc = prometheus.NewDesc("alluvium_controller_desired_replicas",
 	"Recommended number of replicas for a role and tenant, as computed by the leader.", []string{"role", "tenant"}, nil)
 
 // Describe implements prometheus.Collector.
-func (desired) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }
+func (replicasCollector) Describe(out chan<- *prometheus.Desc) { out <- desiredDesc }
 
 // Collect implements prometheus.Collector.
-func (d desired) Collect(out chan<- prometheus.Metric) {
-	if !d.adv.Cluster.Leads() {
+func (d replicasCollector) Collect(out chan<- prometheus.Metric) {
+	if !d.adv.Cluster.IsLeader() {
 		return
 	}
 	s := &d.adv.scaling
@@ -193,5 +194,5 @@ func (d desired) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// ScaleCollector returns the collector of the recommended replica counts.
-func (adv *AdvisorService) ScaleCollector() prometheus.Collector { return desired{adv} }
+// Collector returns the collector of the recommended replica counts.
+func (adv *ScaleAdvisor) Collector() prometheus.Collector { return replicasCollector{adv} }

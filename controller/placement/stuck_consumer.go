@@ -14,9 +14,9 @@ import (
 // reconnect.
 const StateStuck = "STUCK"
 
-// stuckRest is the minimum time between moves of a partition. If it stalls again, the server was
+// stuckCooldown is the minimum time between moves of a partition. If it stalls again, the server was
 // not the cause.
-const stuckRest = 15 * time.Minute
+const stuckCooldown = 15 * time.Minute
 
 // stuckMoves remembers which partitions were moved, and when.
 type stuckMoves struct {
@@ -24,12 +24,12 @@ type stuckMoves struct {
 	at map[[2]uint32]time.Time
 }
 
-// rested reports whether a partition may be moved now, and if so starts its cooldown.
-func (m *stuckMoves) rested(table, partition uint32, now time.Time) bool {
+// allow reports whether a partition may be moved now, and if so starts its cooldown.
+func (m *stuckMoves) allow(table, partition uint32, now time.Time) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := [2]uint32{table, partition}
-	if last, ok := m.at[key]; ok && now.Sub(last) < stuckRest {
+	if last, ok := m.at[key]; ok && now.Sub(last) < stuckCooldown {
 		return false
 	}
 	if m.at == nil {
@@ -40,11 +40,11 @@ func (m *stuckMoves) rested(table, partition uint32, now time.Time) bool {
 }
 
 // MoveStuck gives partitions with stuck consumers to other servers.
-func (mgr *PlacementService) MoveStuck(ctx context.Context) error {
+func (mgr *Manager) MoveStuck(ctx context.Context) error {
 	st := mgr.Cluster.State()
 	var moves []*pb.Assignment
-	for id, o := range mgr.Liveness.Observed(ctx) {
-		for _, r := range o.Beat.GetConsumers() {
+	for id, o := range mgr.Liveness.Observe(ctx) {
+		for _, r := range o.Heartbeat.GetConsumers() {
 			seg, tab := st.Segment(r.Segment), st.Table(r.TableId)
 			if r.State != StateStuck || !o.Alive || tab == nil || seg.GetStatus() != pb.SegmentStatus_SEGMENT_CONSUMING || !slices.Contains(seg.Replicas, id) {
 				continue
@@ -55,7 +55,7 @@ func (mgr *PlacementService) MoveStuck(ctx context.Context) error {
 			}
 			cluster := mgr.Survey(ctx, st)
 			next := cluster.Another(rules, seg, mgr.Now().UnixMicro())
-			if next == "" || !mgr.stuck.rested(tab.Id, seg.Partition, mgr.Now()) {
+			if next == "" || !mgr.stuck.allow(tab.Id, seg.Partition, mgr.Now()) {
 				continue
 			}
 			replicas := slices.Clone(seg.Replicas)
@@ -72,7 +72,7 @@ func (mgr *PlacementService) MoveStuck(ctx context.Context) error {
 		return nil
 	}
 	cmd := &pb.Command{Body: &pb.Command_AssignSegments{AssignSegments: &pb.AssignSegments{Assignments: moves, Reason: "stuck consumer"}}}
-	mgr.noteShown(cmd, moves)
+	mgr.setReadWatermarks(cmd, moves)
 	_, err := mgr.Cluster.Propose(ctx, cmd)
 	return err
 }

@@ -22,7 +22,7 @@ type tenantDoc struct {
 }
 
 // PlanTenant parses a tenant document and chooses the instances to tag, excluding taken.
-func (mgr *PlacementService) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
+func (mgr *Manager) PlanTenant(b []byte, taken []string) (*tenantDoc, []*pb.TuneInstance, error) {
 	doc := &tenantDoc{}
 	if err := json.Unmarshal(b, doc); err != nil {
 		return nil, nil, apierr.Invalid("invalid tenant definition: %s", jsontext.Explain(err))
@@ -45,13 +45,13 @@ func (mgr *PlacementService) PlanTenant(b []byte, taken []string) (*tenantDoc, [
 	if why := assign.CheckTags(role, []string{doc.Name}); why != "" {
 		return nil, nil, apierr.Invalid("tenantName: %s", why)
 	}
-	tunes, err := mgr.recruit(role, wanted, max(doc.Number, doc.Offline, doc.Realtime), taken)
+	tunes, err := mgr.chooseUntagged(role, wanted, max(doc.Number, doc.Offline, doc.Realtime), taken)
 	return doc, tunes, err
 }
 
-// recruit tags untagged instances until each tag has its wanted count, using at most most instances
+// chooseUntagged tags untagged instances until each tag has its wanted count, using at most most instances
 // in total.
-func (mgr *PlacementService) recruit(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
+func (mgr *Manager) chooseUntagged(role pb.Role, wanted map[string]int, most int, taken []string) ([]*pb.TuneInstance, error) {
 	var free []string
 	have := map[string]int{}
 	members := 0

@@ -32,7 +32,7 @@ type closedTime struct {
 }
 
 // applyAfterClosedTime applies a command on the leader, with a timestamp after the closed time.
-func (p *ClusterService) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
+func (p *Proposer) applyAfterClosedTime(ctx context.Context, cmd *pb.Command) (*state.Result, error) {
 	p.closedTime.mu.RLock()
 	if closed := p.closedTime.micros; closed > 0 {
 		cmd.TimeMicros = max(cmd.TimeMicros, closed+1)
@@ -48,7 +48,7 @@ func (p *ClusterService) applyAfterClosedTime(ctx context.Context, cmd *pb.Comma
 }
 
 // closeTime executes an api.TimeBarrier on the leader.
-func (p *ClusterService) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
+func (p *Proposer) closeTime(ctx context.Context, micros int64) (*pb.ApplyResponse, error) {
 	if lead := time.UnixMicro(micros).Sub(p.Now()); lead > maxClockLead {
 		return &pb.ApplyResponse{Code: http.StatusConflict, Error: fmt.Sprintf("the broker's clock is %v ahead of the controller's", lead.Round(time.Second))}, nil
 	}

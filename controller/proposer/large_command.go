@@ -19,13 +19,13 @@ const (
 
 // ProposeLarge proposes a command that may exceed one log entry, in chunks if necessary. The
 // leader's hooks do not see the contents of a chunked command.
-func (p *ClusterService) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
+func (p *Proposer) ProposeLarge(ctx context.Context, cmd *pb.Command) error {
 	if proto.Size(cmd) <= partBytes {
 		_, err := p.Propose(ctx, cmd)
 		return err
 	}
-	if res := p.tooNew(cmd); res != nil {
-		return refused(res)
+	if res := p.stampVersion(cmd); res != nil {
+		return rejectionError(res)
 	}
 	raw, err := proto.Marshal(cmd)
 	if err != nil {
@@ -39,7 +39,7 @@ func (p *ClusterService) ProposeLarge(ctx context.Context, cmd *pb.Command) erro
 	return err
 }
 
-func (p *ClusterService) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
+func (p *Proposer) proposeParts(ctx context.Context, key string, raw []byte, version uint32) error {
 	join := &pb.JoinParts{Key: key, Version: version}
 	for data := range slices.Chunk(raw, partBytes) {
 		if _, err := p.Propose(ctx, &pb.Command{Body: &pb.Command_PutPart{PutPart: &pb.CommandPart{Key: key, Number: join.Parts, Data: data}}}); err != nil {

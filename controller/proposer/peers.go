@@ -10,8 +10,8 @@ import (
 	"github.com/alluviumdb/alluvium/api/pb"
 )
 
-// peerConns holds the connections to other instances, by address.
-type peerConns struct {
+// ConnPool holds the connections to other instances, by address.
+type ConnPool struct {
 	options []grpc.DialOption
 
 	mu     sync.Mutex
@@ -19,11 +19,12 @@ type peerConns struct {
 	closed bool
 }
 
-func newPeerConns(options []grpc.DialOption) *peerConns {
-	return &peerConns{options: options, conns: map[string]*grpc.ClientConn{}}
+func newConnPool(options []grpc.DialOption) *ConnPool {
+	return &ConnPool{options: options, conns: map[string]*grpc.ClientConn{}}
 }
 
-func (p *peerConns) Client(addr string) (pb.ControllerClient, error) {
+// Client returns a client of the controller at addr.
+func (p *ConnPool) Client(addr string) (pb.ControllerClient, error) {
 	conn, err := p.Conn(addr)
 	if err != nil {
 		return nil, err
@@ -32,7 +33,7 @@ func (p *peerConns) Client(addr string) (pb.ControllerClient, error) {
 }
 
 // Conn returns the connection to an instance.
-func (p *peerConns) Conn(addr string) (*grpc.ClientConn, error) {
+func (p *ConnPool) Conn(addr string) (*grpc.ClientConn, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -49,7 +50,8 @@ func (p *peerConns) Conn(addr string) (*grpc.ClientConn, error) {
 	return conn, nil
 }
 
-func (p *peerConns) Close() error {
+// Close closes all connections. Later calls fail with api.ErrUnavailable.
+func (p *ConnPool) Close() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.closed = true

@@ -1,3 +1,6 @@
+// Package proposer commits commands to the replicated state from any controller. It forwards them
+// to the leader, retries them idempotently, and rejects commands that a voter does not support.
+// Every other service reads and changes the state through a Proposer.
 package proposer
 
 import (
@@ -20,8 +23,8 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 )
 
-// ClusterServiceConfig holds the dependencies of Proposer. Options are documented in controller.Config.
-type ClusterServiceConfig struct {
+// Config holds the dependencies of Proposer. Options are documented in controller.Config.
+type Config struct {
 	Ctx          context.Context                                        // cancelled at shutdown
 	BeforeAppend func(*pb.Command) *pb.ApplyResponse                    // on the leader; may modify the command, or return a rejection
 	AfterApply   func(cmd *pb.Command, code uint32, took time.Duration) // on the leader
@@ -32,24 +35,25 @@ type ClusterServiceConfig struct {
 	Now          func() time.Time
 }
 
-// ClusterService is a controller's access to the replicated state.
+// Proposer is a controller's access to the replicated state.
 // It is safe for concurrent use.
-type ClusterService struct {
-	ClusterServiceConfig
+type Proposer struct {
+	Config
 	// Node is the local Raft node. It is nil until the controller starts.
 	Node *raft.Node
 	// CaughtUp is set once the local state has caught up with the cluster. See synced.
 	CaughtUp atomic.Bool
 	// Peers caches gRPC connections. The owner closes it.
-	Peers      *peerConns
+	Peers      *ConnPool
 	closedTime closedTime
 }
 
-// NewclusterService returns a Proposer for cfg. It starts no goroutines.
-func NewclusterService(cfg ClusterServiceConfig) *ClusterService {
-	return &ClusterService{ClusterServiceConfig: cfg, Peers: newPeerConns(api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))}
+// New returns a Proposer for cfg. It starts no goroutines.
+func New(cfg Config) *Proposer {
+	return &Proposer{Config: cfg, Peers: newConnPool(api.DialOptions(cfg.Secret, api.Over(cfg.Dial)))}
 }
 
+// Timeouts and the backoff range of calls to the leader.
 const (
 	proposeTimeout = 15 * time.Second
 	ForwardTimeout = 5 * time.Second
@@ -57,9 +61,9 @@ const (
 	MaxBackoff     = 500 * time.Millisecond
 )
 
-// repeatable lists the commands that are safe to apply twice, whatever happens in between. Others
+// idempotent lists the commands that are safe to apply twice, whatever happens in between. Others
 // get an idempotency key: a retried PutSetting, for example, could undo a concurrent change.
-var repeatable = map[string]bool{
+var idempotent = map[string]bool{
 	"bootstrap": true, "put_instance": true, "propose_partitions": true, "end_segment": true, "publish_segment": true,
 	"durable_segment": true, "assign_segments": true, "purge_segments": true, "stage_segment": true, "tidy_loads": true,
 	"keep_writes": true, "archive_commits": true, "record_usage": true, "record_audit": true, "tend_audit": true,
@@ -74,13 +78,13 @@ func NewKey() string { return uuid.NewString() }
 //
 // It retries across leader changes until ctx is done, or for proposeTimeout if ctx has no deadline.
 // Idempotency keys make that safe. A rejection is an *api.Error.
-func (p *ClusterService) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+func (p *Proposer) Propose(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if _, has := ctx.Deadline(); !has {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, proposeTimeout)
 		defer cancel()
 	}
-	if cmd.Key == "" && !repeatable[state.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
+	if cmd.Key == "" && !idempotent[state.Kind(cmd)] && cmd.GetCommitWrites().GetWriter() == "" {
 		cmd.Key = NewKey()
 	}
 	cmd.Proposer = p.ID
@@ -92,9 +96,9 @@ func (p *ClusterService) Propose(ctx context.Context, cmd *pb.Command) (*pb.Appl
 		}
 		res, err := p.proposeOnce(ctx, cmd)
 		if err == nil {
-			return res, refused(res)
+			return res, rejectionError(res)
 		}
-		if !TryAgain(err) {
+		if !IsRetryable(err) {
 			return nil, err
 		}
 		if !p.Sleep(ctx, backoff) {
@@ -104,7 +108,7 @@ func (p *ClusterService) Propose(ctx context.Context, cmd *pb.Command) (*pb.Appl
 }
 
 // ProposeAll proposes cmds atomically. An empty list is a no-op.
-func (p *ClusterService) ProposeAll(ctx context.Context, cmds []*pb.Command) error {
+func (p *Proposer) ProposeAll(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 0 {
 		return nil
 	}
@@ -116,19 +120,20 @@ func (p *ClusterService) ProposeAll(ctx context.Context, cmds []*pb.Command) err
 	return err
 }
 
-func refused(res *pb.ApplyResponse) error {
+func rejectionError(res *pb.ApplyResponse) error {
 	if res.Code == 0 {
 		return nil
 	}
 	return &api.Error{Code: int(res.Code), Message: res.Error}
 }
 
-func TryAgain(err error) bool {
+// IsRetryable reports whether err may be caused by a leader change or a timeout.
+func IsRetryable(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrUncertain) || errors.Is(err, api.ErrUnavailable) ||
 		errors.Is(err, context.DeadlineExceeded)
 }
 
-func (p *ClusterService) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+func (p *Proposer) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if p.Node == nil {
 		return nil, raft.ErrNotLeader
 	}
@@ -140,22 +145,22 @@ func (p *ClusterService) proposeOnce(ctx context.Context, cmd *pb.Command) (*pb.
 		}
 	}
 	// Check here too, because an older leader may not.
-	if res := p.tooNew(cmd); res != nil {
+	if res := p.stampVersion(cmd); res != nil {
 		return res, nil
 	}
 	if p.Node.IsLeader() {
-		return p.ApplyHere(ctx, cmd)
+		return p.ApplyAsLeader(ctx, cmd)
 	}
 	return p.forward(ctx, cmd)
 }
 
-// ApplyHere checks, completes and applies a command, without retrying or forwarding.
-func (p *ClusterService) ApplyHere(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+// ApplyAsLeader checks, completes and applies a command, without retrying or forwarding.
+func (p *Proposer) ApplyAsLeader(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	if api.IsTimeBarrier(cmd) {
 		return p.closeTime(ctx, cmd.TimeMicros)
 	}
 	start := time.Now()
-	if res := p.tooNew(cmd); res != nil {
+	if res := p.stampVersion(cmd); res != nil {
 		return res, nil
 	}
 	if res := p.BeforeAppend(cmd); res != nil {
@@ -170,7 +175,7 @@ func (p *ClusterService) ApplyHere(ctx context.Context, cmd *pb.Command) (*pb.Ap
 }
 
 // forward sends a command to the leader and waits until it is applied locally.
-func (p *ClusterService) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
+func (p *Proposer) forward(ctx context.Context, cmd *pb.Command) (*pb.ApplyResponse, error) {
 	leader, err := p.LeaderClient()
 	if err != nil {
 		return nil, err
@@ -183,13 +188,13 @@ func (p *ClusterService) forward(ctx context.Context, cmd *pb.Command) (*pb.Appl
 	defer cancel()
 	res, err := leader.Apply(actx, &pb.ApplyRequest{ProtocolVersion: api.ProtocolVersion, Command: raw})
 	if err != nil {
-		return nil, AfterForward(actx, err)
+		return nil, ForwardError(actx, err)
 	}
 	return res, p.Node.WaitIndex(actx, res.Index)
 }
 
 // CatchUp waits until the local state includes everything committed before the call.
-func (p *ClusterService) CatchUp(ctx context.Context) error {
+func (p *Proposer) CatchUp(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ForwardTimeout)
 	defer cancel()
 	for backoff := MinBackoff; ; backoff = min(2*backoff, MaxBackoff) {
@@ -198,12 +203,12 @@ func (p *ClusterService) CatchUp(ctx context.Context) error {
 			err = p.Node.WaitIndex(ctx, index)
 		}
 		if err == nil || !p.Sleep(ctx, backoff) {
-			return stale(err)
+			return catchUpError(err)
 		}
 	}
 }
 
-func stale(err error) error {
+func catchUpError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -212,17 +217,17 @@ func stale(err error) error {
 
 // LatestIndex returns the leader's commit index, and notifies local watchers as soon as it is
 // applied.
-func (p *ClusterService) LatestIndex(ctx context.Context) (uint64, error) {
-	index, err := p.latestIndex(ctx)
+func (p *Proposer) LatestIndex(ctx context.Context) (uint64, error) {
+	index, err := p.leaderIndex(ctx)
 	if err == nil && p.Node != nil {
 		p.Node.Expect(index)
 	}
 	return index, err
 }
 
-// latestIndex gets the commit index from the leader.
-func (p *ClusterService) latestIndex(ctx context.Context) (uint64, error) {
-	if p.Leads() {
+// leaderIndex gets the commit index from the leader.
+func (p *Proposer) leaderIndex(ctx context.Context) (uint64, error) {
+	if p.IsLeader() {
 		return p.Node.LatestIndex(ctx)
 	}
 	leader, err := p.LeaderClient()
@@ -233,8 +238,8 @@ func (p *ClusterService) latestIndex(ctx context.Context) (uint64, error) {
 	return res.GetIndex(), err
 }
 
-// AfterForward converts the error of a forwarded call. After a timeout, the outcome is uncertain.
-func AfterForward(ctx context.Context, err error) error {
+// ForwardError converts the error of a forwarded call. After a timeout, the outcome is uncertain.
+func ForwardError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", raft.ErrUncertain, ctx.Err())
 	}
@@ -242,7 +247,7 @@ func AfterForward(ctx context.Context, err error) error {
 }
 
 // LeaderClient returns a client of the leader.
-func (p *ClusterService) LeaderClient() (pb.ControllerClient, error) {
+func (p *Proposer) LeaderClient() (pb.ControllerClient, error) {
 	if p.Node == nil {
 		return nil, raft.ErrNotLeader
 	}
@@ -260,7 +265,7 @@ func BatchOf(cmds []*pb.Command, user, key string) *pb.Command {
 }
 
 // ProposeLoad proposes a command whose result is a load.
-func (p *ClusterService) ProposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
+func (p *Proposer) ProposeLoad(ctx context.Context, cmd *pb.Command) (*pb.Load, error) {
 	res, err := p.Propose(ctx, cmd)
 	if err != nil {
 		return nil, err
@@ -269,9 +274,9 @@ func (p *ClusterService) ProposeLoad(ctx context.Context, cmd *pb.Command) (*pb.
 	return l, proto.Unmarshal(res.Result, l)
 }
 
-// ProposeTogether proposes cmds atomically. Unlike ProposeAll, it wraps even a single command in a
+// ProposeBatch proposes cmds atomically. Unlike ProposeAll, it wraps even a single command in a
 // Batch.
-func (p *ClusterService) ProposeTogether(ctx context.Context, cmds []*pb.Command) error {
+func (p *Proposer) ProposeBatch(ctx context.Context, cmds []*pb.Command) error {
 	if len(cmds) == 0 {
 		return nil
 	}

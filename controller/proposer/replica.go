@@ -12,7 +12,7 @@ import (
 )
 
 // State returns the latest state that this controller knows. It is immutable.
-func (p *ClusterService) State() *state.State {
+func (p *Proposer) State() *state.State {
 	if p.Node == nil {
 		return state.New()
 	}
@@ -21,7 +21,7 @@ func (p *ClusterService) State() *state.State {
 
 // Synced reports whether the local state has caught up with the cluster at least once since
 // startup, and can therefore serve reads.
-func (p *ClusterService) Synced() bool {
+func (p *Proposer) Synced() bool {
 	if p.Node != nil && p.Node.Halted() != nil && len(p.Node.Voters()) > 1 {
 		return false // other controllers have a newer state
 	}
@@ -40,19 +40,22 @@ func (p *ClusterService) Synced() bool {
 // forwardedKey is the gRPC metadata key that prevents forwarding loops between controllers.
 const forwardedKey = "alluvium-forwarded"
 
+// Forwarded marks outgoing gRPC calls as forwarded by another controller.
 func Forwarded(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, forwardedKey, "1")
 }
 
+// WasForwarded reports whether an incoming gRPC call was marked by Forwarded.
 func WasForwarded(ctx context.Context) bool {
 	md, _ := metadata.FromIncomingContext(ctx)
 	return len(md.Get(forwardedKey)) > 0
 }
 
-func (p *ClusterService) Leads() bool { return p.Node != nil && p.Node.IsLeader() }
+// IsLeader reports whether this controller is the Raft leader.
+func (p *Proposer) IsLeader() bool { return p.Node != nil && p.Node.IsLeader() }
 
 // Sleep waits for d. It returns false if ctx is done or the controller shuts down first.
-func (p *ClusterService) Sleep(ctx context.Context, d time.Duration) bool {
+func (p *Proposer) Sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -65,7 +68,7 @@ func (p *ClusterService) Sleep(ctx context.Context, d time.Duration) bool {
 }
 
 // Halted returns a 503 error if this controller has stopped applying the log.
-func (p *ClusterService) Halted() error {
+func (p *Proposer) Halted() error {
 	if p.Node == nil || p.Node.Halted() == nil {
 		return nil
 	}
@@ -73,7 +76,7 @@ func (p *ClusterService) Halted() error {
 }
 
 // Leader returns the leader's ID, or "" if there is none.
-func (p *ClusterService) Leader() string {
+func (p *Proposer) Leader() string {
 	if p.Node == nil {
 		return ""
 	}

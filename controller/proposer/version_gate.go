@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// tooNew sets a command's version. It returns a retryable rejection if a voter does not support the
+// stampVersion sets a command's version. It returns a retryable rejection if a voter does not support the
 // command and would halt on it.
-func (p *ClusterService) tooNew(cmd *pb.Command) *pb.ApplyResponse {
+func (p *Proposer) stampVersion(cmd *pb.Command) *pb.ApplyResponse {
 	if err := p.Node.Halted(); err != nil {
 		return &pb.ApplyResponse{Code: http.StatusServiceUnavailable, Error: err.Error()}
 	}
@@ -33,12 +33,12 @@ func (p *ClusterService) tooNew(cmd *pb.Command) *pb.ApplyResponse {
 
 // VersionRegistered reports whether the cluster state has this controller's command version. Until
 // it has, the other controllers reject the commands that they cannot assume this one to know.
-func (p *ClusterService) VersionRegistered() bool {
+func (p *Proposer) VersionRegistered() bool {
 	return p.State().Instance(p.ID).GetCommandVersion() == state.CommandVersion
 }
 
 // hasUnregisteredVoter reports whether another voter is missing from the local state.
-func (p *ClusterService) hasUnregisteredVoter() bool {
+func (p *Proposer) hasUnregisteredVoter() bool {
 	st := p.State()
 	for id := range p.Node.Voters() {
 		if id != p.ID && st.Instance(id) == nil {
@@ -70,10 +70,10 @@ func commandLevel(voters map[string]string, self string, st *state.State) (level
 	return level, behind
 }
 
-// AllKnow returns a 503 error unless knows is true for every broker, server and minion. Offline
+// RequireSupport returns a 503 error unless knows is true for every broker, server and minion. Offline
 // instances count, because they would return with the same version; instances that never started do
 // not. Controllers are covered by command versions.
-func (p *ClusterService) AllKnow(what string, knows func(*pb.Instance) bool) error {
+func (p *Proposer) RequireSupport(what string, knows func(*pb.Instance) bool) error {
 	for in := range p.State().Instances() {
 		if !in.Removed && in.Role != pb.Role_ROLE_CONTROLLER && !lookup.NeverStarted(in) && !knows(in) {
 			return api.Errorf(http.StatusServiceUnavailable, "%s does not support %s: upgrade or remove it and retry", strings.TrimSpace(in.Id+" "+in.Build), what)
@@ -82,19 +82,19 @@ func (p *ClusterService) AllKnow(what string, knows func(*pb.Instance) bool) err
 	return nil
 }
 
-// KnowsSharedFiles reports whether an instance supports clones, S3 tiers and per-table encryption,
+// SupportsSharedFiles reports whether an instance supports clones, S3 tiers and per-table encryption,
 // which shipped with one segment format.
-func KnowsSharedFiles(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatStripes }
+func SupportsSharedFiles(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatStripes }
 
 // VotersVersion returns the highest command version that all voters support, and the voters at it.
-func (p *ClusterService) VotersVersion(st *state.State) (uint32, []string) {
+func (p *Proposer) VotersVersion(st *state.State) (uint32, []string) {
 	return commandLevel(p.Node.Voters(), p.ID, st)
 }
 
-// AllKnowErasure returns a 503 error unless all instances support state.WithErasure.
-func (p *ClusterService) AllKnowErasure(what string) error {
+// RequireErasure returns a 503 error unless all instances support state.WithErasure.
+func (p *Proposer) RequireErasure(what string) error {
 	if level, behind := p.VotersVersion(p.State()); level < state.WithErasure {
 		return api.Errorf(http.StatusServiceUnavailable, "some controllers do not support %s: upgrade %s and retry", what, strings.Join(behind, ", "))
 	}
-	return p.AllKnow(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
+	return p.RequireSupport(what, func(in *pb.Instance) bool { return in.CommandVersion >= state.WithErasure })
 }

@@ -11,26 +11,26 @@ import (
 
 // BrokersOfQuery returns the live brokers that serve all tables of a query. If there are none, it
 // returns all live brokers, which can explain the error.
-func (c *ProxyService) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance {
+func (c *Client) BrokersOfQuery(ctx context.Context, text string) []*pb.Instance {
 	live := c.LiveBrokers(ctx)
 	tables := c.TablesOfQuery(text)
-	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !AnswersAll(in, tables) })
+	own := slices.DeleteFunc(slices.Clone(live), func(in *pb.Instance) bool { return !ServesAll(in, tables) })
 	if len(own) > 0 {
 		return own
 	}
 	return live
 }
 
-// AnswersAll reports whether a broker serves every table. Each element is one table or a hybrid
+// ServesAll reports whether a broker serves every table. Each element is one table or a hybrid
 // pair.
-func AnswersAll(broker *pb.Instance, tables [][]*pb.Table) bool {
+func ServesAll(broker *pb.Instance, tables [][]*pb.Table) bool {
 	return !slices.ContainsFunc(tables, func(halves []*pb.Table) bool {
 		return !slices.ContainsFunc(halves, func(t *pb.Table) bool { return api.Answers(broker, t) })
 	})
 }
 
 // TablesOfQuery returns the tables that a query reads, grouping hybrid pairs.
-func (c *ProxyService) TablesOfQuery(text string) (out [][]*pb.Table) {
+func (c *Client) TablesOfQuery(text string) (out [][]*pb.Table) {
 	if c.TableNames == nil {
 		return nil
 	}
@@ -44,8 +44,9 @@ func (c *ProxyService) TablesOfQuery(text string) (out [][]*pb.Table) {
 	return out
 }
 
-func (c *ProxyService) LiveBrokers(ctx context.Context) (out []*pb.Instance) {
-	observed := c.Liveness.Observed(ctx)
+// LiveBrokers returns the live brokers that have an HTTP address.
+func (c *Client) LiveBrokers(ctx context.Context) (out []*pb.Instance) {
+	observed := c.Liveness.Observe(ctx)
 	for in := range c.Cluster.State().Instances() {
 		if in.Role == pb.Role_ROLE_BROKER && in.HttpAddr != "" && observed[in.Id].Alive {
 			out = append(out, in)
@@ -55,4 +56,4 @@ func (c *ProxyService) LiveBrokers(ctx context.Context) (out []*pb.Instance) {
 }
 
 // NextBrokerIndex returns a counter for round-robin broker selection.
-func (c *ProxyService) NextBrokerIndex() int { return int(c.nextBroker.Add(1)) }
+func (c *Client) NextBrokerIndex() int { return int(c.nextBroker.Add(1)) }

@@ -1,3 +1,5 @@
+// Package proxy is the controller's HTTP client for brokers, servers and other controllers. It
+// selects brokers for a query and attaches either the caller's credentials or the cluster secret.
 package proxy
 
 import (
@@ -19,10 +21,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/certs"
 )
 
-// ProxyServiceConfig holds the dependencies of Client. Options are documented in controller.Config.
-type ProxyServiceConfig struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
+// Config holds the dependencies of Client. Options are documented in controller.Config.
+type Config struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
 
 	Gate       *auth.Gate
 	Secret     string
@@ -30,23 +32,23 @@ type ProxyServiceConfig struct {
 	TableNames func(sql string) ([]string, error)
 }
 
-// ProxyService sends HTTP requests to other instances.
+// Client sends HTTP requests to other instances.
 // It is safe for concurrent use.
-type ProxyService struct {
-	ProxyServiceConfig
-	// Brokers is the underlying client. It adds no credentials.
-	Brokers    *http.Client
+type Client struct {
+	Config
+	// HTTP is the underlying client. It adds no credentials.
+	HTTP       *http.Client
 	nextBroker atomic.Uint32
 }
 
-// NewproxyService returns a Client for cfg. It starts no goroutines.
-func NewproxyService(cfg ProxyServiceConfig) *ProxyService {
-	return &ProxyService{ProxyServiceConfig: cfg, Brokers: newBrokerClient(cfg.Dial)}
+// New returns a Client for cfg. It starts no goroutines.
+func New(cfg Config) *Client {
+	return &Client{Config: cfg, HTTP: newHTTPClient(cfg.Dial)}
 }
 
-// newBrokerClient returns the client for calls to other instances. It has no timeout; the request
+// newHTTPClient returns the client for calls to other instances. It has no timeout; the request
 // context and query limits apply.
-func newBrokerClient(dial certs.Dialer) *http.Client {
+func newHTTPClient(dial certs.Dialer) *http.Client {
 	return &http.Client{
 		Transport:     &http.Transport{DialContext: dial.DialContext, MaxIdleConnsPerHost: 16, IdleConnTimeout: time.Minute, DisableCompression: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -56,7 +58,9 @@ func newBrokerClient(dial certs.Dialer) *http.Client {
 // passedHeaders go from the caller to the broker.
 var passedHeaders = []string{"Content-Type", "Accept", "User-Agent", api.ReadsOnlyHeader}
 
-func (c *ProxyService) AskBroker(r *http.Request, addr string, body []byte) (*http.Response, error) {
+// ForwardQuery sends a query to the broker at addr with the credentials of r. The caller closes the
+// response body.
+func (c *Client) ForwardQuery(r *http.Request, addr string, body []byte) (*http.Response, error) {
 	url := "http://" + addr + "/query/sql"
 	if r.URL.RawQuery != "" {
 		url += "?" + r.URL.RawQuery
@@ -73,12 +77,12 @@ func (c *ProxyService) AskBroker(r *http.Request, addr string, body []byte) (*ht
 	if login := c.Gate.Onward(r); login != "" {
 		req.Header.Set("Authorization", login)
 	}
-	return c.Brokers.Do(req)
+	return c.HTTP.Do(req)
 }
 
-// AskServer sends a request with the cluster secret. Any status but 200 is an error. The caller
+// CallServer sends a request with the cluster secret. Any status but 200 is an error. The caller
 // closes the body.
-func (c *ProxyService) AskServer(ctx context.Context, method, id, path string, body []byte) (*http.Response, error) {
+func (c *Client) CallServer(ctx context.Context, method, id, path string, body []byte) (*http.Response, error) {
 	addr := c.Cluster.State().Instance(id).GetHttpAddr()
 	if addr == "" {
 		return nil, api.Errorf(http.StatusBadGateway, "server %s has no HTTP address", id)
@@ -88,7 +92,7 @@ func (c *ProxyService) AskServer(ctx context.Context, method, id, path string, b
 		return nil, err
 	}
 	req.Header.Set("Authorization", "Bearer "+c.Secret)
-	res, err := c.Brokers.Do(req)
+	res, err := c.HTTP.Do(req)
 	if err != nil {
 		return nil, api.Errorf(http.StatusBadGateway, "could not reach server %s: %v", id, err)
 	}
@@ -110,14 +114,14 @@ type QueryRequest struct {
 
 // CallInstance forwards a request to a broker or controller with the caller's credentials, and
 // decodes the response into out.
-func (c *ProxyService) CallInstance(r *http.Request, method string, in *pb.Instance, path string, out any) error {
+func (c *Client) CallInstance(r *http.Request, method string, in *pb.Instance, path string, out any) error {
 	req, err := http.NewRequestWithContext(r.Context(), method, "http://"+in.HttpAddr+path, nil)
 	if err != nil {
 		return err
 	}
 	req.Header.Set("Authorization", c.Gate.Onward(r))
 	req.Header.Set(api.PassedHeader, "1") // the instance must not forward it again
-	res, err := c.Brokers.Do(req)
+	res, err := c.HTTP.Do(req)
 	if err != nil {
 		return api.Errorf(http.StatusBadGateway, "could not reach %s: %v", in.Id, err)
 	}

@@ -1,3 +1,6 @@
+// Package recovery provides disaster recovery for the whole cluster. The leader archives the state
+// and unsealed SQL writes to the deep store; Restore, RecoverQuorum and Recover rebuild a
+// controller's data directory offline. Package archive defines the storage format.
 package recovery
 
 import (
@@ -22,11 +25,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// ArchiveService maintains the copy of the cluster state in the deep store.
+// Archive maintains the copy of the cluster state in the deep store.
 // Set its exported fields before use; options are documented in controller.Config.
-type ArchiveService struct {
-	Cluster    *proposer.ClusterService
-	Encryption *encryption.EncryptionService
+type Archive struct {
+	Cluster    *proposer.Proposer
+	Encryption *encryption.Monitor
 
 	Log       *slog.Logger
 	UploadDir string
@@ -40,8 +43,8 @@ type ArchiveService struct {
 }
 
 const (
-	// ArchivePeriod is the pause between two rounds of archiving.
-	ArchivePeriod = 2 * time.Second
+	// Period is the pause between two rounds of archiving.
+	Period = 2 * time.Second
 	// relistPeriod is how often the leader lists the packs again, to find those that other processes
 	// wrote when they shut down. A leader that has changed no pack since the last listing skips it.
 	relistPeriod = 10 * time.Minute
@@ -59,7 +62,7 @@ const (
 // INVARIANT: a state is archived only after all of its blocks, and a pack is deleted only after a
 // state that does not need it. The latest archived state can therefore always be restored.
 type archiver struct {
-	arc    *ArchiveService
+	arc    *Archive
 	states *archive.Writer
 	blocks *blockarchive.Writer // nil if the packs have to be listed first
 	listed time.Time
@@ -68,21 +71,21 @@ type archiver struct {
 	fetcher  blockFetcher
 }
 
-func (arc *ArchiveService) newArchiver() *archiver {
+func (arc *Archive) newArchiver() *archiver {
 	return &archiver{
 		arc: arc, fetcher: blockFetcher{arc: arc},
 		states: archive.NewWriter(arc.DeepStore, arc.Cluster.State().ClusterID, arc.Secret, arc.TempFS, arc.UploadDir),
 	}
 }
 
-// KeepArchive archives the cluster until ctx is done. It runs on the leader.
-func (arc *ArchiveService) KeepArchive(ctx context.Context) {
+// Run archives the cluster until ctx is done. It runs on the leader.
+func (arc *Archive) Run(ctx context.Context) {
 	if arc.DeepStore == nil {
 		return
 	}
 	a := arc.newArchiver()
 	arc.recovery.reset(arc.Now())
-	for arc.Cluster.Sleep(ctx, ArchivePeriod) {
+	for arc.Cluster.Sleep(ctx, Period) {
 		err := a.runRound(ctx)
 		if ctx.Err() != nil {
 			return
@@ -174,7 +177,7 @@ func (a *archiver) deleteUnused(ctx context.Context, limit int) error {
 
 // ArchiveOnClose archives the commits of the last seconds. Followers do so too: when all
 // controllers are stopped, the leader can lose its quorum before its next round.
-func (arc *ArchiveService) ArchiveOnClose() {
+func (arc *Archive) ArchiveOnClose() {
 	if arc.DeepStore == nil || arc.Cluster.State().ClusterID == "" || !arc.Cluster.CaughtUp.Load() || arc.Cluster.Node.Halted() != nil {
 		return
 	}
@@ -208,7 +211,7 @@ func (arc *ArchiveService) ArchiveOnClose() {
 // commandTime returns the timestamp of the command at a log index, or the zero time if the log no
 // longer has it. A command is stamped before it is appended, so the state at that index includes
 // every commit that was acknowledged before this time.
-func (arc *ArchiveService) commandTime(index uint64) time.Time {
+func (arc *Archive) commandTime(index uint64) time.Time {
 	cmd := &pb.Command{}
 	err := arc.Cluster.Node.Commands(index-1, index, func(_ uint64, raw []byte) error { return proto.Unmarshal(raw, cmd) })
 	if err != nil || cmd.TimeMicros == 0 {
@@ -233,4 +236,4 @@ func (l archiveLog) Commands(after, to uint64, f func(uint64, []byte) error) err
 }
 
 // LastArchiveWipe returns the number of the last wipe job that the archive has completed.
-func (arc *ArchiveService) LastArchiveWipe() uint64 { return arc.wipedArchive.Load() }
+func (arc *Archive) LastArchiveWipe() uint64 { return arc.wipedArchive.Load() }

@@ -30,7 +30,7 @@ var errBlockUnavailable = errors.New("could not fetch committed rows")
 
 // blockFetcher gets the data of committed blocks for the archiver.
 type blockFetcher struct {
-	arc *ArchiveService
+	arc *Archive
 	// failing holds the IDs of the servers whose last request failed. They are tried last, so that a
 	// frozen server costs one timeout instead of one per block.
 	failing sync.Map

@@ -35,8 +35,8 @@ type QuorumRecoveryConfig struct {
 	Logger *slog.Logger
 }
 
-// RecoveryPoint is how far one copy of the cluster state reaches.
-type RecoveryPoint struct {
+// Point is how far one copy of the cluster state reaches.
+type Point struct {
 	// Index is the last log entry, or 0 if there is no such copy.
 	Index uint64
 	// Term is the Raft term of the last log entry, or 0 if it is unknown.
@@ -47,7 +47,7 @@ type RecoveryPoint struct {
 
 // After reports whether p is more recent than q. As in a Raft election, the term takes precedence:
 // a deposed leader can have a long log whose last entries were never committed.
-func (p RecoveryPoint) After(q RecoveryPoint) bool {
+func (p Point) After(q Point) bool {
 	if p.Term != q.Term && p.Term != 0 && q.Term != 0 {
 		return p.Term > q.Term
 	}
@@ -58,7 +58,7 @@ func (p RecoveryPoint) After(q RecoveryPoint) bool {
 type QuorumRecovery struct {
 	OldCluster, NewCluster string
 	// Survivor and Archive are the two sources. The archive was used if it is After the survivor.
-	Survivor, Archive RecoveryPoint
+	Survivor, Archive Point
 	// Servers are the IDs of the servers that can rejoin with their data.
 	Servers []string
 	// Dropped are the segments that were removed because their file is not in the deep store.
@@ -96,6 +96,8 @@ func RecoverQuorum(ctx context.Context, cfg QuorumRecoveryConfig) (*QuorumRecove
 	return rec, err
 }
 
+// NewestState returns the newer of the survivor's and the archived state, and records both recovery
+// points in rec.
 func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryConfig) (*state.State, error) {
 	local, err := raft.ReadSurvivor(RaftDir(cfg.DataDir), cfg.Box, cfg.Logger)
 	if err != nil {
@@ -106,7 +108,7 @@ func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryCo
 		if cluster != "" && cluster != survivor.ClusterID {
 			return nil, fmt.Errorf("data directory belongs to cluster %s, not to cluster %s", survivor.ClusterID, cluster)
 		}
-		cluster, rec.Survivor = survivor.ClusterID, RecoveryPoint{Index: survivor.Index, Term: local.Term, Time: local.Time}
+		cluster, rec.Survivor = survivor.ClusterID, Point{Index: survivor.Index, Term: local.Term, Time: local.Time}
 	}
 	if cfg.DeepStore == nil {
 		if survivor == nil {
@@ -132,7 +134,7 @@ func (rec *QuorumRecovery) NewestState(ctx context.Context, cfg QuorumRecoveryCo
 
 // archivedPoint returns the recovery point of an archived state. If an older release wrote the
 // archive, the time is that of the last upload, which is later than the last commit that it holds.
-func archivedPoint(ctx context.Context, deep objstore.Store, st *state.State) (p RecoveryPoint, err error) {
+func archivedPoint(ctx context.Context, deep objstore.Store, st *state.State) (p Point, err error) {
 	p.Index = st.Index
 	if p.Term, err = archive.TermOf(ctx, deep, st); err != nil {
 		return p, err
@@ -162,7 +164,7 @@ func hasSealedSecrets(st *state.State) bool {
 // dropDeletedSegments removes the segments whose files the old cluster deleted after the recovery
 // point, for example because their table was dropped.
 func (rec *QuorumRecovery) dropDeletedSegments(ctx context.Context, st *state.State, deep objstore.Store) (*state.State, error) {
-	stored, err := keys(ctx, deep)
+	stored, err := listKeys(ctx, deep)
 	if err != nil {
 		return nil, err
 	}
@@ -173,7 +175,7 @@ func (rec *QuorumRecovery) dropDeletedSegments(ctx context.Context, st *state.St
 				deleted = append(deleted, seg.Name)
 			}
 		}
-		if st, err = dropGone(st, tab, deleted); err != nil {
+		if st, err = dropMissing(st, tab, deleted); err != nil {
 			return nil, err
 		}
 		rec.Dropped = append(rec.Dropped, deleted...)
@@ -181,6 +183,7 @@ func (rec *QuorumRecovery) dropDeletedSegments(ctx context.Context, st *state.St
 	return st, nil
 }
 
+// RaftDir returns the directory of the Raft log within a data directory.
 func RaftDir(dataDir string) string { return filepath.Join(dataDir, "raft") }
 
 // Recover repairs the damaged log of a single-voter cluster. See raft.Recover.

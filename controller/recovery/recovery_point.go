@@ -74,13 +74,13 @@ func (r *recoveryPoint) load() (index uint64, t time.Time, problem string) {
 
 // IsArchived reports whether a restore would include the log entry at an index. It is true without
 // a deep store, where there is nothing to wait for.
-func (arc *ArchiveService) IsArchived(index uint64) bool {
+func (arc *Archive) IsArchived(index uint64) bool {
 	archived, _, _ := arc.recovery.load()
 	return arc.DeepStore == nil || index <= archived
 }
 
 // recoveryPointCollector exports the recovery point on the leader.
-type recoveryPointCollector struct{ arc *ArchiveService }
+type recoveryPointCollector struct{ arc *Archive }
 
 var recoveryPointDesc = prometheus.NewDesc("alluvium_controller_recovery_point_timestamp_seconds",
 	"Unix time before which every commit is in the deep store, or 0 if unknown. Exported by the leader.", nil, nil)
@@ -90,7 +90,7 @@ func (recoveryPointCollector) Describe(out chan<- *prometheus.Desc) { out <- rec
 
 // Collect implements prometheus.Collector.
 func (r recoveryPointCollector) Collect(out chan<- prometheus.Metric) {
-	if !r.arc.Cluster.Leads() {
+	if !r.arc.Cluster.IsLeader() {
 		return
 	}
 	seconds := 0.0
@@ -100,13 +100,13 @@ func (r recoveryPointCollector) Collect(out chan<- prometheus.Metric) {
 	out <- prometheus.MustNewConstMetric(recoveryPointDesc, prometheus.GaugeValue, seconds)
 }
 
-// ArchiveProblem returns why the recovery point has stalled, or "".
-func (arc *ArchiveService) ArchiveProblem() string {
+// Problem returns why the recovery point has stalled, or "".
+func (arc *Archive) Problem() string {
 	_, _, problem := arc.recovery.load()
 	return problem
 }
 
-// RecoveryCollector returns the collector of the recovery point metric.
-func (arc *ArchiveService) RecoveryCollector() prometheus.Collector {
+// Collector returns the collector of the recovery point metric.
+func (arc *Archive) Collector() prometheus.Collector {
 	return recoveryPointCollector{arc}
 }

@@ -17,28 +17,28 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// Founding describes a new cluster that starts from another cluster's state.
-type Founding struct {
+// Restored describes a new cluster that starts from another cluster's state.
+type Restored struct {
 	// Cluster is the new ID. From and Index identify the source cluster and its log position.
 	Cluster, From string
 	Index         uint64
 	// Time is the recovery point: the state includes every commit that was acknowledged before it. It
 	// is zero if the deep store does not record it.
 	Time   time.Time
-	Tables []FoundedTable
+	Tables []RestoredTable
 	// Users lists the users who need a new password. If no administrator can log in, the first
 	// controller creates admin with its configured password.
 	Users []string
 }
 
-// Found initializes an empty data directory as a new cluster with the state st. The cluster has the
+// Restore initializes an empty data directory as a new cluster with the state st. The cluster has the
 // segments in the deep store and re-ingests later records from the streams. An empty dataDir means
 // a dry run.
-func Found(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, box *crypt.Box) (*Founding, error) {
+func Restore(ctx context.Context, dataDir string, st *state.State, deep objstore.Store, box *crypt.Box) (*Restored, error) {
 	id := make([]byte, 12)
 	rand.Read(id) // crypto/rand.Read never fails
-	f := &Founding{Cluster: hex.EncodeToString(id), From: st.ClusterID, Index: st.Index}
-	there, err := keys(ctx, deep)
+	f := &Restored{Cluster: hex.EncodeToString(id), From: st.ClusterID, Index: st.Index}
+	there, err := listKeys(ctx, deep)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func Found(ctx context.Context, dataDir string, st *state.State, deep objstore.S
 			return nil, err
 		}
 		f.Tables = append(f.Tables, t)
-		if st, err = dropGone(st, tab, gone); err != nil {
+		if st, err = dropMissing(st, tab, gone); err != nil {
 			return nil, err
 		}
 	}
@@ -63,19 +63,19 @@ func Found(ctx context.Context, dataDir string, st *state.State, deep objstore.S
 		if u.ScramVerifier == "" {
 			continue
 		}
-		if st, err = amended(st, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: access.WithoutPassword(u)}}}); err != nil {
+		if st, err = applyOffline(st, &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: access.WithoutPassword(u)}}}); err != nil {
 			return nil, err
 		}
 	}
-	slices.SortFunc(f.Tables, func(a, b FoundedTable) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(f.Tables, func(a, b RestoredTable) int { return cmp.Compare(a.Name, b.Name) })
 	if dataDir == "" {
 		return f, nil
 	}
 	return f, raft.Found(RaftDir(dataDir), st.Founded(f.Cluster), box)
 }
 
-// keys returns all keys in a deep store.
-func keys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
+// listKeys returns all keys in a deep store.
+func listKeys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
 	there := map[string]bool{}
 	return there, deep.List(ctx, "", func(info objstore.Info) error {
 		there[info.Key] = true
@@ -83,8 +83,8 @@ func keys(ctx context.Context, deep objstore.Store) (map[string]bool, error) {
 	})
 }
 
-// amended applies a command without a Raft log.
-func amended(st *state.State, cmd *pb.Command) (*state.State, error) {
+// applyOffline applies a command without a Raft log.
+func applyOffline(st *state.State, cmd *pb.Command) (*state.State, error) {
 	state.SetVersion(cmd, state.WithPrivileges) // later versions reject removing the last administrator's password
 	next, res := st.Apply(st.Index+1, cmd)
 	return next, res.Err()

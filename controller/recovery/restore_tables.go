@@ -14,9 +14,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// FoundedTable describes what a new cluster recovers of a table. Row counts include rows that are
+// RestoredTable describes what a new cluster recovers of a table. Row counts include rows that are
 // marked as deleted or superseded, but not those of replaced segments or of unfinished loads.
-type FoundedTable struct {
+type RestoredTable struct {
 	Name string
 	// Segments and Rows count the sealed segments that are in the deep store.
 	Segments int
@@ -42,7 +42,7 @@ type ResumeOffset struct {
 }
 
 // MissingRows returns the number of committed rows that the new cluster does not recover.
-func (f *Founding) MissingRows() (rows uint64) {
+func (f *Restored) MissingRows() (rows uint64) {
 	for _, t := range f.Tables {
 		rows += t.MissingSegmentRows + t.MissingUnsealedRows
 	}
@@ -51,8 +51,8 @@ func (f *Founding) MissingRows() (rows uint64) {
 
 // inspectTable compares a table with the deep store, of which stored has the keys. It also returns
 // the names of the segments whose files are gone, whether or not queries see them.
-func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (FoundedTable, []string, error) {
-	t := FoundedTable{Name: tab.Name + "_" + tab.Type}
+func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objstore.Store, stored map[string]bool) (RestoredTable, []string, error) {
+	t := RestoredTable{Name: tab.Name + "_" + tab.Type}
 	for _, v := range api.TableSecrets(tab) {
 		t.Sealed = t.Sealed || archive.Sealed(v)
 	}
@@ -89,7 +89,7 @@ func inspectTable(ctx context.Context, st *state.State, tab *pb.Table, deep objs
 }
 
 // verifyBlocks reads the archived copy of each block, and counts its rows as recovered or missing.
-func (t *FoundedTable) verifyBlocks(ctx context.Context, st *state.State, deep objstore.Store, blocks []*pb.WriteBlock) error {
+func (t *RestoredTable) verifyBlocks(ctx context.Context, st *state.State, deep objstore.Store, blocks []*pb.WriteBlock) error {
 	if len(blocks) == 0 {
 		return nil
 	}
@@ -114,9 +114,9 @@ func (t *FoundedTable) verifyBlocks(ctx context.Context, st *state.State, deep o
 	return nil
 }
 
-// dropGone removes the segments whose files are gone from the state: the old cluster deleted them
+// dropMissing removes the segments whose files are gone from the state: the old cluster deleted them
 // after it archived the state, or they were deleted from outside.
-func dropGone(st *state.State, tab *pb.Table, names []string) (*state.State, error) {
+func dropMissing(st *state.State, tab *pb.Table, names []string) (*state.State, error) {
 	const reason = "not in the deep store when the cluster was restored"
 	var err error
 	for _, name := range names {
@@ -130,7 +130,7 @@ func dropGone(st *state.State, tab *pb.Table, names []string) (*state.State, err
 				TableId: tab.Id, Segments: []string{seg.Name}, Reason: reason, Lost: api.Visible(seg) && (tab.Type == "REALTIME" || tab.Temporal),
 			}}
 		}
-		if st, err = amended(st, cmd); err != nil {
+		if st, err = applyOffline(st, cmd); err != nil {
 			return nil, err
 		}
 	}

@@ -1,3 +1,5 @@
+// Package settings defines and validates cluster settings. Their values are stored in the cluster
+// state.
 package settings
 
 import (
@@ -20,47 +22,47 @@ import (
 
 // Names of cluster settings. The durations override the defaults in controller.Config.
 const (
-	SettingGrace       = "alluvium.reassign.grace"
-	SettingLoadExpiry  = "alluvium.load.expiry"
-	SettingRetiredKeep = "alluvium.load.retired.keep" // the older name of SettingSnapshots
-	SettingSnapshots   = "alluvium.snapshot.retention"
-	SettingDoubtful    = "alluvium.retention.doubtful"
+	ReassignGrace     = "alluvium.reassign.grace"
+	LoadExpiry        = "alluvium.load.expiry"
+	RetiredKeep       = "alluvium.load.retired.keep" // the older name of SnapshotRetention
+	SnapshotRetention = "alluvium.snapshot.retention"
+	Doubtful          = "alluvium.retention.doubtful"
 )
 
-// settings maps each cluster setting to its validator.
-var settings = map[string]func(value string) error{
-	SettingGrace:            checkDuration,
-	SettingLoadExpiry:       checkDuration,
-	SettingRetiredKeep:      checkDuration,
-	SettingSnapshots:        checkDuration,
-	SettingDoubtful:         checkDoubtful,
-	SettingRebalance:        checkSwitch,
-	SettingRebalanceDelay:   checkDuration,
-	SettingRebalanceTimeout: checkDuration,
-	SettingRebalanceMoves:   checkCount,
-	SettingRebalanceBytes:   checkCount,
-	raft.SettingLinger:      checkDuration,
-	tasks.SettingTasks:      checkSwitch,
-	tasks.SettingMergeAge:   checkDuration,
+// validators maps each cluster setting to its validator.
+var validators = map[string]func(value string) error{
+	ReassignGrace:         checkDuration,
+	LoadExpiry:            checkDuration,
+	RetiredKeep:           checkDuration,
+	SnapshotRetention:     checkDuration,
+	Doubtful:              checkDoubtful,
+	Rebalance:             checkSwitch,
+	RebalanceDelay:        checkDuration,
+	RebalanceTimeout:      checkDuration,
+	RebalanceMoves:        checkCount,
+	RebalanceBytes:        checkCount,
+	raft.SettingLinger:    checkDuration,
+	tasks.SettingTasks:    checkSwitch,
+	tasks.SettingMergeAge: checkDuration,
 }
 
 func init() {
 	for _, name := range audit.Settings() {
-		settings[name] = func(v string) error { return audit.Check(name, v) }
+		validators[name] = func(v string) error { return audit.Check(name, v) }
 	}
 	// Package gc registers the retention task after this package is initialized.
 	for _, kind := range append(tasks.Names(), schema.TaskRetention) {
-		settings[StoppedTasks(kind)] = checkSwitch
+		validators[TaskSwitch(kind)] = checkSwitch
 	}
 }
 
-// SettingNames returns the sorted names of the cluster settings. NAME stands for a name that the
+// Names returns the sorted names of the cluster settings. NAME stands for a name that the
 // user chooses, and TYPE for a type of task. Each setting needs a description in
 // internal/reference/data/cluster-settings.txt.
-func SettingNames() []string {
-	names := []string{StoppedTasks("TYPE")}
-	for name := range settings {
-		if !strings.HasPrefix(name, StoppedTasks("")) {
+func Names() []string {
+	names := []string{TaskSwitch("TYPE")}
+	for name := range validators {
+		if !strings.HasPrefix(name, TaskSwitch("")) {
 			names = append(names, name)
 		}
 	}
@@ -89,15 +91,15 @@ func checkRule(name, value string) error {
 	return err
 }
 
-// SettingCheck returns the validator of a cluster setting, or nil for an unknown name.
-func SettingCheck(name string) func(value string) error {
+// Validator returns the validator of a cluster setting, or nil for an unknown name.
+func Validator(name string) func(value string) error {
 	for prefix, check := range prefixedSettings {
 		// The other checks reject an empty name themselves.
 		if strings.HasPrefix(name, prefix) && name != audit.SendPrefix {
 			return func(value string) error { return check(name, value) }
 		}
 	}
-	return settings[name]
+	return validators[name]
 }
 
 func checkDuration(v string) error {
@@ -108,8 +110,8 @@ func checkDuration(v string) error {
 	return nil
 }
 
-// DurationSetting returns the value of a duration setting, or def if it is unset.
-func DurationSetting(st *state.State, name string, def time.Duration) time.Duration {
+// Duration returns the value of a duration setting, or def if it is unset.
+func Duration(st *state.State, name string, def time.Duration) time.Duration {
 	if d, err := time.ParseDuration(st.Setting(name)); err == nil {
 		return d
 	}
@@ -118,11 +120,11 @@ func DurationSetting(st *state.State, name string, def time.Duration) time.Durat
 
 // Cluster settings about moving segments, see balance.Limits.
 const (
-	SettingRebalance        = "alluvium.rebalance"
-	SettingRebalanceDelay   = "alluvium.rebalance.delay"
-	SettingRebalanceMoves   = "alluvium.rebalance.moves"
-	SettingRebalanceBytes   = "alluvium.rebalance.bytes"
-	SettingRebalanceTimeout = "alluvium.rebalance.timeout"
+	Rebalance        = "alluvium.rebalance"
+	RebalanceDelay   = "alluvium.rebalance.delay"
+	RebalanceMoves   = "alluvium.rebalance.moves"
+	RebalanceBytes   = "alluvium.rebalance.bytes"
+	RebalanceTimeout = "alluvium.rebalance.timeout"
 )
 
 func checkSwitch(v string) error {
@@ -159,13 +161,15 @@ func checkReceiver(address string) error {
 	return err
 }
 
-func StoppedTasks(kind string) string { return tasks.SettingTasks + "." + kind }
+// TaskSwitch returns the name of the setting that turns a task type on or off.
+func TaskSwitch(kind string) string { return tasks.SettingTasks + "." + kind }
 
-func CheckSetting(name, value string) error {
-	check := SettingCheck(name)
+// Check returns a 400 error for an unknown setting or an invalid value.
+func Check(name, value string) error {
+	check := Validator(name)
 	if check == nil {
-		known := make([]string, 0, len(settings))
-		for k := range settings {
+		known := make([]string, 0, len(validators))
+		for k := range validators {
 			known = append(known, k)
 		}
 		return apierr.Invalid("unrecognized cluster setting %q%s", name, apierr.DidYouMean(name, known))

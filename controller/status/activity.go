@@ -60,21 +60,21 @@ func (h *activityHistory) add(s ActivitySample) {
 }
 
 // RecentActivity returns the samples that this controller took as leader, oldest first.
-func (rp *ReporterService) RecentActivity() []ActivitySample {
+func (rp *Reporter) RecentActivity() []ActivitySample {
 	rp.activity.mu.Lock()
 	defer rp.activity.mu.Unlock()
 	return append([]ActivitySample{}, rp.activity.samples...)
 }
 
-// KeepActivity samples the cluster's load until ctx is done. It runs on the leader.
-func (rp *ReporterService) KeepActivity(ctx context.Context) {
+// RunActivitySampler samples the cluster's load until ctx is done. It runs on the leader.
+func (rp *Reporter) RunActivitySampler(ctx context.Context) {
 	rp.activity.brokers, rp.activity.read = nil, nil
 	for wait := time.Second; rp.Cluster.Sleep(ctx, wait); wait = activityPeriod {
 		rp.activity.add(rp.sampleActivity(ctx))
 	}
 }
 
-func (rp *ReporterService) sampleActivity(ctx context.Context) ActivitySample {
+func (rp *Reporter) sampleActivity(ctx context.Context) ActivitySample {
 	now, observed := rp.Now(), rp.Liveness.Leases.All()
 	s := ActivitySample{Time: now.UnixMilli(), Lag: -1, Freshness: -1, Queries: -1, Failed: -1, P50: -1, P99: -1}
 	seconds, read := now.Sub(rp.activity.at).Seconds(), map[partitionID]uint64{}
@@ -96,18 +96,18 @@ func (rp *ReporterService) sampleActivity(ctx context.Context) ActivitySample {
 		if !o.Alive {
 			continue
 		}
-		s.DiskUsed += o.Beat.GetUsage().GetDiskUsed()
-		if cpu := o.Beat.GetUsage().GetCpu(); cpu >= 0 && o.Beat.GetUsage() != nil {
+		s.DiskUsed += o.Heartbeat.GetUsage().GetDiskUsed()
+		if cpu := o.Heartbeat.GetUsage().GetCpu(); cpu >= 0 && o.Heartbeat.GetUsage() != nil {
 			busy[in.Role] = append(busy[in.Role], cpu)
 		}
 		if in.Role == pb.Role_ROLE_BROKER && in.HttpAddr != "" {
-			if t, err := rp.askTotals(ctx, in.HttpAddr); err == nil {
+			if t, err := rp.scrapeTotals(ctx, in.HttpAddr); err == nil {
 				totals[in.Id] = t
 			}
 		}
 	}
 	s.ServerCPU, s.BrokerCPU = mean(busy[pb.Role_ROLE_SERVER]), mean(busy[pb.Role_ROLE_BROKER])
-	s.rates(rp.activity.brokers, totals, seconds)
+	s.setQueryRates(rp.activity.brokers, totals, seconds)
 	rp.activity.brokers, rp.activity.read, rp.activity.at = totals, read, now
 	return s
 }
@@ -133,8 +133,8 @@ type queryTotals struct {
 
 type timeBucket struct{ le, count float64 }
 
-// askTotals scrapes a broker's metrics endpoint.
-func (rp *ReporterService) askTotals(ctx context.Context, addr string) (queryTotals, error) {
+// scrapeTotals scrapes a broker's metrics endpoint.
+func (rp *Reporter) scrapeTotals(ctx context.Context, addr string) (queryTotals, error) {
 	ctx, cancel := context.WithTimeout(ctx, activityPeriod/2)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/metrics?role=broker", nil)
@@ -142,7 +142,7 @@ func (rp *ReporterService) askTotals(ctx context.Context, addr string) (queryTot
 		return queryTotals{}, err
 	}
 	req.Header.Set("Authorization", "Bearer "+rp.Secret)
-	res, err := rp.Proxy.Brokers.Do(req)
+	res, err := rp.Proxy.HTTP.Do(req)
 	if err != nil {
 		return queryTotals{}, err
 	}
@@ -187,9 +187,9 @@ func (t queryTotals) since(old queryTotals) queryTotals {
 	return out
 }
 
-// rates computes rates and latencies between two scrapes. It skips brokers without a previous
+// setQueryRates computes rates and latencies between two scrapes. It skips brokers without a previous
 // scrape, whose counters may cover days.
-func (s *ActivitySample) rates(before, now map[string]queryTotals, seconds float64) {
+func (s *ActivitySample) setQueryRates(before, now map[string]queryTotals, seconds float64) {
 	var sum queryTotals
 	for id, t := range now {
 		old, known := before[id]

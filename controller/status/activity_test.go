@@ -25,7 +25,7 @@ func TestQueryRates(t *testing.T) {
 	f := func(name string, before, now map[string]queryTotals, queries, failed, p50, p99 float64) {
 		t.Helper()
 		s := ActivitySample{Queries: -1, Failed: -1, P50: -1, P99: -1}
-		s.rates(before, now, 10)
+		s.setQueryRates(before, now, 10)
 		for i, got := range []float64{s.Queries, s.Failed, s.P50, s.P99} {
 			if want := []float64{queries, failed, p50, p99}[i]; math.Abs(got-want) > 1e-9 {
 				t.Errorf("%s: %+v, want %v", name, s, []float64{queries, failed, p50, p99})

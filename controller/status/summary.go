@@ -1,3 +1,5 @@
+// Package status computes cached, read-only summaries of table sizes, ingestion problems and
+// cluster load for the API and the console.
 package status
 
 import (
@@ -17,19 +19,19 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-// ReporterService computes the size, health and load of the cluster.
+// Reporter computes the size, health and load of the cluster.
 // Set its exported fields before use; options are documented in controller.Config.
-type ReporterService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
-	Proxy    *proxy.ProxyService
+type Reporter struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
+	Proxy    *proxy.Client
 
 	Ctx    context.Context // cancelled at shutdown
 	Secret string
 	Now    func() time.Time
 
 	activity  activityHistory
-	summaries summaries
+	summaries summaryCache
 	sums      tableSums
 }
 
@@ -40,8 +42,8 @@ type Summary struct {
 	Sum    TableInfo
 }
 
-// summaries caches the summary, which takes a scan of all tables and reports.
-type summaries struct {
+// summaryCache caches the summary, which takes a scan of all tables and reports.
+type summaryCache struct {
 	mu   sync.Mutex // also held while computing a summary
 	last *Summary
 	took time.Duration
@@ -51,8 +53,8 @@ type summaries struct {
 // tenth of a core.
 const summaryShare = 10
 
-// Summed returns a recent summary of all tables.
-func (rp *ReporterService) Summed(ctx context.Context) *Summary {
+// Summary returns a recent summary of all tables.
+func (rp *Reporter) Summary(ctx context.Context) *Summary {
 	s := &rp.summaries
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -64,16 +66,16 @@ func (rp *ReporterService) Summed(ctx context.Context) *Summary {
 	return s.last
 }
 
-func (rp *ReporterService) sumUp(ctx context.Context) *Summary {
-	st, observed := rp.Cluster.State(), rp.Liveness.Observed(ctx)
+func (rp *Reporter) sumUp(ctx context.Context) *Summary {
+	st, observed := rp.Cluster.State(), rp.Liveness.Observe(ctx)
 	reported, consumption := liveness.UnsealedReports(observed), consumptionOf(observed)
-	faults, lost := StreamFaultsOf(observed), lostByTable(st, observed)
+	faults, lost := StreamErrorsOf(observed), lostByTable(st, observed)
 	superseded := supersededRows(st, observed)
 	out := &Summary{Tables: []TableInfo{}, Sum: TableInfo{Lag: -1, Freshness: -1}}
 	for t := range st.Tables() {
 		info := rp.TableInfo(t, reported)
 		info.Rows -= min(superseded[t.Id], info.Rows)
-		info.Problem = cmp.Or(rp.ProblemOf(st, t, faults), lost[t.Id].problem(observed))
+		info.Problem = cmp.Or(rp.IngestionProblem(st, t, faults), lost[t.Id].problem(observed))
 		if of := consumption[t.Id]; of != nil {
 			info.RowsPerSecond, info.Lag, info.Freshness = of.sums()
 		}
@@ -95,7 +97,7 @@ func (t *TableInfo) add(o *TableInfo) {
 func supersededRows(st *state.State, observed map[string]liveness.Observation) map[uint32]uint64 {
 	bySegment := map[string]uint64{}
 	for _, o := range observed {
-		for _, s := range o.Beat.GetSegments() {
+		for _, s := range o.Heartbeat.GetSegments() {
 			if s.SupersededRows > bySegment[s.Name] {
 				bySegment[s.Name] = s.SupersededRows
 			}
@@ -119,7 +121,7 @@ func consumptionOf(observed map[string]liveness.Observation) map[uint32]consumpt
 		if !o.Alive {
 			continue
 		}
-		for _, r := range o.Beat.GetConsumers() {
+		for _, r := range o.Heartbeat.GetConsumers() {
 			of := out[r.TableId]
 			if of == nil {
 				of = consumption{}
@@ -144,6 +146,7 @@ func (c consumption) sums() (rate float64, lag, freshness int64) {
 	return rate, lag, freshness
 }
 
+// TableInfo is the size and ingestion status of a table.
 type TableInfo struct {
 	Name      string `json:"name"`
 	Type      string `json:"type"`
@@ -163,7 +166,7 @@ type TableInfo struct {
 
 // TableInfo sums up a table, without its deleted rows. The row count of a consuming segment is the
 // highest that a replica reports.
-func (rp *ReporterService) TableInfo(t *pb.Table, reported map[string][]liveness.ObservedReport) TableInfo {
+func (rp *Reporter) TableInfo(t *pb.Table, reported map[string][]liveness.ReplicaReport) TableInfo {
 	info := TableInfo{Name: t.Name, Type: t.Type, Lag: -1, Freshness: -1}
 	sums := rp.sums.table(rp.Cluster.State(), t.Id)
 	info.Segments, info.Consuming, info.Rows, info.Bytes = sums.segments, len(sums.consuming), sums.sealed.rows-sums.sealed.deleted, sums.sealed.bytes
@@ -181,8 +184,8 @@ func (rp *ReporterService) TableInfo(t *pb.Table, reported map[string][]liveness
 	return info
 }
 
-// ProblemOf explains why a table is not ingesting, or returns "".
-func (rp *ReporterService) ProblemOf(st *state.State, tab *pb.Table, faults streamFaults) string {
+// IngestionProblem explains why a table is not ingesting, or returns "".
+func (rp *Reporter) IngestionProblem(st *state.State, tab *pb.Table, faults streamErrors) string {
 	if s := api.Stopped(tab.Name, st.TablePartitions(tab.Id)); s != "" {
 		return s
 	}
@@ -192,17 +195,18 @@ func (rp *ReporterService) ProblemOf(st *state.State, tab *pb.Table, faults stre
 	return faults[tab.Name]
 }
 
-// streamFaults maps a table name to a server's error in reading its stream or persisting its
+// streamErrors maps a table name to a server's error in reading its stream or persisting its
 // segments.
-type streamFaults map[string]string
+type streamErrors map[string]string
 
-func StreamFaultsOf(observed map[string]liveness.Observation) streamFaults {
-	out := streamFaults{}
+// StreamErrorsOf collects the ingestion errors that live servers report, by table name.
+func StreamErrorsOf(observed map[string]liveness.Observation) streamErrors {
+	out := streamErrors{}
 	for _, id := range slices.Backward(slices.Sorted(maps.Keys(observed))) { // the lowest ID wins
 		if !observed[id].Alive {
 			continue
 		}
-		for part, fault := range observed[id].Beat.GetHealth() {
+		for part, fault := range observed[id].Heartbeat.GetHealth() {
 			if table, ok := strings.CutPrefix(part, "stream "); ok && fault != "" && fault != "ok" {
 				out[table] = id + " cannot read the stream: " + fault
 			} else if table, ok := strings.CutPrefix(part, "copies "); ok && out[table] == "" {

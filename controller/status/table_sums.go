@@ -33,7 +33,8 @@ type rowsAndBytes struct{ rows, deleted, bytes uint64 }
 // followPeriod is the background update interval. It keeps each diff small and releases old states.
 const followPeriod = 10 * time.Second
 
-func (rp *ReporterService) KeepSums() {
+// RunTotalsUpdater keeps the per-table totals current until shutdown.
+func (rp *Reporter) RunTotalsUpdater() {
 	for wait := time.Second; rp.Cluster.Sleep(rp.Ctx, wait); wait = followPeriod {
 		rp.sums.table(rp.Cluster.State(), 0)
 	}
@@ -43,7 +44,7 @@ func (rp *ReporterService) KeepSums() {
 func (t *tableSums) table(st *state.State, id uint32) segmentSums {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.follow(st)
+	t.update(st)
 	of := t.tables[id]
 	if of == nil {
 		return segmentSums{}
@@ -53,8 +54,8 @@ func (t *tableSums) table(st *state.State, id uint32) segmentSums {
 	return out
 }
 
-// follow brings the totals to st, which may be an older state. The caller holds t.mu.
-func (t *tableSums) follow(st *state.State) {
+// update brings the totals to st, which may be an older state. The caller holds t.mu.
+func (t *tableSums) update(st *state.State) {
 	if t.seen == st {
 		return
 	}
@@ -147,6 +148,6 @@ func Unserved(st *state.State, tab *pb.Table, observed map[string]liveness.Obser
 }
 
 // SealedBytes returns the size of one replica of a table's visible, sealed segments.
-func (rp *ReporterService) SealedBytes(st *state.State, id uint32) uint64 {
+func (rp *Reporter) SealedBytes(st *state.State, id uint32) uint64 {
 	return rp.sums.table(st, id).sealed.bytes
 }

@@ -71,7 +71,7 @@ func TestLostByTable(t *testing.T) {
 	if lost := lostByTable(st, observed); len(lost) != 0 {
 		t.Errorf("%d tables have lost segments", len(lost))
 	}
-	observed["s6"] = liveness.Observe(nil, true, time.Hour, time.Second)
+	observed["s6"] = liveness.NewObservation(nil, true, time.Hour, time.Second)
 	lost := lostByTable(st, observed)
 	if len(lost) != 1 || lost[1].n != 142 || lost[1].first.Name != "t0__0__104" {
 		t.Errorf("lost: %+v", lost[1])

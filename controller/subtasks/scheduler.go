@@ -1,3 +1,5 @@
+// Package subtasks executes the background tasks that package tasks plans. It leases their subtasks
+// to minions, retries failed attempts, and swaps in the resulting segments.
 package subtasks
 
 import (
@@ -22,13 +24,13 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tasks"
 )
 
-// SubtasksServiceConfig holds the dependencies of Scheduler. Options are documented in controller.Config.
-type SubtasksServiceConfig struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
-	Jobs     *jobs.JobsService
-	Loads    *loads.LoadsService
-	GC       *gc.GcService
+// Config holds the dependencies of Scheduler. Options are documented in controller.Config.
+type Config struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
+	Jobs     *jobs.Runner
+	Loads    *loads.Manager
+	GC       *gc.Collector
 
 	Log              *slog.Logger
 	Attempts         *prometheus.CounterVec // by task type and result
@@ -38,26 +40,26 @@ type SubtasksServiceConfig struct {
 	Now              func() time.Time
 }
 
-// SubtasksService starts background tasks and leases their subtasks to minions.
+// Scheduler starts background tasks and leases their subtasks to minions.
 // It is safe for concurrent use.
-type SubtasksService struct {
-	SubtasksServiceConfig
-	// Units and planner are soft state of the leader.
-	Units   tasks.Leases
+type Scheduler struct {
+	Config
+	// Leases and planner are soft state of the leader.
+	Leases  tasks.Leases
 	Planner *tasks.Planner
 }
 
-// NewsubtasksService returns a Scheduler for cfg. It starts no goroutines.
-func NewsubtasksService(cfg SubtasksServiceConfig) *SubtasksService {
-	return &SubtasksService{SubtasksServiceConfig: cfg, Planner: tasks.NewPlanner()}
+// New returns a Scheduler for cfg. It starts no goroutines.
+func New(cfg Config) *Scheduler {
+	return &Scheduler{Config: cfg, Planner: tasks.NewPlanner()}
 }
 
 // LeaseUnits leases subtasks to a minion. A follower forwards the call.
-func (s *SubtasksService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
+func (s *Scheduler) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsRequest) (*pb.LeaseUnitsResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if !s.Cluster.Leads() {
+	if !s.Cluster.IsLeader() {
 		leader, err := s.Cluster.LeaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
@@ -66,7 +68,7 @@ func (s *SubtasksService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsReques
 		return res, api.FromStatus(err)
 	}
 	out := &pb.LeaseUnitsResponse{}
-	if !s.Cluster.Synced() || s.Liveness.Leases.Silent(r.InstanceId) > s.Lease {
+	if !s.Cluster.Synced() || s.Liveness.Leases.SinceHeartbeat(r.InstanceId) > s.Lease {
 		return out, nil
 	}
 	for _, begin := range tasks.Next(s.Cluster.State(), r, s.Now()) {
@@ -89,7 +91,7 @@ func (s *SubtasksService) LeaseUnits(ctx context.Context, r *pb.LeaseUnitsReques
 
 // grantSubtask begins or resumes an attempt at a subtask and starts its lease. It returns nil
 // without an error if the subtask is not available.
-func (s *SubtasksService) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
+func (s *Scheduler) grantSubtask(ctx context.Context, begin *pb.BeginSwap) (*pb.TaskUnit, error) {
 	l, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_BeginSwap{BeginSwap: begin}})
 	if isRejection(err) {
 		return nil, nil // another worker has it, or its segments or table were deleted
@@ -104,7 +106,7 @@ func (s *SubtasksService) grantSubtask(ctx context.Context, begin *pb.BeginSwap)
 	if err != nil {
 		return nil, err
 	}
-	if !s.Units.Grant(l.Id, s.Now()) {
+	if !s.Leases.Grant(l.Id, s.Now()) {
 		reason := fmt.Sprintf("worker %s started the subtask %d times without reporting a result", l.Worker, tasks.MaxGrants)
 		return nil, s.failAttempt(ctx, l, reason)
 	}
@@ -120,16 +122,16 @@ func isRejection(err error) bool {
 
 // failAttempt aborts an attempt at a subtask. The subtask is retried after a backoff, at most
 // tasks.MaxAttempts times.
-func (s *SubtasksService) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
+func (s *Scheduler) failAttempt(ctx context.Context, l *pb.Load, reason string) error {
 	st := s.Cluster.State()
 	s.Attempts.WithLabelValues(st.JobNumbered(l.Job).GetKind(), "failed").Inc()
 	s.Log.Warn("subtask attempt failed", "task", st.JobNumbered(l.Job).GetId(), "subtask", l.Unit, "worker", l.Worker, "err", reason)
-	_, err := s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
+	_, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason})
 	return err
 }
 
 // unitOf describes an attempt to its worker.
-func (s *SubtasksService) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
+func (s *Scheduler) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, error) {
 	job := st.JobNumbered(l.Job)
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
@@ -143,7 +145,7 @@ func (s *SubtasksService) unitOf(st *state.State, l *pb.Load) (*pb.TaskUnit, err
 		Load: l.Id, Job: job.Id, Kind: job.Kind, Number: l.Unit, Settings: of.Settings, LeaseMillis: tasks.Lease.Milliseconds(),
 	}
 	if tab := st.Table(l.TableId); tab != nil {
-		u.Table, u.Prefix = api.WithoutSecrets(tab), loads.LoadPrefix(tab.Name, l.Id)
+		u.Table, u.Prefix = api.WithoutSecrets(tab), loads.KeyPrefix(tab.Name, l.Id)
 	}
 	if tab := st.Table(of.Source); tab != nil {
 		u.Source = api.WithoutSecrets(tab)
@@ -167,11 +169,11 @@ func segmentsNamed(st *state.State, names []string) (out []*pb.Segment) {
 
 // ReportUnit records a subtask's progress or result and renews its lease. A follower forwards the
 // call.
-func (s *SubtasksService) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+func (s *Scheduler) ReportUnit(ctx context.Context, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
 	if err := api.CheckVersion(r.GetProtocolVersion()); err != nil {
 		return nil, err
 	}
-	if !s.Cluster.Leads() {
+	if !s.Cluster.IsLeader() {
 		leader, err := s.Cluster.LeaderClient()
 		if err != nil {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "%v", err)
@@ -189,16 +191,16 @@ func (s *SubtasksService) ReportUnit(ctx context.Context, r *pb.ReportUnitReques
 	if l.GetStatus() != pb.LoadStatus_LOAD_OPEN || l.Worker != r.InstanceId || !state.JobOpen(s.Cluster.State().JobNumbered(l.Job)) {
 		return &pb.ReportUnitResponse{Lost: true}, nil
 	}
-	s.Units.Heard(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
-	return s.reported(ctx, l, r)
+	s.Leases.Heard(l.Id, tasks.Report{At: s.Now(), Note: r.Note, Done: r.Done, Total: r.Total})
+	return s.handleReport(ctx, l, r)
 }
 
-func (s *SubtasksService) reported(ctx context.Context, l *pb.Load, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
+func (s *Scheduler) handleReport(ctx context.Context, l *pb.Load, r *pb.ReportUnitRequest) (*pb.ReportUnitResponse, error) {
 	var err error
 	switch r.Status {
 	case pb.UnitStatus_UNIT_BUILT:
 		if len(r.Segments) > 0 && tasks.EncryptionChanged(s.Cluster.State(), l) {
-			_, err = s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
+			_, err = s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "the table's encryption key changed while the subtask was running"})
 			return &pb.ReportUnitResponse{Lost: true}, err
 		}
 		_, err = s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_StageSwap{StageSwap: &pb.StageSwap{
@@ -215,14 +217,14 @@ func (s *SubtasksService) reported(ctx context.Context, l *pb.Load, r *pb.Report
 	return &pb.ReportUnitResponse{Orphans: s.GC.Orphans(s.Cluster.State(), r.Objects)}, nil
 }
 
-// TaskStep is the job step of tasks. It fails attempts whose lease has expired, and commits
+// Step is the job step of tasks. It fails attempts whose lease has expired, and commits
 // attempts whose output servers have loaded.
-func (s *SubtasksService) TaskStep(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+func (s *Scheduler) Step(ctx context.Context, st *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
 	plan, err := tasks.PlanOf(job)
 	if err != nil {
 		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_FAILED, Error: err.Error()}, nil
 	}
-	for _, l := range s.Units.Expired(st, job, s.Now()) {
+	for _, l := range s.Leases.Expired(st, job, s.Now()) {
 		reason := fmt.Sprintf("worker %s has sent no heartbeat for %v", l.Worker, tasks.Lease)
 		if err := s.failAttempt(ctx, l, reason); err != nil {
 			return nil, err
@@ -243,11 +245,11 @@ func (s *SubtasksService) TaskStep(ctx context.Context, st *state.State, job *pb
 //
 // A built attempt has no lease, so swap must end every attempt that cannot succeed: one whose
 // output the servers keep failing to load, and one whose commit is rejected.
-func (s *SubtasksService) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
-	observed := s.Liveness.Observed(ctx)
+func (s *Scheduler) swap(ctx context.Context, st *state.State, job *pb.Job, l *pb.Load) error {
+	observed := s.Liveness.Observe(ctx)
 	if len(loads.Unloaded(st, l, observed)) > 0 {
-		failure := loads.LoadFailure(st, l, observed)
-		if s.Units.ObserveLoading(l.Id, failure != "", s.Now()) {
+		failure := loads.Failure(st, l, observed)
+		if s.Leases.ObserveLoading(l.Id, failure != "", s.Now()) {
 			return s.failAttempt(ctx, l, failure)
 		}
 		return nil
@@ -255,9 +257,9 @@ func (s *SubtasksService) swap(ctx context.Context, st *state.State, job *pb.Job
 	done, err := s.Cluster.ProposeLoad(ctx, &pb.Command{Body: &pb.Command_CommitLoad{CommitLoad: &pb.CommitLoad{Load: l.Id, Segments: l.Segments}}})
 	if errors.Is(err, api.ErrConflict) {
 		if s.Cluster.State().JobNumbered(job.Number).GetStatus() != pb.JobStatus_JOB_RUNNING {
-			return nil // paused, or EndSwaps will abort it
+			return nil // paused, or AbortAbandoned will abort it
 		}
-		_, err = s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
+		_, err = s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: err.Error()})
 		return err
 	}
 	if isRejection(err) {
@@ -271,32 +273,32 @@ func (s *SubtasksService) swap(ctx context.Context, st *state.State, job *pb.Job
 	return err
 }
 
-// EndSwaps aborts the open attempts of cancelled or finished tasks.
-func (s *SubtasksService) EndSwaps(ctx context.Context) error {
+// AbortAbandoned aborts the open attempts of cancelled or finished tasks.
+func (s *Scheduler) AbortAbandoned(ctx context.Context) error {
 	st := s.Cluster.State()
 	for l := range st.Loads() {
 		if l.Mode != pb.LoadMode_LOAD_SWAP || l.Status != pb.LoadStatus_LOAD_OPEN || state.JobOpen(st.JobNumbered(l.Job)) {
 			continue
 		}
-		if _, err := s.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {
+		if _, err := s.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: "its task has finished"}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// KeepTasks starts tasks as they become due, until ctx is done. It runs on the leader.
-func (s *SubtasksService) KeepTasks(ctx context.Context) {
+// Run starts tasks as they become due, until ctx is done. It runs on the leader.
+func (s *Scheduler) Run(ctx context.Context) {
 	for s.Cluster.Sleep(ctx, s.TasksPeriod) {
 		st := s.Cluster.State()
 		if !s.hasMinion(ctx, st) {
 			continue // jobs would lock tables without making progress
 		}
-		if err := s.GC.EndForgotten(ctx, st); err != nil && ctx.Err() == nil {
+		if err := s.GC.SealExpiredHistory(ctx, st); err != nil && ctx.Err() == nil {
 			s.Log.Warn("could not seal segments with expired history", "err", err)
 		}
 		for _, job := range s.Planner.Due(st, s.Now()) {
-			if _, err := s.Jobs.BeginJob(ctx, job); err != nil && !errors.Is(err, api.ErrConflict) && ctx.Err() == nil {
+			if _, err := s.Jobs.Begin(ctx, job); err != nil && !errors.Is(err, api.ErrConflict) && ctx.Err() == nil {
 				s.Log.Warn("could not start task", "task", job.Kind, "subject", job.Subject, "err", err)
 			}
 		}
@@ -305,8 +307,8 @@ func (s *SubtasksService) KeepTasks(ctx context.Context) {
 }
 
 // hasMinion reports whether any minion is alive.
-func (s *SubtasksService) hasMinion(ctx context.Context, st *state.State) bool {
-	observed := s.Liveness.Observed(ctx)
+func (s *Scheduler) hasMinion(ctx context.Context, st *state.State) bool {
+	observed := s.Liveness.Observe(ctx)
 	for in := range st.Instances() {
 		if in.Role == pb.Role_ROLE_MINION && observed[in.Id].Alive {
 			return true

@@ -18,12 +18,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// LiveChange controls how the definition of an existing table changes.
-type LiveChange struct {
+// ChangeOptions controls how the definition of an existing table changes.
+type ChangeOptions struct {
 	// Renamed maps new names of columns to old ones.
 	Renamed map[string]string
-	// Drop allows the schema to lack columns that the table has.
-	Drop bool
+	// AllowDrop allows the schema to lack columns that the table has.
+	AllowDrop bool
 	// proved means that the broker has verified the rows, so columns may become notNull.
 	proved bool
 	// LikeSchema is an older schema version whose dropped columns are restored.
@@ -33,16 +33,16 @@ type LiveChange struct {
 	Other *Definition
 	// name is the new table name, which the documents already use, or "".
 	name string
-	// Words describes the change in the version history.
-	Words string
+	// Description describes the change in the version history.
+	Description string
 }
 
 // CheckConfig rejects config changes that an existing table does not support.
-func (mgr *TablesService) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
+func (mgr *Manager) CheckConfig(ctx context.Context, def *schema.Table, next *schema.TableConfig) error {
 	if err := schema.CheckChange(def.Config, next); err != nil {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %v", apierr.OneLine(err))
 	}
-	if err := checkTreatedKey(def, next); err != nil {
+	if err := checkKeyPrivacy(def, next); err != nil {
 		return err
 	}
 	if next.Encryption != def.Config.Encryption {
@@ -53,10 +53,10 @@ func (mgr *TablesService) CheckConfig(ctx context.Context, def *schema.Table, ne
 	if err := mgr.checkKeyChange(ctx, def.Config.Encryption, next.Encryption); err != nil {
 		return err
 	}
-	if err := mgr.CheckAdded(ctx, def.Config, next); err != nil {
+	if err := mgr.CheckNewFeatures(ctx, def.Config, next); err != nil {
 		return err
 	}
-	if placedOtherwise(def.Config, next) {
+	if changesPlacement(def.Config, next) {
 		return mgr.CheckPlacement(ctx, def.Type, next)
 	}
 	if next.BrokerTenant != def.Config.BrokerTenant {
@@ -65,9 +65,9 @@ func (mgr *TablesService) CheckConfig(ctx context.Context, def *schema.Table, ne
 	return nil
 }
 
-// checkTreatedKey rejects changing the privacy treatment of a key column in an upsert or temporal
+// checkKeyPrivacy rejects changing the privacy treatment of a key column in an upsert or temporal
 // table. New rows and tombstones would no longer match the stored keys.
-func checkTreatedKey(def *schema.Table, next *schema.TableConfig) error {
+func checkKeyPrivacy(def *schema.Table, next *schema.TableConfig) error {
 	var key []string
 	if t := def.Config.Temporal; t != nil {
 		key = t.Key
@@ -90,7 +90,7 @@ func checkTreatedKey(def *schema.Table, next *schema.TableConfig) error {
 }
 
 // checkSchema rejects schema changes that would require rewriting rows.
-func (l *LiveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
+func (l *ChangeOptions) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema.TableConfig) error {
 	old, _, err := schema.ParsePinotSchema(tab.SchemaJson)
 	if err != nil {
 		return err
@@ -123,7 +123,7 @@ func (l *LiveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 			return apierr.Conflict("schema %q: %v", next.Name, err)
 		}
 	}
-	if len(dropped) > 0 && !l.Drop {
+	if len(dropped) > 0 && !l.AllowDrop {
 		return apierr.Conflict("schema %q: dropping column %s of table %q requires force=true; the data stays in the segments, and a rollback restores it",
 			next.Name, strings.Join(dropped, ", "), lookup.TypedName(tab))
 	}
@@ -150,7 +150,7 @@ func (l *LiveChange) checkSchema(tab *pb.Table, next *schema.Schema, cfg *schema
 
 // PutSchema stores a schema and applies it to the tables that use it. create requires a new name,
 // and drop allows dropping columns.
-func (mgr *TablesService) PutSchema(ctx context.Context, d *Definition, create, drop bool) error {
+func (mgr *Manager) PutSchema(ctx context.Context, d *Definition, create, drop bool) error {
 	st := mgr.Cluster.State()
 	old := st.Schema(d.Name)
 	if old != nil && string(old.Json) == string(d.SchemaJSON) && !create {
@@ -165,7 +165,7 @@ func (mgr *TablesService) PutSchema(ctx context.Context, d *Definition, create, 
 		if err != nil {
 			return err
 		}
-		if err := (&LiveChange{Drop: drop}).checkSchema(tab, d.Schema, def.Config); err != nil {
+		if err := (&ChangeOptions{AllowDrop: drop}).checkSchema(tab, d.Schema, def.Config); err != nil {
 			return err
 		}
 		if err := mgr.checkExpressions(schema.NewTable(0, 0, def.Name, def.Type, d.Schema, def.Config)); err != nil {
@@ -175,9 +175,9 @@ func (mgr *TablesService) PutSchema(ctx context.Context, d *Definition, create, 
 	}
 	cmd := &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
 		Schema:  &pb.Schema{Name: d.Name, Json: d.SchemaJSON},
-		Columns: lookup.ColumnNames(d.Schema), Create: create, ExpectedVersion: old.GetVersion(), Keys: TableKeys(d.Schema, cfg),
+		Columns: lookup.ColumnNames(d.Schema), Create: create, ExpectedVersion: old.GetVersion(), Keys: KeysOf(d.Schema, cfg),
 	}}}
-	if t := LogicalNamed(st, d.Name); t != nil {
+	if t := FindLogical(st, d.Name); t != nil {
 		view, err := mgr.DefineLogical(ctx, t.Config, d.Schema, t)
 		if err != nil {
 			return err
@@ -190,7 +190,7 @@ func (mgr *TablesService) PutSchema(ctx context.Context, d *Definition, create, 
 }
 
 // UpdateTable changes the config of a live table.
-func (mgr *TablesService) UpdateTable(ctx context.Context, tab *pb.Table, d *Definition) error {
+func (mgr *Manager) UpdateTable(ctx context.Context, tab *pb.Table, d *Definition) error {
 	if err := sameTable(tab, d); err != nil {
 		return err
 	}
@@ -202,24 +202,24 @@ func (mgr *TablesService) UpdateTable(ctx context.Context, tab *pb.Table, d *Def
 		d.Warnings = append(d.Warnings, fmt.Sprintf("the config has no encryptionConfig.key: the table switches from key %s to the cluster key", was))
 	}
 	if repartitions(def, d) {
-		_, err := mgr.ChangeTable(ctx, tab, d, LiveChange{Words: "partitionBy"})
+		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "partitionBy"})
 		return err
 	}
 	if err := mgr.CheckConfig(ctx, def, d.Config); err != nil {
 		return err
 	}
-	if err := mgr.CheckTogether([]*Definition{d}); err != nil {
+	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
 		return err
 	}
-	if readsAnew(def, d.Config) {
-		_, err := mgr.ChangeTable(ctx, tab, d, LiveChange{Words: "config"})
+	if changesIngestion(def, d.Config) {
+		_, err := mgr.Change(ctx, tab, d, ChangeOptions{Description: "config"})
 		return err
 	}
 	_, err = mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_UpdateTable{UpdateTable: &pb.UpdateTable{
-		TableId: tab.Id, ConfigJson: d.ConfigJSON, Secrets: d.secrets, ExpectedVersion: tab.Version, Keys: TableKeys(d.Schema, d.Config),
+		TableId: tab.Id, ConfigJson: d.ConfigJSON, Secrets: d.secrets, ExpectedVersion: tab.Version, Keys: KeysOf(d.Schema, d.Config),
 	}}})
 	if err == nil {
-		mgr.Log.Info("table config changed", "table", d.Table())
+		mgr.Log.Info("table config changed", "table", d.TypedName())
 	}
 	return err
 }
@@ -230,23 +230,23 @@ func repartitions(old *schema.Table, d *Definition) bool {
 	return d.Config.Temporal != nil && !slices.Equal(old.PartitionBy(), d.Config.Temporal.PartitionBy)
 }
 
-// readsAnew reports whether next derives different rows from the stream's records. That needs a new
+// changesIngestion reports whether next derives different rows from the stream's records. That needs a new
 // schema version, so that all replicas and replays of a segment use the same rules.
-func readsAnew(def *schema.Table, next *schema.TableConfig) bool {
+func changesIngestion(def *schema.Table, next *schema.TableConfig) bool {
 	return def.Config.Stream != nil && !def.Config.Ingestion.Equal(&next.Ingestion)
 }
 
 func sameTable(tab *pb.Table, d *Definition) error {
-	if d.Name != tab.Name || string(d.Typ) != tab.Type {
-		return apierr.Invalid("table config: the config is for table %q, not %q", d.Table(), lookup.TypedName(tab))
+	if d.Name != tab.Name || string(d.Type) != tab.Type {
+		return apierr.Invalid("table config: the config is for table %q, not %q", d.TypedName(), lookup.TypedName(tab))
 	}
 	return nil
 }
 
-// Redefine validates a new schema and config for a table. It returns the command that applies both
+// PlanChange validates a new schema and config for a table. It returns the command that applies both
 // atomically, or nil for a no-op.
-func (mgr *TablesService) Redefine(ctx context.Context, tab *pb.Table, d *Definition, l LiveChange) (*pb.Command, error) {
-	if err := sameTable(l.called(tab), d); err != nil {
+func (mgr *Manager) PlanChange(ctx context.Context, tab *pb.Table, d *Definition, l ChangeOptions) (*pb.Command, error) {
+	if err := sameTable(l.withNewName(tab), d); err != nil {
 		return nil, err
 	}
 	def, err := api.DecodeTable(tab)
@@ -256,47 +256,47 @@ func (mgr *TablesService) Redefine(ctx context.Context, tab *pb.Table, d *Defini
 	if err := l.checkSchema(tab, d.Schema, d.Config); err != nil {
 		return nil, err
 	}
-	if err := mgr.CheckConfig(ctx, l.named(def), d.Config); err != nil {
+	if err := mgr.CheckConfig(ctx, l.withNewColumns(def), d.Config); err != nil {
 		return nil, err
 	}
-	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Words, Name: l.name, Proved: l.proved}
-	cmd.NewIngestion, cmd.Lenient = readsAnew(l.named(def), d.Config), turnsLenient(def, d.Config)
+	cmd := &pb.ChangeTable{TableId: tab.Id, ExpectedVersion: tab.Version, Change: l.Description, Name: l.name, Proved: l.proved}
+	cmd.NewIngestion, cmd.Lenient = changesIngestion(l.withNewColumns(def), d.Config), addsContinueOnError(def, d.Config)
 	if other := mgr.Cluster.State().OtherHalf(tab); other != nil && l.Other != nil {
 		half, err := api.DecodeTable(other)
 		if err != nil {
 			return nil, err
 		}
-		cmd.NewIngestion = cmd.NewIngestion || readsAnew(l.named(half), l.Other.Config)
-		cmd.Lenient = cmd.Lenient || turnsLenient(half, l.Other.Config)
+		cmd.NewIngestion = cmd.NewIngestion || changesIngestion(l.withNewColumns(half), l.Other.Config)
+		cmd.Lenient = cmd.Lenient || addsContinueOnError(half, l.Other.Config)
 	}
 	if l.name != "" {
 		cmd.SchemaJson = d.SchemaJSON
-	} else if !jsondoc.SameJSON(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
+	} else if !jsondoc.Equal(tab.SchemaJson, d.SchemaJSON) || len(l.Renamed) > 0 || repartitions(def, d) || cmd.NewIngestion {
 		cmd.SchemaJson, cmd.Columns, cmd.Renamed, cmd.LikeSchema = d.SchemaJSON, lookup.ColumnNames(d.Schema), l.Renamed, l.LikeSchema
 	}
-	if shown := api.WithoutSecrets(tab); !jsondoc.SameJSON(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
+	if shown := api.WithoutSecrets(tab); !jsondoc.Equal(shown.ConfigJson, d.ConfigJSON) || !sameSecrets(api.TableSecrets(tab), d.secrets) {
 		cmd.ConfigJson, cmd.Secrets = d.ConfigJSON, d.secrets
 	}
-	if err := mgr.redefineOther(ctx, cmd, tab, d, l); err != nil {
+	if err := mgr.planOtherTable(ctx, cmd, tab, d, l); err != nil {
 		return nil, err
 	}
 	if cmd.SchemaJson == nil && cmd.ConfigJson == nil && cmd.Other == nil {
 		return nil, nil
 	}
-	cmd.Keys = TableKeys(d.Schema, d.Config)
+	cmd.Keys = KeysOf(d.Schema, d.Config)
 	return &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_ChangeTable{ChangeTable: cmd}}, nil
 }
 
-// called returns tab under its new name.
-func (l *LiveChange) called(tab *pb.Table) *pb.Table {
+// withNewName returns tab under its new name.
+func (l *ChangeOptions) withNewName(tab *pb.Table) *pb.Table {
 	if l.name == "" {
 		return tab
 	}
 	return &pb.Table{Name: l.name, Type: tab.Type}
 }
 
-// named returns def with renamed columns in its config.
-func (l *LiveChange) named(def *schema.Table) *schema.Table {
+// withNewColumns returns def with renamed columns in its config.
+func (l *ChangeOptions) withNewColumns(def *schema.Table) *schema.Table {
 	if len(l.Renamed) == 0 {
 		return def
 	}
@@ -317,9 +317,9 @@ func sameSecrets(a, b schema.Secrets) bool {
 	return true
 }
 
-// ChangeTable validates and applies a new definition, and returns the updated table.
-func (mgr *TablesService) ChangeTable(ctx context.Context, tab *pb.Table, d *Definition, l LiveChange) (*pb.Table, error) {
-	cmd, err := mgr.Redefine(ctx, tab, d, l)
+// Change validates and applies a new definition, and returns the updated table.
+func (mgr *Manager) Change(ctx context.Context, tab *pb.Table, d *Definition, l ChangeOptions) (*pb.Table, error) {
+	cmd, err := mgr.PlanChange(ctx, tab, d, l)
 	if err != nil || cmd == nil {
 		return tab, err
 	}
@@ -331,6 +331,6 @@ func (mgr *TablesService) ChangeTable(ctx context.Context, tab *pb.Table, d *Def
 	if err := proto.Unmarshal(res.Result, out); err != nil {
 		return nil, err
 	}
-	mgr.Log.Info("table changed", "table", lookup.TypedName(tab), "version", out.Version, "change", l.Words)
+	mgr.Log.Info("table changed", "table", lookup.TypedName(tab), "version", out.Version, "change", l.Description)
 	return out, nil
 }

@@ -21,29 +21,29 @@ import (
 )
 
 // checkBrokers rejects a table that no broker would serve.
-func (mgr *TablesService) checkBrokers(cfg *schema.TableConfig) error {
+func (mgr *Manager) checkBrokers(cfg *schema.TableConfig) error {
 	tag := assign.BrokerTag(cfg.BrokerTenant)
-	if assign.TenantOf(tag) != schema.DefaultTenant && len(lookup.MembersOf(mgr.Cluster.State(), pb.Role_ROLE_BROKER, tag)) == 0 {
+	if assign.TenantOf(tag) != schema.DefaultTenant && len(lookup.InstancesWithTag(mgr.Cluster.State(), pb.Role_ROLE_BROKER, tag)) == 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: no broker has tag %s, so no broker could serve queries on the table", tag)
 	}
 	return nil
 }
 
-func knowsVectors(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatVectors }
+func supportsVectors(in *pb.Instance) bool { return in.SegmentFormat >= segment.FormatVectors }
 
 // CheckPlacement rejects a table that the available instances cannot host.
-func (mgr *TablesService) CheckPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
+func (mgr *Manager) CheckPlacement(ctx context.Context, typ schema.TableType, cfg *schema.TableConfig) error {
 	if why := assign.RulesFor(typ, cfg).Check(mgr.Placement.Survey(ctx, mgr.Cluster.State())); why != "" {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: %s", why)
 	}
 	return cmp.Or(mgr.checkTiers(cfg), mgr.checkEncryption(cfg), mgr.checkBrokers(cfg))
 }
 
-// CheckAdded rejects newly configured features that an instance does not support, or that the
+// CheckNewFeatures rejects newly configured features that an instance does not support, or that the
 // caller may not use.
-func (mgr *TablesService) CheckAdded(ctx context.Context, was, next *schema.TableConfig) error {
+func (mgr *Manager) CheckNewFeatures(ctx context.Context, was, next *schema.TableConfig) error {
 	if len(next.Indexing.Vector) > len(was.Indexing.Vector) || lookup.ViewQuery(was) == "" && lookup.ViewQuery(next) != "" {
-		if err := mgr.Cluster.AllKnow("vector indexes and Pinot materialized views", knowsVectors); err != nil {
+		if err := mgr.Cluster.RequireSupport("vector indexes and Pinot materialized views", supportsVectors); err != nil {
 			return err
 		}
 	}
@@ -53,32 +53,32 @@ func (mgr *TablesService) CheckAdded(ctx context.Context, was, next *schema.Tabl
 // checkTiers rejects remote tiers and storage classes until all instances support them. Tiers on
 // temporal tables are rejected here and not in the parser, because earlier releases ignored them
 // and those configs must stay readable.
-func (mgr *TablesService) checkTiers(cfg *schema.TableConfig) error {
+func (mgr *Manager) checkTiers(cfg *schema.TableConfig) error {
 	if cfg.Temporal != nil && len(cfg.Placement.Tiers) > 0 {
 		return api.Errorf(http.StatusUnprocessableEntity, "table config: tierConfigs: temporal tables do not support tiers")
 	}
 	if !slices.ContainsFunc(cfg.Placement.Tiers, func(t schema.TierConfig) bool { return t.Remote || t.StorageClass != "" }) {
 		return nil
 	}
-	return mgr.Cluster.AllKnow("tierBackend and storageClass", proposer.KnowsSharedFiles)
+	return mgr.Cluster.RequireSupport("tierBackend and storageClass", proposer.SupportsSharedFiles)
 }
 
 // checkEncryption rejects server-side encryption until all instances support it.
-func (mgr *TablesService) checkEncryption(cfg *schema.TableConfig) error {
+func (mgr *Manager) checkEncryption(cfg *schema.TableConfig) error {
 	if cfg.Encryption.SSE == "" {
 		return nil
 	}
-	return mgr.Cluster.AllKnow("encryptionConfig", proposer.KnowsSharedFiles)
+	return mgr.Cluster.RequireSupport("encryptionConfig", proposer.SupportsSharedFiles)
 }
 
-// placedOtherwise reports whether a config change affects placement. Other changes are allowed even
+// changesPlacement reports whether a config change affects placement. Other changes are allowed even
 // while the table lacks servers.
-func placedOtherwise(a, b *schema.TableConfig) bool {
+func changesPlacement(a, b *schema.TableConfig) bool {
 	return a.Replication != b.Replication || a.ServerTenant != b.ServerTenant || !reflect.DeepEqual(a.Placement, b.Placement)
 }
 
 // checkViewQuery rejects a view query that is not read-only or that refers to the view.
-func (mgr *TablesService) checkViewQuery(t *schema.Table) error {
+func (mgr *Manager) checkViewQuery(t *schema.Table) error {
 	text := lookup.ViewQuery(t.Config)
 	if text == "" || mgr.TableNames == nil || mgr.ReadsOnly == nil {
 		return nil

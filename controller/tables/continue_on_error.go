@@ -17,20 +17,20 @@ import (
 // rows from a segment's records, so the option takes effect with a new schema version
 // (Table.lenient_from), which is created once all servers support it.
 
-func lenient(cfg *schema.TableConfig) bool { return cfg.Consumes() && cfg.Ingestion.Lenient }
+func continuesOnError(cfg *schema.TableConfig) bool { return cfg.Consumes() && cfg.Ingestion.Lenient }
 
-func turnsLenient(def *schema.Table, next *schema.TableConfig) bool {
-	return lenient(next) && !lenient(def.Config)
+func addsContinueOnError(def *schema.Table, next *schema.TableConfig) bool {
+	return continuesOnError(next) && !continuesOnError(def.Config)
 }
 
-// AsksLenience reports whether a command activates continueOnError.
-func AsksLenience(cmd *pb.Command) bool {
-	return cmd.GetCreateTable().GetLenient() || cmd.GetChangeTable().GetLenient() || slices.ContainsFunc(cmd.GetBatch().GetCommands(), AsksLenience)
+// EnablesContinueOnError reports whether a command activates continueOnError.
+func EnablesContinueOnError(cmd *pb.Command) bool {
+	return cmd.GetCreateTable().GetLenient() || cmd.GetChangeTable().GetLenient() || slices.ContainsFunc(cmd.GetBatch().GetCommands(), EnablesContinueOnError)
 }
 
-// AllKnowLenience returns an error that names a server without support. Offline servers count,
+// RequireContinueOnError returns an error that names a server without support. Offline servers count,
 // because they would return to their segments.
-func (mgr *TablesService) AllKnowLenience() error {
+func (mgr *Manager) RequireContinueOnError() error {
 	for in := range mgr.Cluster.State().Instances() {
 		if !api.KnowsLenience(in) {
 			return fmt.Errorf("%s %s does not support continueOnError and would diverge from its replicas: upgrade or remove it and retry", in.Id, in.Build)
@@ -39,23 +39,23 @@ func (mgr *TablesService) AllKnowLenience() error {
 	return nil
 }
 
-// KeepLenience enables the option on tables that had it before an upgrade, once the upgrade is
+// ActivateContinueOnError enables the option on tables that had it before an upgrade, once the upgrade is
 // complete.
-func (mgr *TablesService) KeepLenience(ctx context.Context) (err error) {
+func (mgr *Manager) ActivateContinueOnError(ctx context.Context) (err error) {
 	st := mgr.Cluster.State()
 	for tab := range st.Tables() {
 		if tab.LenientFrom > 0 || tab.Type != string(schema.Realtime) || !bytes.Contains(tab.ConfigJson, []byte("continueOnError")) {
 			continue
 		}
-		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !lenient(cfg) {
+		if cfg, _, _, _, err := schema.ParsePinotTable(tab.ConfigJson); err != nil || !continuesOnError(cfg) {
 			continue
 		}
-		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion || mgr.AllKnowLenience() != nil {
+		if level, _ := mgr.Cluster.VotersVersion(st); level < state.CommandVersion || mgr.RequireContinueOnError() != nil {
 			return nil
 		}
-		d, failed := mgr.ReadTableWith(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
+		d, failed := mgr.ParseWithSecrets(api.TableSecrets(tab), api.WithoutSecrets(tab).ConfigJson, tab.SchemaJson)
 		if failed == nil {
-			_, failed = mgr.ChangeTable(ctx, tab, d, LiveChange{Words: "enabled continueOnError"})
+			_, failed = mgr.Change(ctx, tab, d, ChangeOptions{Description: "enabled continueOnError"})
 		}
 		err = errors.Join(err, failed)
 	}

@@ -17,9 +17,9 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// definer validates DDL commands in sequence, applying each to a private copy of the state.
-type definer struct {
-	mgr     *TablesService
+// ddlChecker validates DDL commands in sequence, applying each to a private copy of the state.
+type ddlChecker struct {
+	mgr     *Manager
 	st      *state.State
 	changes []*pb.Change
 	out     *pb.DefineResponse
@@ -27,7 +27,7 @@ type definer struct {
 
 // ApplyDDL validates a broker's DDL commands and, unless r.Check is set, applies them atomically.
 // It is idempotent by r.Key. The caller must have caught up with the leader.
-func (mgr *TablesService) ApplyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+func (mgr *Manager) ApplyDDL(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
 	res, err := mgr.define(ctx, r)
 	if index, done := mgr.Cluster.State().Applied(r.Key); done && !r.Check && res.GetIndex() == 0 {
 		// The broker retried a request whose response was lost. The retry was checked against the
@@ -38,11 +38,11 @@ func (mgr *TablesService) ApplyDDL(ctx context.Context, r *pb.DefineRequest) (*p
 }
 
 // repeatResponse rebuilds the response to a request that was applied at index.
-func (mgr *TablesService) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
+func (mgr *Manager) repeatResponse(r *pb.DefineRequest, index uint64) (*pb.DefineResponse, error) {
 	var created []*pb.Command
 	for _, cmd := range r.Commands {
 		if t := cmd.GetCreateTable().GetTable(); t != nil {
-			def, err := mgr.ReadTable(t.ConfigJson, t.SchemaJson)
+			def, err := mgr.Parse(t.ConfigJson, t.SchemaJson)
 			if err != nil {
 				return nil, err
 			}
@@ -52,8 +52,8 @@ func (mgr *TablesService) repeatResponse(r *pb.DefineRequest, index uint64) (*pb
 	return &pb.DefineResponse{Index: index, Changes: mgr.createdTables(created)}, nil
 }
 
-func (mgr *TablesService) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
-	d := &definer{mgr: mgr, st: mgr.Cluster.State(), out: &pb.DefineResponse{}}
+func (mgr *Manager) define(ctx context.Context, r *pb.DefineRequest) (*pb.DefineResponse, error) {
+	d := &ddlChecker{mgr: mgr, st: mgr.Cluster.State(), out: &pb.DefineResponse{}}
 	for _, w := range r.Uncommitted {
 		if err := d.st.CheckUncommitted(w); err != nil {
 			return nil, err
@@ -80,7 +80,7 @@ func (mgr *TablesService) define(ctx context.Context, r *pb.DefineRequest) (*pb.
 		d.out.Commands = append(d.out.Commands, next)
 	}
 	for _, change := range d.changes {
-		d.out.Changes = append(d.out.Changes, ShownChange(change))
+		d.out.Changes = append(d.out.Changes, RedactChange(change))
 	}
 	if r.Check || len(d.out.Commands) == 0 {
 		return d.out, nil
@@ -96,12 +96,12 @@ func (mgr *TablesService) define(ctx context.Context, r *pb.DefineRequest) (*pb.
 }
 
 // createdTables returns the current definitions of the tables that cmds have created.
-func (mgr *TablesService) createdTables(cmds []*pb.Command) []*pb.Change {
+func (mgr *Manager) createdTables(cmds []*pb.Command) []*pb.Change {
 	var out []*pb.Change
 	for _, cmd := range cmds {
 		if t := cmd.GetCreateTable().GetTable(); t != nil {
 			if made := mgr.Cluster.State().TableOfType(t.Name, t.Type); made != nil {
-				out = append(out, ShownChange(&pb.Change{Entity: &pb.Change_Table{Table: made}}))
+				out = append(out, RedactChange(&pb.Change{Entity: &pb.Change_Table{Table: made}}))
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func (mgr *TablesService) createdTables(cmds []*pb.Command) []*pb.Change {
 }
 
 // apply applies a command to the private state.
-func (d *definer) apply(cmd *pb.Command, user string) error {
+func (d *ddlChecker) apply(cmd *pb.Command, user string) error {
 	cmd = proto.Clone(cmd).(*pb.Command)
 	cmd.User, cmd.TimeMicros = user, d.mgr.Now().UnixMicro()
 	state.SetVersion(cmd, state.CommandVersion)
@@ -119,7 +119,7 @@ func (d *definer) apply(cmd *pb.Command, user string) error {
 }
 
 // check validates a command and returns the form to propose, or nil for a no-op.
-func (d *definer) check(ctx context.Context, cmd *pb.Command) (*pb.Command, error) {
+func (d *ddlChecker) check(ctx context.Context, cmd *pb.Command) (*pb.Command, error) {
 	switch b := cmd.Body.(type) {
 	case *pb.Command_CreateTable:
 		return d.create(ctx, b.CreateTable)
@@ -131,18 +131,18 @@ func (d *definer) check(ctx context.Context, cmd *pb.Command) (*pb.Command, erro
 	return nil, apierr.Invalid("command %s is not a DDL command", state.Kind(cmd))
 }
 
-func (d *definer) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
-	def, err := d.mgr.ReadTable(c.Table.GetConfigJson(), c.Table.GetSchemaJson())
+func (d *ddlChecker) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, error) {
+	def, err := d.mgr.Parse(c.Table.GetConfigJson(), c.Table.GetSchemaJson())
 	if err != nil {
 		return nil, err
 	}
-	if err := d.mgr.CheckTogether([]*Definition{def}); err != nil {
+	if err := d.mgr.CheckHybrid([]*Definition{def}); err != nil {
 		return nil, err
 	}
 	if err := d.mgr.CheckNew(ctx, def); err != nil {
 		return nil, err
 	}
-	if err := d.mgr.CheckStreamOf(ctx, def); err != nil {
+	if err := d.mgr.CheckStream(ctx, def); err != nil {
 		return nil, err
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
@@ -151,8 +151,8 @@ func (d *definer) create(ctx context.Context, c *pb.CreateTable) (*pb.Command, e
 	return cmd, nil
 }
 
-// change validates a ChangeTable. An omitted schema or config stays unchanged.
-func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, error) {
+// change validates a Change. An omitted schema or config stays unchanged.
+func (d *ddlChecker) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, error) {
 	tab := d.st.Table(c.TableId)
 	switch {
 	case tab == nil:
@@ -170,27 +170,27 @@ func (d *definer) change(ctx context.Context, c *pb.ChangeTable) (*pb.Command, e
 	if len(c.ConfigJson) > 0 {
 		configJSON = c.ConfigJson
 	}
-	def, err := d.mgr.ReadTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
 	if same, err := SameStream(tab, def); err != nil {
 		return nil, err
 	} else if !same {
-		if err := d.mgr.CheckStreamOf(ctx, def); err != nil {
+		if err := d.mgr.CheckStream(ctx, def); err != nil {
 			return nil, err
 		}
 	}
 	d.out.Warnings = append(d.out.Warnings, def.Warnings...)
-	l := LiveChange{Renamed: c.Renamed, Drop: true, proved: c.Proved, Words: cmp.Or(c.Change, "by SQL")}
+	l := ChangeOptions{Renamed: c.Renamed, AllowDrop: true, proved: c.Proved, Description: cmp.Or(c.Change, "by SQL")}
 	return d.redefine(ctx, tab, def, l)
 }
 
 // redefine validates a change against the table version that the broker expects. Brokers report a
 // conflict as a serialization failure, which clients retry. A change that fails this validation
 // would fail again, so it is reported as unsupported instead.
-func (d *definer) redefine(ctx context.Context, tab *pb.Table, def *Definition, l LiveChange) (*pb.Command, error) {
-	cmd, err := d.mgr.Redefine(ctx, tab, def, l)
+func (d *ddlChecker) redefine(ctx context.Context, tab *pb.Table, def *Definition, l ChangeOptions) (*pb.Command, error) {
+	cmd, err := d.mgr.PlanChange(ctx, tab, def, l)
 	if errors.Is(err, api.ErrConflict) {
 		return nil, api.Errorf(api.ErrUnsupported.Code, "%v", err)
 	}
@@ -198,7 +198,7 @@ func (d *definer) redefine(ctx context.Context, tab *pb.Table, def *Definition, 
 }
 
 // rename changes the table name in the schema and the config.
-func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
+func (d *ddlChecker) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) (*pb.Command, error) {
 	schemaJSON, err := schema.RenameSchema(tab.SchemaJson, c.Name)
 	if err != nil {
 		return nil, err
@@ -207,11 +207,11 @@ func (d *definer) rename(ctx context.Context, tab *pb.Table, c *pb.ChangeTable) 
 	if err != nil {
 		return nil, err
 	}
-	def, err := d.mgr.ReadTableWith(api.TableSecrets(tab), configJSON, schemaJSON)
+	def, err := d.mgr.ParseWithSecrets(api.TableSecrets(tab), configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
-	return d.redefine(ctx, tab, def, LiveChange{name: c.Name, Words: "renamed from " + tab.Name})
+	return d.redefine(ctx, tab, def, ChangeOptions{name: c.Name, Description: "renamed from " + tab.Name})
 }
 
 // pendingGrace is the minimum age of an uncommitted table, and of the leader's term, before
@@ -220,8 +220,8 @@ const pendingGrace = time.Minute
 
 // DropPending drops the tables created by open transactions whose broker has died. A broker that
 // restarts drops its own.
-func (mgr *TablesService) DropPending(ctx context.Context) error {
-	if mgr.Liveness.Leases.Leading() < pendingGrace {
+func (mgr *Manager) DropPending(ctx context.Context) error {
+	if mgr.Liveness.Leases.TermAge() < pendingGrace {
 		return nil
 	}
 	var cmds []*pb.Command
@@ -236,9 +236,9 @@ func (mgr *TablesService) DropPending(ctx context.Context) error {
 	return mgr.Cluster.ProposeAll(ctx, cmds)
 }
 
-// ShownChange returns change without secrets, copying it only if necessary. It omits the documents
+// RedactChange returns change without secrets, copying it only if necessary. It omits the documents
 // of old table versions.
-func ShownChange(change *pb.Change) *pb.Change {
+func RedactChange(change *pb.Change) *pb.Change {
 	if v := change.GetTableVersion(); v != nil {
 		return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_TableVersion{TableVersion: &pb.TableVersion{
 			TableId: v.TableId, Version: v.Version, SchemaVersion: v.SchemaVersion, TimeMicros: v.TimeMicros, User: v.User, Change: v.Change,
@@ -252,9 +252,9 @@ func ShownChange(change *pb.Change) *pb.Change {
 	return &pb.Change{Deleted: change.Deleted, Entity: &pb.Change_Table{Table: shown}}
 }
 
-// Supposing returns the roles as they would be after cmds, without proposing anything.
-func (mgr *TablesService) Supposing(st *state.State, cmds []*pb.Command) (authz.RoleState, error) {
-	d := &definer{mgr: mgr, st: st}
+// Simulate returns the roles as they would be after cmds, without proposing anything.
+func (mgr *Manager) Simulate(st *state.State, cmds []*pb.Command) (authz.RoleState, error) {
+	d := &ddlChecker{mgr: mgr, st: st}
 	for _, cmd := range cmds {
 		if err := d.apply(cmd, ""); err != nil {
 			return authz.RoleState{}, err

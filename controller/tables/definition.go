@@ -1,3 +1,5 @@
+// Package tables validates and applies changes to schemas and to physical and logical tables. The
+// HTTP API, SQL DDL and `alluvium apply` all use it, so they enforce the same rules.
 package tables
 
 import (
@@ -26,13 +28,13 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TablesService validates and applies changes to tables and schemas.
+// Manager validates and applies changes to tables and schemas.
 // Set its exported fields before use; options are documented in controller.Config.
-type TablesService struct {
-	Cluster   *proposer.ClusterService
-	Liveness  *liveness.LivenessService
-	Authz     *authz.AuthzService
-	Placement *placement.PlacementService
+type Manager struct {
+	Cluster   *proposer.Proposer
+	Liveness  *liveness.Tracker
+	Authz     *authz.Authorizer
+	Placement *placement.Manager
 
 	Log           *slog.Logger
 	Ctx           context.Context // cancelled at shutdown
@@ -51,16 +53,17 @@ type Definition struct {
 	SchemaJSON []byte
 	Config     *schema.TableConfig
 	Name       string
-	Typ        schema.TableType
+	Type       schema.TableType
 	ConfigJSON []byte // without its secrets
 	secrets    schema.Secrets
 	Warnings   []string
 }
 
-func (d *Definition) Table() string { return d.Name + "_" + string(d.Typ) }
+// TypedName returns the table name with its type suffix.
+func (d *Definition) TypedName() string { return d.Name + "_" + string(d.Type) }
 
-// ReadSchema parses a schema document.
-func ReadSchema(b []byte) (*Definition, error) {
+// ParseSchema parses a schema document.
+func ParseSchema(b []byte) (*Definition, error) {
 	s, warnings, err := schema.ParsePinotSchema(b)
 	if err != nil {
 		return nil, apierr.Invalid("schema: %v", apierr.OneLine(err))
@@ -71,14 +74,14 @@ func ReadSchema(b []byte) (*Definition, error) {
 	return &Definition{Schema: s, SchemaJSON: b, Name: s.Name, Warnings: warnings}, nil
 }
 
-// ReadTable parses and validates a table config against SchemaJSON, or against the stored schema if
+// Parse parses and validates a table config against SchemaJSON, or against the stored schema if
 // that is nil. It removes secrets from the config, errors and warnings.
-func (mgr *TablesService) ReadTable(configJSON, schemaJSON []byte) (*Definition, error) {
-	return mgr.ReadTableWith(mgr.keptSecrets(configJSON), configJSON, schemaJSON)
+func (mgr *Manager) Parse(configJSON, schemaJSON []byte) (*Definition, error) {
+	return mgr.ParseWithSecrets(mgr.storedSecrets(configJSON), configJSON, schemaJSON)
 }
 
-// ReadTableWith is like ReadTable, but fills masked secrets from kept.
-func (mgr *TablesService) ReadTableWith(kept schema.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
+// ParseWithSecrets is like Parse, but fills masked secrets from kept.
+func (mgr *Manager) ParseWithSecrets(kept schema.Secrets, configJSON, schemaJSON []byte) (*Definition, error) {
 	full, err := schema.RestoreSecrets(configJSON, kept)
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
@@ -87,7 +90,7 @@ func (mgr *TablesService) ReadTableWith(kept schema.Secrets, configJSON, schemaJ
 	if err != nil {
 		return nil, apierr.Invalid("table config: %v", apierr.OneLine(err))
 	}
-	d, err := mgr.readWhole(full, schemaJSON)
+	d, err := mgr.parseUnredacted(full, schemaJSON)
 	if err == nil {
 		err = mgr.checkKeyName(d.Config.Encryption.Key)
 	}
@@ -103,9 +106,9 @@ func (mgr *TablesService) ReadTableWith(kept schema.Secrets, configJSON, schemaJ
 
 // checkExpressions validates a table's SQL expressions and checks that all instances support its
 // privacy rules.
-func (mgr *TablesService) checkExpressions(t *schema.Table) error {
+func (mgr *Manager) checkExpressions(t *schema.Table) error {
 	if len(t.Config.Ingestion.Privacy) > 0 {
-		if err := mgr.Cluster.AllKnow("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
+		if err := mgr.Cluster.RequireSupport("privacyConfigs", func(in *pb.Instance) bool { return in.CommandVersion >= state.WithPrivacy }); err != nil {
 			return err
 		}
 	}
@@ -115,8 +118,8 @@ func (mgr *TablesService) checkExpressions(t *schema.Table) error {
 	return errors.Join(mgr.CheckTable(t), mgr.checkViewQuery(t))
 }
 
-// keptSecrets returns the secrets of the existing table that a config names.
-func (mgr *TablesService) keptSecrets(configJSON []byte) schema.Secrets {
+// storedSecrets returns the secrets of the existing table that a config names.
+func (mgr *Manager) storedSecrets(configJSON []byte) schema.Secrets {
 	var doc struct {
 		TableName string `json:"tableName"`
 		TableType string `json:"tableType"`
@@ -136,9 +139,9 @@ func redacted(err error, secrets schema.Secrets) error {
 	return errors.New(secrets.Redact(err.Error()))
 }
 
-// readWhole parses and validates a config that includes its secrets. It continues after errors, so
+// parseUnredacted parses and validates a config that includes its secrets. It continues after errors, so
 // that all are reported together.
-func (mgr *TablesService) readWhole(configJSON, schemaJSON []byte) (*Definition, error) {
+func (mgr *Manager) parseUnredacted(configJSON, schemaJSON []byte) (*Definition, error) {
 	cfg, name, typ, warnings, faults := schema.ParseFaultyPinotTable(configJSON)
 	d, err := schemaFor(mgr.Cluster.State(), name, schemaJSON)
 	switch {
@@ -154,15 +157,15 @@ func (mgr *TablesService) readWhole(configJSON, schemaJSON []byte) (*Definition,
 		faults = errors.Join(faults, errors.New("encryptionConfig requires an S3 deep store, but the deep store is a directory"))
 	}
 	if faults != nil {
-		return nil, apierr.Invalid("table config: %v", apierr.OneLine(errors.Join(faults, mgr.placementFault(name, typ, cfg))))
+		return nil, apierr.Invalid("table config: %v", apierr.OneLine(errors.Join(faults, mgr.placementError(name, typ, cfg))))
 	}
-	d.Config, d.Typ, d.ConfigJSON = cfg, typ, configJSON
+	d.Config, d.Type, d.ConfigJSON = cfg, typ, configJSON
 	d.Warnings = append(warnings, d.Warnings...)
 	return d, nil
 }
 
-// placementFault returns the placement error of a new table, to be reported with its other errors.
-func (mgr *TablesService) placementFault(name string, typ schema.TableType, cfg *schema.TableConfig) error {
+// placementError returns the placement error of a new table, to be reported with its other errors.
+func (mgr *Manager) placementError(name string, typ schema.TableType, cfg *schema.TableConfig) error {
 	st := mgr.Cluster.State()
 	if st.TableOfType(name, string(typ)) != nil {
 		return nil
@@ -182,15 +185,15 @@ func schemaFor(st *state.State, name string, schemaJSON []byte) (*Definition, er
 		}
 		schemaJSON = sch.Json
 	}
-	d, err := ReadSchema(schemaJSON)
+	d, err := ParseSchema(schemaJSON)
 	if err == nil && d.Name != name {
 		return nil, apierr.Invalid("table config: tableName %q and schemaName %q differ", name, d.Name)
 	}
 	return d, err
 }
 
-// TableKeys returns the keys of a definition.
-func TableKeys(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
+// KeysOf returns the keys of a definition.
+func KeysOf(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 	out := &pb.TableKeys{}
 	for _, u := range s.KeysOf(s.Name, cfg != nil && cfg.UniqueKey) {
 		out.Unique = append(out.Unique, &pb.KeyColumns{Columns: u.Columns})
@@ -205,9 +208,9 @@ func TableKeys(s *schema.Schema, cfg *schema.TableConfig) *pb.TableKeys {
 // CreateCommand returns the command that creates a table and, if withSchema is set, its schema.
 func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 	cmd := &pb.CreateTable{
-		Lenient: lenient(d.Config),
-		Table: &pb.Table{Name: d.Name, Type: string(d.Typ), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Temporal != nil,
-			Keys: TableKeys(d.Schema, d.Config)},
+		Lenient: continuesOnError(d.Config),
+		Table: &pb.Table{Name: d.Name, Type: string(d.Type), SchemaJson: d.SchemaJSON, ConfigJson: d.ConfigJSON, Secrets: d.secrets, Temporal: d.Config.Temporal != nil,
+			Keys: KeysOf(d.Schema, d.Config)},
 		Columns: lookup.ColumnNames(d.Schema),
 	}
 	if withSchema {
@@ -218,16 +221,16 @@ func CreateCommand(d *Definition, withSchema bool) *pb.Command {
 
 // CheckNew checks a new table against the cluster: its encryption key, the available servers and
 // their versions.
-func (mgr *TablesService) CheckNew(ctx context.Context, d *Definition) error {
+func (mgr *Manager) CheckNew(ctx context.Context, d *Definition) error {
 	if err := mgr.checkKeyChange(ctx, schema.Encryption{}, d.Config.Encryption); err != nil {
 		return err
 	}
-	return cmp.Or(mgr.CheckPlacement(ctx, d.Typ, d.Config), mgr.CheckAdded(ctx, &schema.TableConfig{}, d.Config))
+	return cmp.Or(mgr.CheckPlacement(ctx, d.Type, d.Config), mgr.CheckNewFeatures(ctx, &schema.TableConfig{}, d.Config))
 }
 
-// CreateTable validates and creates a table.
-func (mgr *TablesService) CreateTable(ctx context.Context, d *Definition, withSchema bool) (*pb.Table, error) {
-	if err := mgr.CheckTogether([]*Definition{d}); err != nil {
+// Create validates and creates a table.
+func (mgr *Manager) Create(ctx context.Context, d *Definition, withSchema bool) (*pb.Table, error) {
+	if err := mgr.CheckHybrid([]*Definition{d}); err != nil {
 		return nil, err
 	}
 	if err := mgr.CheckNew(ctx, d); err != nil {
@@ -241,14 +244,14 @@ func (mgr *TablesService) CreateTable(ctx context.Context, d *Definition, withSc
 	if err := proto.Unmarshal(res.Result, tab); err != nil {
 		return nil, err
 	}
-	mgr.Log.Info("table created", "table", d.Table(), "id", tab.Id)
+	mgr.Log.Info("table created", "table", d.TypedName(), "id", tab.Id)
 	return tab, nil
 }
 
-// CreateTables atomically creates one table or a hybrid pair, with the schema.
-func (mgr *TablesService) CreateTables(ctx context.Context, list []*Definition) error {
+// CreateAll atomically creates one table or a hybrid pair, with the schema.
+func (mgr *Manager) CreateAll(ctx context.Context, list []*Definition) error {
 	if len(list) == 1 {
-		_, err := mgr.CreateTable(ctx, list[0], true)
+		_, err := mgr.Create(ctx, list[0], true)
 		return err
 	}
 	all := &pb.Batch{}
@@ -258,7 +261,7 @@ func (mgr *TablesService) CreateTables(ctx context.Context, list []*Definition) 
 		}
 		all.Commands = append(all.Commands, CreateCommand(d, true))
 	}
-	if err := mgr.CheckTogether(list); err != nil {
+	if err := mgr.CheckHybrid(list); err != nil {
 		return err
 	}
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_Batch{Batch: all}})
@@ -269,8 +272,8 @@ func (mgr *TablesService) CreateTables(ctx context.Context, list []*Definition) 
 }
 
 // DeleteTable drops a table and its data. A non-empty typ selects one table of a hybrid pair.
-func (mgr *TablesService) DeleteTable(ctx context.Context, name, typ string) error {
-	if err := inLogicalTable(mgr.Cluster.State(), name, typ); err != nil {
+func (mgr *Manager) DeleteTable(ctx context.Context, name, typ string) error {
+	if err := checkNotInLogical(mgr.Cluster.State(), name, typ); err != nil {
 		return err
 	}
 	if typ != "" && len(mgr.Cluster.State().TablesNamed(name)) == 1 {
@@ -283,8 +286,9 @@ func (mgr *TablesService) DeleteTable(ctx context.Context, name, typ string) err
 	return err
 }
 
-func (mgr *TablesService) DeleteSchema(ctx context.Context, name string) error {
-	if LogicalNamed(mgr.Cluster.State(), name) != nil {
+// DeleteSchema deletes a schema that no table uses.
+func (mgr *Manager) DeleteSchema(ctx context.Context, name string) error {
+	if FindLogical(mgr.Cluster.State(), name) != nil {
 		return apierr.Conflict("the schema is used by logical table %q: delete the logical table first", name)
 	}
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSchema{DeleteSchema: &pb.DeleteSchema{Name: name}}})

@@ -15,7 +15,7 @@ import (
 )
 
 // checkKeyName rejects a key name that this cluster cannot use. An empty name is valid.
-func (mgr *TablesService) checkKeyName(key string) error {
+func (mgr *Manager) checkKeyName(key string) error {
 	switch {
 	case key == "":
 		return nil
@@ -30,7 +30,7 @@ func (mgr *TablesService) checkKeyName(key string) error {
 
 // checkKeyChange rejects a new key that is unusable, or a change by a caller without access.Keys.
 // For SQL, the broker has checked the privilege. was is the zero value for a new table.
-func (mgr *TablesService) checkKeyChange(ctx context.Context, was, next schema.Encryption) error {
+func (mgr *Manager) checkKeyChange(ctx context.Context, was, next schema.Encryption) error {
 	if was == next {
 		return nil
 	}
@@ -57,12 +57,12 @@ type KeyChange struct {
 }
 
 // ChangeKey patches a table's encryptionConfig. by names the requester in the log.
-func (mgr *TablesService) ChangeKey(ctx context.Context, tab *pb.Table, e KeyChange, by string) error {
+func (mgr *Manager) ChangeKey(ctx context.Context, tab *pb.Table, e KeyChange, by string) error {
 	config, err := withEncryption(tab.ConfigJson, e)
 	if err != nil {
 		return err
 	}
-	d, err := mgr.ReadTable(config, tab.SchemaJson)
+	d, err := mgr.Parse(config, tab.SchemaJson)
 	if err != nil || d.Config.Encryption == api.Encryption(tab.ConfigJson) {
 		return err
 	}

@@ -10,23 +10,23 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// HalfOf returns the table in list with the type of d, or else the first.
-func HalfOf(list []*pb.Table, d *Definition) *pb.Table {
+// MatchingTable returns the table in list with the type of d, or else the first.
+func MatchingTable(list []*pb.Table, d *Definition) *pb.Table {
 	for _, tab := range list {
-		if tab.Type == string(d.Typ) {
+		if tab.Type == string(d.Type) {
 			return tab
 		}
 	}
 	return list[0]
 }
 
-// CheckTogether checks two definitions against each other, or one against the stored other table of
+// CheckHybrid checks two definitions against each other, or one against the stored other table of
 // its hybrid pair.
-func (mgr *TablesService) CheckTogether(list []*Definition) error {
+func (mgr *Manager) CheckHybrid(list []*Definition) error {
 	if len(list) == 2 {
-		return checkHalves(list[0].Schema, list[0].Config, list[1].Config)
+		return checkHybridPair(list[0].Schema, list[0].Config, list[1].Config)
 	}
-	other := mgr.Cluster.State().OtherHalf(&pb.Table{Name: list[0].Name, Type: string(list[0].Typ)})
+	other := mgr.Cluster.State().OtherHalf(&pb.Table{Name: list[0].Name, Type: string(list[0].Type)})
 	if other == nil {
 		return nil
 	}
@@ -34,12 +34,12 @@ func (mgr *TablesService) CheckTogether(list []*Definition) error {
 	if err != nil {
 		return err
 	}
-	return checkHalves(list[0].Schema, list[0].Config, def.Config)
+	return checkHybridPair(list[0].Schema, list[0].Config, def.Config)
 }
 
-// checkHalves rejects configs that cannot form a hybrid table. They must share a time column and a
+// checkHybridPair rejects configs that cannot form a hybrid table. They must share a time column and a
 // broker tenant.
-func checkHalves(s *schema.Schema, a, b *schema.TableConfig) error {
+func checkHybridPair(s *schema.Schema, a, b *schema.TableConfig) error {
 	at := s.Index(a.TimeColumn)
 	switch {
 	case a.TimeColumn == "" || b.TimeColumn == "":
@@ -67,9 +67,9 @@ func tenantOf(name string) string {
 	return name
 }
 
-// redefineOther extends cmd so that the other table of a hybrid pair gets the same schema and a
+// planOtherTable extends cmd so that the other table of a hybrid pair gets the same schema and a
 // matching config.
-func (mgr *TablesService) redefineOther(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *Definition, l LiveChange) error {
+func (mgr *Manager) planOtherTable(ctx context.Context, cmd *pb.ChangeTable, tab *pb.Table, d *Definition, l ChangeOptions) error {
 	other := mgr.Cluster.State().OtherHalf(tab)
 	if other == nil {
 		return nil
@@ -87,22 +87,22 @@ func (mgr *TablesService) redefineOther(ctx context.Context, cmd *pb.ChangeTable
 				return err
 			}
 		}
-		if next, err = mgr.ReadTableWith(api.TableSecrets(other), config, d.SchemaJSON); err != nil {
+		if next, err = mgr.ParseWithSecrets(api.TableSecrets(other), config, d.SchemaJSON); err != nil {
 			return err
 		}
 	}
-	if err := checkHalves(d.Schema, d.Config, next.Config); err != nil {
+	if err := checkHybridPair(d.Schema, d.Config, next.Config); err != nil {
 		return err
 	}
 	def, err := api.DecodeTable(other)
 	if err != nil {
 		return err
 	}
-	if err := mgr.CheckConfig(ctx, l.named(def), next.Config); err != nil {
+	if err := mgr.CheckConfig(ctx, l.withNewColumns(def), next.Config); err != nil {
 		return err
 	}
 	half := &pb.OtherHalf{ExpectedVersion: other.Version}
-	if !jsondoc.SameJSON(api.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(api.TableSecrets(other), next.secrets) {
+	if !jsondoc.Equal(api.WithoutSecrets(other).ConfigJson, next.ConfigJSON) || !sameSecrets(api.TableSecrets(other), next.secrets) {
 		half.ConfigJson, half.Secrets = next.ConfigJSON, next.secrets
 	}
 	if half.ConfigJson != nil || cmd.SchemaJson != nil {

@@ -55,6 +55,7 @@ type LogicalTable struct {
 	Config *schema.LogicalTable
 }
 
+// LogicalTables returns all logical tables.
 func LogicalTables(st *state.State) (out []LogicalTable) {
 	for o := range st.Objects() {
 		var v LogicalView
@@ -76,8 +77,8 @@ func LogicalTables(st *state.State) (out []LogicalTable) {
 	return out
 }
 
-// LogicalNamed returns a logical table, nil if there is none.
-func LogicalNamed(st *state.State, name string) *LogicalTable {
+// FindLogical returns a logical table, nil if there is none.
+func FindLogical(st *state.State, name string) *LogicalTable {
 	for _, t := range LogicalTables(st) {
 		if t.Config.Name == name {
 			return &t
@@ -86,10 +87,10 @@ func LogicalNamed(st *state.State, name string) *LogicalTable {
 	return nil
 }
 
-// OwnsLogical requires the owner or an administrator, because the view reads with its owner's
+// CheckLogicalOwner requires the owner or an administrator, because the view reads with its owner's
 // privileges.
-func (mgr *TablesService) OwnsLogical(ctx context.Context, t *LogicalTable) error {
-	rights := mgr.Authz.Rights(ctx)
+func (mgr *Manager) CheckLogicalOwner(ctx context.Context, t *LogicalTable) error {
+	rights := mgr.Authz.Privileges(ctx)
 	if auth.IsAdmin(ctx) || rights.Owns(access.Object{Kind: access.Table, ID: t.Object.Id}) {
 		return nil
 	}
@@ -98,18 +99,18 @@ func (mgr *TablesService) OwnsLogical(ctx context.Context, t *LogicalTable) erro
 
 // DefineLogical returns the command that creates a logical table with the columns of s, or replaces
 // old.
-func (mgr *TablesService) DefineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *LogicalTable) (*pb.Command, error) {
+func (mgr *Manager) DefineLogical(ctx context.Context, config *schema.LogicalTable, s *schema.Schema, old *LogicalTable) (*pb.Command, error) {
 	knows := func(in *pb.Instance) bool { // older brokers ignore type suffixes in views
 		return in.Role != pb.Role_ROLE_BROKER || in.CommandVersion >= state.WithErasure
 	}
-	if err := mgr.Cluster.AllKnow("logical tables", knows); err != nil {
+	if err := mgr.Cluster.RequireSupport("logical tables", knows); err != nil {
 		return nil, err
 	}
 	next := &pb.SQLObject{Kind: kindView, Name: config.Name, Owner: auth.User(ctx)}
 	put := &pb.PutObject{Object: next}
 	cmd := &pb.Command{Body: &pb.Command_PutObject{PutObject: put}}
 	if old != nil {
-		err := mgr.OwnsLogical(ctx, old)
+		err := mgr.CheckLogicalOwner(ctx, old)
 		if err == nil {
 			s, err = inOldOrder(s, old)
 		}
@@ -124,7 +125,7 @@ func (mgr *TablesService) DefineLogical(ctx context.Context, config *schema.Logi
 	if u.define(); len(u.errs) > 0 {
 		return nil, apierr.Invalid("logical table %s: %s", config.Name, apierr.OneLine(errors.Join(u.errs...)))
 	}
-	next.Definition, next.Uses = jsondoc.EncodeJSON(u.view), slices.Compact(slices.Sorted(slices.Values(u.uses)))
+	next.Definition, next.Uses = jsondoc.Encode(u.view), slices.Compact(slices.Sorted(slices.Values(u.uses)))
 	return cmd, nil
 }
 
@@ -146,7 +147,7 @@ func (u *tableUnion) define() {
 	config := u.view.Config
 	offline, realtime := config.Of(schema.Offline), config.Of(schema.Realtime)
 	for _, name := range slices.Concat(offline, realtime) {
-		u.look(name)
+		u.resolve(name)
 	}
 	if len(u.errs) > 0 {
 		return
@@ -166,7 +167,7 @@ func (u *tableUnion) define() {
 		}
 		offline, realtime = nil, nil
 	} else if config.Hybrid() {
-		older, later = u.division()
+		older, later = u.boundaryPredicates()
 	}
 	for _, name := range offline {
 		read(name, u.tables[name], older)
@@ -177,8 +178,8 @@ func (u *tableUnion) define() {
 	u.view.SQL = strings.Join(parts, "\nUNION ALL ")
 }
 
-// look looks up a physical table and checks its columns.
-func (u *tableUnion) look(name string) {
+// resolve looks up a physical table and checks its columns.
+func (u *tableUnion) resolve(name string) {
 	raw, typ := schema.SplitTableName(name)
 	tab := u.st.TableOfType(raw, string(typ))
 	if tab == nil || tab.Name != raw {
@@ -228,10 +229,10 @@ func (u *tableUnion) paired() bool {
 	return true
 }
 
-// division returns the WHERE clauses for the OFFLINE and REALTIME tables. As in Pinot, the boundary
+// boundaryPredicates returns the WHERE clauses for the OFFLINE and REALTIME tables. As in Pinot, the boundary
 // is the minimum over the configured OFFLINE tables of the newest row minus a day or an hour. If
 // those are empty, only the REALTIME tables are read.
-func (u *tableUnion) division() (older, later string) {
+func (u *tableUnion) boundaryPredicates() (older, later string) {
 	config := u.view.Config
 	column := u.tables[config.RefOffline].Config.TimeColumn
 	at := u.schema.Index(column)
@@ -242,9 +243,9 @@ func (u *tableUnion) division() (older, later string) {
 	var ends []string
 	for _, name := range config.Boundary.Parameters.Tables {
 		t, f := u.tables[name], &u.schema.Fields[at]
-		step := fmt.Sprint(-f.Earlier(0, timeboundary.BoundaryStep(t)))
+		step := fmt.Sprint(-f.Earlier(0, timeboundary.Margin(t)))
 		if f.Type.IsTime() {
-			step = fmt.Sprintf("INTERVAL '%d hours'", timeboundary.BoundaryStep(t)/time.Hour)
+			step = fmt.Sprintf("INTERVAL '%d hours'", timeboundary.Margin(t)/time.Hour)
 		}
 		ends = append(ends, fmt.Sprintf("SELECT max(%s) - %s AS t FROM %s AS %s", lookup.QuoteName(column), step, u.refer(name, t), lookup.QuoteName(schema.BoundaryAlias)))
 	}
@@ -276,8 +277,8 @@ func inOldOrder(s *schema.Schema, old *LogicalTable) (*schema.Schema, error) {
 	return out, nil
 }
 
-// inLogicalTable rejects deleting a table that a logical table uses.
-func inLogicalTable(st *state.State, name, typ string) error {
+// checkNotInLogical rejects deleting a table that a logical table uses.
+func checkNotInLogical(st *state.State, name, typ string) error {
 	for _, t := range LogicalTables(st) {
 		for _, tab := range st.TablesNamed(name) {
 			if _, has := t.Config.Tables[lookup.TypedName(tab)]; has && (typ == "" || typ == tab.Type) {

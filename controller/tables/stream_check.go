@@ -11,10 +11,10 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// CheckStreamOf rejects a table whose stream is permanently unreadable, and adds transient errors
+// CheckStream rejects a table whose stream is permanently unreadable, and adds transient errors
 // to the warnings of d. A server runs the check, because controllers may have no route to the
 // stream.
-func (mgr *TablesService) CheckStreamOf(ctx context.Context, d *Definition) error {
+func (mgr *Manager) CheckStream(ctx context.Context, d *Definition) error {
 	if d.Config.Stream == nil {
 		return nil
 	}
@@ -22,7 +22,7 @@ func (mgr *TablesService) CheckStreamOf(ctx context.Context, d *Definition) erro
 	if err != nil {
 		return err
 	}
-	res, err := mgr.AskStream(ctx, config, 0)
+	res, err := mgr.ProbeStream(ctx, config, 0)
 	switch {
 	case err != nil:
 		d.Warnings = append(d.Warnings, "the stream was not checked: "+err.Error())
@@ -36,17 +36,18 @@ func (mgr *TablesService) CheckStreamOf(ctx context.Context, d *Definition) erro
 	return nil
 }
 
+// SameStream reports whether d has the same stream config as tab.
 func SameStream(tab *pb.Table, d *Definition) (bool, error) {
 	def, err := api.DecodeTable(tab)
 	return err == nil && reflect.DeepEqual(def.Config.Stream, d.Config.Stream), err
 }
 
-// AskStream has a server connect to a stream and read up to sample records.
-func (mgr *TablesService) AskStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, liveness.StreamCheckTime)
+// ProbeStream has a server connect to a stream and read up to sample records.
+func (mgr *Manager) ProbeStream(ctx context.Context, config []byte, sample uint32) (*pb.CheckStreamResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, liveness.StreamTimeout)
 	defer cancel()
 	var res *pb.CheckStreamResponse
-	err := mgr.Liveness.AskServers(ctx, func(s pb.ServerClient) (err error) {
+	err := mgr.Liveness.TryServers(ctx, func(s pb.ServerClient) (err error) {
 		res, err = s.CheckStream(ctx, &pb.CheckStreamRequest{ProtocolVersion: api.ProtocolVersion, ConfigJson: config, Sample: sample})
 		return err
 	})

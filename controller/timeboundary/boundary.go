@@ -1,3 +1,6 @@
+// Package timeboundary maintains the time boundary of hybrid tables. Queries read rows up to and
+// including the boundary from the OFFLINE table, and later rows from the REALTIME table. The
+// boundary must move so that no row is missed or counted twice.
 package timeboundary
 
 import (
@@ -22,42 +25,42 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// BoundariesService moves the time boundaries of hybrid tables.
+// Manager moves the time boundaries of hybrid tables.
 // Set its exported fields before use; options are documented in controller.Config.
-type BoundariesService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
+type Manager struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
 
 	Log *slog.Logger
 	Ctx context.Context // cancelled at shutdown
 	Now func() time.Time
 
-	bounds boundaryKeeper // owned by the leader loop
+	lastPass passState // owned by the leader loop
 }
 
 // boundaryPeriod is the interval between passes over all hybrid tables. Tables whose segments
 // changed are checked on every pass.
 const boundaryPeriod = time.Minute
 
-// boundaryKeeper is retained between passes of KeepBoundaries.
-type boundaryKeeper struct {
+// passState is retained between passes of Reconcile.
+type passState struct {
 	seen *state.State
 	all  time.Time
 }
 
-// KeepBoundaries updates the time boundaries that no operator has pinned. Loaded segments are
+// Reconcile updates the time boundaries that no operator has pinned. Loaded segments are
 // served before they become visible, so a boundary never passes the queryable data. Only the leader
 // loop may call it.
-func (mgr *BoundariesService) KeepBoundaries(ctx context.Context) error {
+func (mgr *Manager) Reconcile(ctx context.Context) error {
 	st, now := mgr.Cluster.State(), mgr.Now()
 	var changed []uint32
-	all := mgr.bounds.seen == nil || now.Sub(mgr.bounds.all) >= boundaryPeriod
+	all := mgr.lastPass.seen == nil || now.Sub(mgr.lastPass.all) >= boundaryPeriod
 	if all {
-		mgr.bounds.all = now
+		mgr.lastPass.all = now
 	} else {
-		changed = st.ChangedTables(mgr.bounds.seen)
+		changed = st.ChangedTables(mgr.lastPass.seen)
 	}
-	mgr.bounds.seen = st
+	mgr.lastPass.seen = st
 	var errs []error
 	var observed map[string]liveness.Observation
 	for tab := range st.Tables() {
@@ -66,14 +69,15 @@ func (mgr *BoundariesService) KeepBoundaries(ctx context.Context) error {
 			continue
 		}
 		if observed == nil {
-			observed = mgr.Liveness.Observed(ctx)
+			observed = mgr.Liveness.Observe(ctx)
 		}
-		errs = append(errs, mgr.KeepBoundary(ctx, st, tab, other, observed))
+		errs = append(errs, mgr.UpdateBoundary(ctx, st, tab, other, observed))
 	}
 	return errors.Join(errs...)
 }
 
-func (mgr *BoundariesService) KeepBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]liveness.Observation) error {
+// UpdateBoundary recomputes the boundary of one hybrid pair and proposes any change.
+func (mgr *Manager) UpdateBoundary(ctx context.Context, st *state.State, offline, realtime *pb.Table, observed map[string]liveness.Observation) error {
 	def, err := api.DecodeTable(offline)
 	if err != nil {
 		return err
@@ -85,7 +89,7 @@ func (mgr *BoundariesService) KeepBoundary(ctx context.Context, st *state.State,
 		newest: newestRow(st, def, mgr.Now()), oldest: oldestRow(st, realtime, observed), set: offline.Boundary != nil,
 	}
 	to, ok := boundaryOf(def, facts)
-	if offline.Boundary != nil && liesAhead(def, offline.Boundary.Time, mgr.Now()) {
+	if offline.Boundary != nil && isFuture(def, offline.Boundary.Time, mgr.Now()) {
 		// A bad timestamp in a file put the boundary in the future, where it hides all streamed
 		// rows.
 		if !ok && facts.oldest.known && !facts.oldest.none {
@@ -94,23 +98,23 @@ func (mgr *BoundariesService) KeepBoundary(ctx context.Context, st *state.State,
 		if !ok || to >= offline.Boundary.Time {
 			return nil
 		}
-		return mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+		return mgr.Move(ctx, offline, &pb.TimeBoundary{Time: to})
 	}
-	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !stillThere(def, realtime, to, mgr.Now())) {
+	if !ok || offline.Boundary != nil && (offline.Boundary.Time == to || offline.Boundary.Time > to && !isRetained(def, realtime, to, mgr.Now())) {
 		return nil
 	}
-	return mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+	return mgr.Move(ctx, offline, &pb.TimeBoundary{Time: to})
 }
 
-// liesAhead reports whether at, in the time column's unit, is more than a day after now.
-func liesAhead(def *schema.Table, at int64, now time.Time) bool {
+// isFuture reports whether at, in the time column's unit, is more than a day after now.
+func isFuture(def *schema.Table, at int64, now time.Time) bool {
 	_, micros, ok := api.SegmentTimes(def, &pb.Segment{HasTime: true, MinTime: at, MaxTime: at})
 	return ok && micros > now.Add(24*time.Hour).UnixMicro()
 }
 
-// stillThere reports whether the REALTIME table's retention covers from, so that the boundary may
+// isRetained reports whether the REALTIME table's retention covers from, so that the boundary may
 // move back to it.
-func stillThere(def *schema.Table, realtime *pb.Table, from int64, now time.Time) bool {
+func isRetained(def *schema.Table, realtime *pb.Table, from int64, now time.Time) bool {
 	cfg, _, _, _, err := schema.ParsePinotTable(realtime.ConfigJson)
 	if err != nil || cfg.Retention == 0 {
 		return err == nil
@@ -119,8 +123,8 @@ func stillThere(def *schema.Table, realtime *pb.Table, from int64, now time.Time
 	return known && at > now.Add(-cfg.Retention).UnixMicro()
 }
 
-// MoveBoundary sets a boundary by compare-and-swap against offline.Boundary.
-func (mgr *BoundariesService) MoveBoundary(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
+// Move sets a boundary by compare-and-swap against offline.Boundary.
+func (mgr *Manager) Move(ctx context.Context, offline *pb.Table, to *pb.TimeBoundary) error {
 	_, err := mgr.Cluster.Propose(ctx, &pb.Command{Body: &pb.Command_MoveBoundary{MoveBoundary: &pb.MoveBoundary{
 		TableId: offline.Id, Boundary: to, Expected: offline.Boundary}}})
 	if err == nil {
@@ -153,7 +157,7 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 		return 0, false
 	}
 	field := &def.Schema.Fields[def.Schema.Index(def.Config.TimeColumn)]
-	at = field.Earlier(f.newest.at, BoundaryStep(def))
+	at = field.Earlier(f.newest.at, Margin(def))
 	if f.exact {
 		at = min(f.newest.at, f.moved)
 	}
@@ -168,17 +172,17 @@ func boundaryOf(def *schema.Table, f boundaryFacts) (at int64, ok bool) {
 	return at, true
 }
 
-// BoundaryStep returns the period before the newest OFFLINE row that may be incomplete.
-func BoundaryStep(def *schema.Table) time.Duration {
+// Margin returns the period before the newest OFFLINE row that may be incomplete.
+func Margin(def *schema.Table) time.Duration {
 	if def.Config.Hourly {
 		return time.Hour
 	}
 	return 24 * time.Hour
 }
 
-// ReachOfImport extends the time range of a segment imported from Pinot to the end of its rounding
+// ExtendImportedRange extends the time range of a segment imported from Pinot to the end of its rounding
 // bucket. Otherwise the REALTIME table would return the rows of the last bucket again.
-func (mgr *BoundariesService) ReachOfImport(offline *pb.Table, seg *pb.Segment) error {
+func (mgr *Manager) ExtendImportedRange(offline *pb.Table, seg *pb.Segment) error {
 	realtime := mgr.Cluster.State().OtherHalf(offline)
 	if offline.Type != string(schema.Offline) || realtime == nil || !seg.HasTime {
 		return nil
@@ -203,7 +207,7 @@ func newestRow(st *state.State, def *schema.Table, now time.Time) rowTime {
 		if !api.Visible(seg) || !seg.HasTime {
 			continue
 		}
-		if _, newest, ok := api.SegmentTimes(def, seg); ok && !api.PossibleTime(newest) || liesAhead(def, seg.MaxTime, now) {
+		if _, newest, ok := api.SegmentTimes(def, seg); ok && !api.PossibleTime(newest) || isFuture(def, seg.MaxTime, now) {
 			continue
 		}
 		if out.none || seg.MaxTime > out.at {
@@ -222,7 +226,7 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]liveness.Obse
 			out.at, out.none = at, false
 		}
 	}
-	told := toldOf(tab, observed)
+	told := consumerReports(tab, observed)
 	for seg := range st.TableSegments(tab.Id) {
 		switch r := told[seg.Name]; {
 		case !api.Visible(seg):
@@ -243,8 +247,8 @@ func oldestRow(st *state.State, tab *pb.Table, observed map[string]liveness.Obse
 	return out
 }
 
-// toldOf returns the report of the most advanced replica of each consuming segment.
-func toldOf(tab *pb.Table, observed map[string]liveness.Observation) map[string]*pb.ConsumerReport {
+// consumerReports returns the report of the most advanced replica of each consuming segment.
+func consumerReports(tab *pb.Table, observed map[string]liveness.Observation) map[string]*pb.ConsumerReport {
 	told := map[string]*pb.ConsumerReport{}
 	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
 		if old := told[con.Report.Segment]; old == nil || con.Report.Rows > old.Rows {
@@ -258,12 +262,12 @@ func toldOf(tab *pb.Table, observed map[string]liveness.Observation) map[string]
 // have caught up. Once a partition has sealed a row at or after late, its older unsealed rows are
 // ignored; otherwise a few late rows in each segment would block it forever. Times are in
 // microseconds.
-func (mgr *BoundariesService) SealedBefore(tab *pb.Table, before, late int64) bool {
+func (mgr *Manager) SealedBefore(tab *pb.Table, before, late int64) bool {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return false
 	}
-	told := toldOf(tab, mgr.Liveness.Observed(mgr.Ctx))
+	told := consumerReports(tab, mgr.Liveness.Observe(mgr.Ctx))
 	passed := map[uint32]bool{} // by partition; segments are iterated in order
 	for seg := range mgr.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(seg) {
@@ -271,7 +275,7 @@ func (mgr *BoundariesService) SealedBefore(tab *pb.Table, before, late int64) bo
 		}
 		if lookup.HasFile(seg) {
 			_, newest, ok := api.SegmentTimes(def, seg)
-			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !liesAhead(def, seg.MaxTime, mgr.Now())
+			passed[seg.Partition] = passed[seg.Partition] || ok && newest >= late && !isFuture(def, seg.MaxTime, mgr.Now())
 			continue
 		}
 		r := told[seg.Name]
@@ -286,9 +290,9 @@ func (mgr *BoundariesService) SealedBefore(tab *pb.Table, before, late int64) bo
 	return true
 }
 
-// movesFirst drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
+// withoutUnmoved drops the segments that RealtimeToOfflineSegmentsTask has not processed from names,
 // unless they are older than twice the retention period.
-func (mgr *BoundariesService) movesFirst(tab *pb.Table, names []string) ([]string, error) {
+func (mgr *Manager) withoutUnmoved(tab *pb.Table, names []string) ([]string, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -311,13 +315,13 @@ func (mgr *BoundariesService) movesFirst(tab *pb.Table, names []string) ([]strin
 
 // CoverExpired advances the boundary past expiring REALTIME segments, as far as the OFFLINE table
 // reaches, so that queries see no gap. It returns the segments that may be deleted.
-func (mgr *BoundariesService) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
+func (mgr *Manager) CoverExpired(ctx context.Context, tab *pb.Table, names []string) ([]string, error) {
 	st := mgr.Cluster.State()
 	offline := st.OtherHalf(tab)
 	if len(names) == 0 || offline == nil || tab.Type != string(schema.Realtime) {
 		return names, nil
 	}
-	names, err := mgr.movesFirst(tab, names)
+	names, err := mgr.withoutUnmoved(tab, names)
 	if err != nil {
 		return nil, err
 	}
@@ -336,16 +340,16 @@ func (mgr *BoundariesService) CoverExpired(ctx context.Context, tab *pb.Table, n
 		}
 	}
 	if to > offline.Boundary.Time {
-		return names, mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: to})
+		return names, mgr.Move(ctx, offline, &pb.TimeBoundary{Time: to})
 	}
 	return names, nil
 }
 
-// FixBoundary fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
+// Pin fixes the boundary at the given time, or at the newest OFFLINE row if at is nil. All
 // OFFLINE segments must be served.
-func (mgr *BoundariesService) FixBoundary(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
+func (mgr *Manager) Pin(ctx context.Context, offline *pb.Table, at *int64) (*pb.TimeBoundary, error) {
 	st := mgr.Cluster.State()
-	observed := mgr.Liveness.Observed(ctx)
+	observed := mgr.Liveness.Observe(ctx)
 	to := &pb.TimeBoundary{Fixed: true, Time: math.MinInt64}
 	rows := false
 	for seg := range st.TableSegments(offline.Id) {
@@ -370,31 +374,31 @@ func (mgr *BoundariesService) FixBoundary(ctx context.Context, offline *pb.Table
 	if proto.Equal(offline.Boundary, to) {
 		return to, nil
 	}
-	return to, mgr.MoveBoundary(ctx, offline, to)
+	return to, mgr.Move(ctx, offline, to)
 }
 
-// FreeBoundary makes a boundary automatic again and recomputes it.
-func (mgr *BoundariesService) FreeBoundary(ctx context.Context, offline *pb.Table) error {
+// Unpin makes a boundary automatic again and recomputes it.
+func (mgr *Manager) Unpin(ctx context.Context, offline *pb.Table) error {
 	if offline.Boundary.GetFixed() {
-		if err := mgr.MoveBoundary(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
+		if err := mgr.Move(ctx, offline, &pb.TimeBoundary{Time: offline.Boundary.Time}); err != nil {
 			return err
 		}
 	}
-	return mgr.KeepBoundaryNow(ctx, offline.Id)
+	return mgr.ReconcileTable(ctx, offline.Id)
 }
 
-// KeepBoundaryNow recomputes the boundary of the OFFLINE table with the given ID.
-func (mgr *BoundariesService) KeepBoundaryNow(ctx context.Context, id uint32) error {
+// ReconcileTable recomputes the boundary of the OFFLINE table with the given ID.
+func (mgr *Manager) ReconcileTable(ctx context.Context, id uint32) error {
 	st := mgr.Cluster.State()
 	offline := st.Table(id)
 	if offline == nil || offline.Boundary.GetFixed() {
 		return nil
 	}
 	if other := st.OtherHalf(offline); other != nil {
-		return mgr.KeepBoundary(ctx, st, offline, other, mgr.Liveness.Observed(ctx))
+		return mgr.UpdateBoundary(ctx, st, offline, other, mgr.Liveness.Observe(ctx))
 	}
 	return nil
 }
 
-// ResetBoundaries discards the state of the previous term. Only the leader loop may call it.
-func (mgr *BoundariesService) ResetBoundaries() { mgr.bounds = boundaryKeeper{} }
+// Reset discards the state of the previous term. Only the leader loop may call it.
+func (mgr *Manager) Reset() { mgr.lastPass = passState{} }

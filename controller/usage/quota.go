@@ -23,9 +23,9 @@ func storedBytes(st *state.State, tableID uint32) (n int64) {
 	return n
 }
 
-// overfull returns the reasons why tables exceed cluster-level quotas, by table ID, assuming that
+// overQuota returns the reasons why tables exceed cluster-level quotas, by table ID, assuming that
 // table growing gains more bytes.
-func (a *UsageService) overfull(st *state.State, growing uint32, more int64) map[uint32]string {
+func (a *Accountant) overQuota(st *state.State, growing uint32, more int64) map[uint32]string {
 	rules := resource.ParseRules(maps.Collect(st.Settings()))
 	if !rules.BoundsStorage() {
 		return nil
@@ -50,11 +50,11 @@ func (a *UsageService) overfull(st *state.State, growing uint32, more int64) map
 	return out
 }
 
-// KeepQuotas pauses ingestion for tables over their storage quota, and resumes it once they fit.
+// EnforceQuotas pauses ingestion for tables over their storage quota, and resumes it once they fit.
 // Queries are unaffected.
-func (a *UsageService) KeepQuotas(ctx context.Context) error {
+func (a *Accountant) EnforceQuotas(ctx context.Context) error {
 	st := a.Cluster.State()
-	full := a.overfull(st, 0, 0)
+	full := a.overQuota(st, 0, 0)
 	for tab := range st.Tables() {
 		def, err := api.DecodeTable(tab)
 		if err != nil || def.Config.Stream == nil {
@@ -82,7 +82,7 @@ func (a *UsageService) KeepQuotas(ctx context.Context) error {
 }
 
 // CheckQuota returns a 403 error if size more bytes would exceed a storage quota.
-func (a *UsageService) CheckQuota(tab *pb.Table, size int64) error {
+func (a *Accountant) CheckQuota(tab *pb.Table, size int64) error {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (a *UsageService) CheckQuota(tab *pb.Table, size int64) error {
 	if used := storedBytes(a.Cluster.State(), tab.Id); quota > 0 && used+size > quota {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q uses %d bytes and cannot grow by %d bytes, because quota.storage is %d bytes", tab.Name, used, size, quota)
 	}
-	if why := a.overfull(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
+	if why := a.overQuota(a.Cluster.State(), tab.Id, size)[tab.Id]; why != "" {
 		return api.Errorf(http.StatusForbidden, "storage quota exceeded: table %q cannot grow by %d bytes: after the load, %s", tab.Name, size, why)
 	}
 	return nil

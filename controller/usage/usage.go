@@ -1,3 +1,4 @@
+// Package usage meters the storage of tables for cost reports, and enforces storage quotas.
 package usage
 
 import (
@@ -13,12 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/metering"
 )
 
-// UsageService meters storage and enforces storage quotas.
+// Accountant meters storage and enforces storage quotas.
 // Set its exported fields before use; options are documented in controller.Config.
-type UsageService struct {
-	Cluster  *proposer.ClusterService
-	Authz    *authz.AuthzService
-	Reporter *status.ReporterService
+type Accountant struct {
+	Cluster  *proposer.Proposer
+	Authz    *authz.Authorizer
+	Reporter *status.Reporter
 
 	Log   *slog.Logger
 	Meter *metering.Meter // may be nil
@@ -32,8 +33,8 @@ const storageSource = "storage"
 // storagePerTable scales the interval with the table count: ten minutes for 10,000 tables.
 const storagePerTable = 60 * time.Millisecond
 
-// KeepUsage records storage usage until ctx is done. It runs on the leader.
-func (a *UsageService) KeepUsage(ctx context.Context) {
+// Run records storage usage until ctx is done. It runs on the leader.
+func (a *Accountant) Run(ctx context.Context) {
 	for wait := metering.Period; a.Cluster.Sleep(ctx, wait); {
 		tables, err := a.ChargeStorage(ctx, a.Now())
 		if err != nil && ctx.Err() == nil {
@@ -45,7 +46,7 @@ func (a *UsageService) KeepUsage(ctx context.Context) {
 
 // ChargeStorage charges the current table sizes for the time since the last charge. It returns the
 // number of non-empty tables.
-func (a *UsageService) ChargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
+func (a *Accountant) ChargeStorage(ctx context.Context, now time.Time) (tables int, err error) {
 	st := a.Cluster.State()
 	from := time.Unix(int64(st.UsageReported(storageSource)), 0)
 	now = now.Truncate(time.Second)
@@ -76,7 +77,7 @@ func (a *UsageService) ChargeStorage(ctx context.Context, now time.Time) (tables
 }
 
 // ChargeUpload counts a segment that this controller has put into the deep store.
-func (a *UsageService) ChargeUpload(tab *pb.Table, bytes int64) {
+func (a *Accountant) ChargeUpload(tab *pb.Table, bytes int64) {
 	if def, err := api.DecodeTable(tab); err == nil {
 		a.Meter.Add(def, &pb.UsageCounts{StoreWrites: 1, StoreWrittenBytes: uint64(bytes)})
 	}

@@ -26,7 +26,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool)
 			return nil, err
 		}
 	}
-	recovery := recovery.QuorumRecoveryConfig{
+	opts := recovery.QuorumRecoveryConfig{
 		DataDir: controllerDir(cfg.DataDir), Cluster: cluster, Secret: cfg.Secret, Box: box, DryRun: dryRun, Logger: cfg.Logger,
 	}
 	if cfg.DeepStore != "" {
@@ -35,7 +35,7 @@ func RecoverQuorum(ctx context.Context, cfg Config, cluster string, dryRun bool)
 			return nil, err
 		}
 		defer deep.Close()
-		recovery.DeepStore = crypt.Store(keys, deep, cfg.Encryption.AcceptClear)
+		opts.DeepStore = crypt.Store(keys, deep, cfg.Encryption.AcceptClear)
 	}
-	return recovery.RecoverQuorum(ctx, recovery)
+	return recovery.RecoverQuorum(ctx, opts)
 }

@@ -17,7 +17,7 @@ const maxDryRunRetries = 2
 // Restore makes the data folder of a new cluster's first controller from what the
 // deep store keeps. cluster is the id of the lost one, "" for the only one that there
 // is. With dry nothing is written.
-func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Founding, error) {
+func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recovery.Restored, error) {
 	read := func(deep objstore.Store) (*state.State, error) { return archive.Read(ctx, deep, cluster, cfg.Secret) }
 	f, err := found(ctx, cfg, dry, read)
 	// A dry run may inspect a running cluster, which deletes files as soon as it has archived a state
@@ -32,11 +32,11 @@ func Restore(ctx context.Context, cfg Config, cluster string, dry bool) (*recove
 }
 
 // Import is Restore from what a running cluster has exported.
-func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.Founding, error) {
+func Import(ctx context.Context, cfg Config, r io.Reader, dry bool) (*recovery.Restored, error) {
 	return found(ctx, cfg, dry, func(objstore.Store) (*state.State, error) { return state.Import(r) })
 }
 
-func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Founding, error) {
+func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) (*state.State, error)) (*recovery.Restored, error) {
 	if cfg.DeepStore == "" {
 		return nil, errors.New("--deep-store is required to locate the segments")
 	}
@@ -56,7 +56,7 @@ func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) 
 		return nil, err
 	}
 	if dry {
-		return recovery.Found(ctx, "", st, deep, nil)
+		return recovery.Restore(ctx, "", st, deep, nil)
 	}
 	unlock, err := lockFolder(cfg.DataDir)
 	if err != nil {
@@ -69,5 +69,5 @@ func found(ctx context.Context, cfg Config, dry bool, read func(objstore.Store) 
 	if err := markConfiguredSecret(cfg); err != nil {
 		return nil, err
 	}
-	return recovery.Found(ctx, controllerDir(cfg.DataDir), st, deep, box)
+	return recovery.Restore(ctx, controllerDir(cfg.DataDir), st, deep, box)
 }

@@ -1,3 +1,4 @@
+// Package authapi serves the endpoints for users, roles, policies and login sessions.
 package authapi
 
 import (
@@ -10,18 +11,18 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// AuthapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type AuthapiService struct {
-	Cluster *proposer.ClusterService
-	Authz   *authz.AuthzService
+type Handlers struct {
+	Cluster *proposer.Proposer
+	Authz   *authz.Authorizer
 
 	Log  *slog.Logger
 	Gate *auth.Gate
 }
 
 // Routes returns the routes of this package.
-func (h *AuthapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.userRoutes(),
 		h.roleRoutes(),

@@ -14,7 +14,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-func (h *AuthapiService) roleRoutes() []httpapi.Route {
+func (h *Handlers) roleRoutes() []httpapi.Route {
 	const one = "/v1/roles/{role}"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/roles", Summary: "List users and roles with their grants", Out: roleList{}, Handle: h.listRoles},
@@ -32,31 +32,31 @@ type roleList struct {
 	Predefined []string        `json:"predefined"`
 }
 
-// shownRoles returns the roles that the caller may see. Only administrators see other roles'
+// visibleRoles returns the roles that the caller may see. Only administrators see other roles'
 // attributes.
-func (h *AuthapiService) shownRoles(r *http.Request) map[string]*authz.RoleDoc {
-	rights := h.Authz.Rights(r.Context())
+func (h *Handlers) visibleRoles(r *http.Request) map[string]*authz.RoleDoc {
+	rights := h.Authz.Privileges(r.Context())
 	docs := h.Authz.RoleState(h.Cluster.State()).Docs(func(role string) bool { return role == rights.Name() || auth.IsAdmin(r.Context()) })
 	maps.DeleteFunc(docs, func(name string, _ *authz.RoleDoc) bool { return !rights.SeesRole(name) })
 	return docs
 }
 
-func (h *AuthapiService) listRoles(r *http.Request) (any, error) {
-	docs, out := h.shownRoles(r), roleList{Roles: []authz.RoleDoc{}, Predefined: access.PredefinedRoles()}
+func (h *Handlers) listRoles(r *http.Request) (any, error) {
+	docs, out := h.visibleRoles(r), roleList{Roles: []authz.RoleDoc{}, Predefined: access.PredefinedRoles()}
 	for _, name := range slices.Sorted(maps.Keys(docs)) {
 		out.Roles = append(out.Roles, *docs[name])
 	}
 	return out, nil
 }
 
-func (h *AuthapiService) getRole(r *http.Request) (any, error) {
-	if d := h.shownRoles(r)[r.PathValue("role")]; d != nil {
+func (h *Handlers) getRole(r *http.Request) (any, error) {
+	if d := h.visibleRoles(r)[r.PathValue("role")]; d != nil {
 		return *d, nil
 	}
 	return nil, apierr.NotFound("role %q does not exist", r.PathValue("role"))
 }
 
-func (h *AuthapiService) putRole(r *http.Request) (any, error) {
+func (h *Handlers) putRole(r *http.Request) (any, error) {
 	d, name := &authz.RoleDoc{}, r.PathValue("role")
 	if err := httpapi.ReadJSON(r, d); err != nil {
 		return nil, err
@@ -66,7 +66,7 @@ func (h *AuthapiService) putRole(r *http.Request) (any, error) {
 	}
 	cmds, err := h.Authz.RoleState(h.Cluster.State()).Commands(d)
 	if err == nil {
-		err = h.Cluster.ProposeTogether(r.Context(), cmds)
+		err = h.Cluster.ProposeBatch(r.Context(), cmds)
 	}
 	if err != nil {
 		return nil, err
@@ -76,19 +76,19 @@ func (h *AuthapiService) putRole(r *http.Request) (any, error) {
 }
 
 // dropRole drops a role with its grants.
-func (h *AuthapiService) dropRole(r *http.Request, name string) (any, error) {
+func (h *Handlers) dropRole(r *http.Request, name string) (any, error) {
 	s := h.Authz.RoleState(h.Cluster.State())
 	u, edits := s.User(name), s.Model.Edit()
 	if u == nil {
 		return nil, apierr.NotFound("user or role %q does not exist", name)
 	}
-	if err := cmp.Or(h.Authz.MayChangeRole(r.Context(), u, nil), s.Regrant(edits, name, nil)); err != nil {
+	if err := cmp.Or(h.Authz.CheckRoleChange(r.Context(), u, nil), s.ReplaceGrants(edits, name, nil)); err != nil {
 		return nil, err
 	}
 	drop := &pb.Command{Body: &pb.Command_PutUser{PutUser: &pb.PutUser{User: &pb.User{Name: name}, Deleted: true}}}
 	var err error
 	if cmds := edits.Commands(); len(cmds) > 0 {
-		err = h.Cluster.ProposeTogether(r.Context(), append(cmds, drop))
+		err = h.Cluster.ProposeBatch(r.Context(), append(cmds, drop))
 	} else { // the form that all controller versions support
 		_, err = h.Cluster.Propose(r.Context(), drop)
 	}
@@ -122,7 +122,7 @@ type policyList struct {
 	RowSecurity []string `json:"rowSecurity"`
 }
 
-func (h *AuthapiService) listPolicies(*http.Request) (any, error) {
+func (h *Handlers) listPolicies(*http.Request) (any, error) {
 	s, out := h.Authz.RoleState(h.Cluster.State()), policyList{Policies: []policyDoc{}, RowSecurity: []string{}}
 	for o, acl := range s.Model.ACLs() {
 		if o, _ = s.Describe(o); acl.RowSecurity {

@@ -9,11 +9,11 @@ import (
 )
 
 // sessionRoutes let a web page log in once instead of keeping a password.
-func (h *AuthapiService) sessionRoutes() []httpapi.Route {
+func (h *Handlers) sessionRoutes() []httpapi.Route {
 	const path = "/v1/session"
 	return []httpapi.Route{
 		{Method: "GET", Path: path, Summary: "Get the current user", Out: sessionInfo{}, Handle: func(r *http.Request) (any, error) { return sessionOf(r), nil }},
-		{Method: "POST", Path: path, Summary: "Log in with basic authentication and receive a session cookie", Out: sessionInfo{}, Asks: true, Raw: h.login},
+		{Method: "POST", Path: path, Summary: "Log in with basic authentication and receive a session cookie", Out: sessionInfo{}, ReadOnly: true, Raw: h.login},
 		{Method: "DELETE", Path: path, Summary: "Log out and clear the session cookie", Out: sessionInfo{}, Public: true, Raw: h.logout},
 		{Method: "GET", Path: "/v1/login", Summary: "List the login methods available to browsers", Out: loginWays{}, Public: true, Handle: h.loginWays},
 		{Method: "GET", Path: "/v1/login/oidc", Summary: "Redirect a browser to the identity provider", Public: true, Redirects: true, Raw: loginStep(h.Gate.SendToIssuer),
@@ -35,7 +35,7 @@ func sessionOf(r *http.Request) sessionInfo {
 	return sessionInfo{auth.User(r.Context()), auth.IsAdmin(r.Context()), r.Header.Get("Authorization") != ""}
 }
 
-func (h *AuthapiService) login(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) login(w http.ResponseWriter, r *http.Request) {
 	if err := h.Gate.Remember(w, r); err != nil {
 		httpapi.WriteError(w, loginError(err))
 		return
@@ -43,7 +43,7 @@ func (h *AuthapiService) login(w http.ResponseWriter, r *http.Request) {
 	httpapi.WriteJSON(w, http.StatusOK, sessionOf(r), h.Log)
 }
 
-func (h *AuthapiService) logout(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) logout(w http.ResponseWriter, r *http.Request) {
 	auth.Forget(w, r)
 	httpapi.WriteJSON(w, http.StatusOK, sessionInfo{}, h.Log)
 }
@@ -53,7 +53,7 @@ type loginWays struct {
 	OIDC bool `json:"oidc"`
 }
 
-func (h *AuthapiService) loginWays(*http.Request) (any, error) {
+func (h *Handlers) loginWays(*http.Request) (any, error) {
 	return loginWays{h.Gate.HasIssuer()}, nil
 }
 

@@ -21,14 +21,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *AuthapiService) userRoutes() []httpapi.Route {
+func (h *Handlers) userRoutes() []httpapi.Route {
 	const one = "/users/{user}"
 	component := [2]string{"component", "accepted for Pinot compatibility; users apply to all components"}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/users", Summary: "List users and their roles", Out: userList{}, Handle: h.listUsers},
 		{Method: "POST", Path: "/users", Summary: "Create a user with a username, password and role: ADMIN, or USER (read access, optionally limited to the listed tables)", In: userDoc{}, Out: httpapi.Change{}, Handle: h.postUser},
 		{Method: "GET", Path: one, Summary: "Get a user's role", Params: [][2]string{component}, Out: map[string]shownUser{}, Handle: h.getUser},
-		{Method: "PUT", Path: one, Summary: "Change a user's password or role; users can always change their own password", Own: true,
+		{Method: "PUT", Path: one, Summary: "Change a user's password or role; users can always change their own password", SelfService: true,
 			Params: [][2]string{component, {"passwordChanged", "accepted for Pinot compatibility; a supplied password is always applied"}}, In: userDoc{}, Out: httpapi.Change{}, Handle: h.putUser},
 		{Method: "DELETE", Path: one, Summary: "Delete a user", Params: [][2]string{component}, Out: httpapi.Change{}, Handle: h.removeUser},
 	}
@@ -134,7 +134,7 @@ func (u *userDoc) limit(s authz.RoleState, old, next *pb.User) ([]*pb.Command, e
 		grants = u.grants(s.State)
 	}
 	edits := s.Model.Edit()
-	if err := s.Regrant(edits, next.Name, grants); err != nil {
+	if err := s.ReplaceGrants(edits, next.Name, grants); err != nil {
 		return nil, err
 	}
 	return append([]*pb.Command{access.PutRole(old, next)}, edits.Commands()...), nil
@@ -159,8 +159,8 @@ func userInfo(u *pb.User) shownUser {
 	return shownUser{u.Name, schema.HiddenSecret, role}
 }
 
-func (h *AuthapiService) listUsers(r *http.Request) (any, error) {
-	out, rights := map[string]shownUser{}, h.Authz.Rights(r.Context())
+func (h *Handlers) listUsers(r *http.Request) (any, error) {
+	out, rights := map[string]shownUser{}, h.Authz.Privileges(r.Context())
 	for u := range h.Cluster.State().Users() {
 		if !u.NoLogin && rights.SeesRole(u.Name) {
 			out[u.Name] = userInfo(u)
@@ -169,16 +169,16 @@ func (h *AuthapiService) listUsers(r *http.Request) (any, error) {
 	return userList{out}, nil
 }
 
-func (h *AuthapiService) userOf(r *http.Request) (*pb.User, error) {
+func (h *Handlers) userOf(r *http.Request) (*pb.User, error) {
 	name := r.PathValue("user")
 	u := h.Cluster.State().User(name)
-	if u == nil || !h.Authz.Rights(r.Context()).SeesRole(name) {
+	if u == nil || !h.Authz.Privileges(r.Context()).SeesRole(name) {
 		return nil, apierr.NotFound("user %q does not exist", name)
 	}
 	return u, nil
 }
 
-func (h *AuthapiService) getUser(r *http.Request) (any, error) {
+func (h *Handlers) getUser(r *http.Request) (any, error) {
 	u, err := h.userOf(r)
 	if err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ func (h *AuthapiService) getUser(r *http.Request) (any, error) {
 	return map[string]shownUser{u.Name: userInfo(u)}, nil
 }
 
-func (h *AuthapiService) postUser(r *http.Request) (any, error) {
+func (h *Handlers) postUser(r *http.Request) (any, error) {
 	doc, err := readUser(r)
 	if err != nil {
 		return nil, err
@@ -205,13 +205,13 @@ func (h *AuthapiService) postUser(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	var warnings []string
-	if h.Authz.Open() {
+	if h.Authz.IsOpen() {
 		warnings = append(warnings, "authentication is now required for all connections, including local ones")
 	}
 	return h.storeUser(r, doc, nil, u, "User "+u.Name+" has been successfully added!", warnings)
 }
 
-func (h *AuthapiService) putUser(r *http.Request) (any, error) {
+func (h *Handlers) putUser(r *http.Request) (any, error) {
 	doc, err := readUser(r)
 	if err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func (h *AuthapiService) putUser(r *http.Request) (any, error) {
 	if !admin && auth.PrincipalOf(r.Context()).Token {
 		return nil, api.Errorf(http.StatusForbidden, "cannot change a password when authenticated with a token")
 	}
-	if !admin && (h.Authz.Rights(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
+	if !admin && (h.Authz.Privileges(r.Context()).Name() != r.PathValue("user") || doc.Role != "" || doc.limits()) {
 		return nil, api.Errorf(http.StatusForbidden, "permission denied: user %q can change only their own password", auth.User(r.Context()))
 	}
 	old, err := h.userOf(r)
@@ -245,7 +245,7 @@ func (h *AuthapiService) putUser(r *http.Request) (any, error) {
 // limits reports whether the document sets tables or permissions.
 func (u *userDoc) limits() bool { return u.Tables != nil || u.Excluded != nil || u.Permissions != nil }
 
-func (h *AuthapiService) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
+func (h *Handlers) storeUser(r *http.Request, doc *userDoc, old, u *pb.User, status string, warnings []string) (any, error) {
 	var err error
 	switch plain := !u.Limited && doc.allTables() && doc.privileges() == access.Select; {
 	case u.Admin && !doc.allTables():
@@ -253,7 +253,7 @@ func (h *AuthapiService) storeUser(r *http.Request, doc *userDoc, old, u *pb.Use
 	case doc.limits() && !plain && !u.Admin:
 		var cmds []*pb.Command
 		if cmds, err = doc.limit(h.Authz.RoleState(h.Cluster.State()), old, u); err == nil {
-			err = h.Cluster.ProposeTogether(r.Context(), cmds)
+			err = h.Cluster.ProposeBatch(r.Context(), cmds)
 		}
 	case u.Limited:
 		_, err = h.Cluster.Propose(r.Context(), access.PutRole(old, u))
@@ -270,6 +270,6 @@ func (h *AuthapiService) storeUser(r *http.Request, doc *userDoc, old, u *pb.Use
 	return httpapi.Changed(status, warnings), nil
 }
 
-func (h *AuthapiService) removeUser(r *http.Request) (any, error) {
+func (h *Handlers) removeUser(r *http.Request) (any, error) {
 	return h.dropRole(r, r.PathValue("user"))
 }

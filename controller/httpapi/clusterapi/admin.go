@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 )
 
-func (h *ClusterapiService) adminRoutes() []httpapi.Route {
+func (h *Handlers) adminRoutes() []httpapi.Route {
 	access := [][2]string{{"tableName", "table name; does not affect the result"}, {"accessType", "READ (default), CREATE, UPDATE or DELETE"},
 		{"endpointUrl", "accepted for Pinot compatibility; does not affect the result"}}
 	task := [][2]string{{"taskname", "one of /periodictask/names"}, {"tableName", "accepted for Pinot compatibility; all tables are processed"}, {"type", "accepted for Pinot compatibility"}}
@@ -41,7 +41,7 @@ func (h *ClusterapiService) adminRoutes() []httpapi.Route {
 		}},
 		{Method: "GET", Path: "/periodictask/run", Summary: "Run a periodic task now (administrators only)", Out: taskRun{}, Params: task, Handle: h.runPeriodic},
 		{Method: "POST", Path: "/periodictask/run", Summary: "Run a periodic task now", Out: taskRun{}, Params: task, Handle: h.runPeriodic},
-		{Method: "POST", Path: "/query/tableNames", Summary: "List the tables that a statement reads", In: sqlRequest{}, Out: []string{}, Asks: true, Handle: h.queryTables},
+		{Method: "POST", Path: "/query/tableNames", Summary: "List the tables that a statement reads", In: sqlRequest{}, Out: []string{}, ReadOnly: true, Handle: h.queryTables},
 		{Method: "GET", Path: "/databases", Summary: "List databases", Out: []string{}, Handle: func(*http.Request) (any, error) { return []string{"default"}, nil }},
 	}
 }
@@ -69,7 +69,7 @@ type appConfigs struct {
 	Alluvium map[string]string `json:"alluviumConfig"`
 }
 
-func (h *ClusterapiService) appConfigs(*http.Request) (any, error) {
+func (h *Handlers) appConfigs(*http.Request) (any, error) {
 	out := appConfigs{Alluvium: map[string]string{
 		"version": h.Version, "instance": h.ID, "http": h.AdvertiseHTTP, "grpc": h.AdvertiseGRPC, "raft": h.AdvertiseRaft,
 		"dataDir": h.DataDir, "lease": h.Lease.String(), "demo": fmt.Sprint(h.Demo),
@@ -80,7 +80,7 @@ func (h *ClusterapiService) appConfigs(*http.Request) (any, error) {
 }
 
 // queryTables lists the tables of a statement, using the stored spelling of those that exist.
-func (h *ClusterapiService) queryTables(r *http.Request) (any, error) {
+func (h *Handlers) queryTables(r *http.Request) (any, error) {
 	var req sqlRequest
 	if err := httpapi.ReadJSON(r, &req); err != nil {
 		return nil, err
@@ -106,19 +106,19 @@ type authInfo struct {
 	Workflow string `json:"workflow" enum:"NONE,BASIC"`
 }
 
-func (h *ClusterapiService) authInfo(*http.Request) (any, error) {
-	if h.Authz.Open() {
+func (h *Handlers) authInfo(*http.Request) (any, error) {
+	if h.Authz.IsOpen() {
 		return authInfo{"NONE"}, nil
 	}
 	return authInfo{"BASIC"}, nil
 }
 
 // verifyAccess reports whether the caller may read a table or change tables.
-func (h *ClusterapiService) verifyAccess(r *http.Request) (any, error) {
+func (h *Handlers) verifyAccess(r *http.Request) (any, error) {
 	switch kind := strings.ToUpper(r.URL.Query().Get("accessType")); kind {
 	case "", "READ":
-		table, named := authz.Protected(h.Cluster.State(), r.URL.Query().Get("tableName"))
-		return !named || auth.IsAdmin(r.Context()) || h.Authz.Rights(r.Context()).OnAnyColumn(table).Has(access.Select), nil
+		table, named := authz.TableObject(h.Cluster.State(), r.URL.Query().Get("tableName"))
+		return !named || auth.IsAdmin(r.Context()) || h.Authz.Privileges(r.Context()).OnAnyColumn(table).Has(access.Select), nil
 	case "CREATE", "UPDATE", "DELETE":
 		return h.Authz.Require(r.Context(), access.Operate) == nil, nil
 	default:
@@ -134,14 +134,14 @@ type loggerInfo struct {
 	Level string `json:"level"`
 }
 
-func (h *ClusterapiService) getLogger(r *http.Request) (any, error) {
+func (h *Handlers) getLogger(r *http.Request) (any, error) {
 	if name := r.PathValue("logger"); name != rootLogger {
 		return nil, apierr.NotFound("logger %q does not exist; the only logger is %s", name, rootLogger)
 	}
 	return loggerInfo{rootLogger, obs.LogLevel()}, nil
 }
 
-func (h *ClusterapiService) putLogger(r *http.Request) (any, error) {
+func (h *Handlers) putLogger(r *http.Request) (any, error) {
 	if _, err := h.getLogger(r); err != nil {
 		return nil, err
 	}
@@ -158,7 +158,7 @@ type taskRun struct {
 	Notified bool   `json:"Controllers notified"`
 }
 
-func (h *ClusterapiService) runPeriodic(r *http.Request) (any, error) {
+func (h *Handlers) runPeriodic(r *http.Request) (any, error) {
 	if err := h.Authz.Require(r.Context(), access.Operate); err != nil {
 		return nil, err
 	}

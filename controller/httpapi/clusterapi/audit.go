@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/audit"
 )
 
-func (h *ClusterapiService) auditRoutes() []httpapi.Route {
+func (h *Handlers) auditRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/audit", Summary: "Get the audit log status: policy, first and last entry, and receivers",
 			Needs: access.Audit, Out: auditStatus{}, Handle: h.getAudit},
@@ -47,7 +47,7 @@ type auditReceiver struct {
 	Fault   string `json:"fault,omitempty"`
 }
 
-func (h *ClusterapiService) getAudit(r *http.Request) (any, error) {
+func (h *Handlers) getAudit(r *http.Request) (any, error) {
 	if err := h.Cluster.CatchUp(r.Context()); err != nil {
 		return nil, err
 	}
@@ -56,7 +56,7 @@ func (h *ClusterapiService) getAudit(r *http.Request) (any, error) {
 	out := auditStatus{
 		Events: []string{}, Mode: cmp.Or(st.Setting(audit.SettingMode), "strict"), Last: head.GetLast(), Hash: head.GetHash(),
 		HeldBytes: head.GetHeldBytes(), StoredBytes: head.GetStoredBytes(), MaxBytes: p.MaxBytes, RetentionDays: p.Retention.Hours() / 24,
-		Fault: faults[auditlog.AuditStore], Receivers: []auditReceiver{},
+		Fault: faults[auditlog.StoreComponent], Receivers: []auditReceiver{},
 	}
 	for _, k := range p.Kinds {
 		out.Events = append(out.Events, string(k))
@@ -65,7 +65,7 @@ func (h *ClusterapiService) getAudit(r *http.Request) (any, error) {
 		out.First = b.First
 		break
 	}
-	receivers := auditlog.AuditReceivers(st)
+	receivers := auditlog.Receivers(st)
 	for _, name := range slices.Sorted(maps.Keys(receivers)) {
 		out.Receivers = append(out.Receivers, auditReceiver{name, receivers[name], head.GetSent()[name], faults[auditlog.ReceiverComponent(name)]})
 	}
@@ -73,11 +73,11 @@ func (h *ClusterapiService) getAudit(r *http.Request) (any, error) {
 }
 
 // leaderHealth returns the leader's last health report, or nil if the leader is unreachable.
-func (h *ClusterapiService) leaderHealth(ctx context.Context) map[string]string {
-	return h.Liveness.Observed(ctx)[h.Cluster.Node.Leader()].Beat.GetHealth()
+func (h *Handlers) leaderHealth(ctx context.Context) map[string]string {
+	return h.Liveness.Observe(ctx)[h.Cluster.Node.Leader()].Heartbeat.GetHealth()
 }
 
-func (h *ClusterapiService) getAuditEntries(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) getAuditEntries(w http.ResponseWriter, r *http.Request) {
 	from, err := strconv.ParseUint(cmp.Or(r.URL.Query().Get("from"), "0"), 10, 64)
 	if err != nil {
 		httpapi.WriteError(w, apierr.Invalid(`parameter "from" must be an entry number`))
@@ -85,7 +85,7 @@ func (h *ClusterapiService) getAuditEntries(w http.ResponseWriter, r *http.Reque
 	}
 	var lines [][]byte
 	if err = h.Cluster.CatchUp(r.Context()); err == nil {
-		_, lines, err = h.AuditLog.AuditLines(r.Context(), from)
+		_, lines, err = h.AuditLog.ReadLines(r.Context(), from)
 	}
 	if err != nil {
 		httpapi.WriteError(w, err)

@@ -15,7 +15,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/obs"
 )
 
-func (h *ClusterapiService) clusterRoutes() []httpapi.Route {
+func (h *Handlers) clusterRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/health", Summary: "Readiness check; returns OK", Text: true, Public: true, Raw: obs.Readiness(h.Health)},
 		{Method: "GET", Path: "/health/readiness", Summary: "Readiness check; returns OK", Text: true, Public: true, Raw: obs.Readiness(h.Health)},
@@ -26,8 +26,8 @@ func (h *ClusterapiService) clusterRoutes() []httpapi.Route {
 		{Method: "POST", Path: "/cluster/configs", Summary: "Change cluster settings", In: map[string]string{}, Out: httpapi.Change{}, Handle: h.postSettings},
 		{Method: "DELETE", Path: "/cluster/configs/{name}", Summary: "Reset a cluster setting to its default", Out: httpapi.Change{}, Handle: h.removeSetting},
 		{Method: "GET", Path: "/sql", Summary: "Run a query on a broker",
-			Params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, Out: json.RawMessage{}, Raw: h.SQL.ProxySQL},
-		{Method: "POST", Path: "/sql", Summary: "Run a query on a broker", In: sqlRequest{}, Out: json.RawMessage{}, Asks: true, Raw: h.SQL.ProxySQL},
+			Params: [][2]string{{"sql", "SQL statement"}, {"queryOptions", "key=value;…"}}, Out: json.RawMessage{}, Raw: h.SQL.Serve},
+		{Method: "POST", Path: "/sql", Summary: "Run a query on a broker", In: sqlRequest{}, Out: json.RawMessage{}, ReadOnly: true, Raw: h.SQL.Serve},
 		{Method: "GET", Path: "/openapi.json", Summary: "Get this OpenAPI description", Out: json.RawMessage{}, Handle: func(*http.Request) (any, error) { return nil, nil }},
 	}
 }
@@ -40,7 +40,7 @@ func serveLiveness(w http.ResponseWriter, _ *http.Request) {
 	w.Write([]byte("OK")) // an error means that the client is gone
 }
 
-func (h *ClusterapiService) version(*http.Request) (any, error) {
+func (h *Handlers) version(*http.Request) (any, error) {
 	return map[string]string{"alluvium": h.Version}, nil
 }
 
@@ -51,15 +51,15 @@ type clusterInfo struct {
 	Index  uint64 `json:"index"`
 }
 
-func (h *ClusterapiService) clusterInfo(*http.Request) (any, error) {
+func (h *Handlers) clusterInfo(*http.Request) (any, error) {
 	st := h.Cluster.State()
 	return clusterInfo{httpapi.ClusterName, st.ClusterID, h.Cluster.Leader(), st.Index}, nil
 }
 
-func (h *ClusterapiService) getSettings(*http.Request) (any, error) {
+func (h *Handlers) getSettings(*http.Request) (any, error) {
 	out := map[string]string{
-		settings.SettingGrace: h.Placement.Grace(h.Cluster.State()).String(), settings.SettingLoadExpiry: h.LoadExpiry.String(),
-		settings.SettingSnapshots: h.RetiredKeep.String(),
+		settings.ReassignGrace: h.Placement.Grace(h.Cluster.State()).String(), settings.LoadExpiry: h.LoadExpiry.String(),
+		settings.SnapshotRetention: h.RetiredKeep.String(),
 	}
 	for k, v := range h.Cluster.State().Settings() {
 		out[k] = v
@@ -68,7 +68,7 @@ func (h *ClusterapiService) getSettings(*http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *ClusterapiService) postSettings(r *http.Request) (any, error) {
+func (h *Handlers) postSettings(r *http.Request) (any, error) {
 	b, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (h *ClusterapiService) postSettings(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("request body must be a JSON object with string values: %s", jsontext.Explain(err))
 	}
 	for name, v := range values {
-		if err := settings.CheckSetting(name, v); err != nil {
+		if err := settings.Check(name, v); err != nil {
 			return nil, err
 		}
 	}
@@ -92,14 +92,14 @@ func (h *ClusterapiService) postSettings(r *http.Request) (any, error) {
 	return httpapi.Changed("Updated cluster config", nil), nil
 }
 
-func (h *ClusterapiService) putSetting(r *http.Request, p *pb.PutSetting) error {
+func (h *Handlers) putSetting(r *http.Request, p *pb.PutSetting) error {
 	_, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: p}})
 	return err
 }
 
-func (h *ClusterapiService) removeSetting(r *http.Request) (any, error) {
+func (h *Handlers) removeSetting(r *http.Request) (any, error) {
 	name := r.PathValue("name")
-	if settings.SettingCheck(name) == nil {
+	if settings.Validator(name) == nil {
 		return nil, apierr.NotFound("unrecognized cluster setting %q", name)
 	}
 	if err := h.putSetting(r, &pb.PutSetting{Key: name, Deleted: true}); err != nil {

@@ -7,7 +7,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 )
 
-func (h *ClusterapiService) controllerRoutes() []httpapi.Route {
+func (h *Handlers) controllerRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/controllers", Out: controllerList{}, Summary: "List controllers and their status: leader, voter, catching up or waiting to be added", Handle: h.getControllers},
 		{Method: "POST", Path: "/v1/controllers/{id}", Out: controllerList{}, Summary: "Add a waiting controller as a voter, optionally replacing another controller",
@@ -19,7 +19,7 @@ func (h *ClusterapiService) controllerRoutes() []httpapi.Route {
 }
 
 // exportState writes the state as text.
-func (h *ClusterapiService) exportState(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) exportState(w http.ResponseWriter, r *http.Request) {
 	secrets, err := httpapi.BoolParam(r, "secrets", false)
 	if err == nil {
 		err = h.Cluster.CatchUp(r.Context())
@@ -52,19 +52,19 @@ type controllerInfo struct {
 	Build string `json:"version"`
 }
 
-func (h *ClusterapiService) getControllers(r *http.Request) (any, error) {
+func (h *Handlers) getControllers(r *http.Request) (any, error) {
 	return h.controllerList(r, &pb.ControllersRequest{})
 }
 
-func (h *ClusterapiService) postController(r *http.Request) (any, error) {
+func (h *Handlers) postController(r *http.Request) (any, error) {
 	return h.controllerList(r, &pb.ControllersRequest{Add: r.PathValue("id"), Remove: r.URL.Query().Get("replaces")})
 }
 
-func (h *ClusterapiService) deleteController(r *http.Request) (any, error) {
+func (h *Handlers) deleteController(r *http.Request) (any, error) {
 	return h.controllerList(r, &pb.ControllersRequest{Remove: r.PathValue("id")})
 }
 
-func (h *ClusterapiService) controllerList(r *http.Request, ask *pb.ControllersRequest) (any, error) {
+func (h *Handlers) controllerList(r *http.Request, ask *pb.ControllersRequest) (any, error) {
 	res, err := h.Members.Controllers(r.Context(), ask)
 	if err != nil {
 		return nil, err

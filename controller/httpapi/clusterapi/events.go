@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-func (h *ClusterapiService) eventRoutes() []httpapi.Route {
+func (h *Handlers) eventRoutes() []httpapi.Route {
 	return []httpapi.Route{{Method: "GET", Path: "/v1/events", Summary: "List cluster events and who initiated them, newest first", Out: EventList{}, Handle: h.listEvents,
 		Params: [][2]string{{"table", "filter by table"}, {"limit", "maximum number of results; default 100"}}}}
 }
@@ -28,11 +28,12 @@ type eventInfo struct {
 	Failed  bool   `json:"failed"`
 }
 
+// EventList is the response to GET /v1/events.
 type EventList struct {
 	Events []eventInfo `json:"events"`
 }
 
-func (h *ClusterapiService) listEvents(r *http.Request) (any, error) {
+func (h *Handlers) listEvents(r *http.Request) (any, error) {
 	var only *pb.Table
 	if name := r.URL.Query().Get("table"); name != "" {
 		r.SetPathValue("table", name)

@@ -1,3 +1,5 @@
+// Package clusterapi serves the cluster-wide endpoints: health, status, settings, controllers,
+// events, the audit log and queries.
 package clusterapi
 
 import (
@@ -18,20 +20,20 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
-// ClusterapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type ClusterapiService struct {
-	Cluster   *proposer.ClusterService
-	Liveness  *liveness.LivenessService
-	Members   *members.MembersService
-	Authz     *authz.AuthzService
-	Proxy     *proxy.ProxyService
-	Placement *placement.PlacementService
-	Reporter  *status.ReporterService
-	Tables    *tables.TablesService
-	AuditLog  *auditlog.AuditlogService
-	Resolve   *httpapi.ResolveService
-	SQL       *httpapi.SQLService
+type Handlers struct {
+	Cluster   *proposer.Proposer
+	Liveness  *liveness.Tracker
+	Members   *members.Manager
+	Authz     *authz.Authorizer
+	Proxy     *proxy.Client
+	Placement *placement.Manager
+	Reporter  *status.Reporter
+	Tables    *tables.Manager
+	AuditLog  *auditlog.Manager
+	Resolve   *httpapi.Resolver
+	SQL       *httpapi.SQLProxy
 
 	Log           *slog.Logger
 	Started       time.Time
@@ -53,7 +55,7 @@ type ClusterapiService struct {
 }
 
 // Routes returns the routes of this package.
-func (h *ClusterapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.clusterRoutes(),
 		h.summaryRoutes(),
@@ -63,6 +65,6 @@ func (h *ClusterapiService) Routes() []httpapi.Route {
 		h.adminRoutes(),
 		h.queryRoutes(),
 		h.controllerRoutes(),
-		h.clusterViewRoutes(),
+		h.compatRoutes(),
 	)
 }

@@ -41,14 +41,14 @@ func infoOf(in *pb.Instance, o liveness.Observation, leader string) instanceInfo
 		Tags: append([]string{}, in.Tags...), Build: in.Build, Alive: o.Alive, State: o.State, Leader: in.Id == leader, LastHeartbeat: -1,
 		Health: map[string]string{}, CPU: -1, Pool: in.Pool, Drained: in.Draining,
 	}
-	if o.Beat != nil {
+	if o.Heartbeat != nil {
 		info.LastHeartbeat = o.Age.Milliseconds()
-		info.ResidentBytes, info.Draining = o.Beat.ResidentBytes, o.Beat.Draining
-		if u := o.Beat.Usage; u != nil {
+		info.ResidentBytes, info.Draining = o.Heartbeat.ResidentBytes, o.Heartbeat.Draining
+		if u := o.Heartbeat.Usage; u != nil {
 			info.CPU, info.DiskUsed, info.DiskTotal = u.Cpu, u.DiskUsed, u.DiskTotal
 		}
-		if o.Beat.Health != nil {
-			info.Health = o.Beat.Health
+		if o.Heartbeat.Health != nil {
+			info.Health = o.Heartbeat.Health
 		}
 	}
 	return info
@@ -60,6 +60,7 @@ type tenantInfo struct {
 	Servers int    `json:"servers"`
 }
 
+// Overview is the response to GET /v1/overview.
 type Overview struct {
 	ClusterID   string             `json:"clusterId"`
 	Version     string             `json:"version"`
@@ -74,9 +75,9 @@ type Overview struct {
 	Tables      []status.TableInfo `json:"tables"`
 }
 
-func (h *ClusterapiService) overview(r *http.Request) (any, error) {
+func (h *Handlers) overview(r *http.Request) (any, error) {
 	st := h.Cluster.State()
-	observed := h.Liveness.Observed(r.Context())
+	observed := h.Liveness.Observe(r.Context())
 	o := Overview{
 		ClusterID: st.ClusterID, Version: h.Version, Index: st.Index, Leader: h.Cluster.Leader(),
 		Controllers: []instanceInfo{}, Brokers: []instanceInfo{}, Servers: []instanceInfo{}, Minions: []instanceInfo{},
@@ -92,7 +93,7 @@ func (h *ClusterapiService) overview(r *http.Request) (any, error) {
 		}
 	}
 	o.Tenants = h.tenantInfos()
-	o.Tables = h.Reporter.Summed(r.Context()).Tables
+	o.Tables = h.Reporter.Summary(r.Context()).Tables
 	o.Counts = map[string]int{
 		"controllers": len(o.Controllers), "brokers": len(o.Brokers), "servers": len(o.Servers),
 		"minions": len(o.Minions), "tenants": len(o.Tenants), "tables": len(lookup.TableNames(h.Cluster.State(), "")),
@@ -100,7 +101,7 @@ func (h *ClusterapiService) overview(r *http.Request) (any, error) {
 	return o, nil
 }
 
-func (h *ClusterapiService) tenantInfos() []tenantInfo {
+func (h *Handlers) tenantInfos() []tenantInfo {
 	byName := map[string]*tenantInfo{}
 	for in := range h.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_BROKER && in.Role != pb.Role_ROLE_SERVER {

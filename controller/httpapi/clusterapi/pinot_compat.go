@@ -10,9 +10,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 )
 
-// clusterViewRoutes emulates Pinot concepts without a direct equivalent, such as lead controllers
+// compatRoutes emulates Pinot concepts without a direct equivalent, such as lead controllers
 // and databases.
-func (h *ClusterapiService) clusterViewRoutes() []httpapi.Route {
+func (h *Handlers) compatRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/leader/tables", Summary: "Get the lead controller of each table; one controller leads all tables", Out: tableLeaders{}, Handle: func(*http.Request) (any, error) {
 			return h.leaderOf(lookup.TypedNames(h.Cluster.State())...), nil
@@ -40,7 +40,7 @@ type tableLeader struct {
 	Tables []string `json:"tableNames"`
 }
 
-func (h *ClusterapiService) leaderOf(tables ...string) tableLeaders {
+func (h *Handlers) leaderOf(tables ...string) tableLeaders {
 	return tableLeaders{true, map[string]tableLeader{"leadControllerResource_0": {h.Cluster.Leader(), tables}}}
 }
 
@@ -64,7 +64,7 @@ type keptTable struct {
 	Error string `json:"errorMessage"`
 }
 
-func (h *ClusterapiService) dropDatabase(r *http.Request) (any, error) {
+func (h *Handlers) dropDatabase(r *http.Request) (any, error) {
 	dryRun, err := httpapi.BoolParam(r, "dryRun", true)
 	if err = cmp.Or(checkDatabase(r), err); err != nil {
 		return nil, err

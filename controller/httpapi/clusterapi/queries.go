@@ -12,13 +12,13 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 )
 
-func (h *ClusterapiService) queryRoutes() []httpapi.Route {
+func (h *Handlers) queryRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/queries", Summary: "List running queries by broker and id", Out: map[string]map[string]string{}, Handle: h.runningQueries},
-		{Method: "DELETE", Path: "/query/{broker}/{query}", Summary: "Cancel a query; users can always cancel their own queries", Own: true, Out: cancelled{}, Handle: h.cancelQuery},
-		{Method: "DELETE", Path: "/clientQuery/{broker}/{query}", Summary: "Cancel a query by its client query id (option clientQueryId)", Own: true, Out: cancelled{}, Handle: h.cancelQuery},
-		{Method: "DELETE", Path: "/clientQuery/{query}", Summary: "Cancel a query by its client query id, on any broker", Own: true, Out: cancelled{}, Handle: h.cancelAnywhere},
-		{Method: "POST", Path: "/validateMultiStageQuery", Summary: "Validate statements without running them", Asks: true, In: statements{}, Out: []validation{}, Handle: h.validateQueries},
+		{Method: "DELETE", Path: "/query/{broker}/{query}", Summary: "Cancel a query; users can always cancel their own queries", SelfService: true, Out: cancelled{}, Handle: h.cancelQuery},
+		{Method: "DELETE", Path: "/clientQuery/{broker}/{query}", Summary: "Cancel a query by its client query id (option clientQueryId)", SelfService: true, Out: cancelled{}, Handle: h.cancelQuery},
+		{Method: "DELETE", Path: "/clientQuery/{query}", Summary: "Cancel a query by its client query id, on any broker", SelfService: true, Out: cancelled{}, Handle: h.cancelAnywhere},
+		{Method: "POST", Path: "/validateMultiStageQuery", Summary: "Validate statements without running them", ReadOnly: true, In: statements{}, Out: []validation{}, Handle: h.validateQueries},
 	}
 }
 
@@ -26,7 +26,7 @@ type cancelled struct {
 	Status string `json:"status"`
 }
 
-func (h *ClusterapiService) runningQueries(r *http.Request) (any, error) {
+func (h *Handlers) runningQueries(r *http.Request) (any, error) {
 	out := map[string]map[string]string{}
 	for _, in := range h.Proxy.LiveBrokers(r.Context()) {
 		running := map[string]string{}
@@ -47,7 +47,7 @@ func cancelPath(r *http.Request) string {
 	return path
 }
 
-func (h *ClusterapiService) cancelQuery(r *http.Request) (any, error) {
+func (h *Handlers) cancelQuery(r *http.Request) (any, error) {
 	id := r.PathValue("broker")
 	in := h.Cluster.State().Instance(id)
 	if in.GetRole() != pb.Role_ROLE_BROKER {
@@ -60,7 +60,7 @@ func (h *ClusterapiService) cancelQuery(r *http.Request) (any, error) {
 
 // cancelAnywhere tries all brokers. An unreachable broker is an error, because it may be running
 // the query.
-func (h *ClusterapiService) cancelAnywhere(r *http.Request) (any, error) {
+func (h *Handlers) cancelAnywhere(r *http.Request) (any, error) {
 	missing := apierr.NotFound("no running query has client query id %q", r.PathValue("query"))
 	for _, in := range h.Proxy.LiveBrokers(r.Context()) {
 		var out cancelled

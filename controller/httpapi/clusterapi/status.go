@@ -16,6 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 )
 
+// ClusterStatus is the response to GET /v1/status.
 type ClusterStatus struct {
 	AsOf      int64        `json:"asOfMillis"`
 	ClusterID string       `json:"clusterId"`
@@ -50,8 +51,8 @@ type problemInfo struct {
 
 const maxProblems = 50
 
-func (h *ClusterapiService) getStatus(r *http.Request) (any, error) {
-	st, sum, observed := h.Cluster.State(), h.Reporter.Summed(r.Context()), h.Liveness.Observed(r.Context())
+func (h *Handlers) getStatus(r *http.Request) (any, error) {
+	st, sum, observed := h.Cluster.State(), h.Reporter.Summary(r.Context()), h.Liveness.Observe(r.Context())
 	out := ClusterStatus{AsOf: sum.At.UnixMilli(), ClusterID: st.ClusterID, Version: h.Version, Leader: h.Cluster.Leader(),
 		Tenants: len(h.tenantInfos()), Tables: len(lookup.TableNames(h.Cluster.State(), "")), Sums: sum.Sum, Problems: []problemInfo{}}
 	roles := map[pb.Role]*roleStatus{}
@@ -66,7 +67,7 @@ func (h *ClusterapiService) getStatus(r *http.Request) (any, error) {
 		if of.All++; o.Alive {
 			of.Up++
 		}
-		if use := o.Beat.GetUsage(); in.Role == pb.Role_ROLE_SERVER && o.Alive {
+		if use := o.Heartbeat.GetUsage(); in.Role == pb.Role_ROLE_SERVER && o.Alive {
 			out.DiskUsed, out.DiskTotal = out.DiskUsed+use.GetDiskUsed(), out.DiskTotal+use.GetDiskTotal()
 		}
 	}
@@ -86,7 +87,7 @@ func (h *ClusterapiService) getStatus(r *http.Request) (any, error) {
 }
 
 // problems lists what is wrong, with what to do about it.
-func (h *ClusterapiService) problems(st *state.State, sum *status.Summary, observed map[string]liveness.Observation) (out []problemInfo) {
+func (h *Handlers) problems(st *state.State, sum *status.Summary, observed map[string]liveness.Observation) (out []problemInfo) {
 	if h.Cluster.Leader() == "" {
 		out = append(out, problemInfo{"cluster", st.ClusterID, "no controller is the leader: changes are rejected and instance status is unknown",
 			"A majority of the controllers must be running and able to reach each other.", true})
@@ -102,8 +103,8 @@ func (h *ClusterapiService) problems(st *state.State, sum *status.Summary, obser
 	return append(out, h.failedJobs(st)...)
 }
 
-// aboutAnother reports whether a health component describes a table or another instance.
-func aboutAnother(part string) bool {
+// isReportedElsewhere reports whether a health component describes a table or another instance.
+func isReportedElsewhere(part string) bool {
 	kind, _, several := strings.Cut(part, " ")
 	return several && (kind == "instance" || kind == "table" || kind == "stream" || kind == "copies")
 }
@@ -116,12 +117,12 @@ func instanceProblems(in *pb.Instance, o liveness.Observation) (out []problemInf
 		return []problemInfo{{"instance", in.Id, o.Silence(),
 			"Check that the process is running and can reach the controllers. If it is permanently lost, remove it so that its segments are reassigned.", true}}
 	}
-	for part, fault := range o.Beat.GetHealth() {
-		if fault != "ok" && !aboutAnother(part) {
+	for part, fault := range o.Heartbeat.GetHealth() {
+		if fault != "ok" && !isReportedElsewhere(part) {
 			out = append(out, problemInfo{"instance", in.Id, part + ": " + fault, "See the log of this instance for details.", true})
 		}
 	}
-	if use := o.Beat.GetUsage(); use.GetDiskTotal() > 0 && float64(use.DiskUsed) > diskAlarm*float64(use.DiskTotal) {
+	if use := o.Heartbeat.GetUsage(); use.GetDiskTotal() > 0 && float64(use.DiskUsed) > diskAlarm*float64(use.DiskTotal) {
 		out = append(out, problemInfo{"instance", in.Id, fmt.Sprintf("its disk is %.0f%% full", 100*float64(use.DiskUsed)/float64(use.DiskTotal)),
 			"Add a server, shorten a retention period, or increase the disk size.", false})
 	}
@@ -129,7 +130,7 @@ func instanceProblems(in *pb.Instance, o liveness.Observation) (out []problemInf
 }
 
 // failedJobs lists what failed within the last day.
-func (h *ClusterapiService) failedJobs(st *state.State) (out []problemInfo) {
+func (h *Handlers) failedJobs(st *state.State) (out []problemInfo) {
 	since := h.Now().Add(-24 * time.Hour).UnixMicro()
 	for j := range st.Jobs() {
 		if j.Status == pb.JobStatus_JOB_FAILED && j.FinishedMicros > since && j.Parent == 0 {
@@ -144,7 +145,7 @@ func (h *ClusterapiService) failedJobs(st *state.State) (out []problemInfo) {
 }
 
 // summaryRoutes returns the routes whose responses stay small in large clusters.
-func (h *ClusterapiService) summaryRoutes() []httpapi.Route {
+func (h *Handlers) summaryRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/status", Summary: "Get a cluster summary: instance status, data size and problems", Out: ClusterStatus{}, Handle: h.getStatus},
 		{Method: "GET", Path: "/v1/tables", Summary: "List tables with their size and problems, with pagination", Out: TablePage{}, Handle: h.tablePage,
@@ -159,8 +160,8 @@ type instanceInfos struct {
 	Instances []instanceInfo `json:"instances"`
 }
 
-func (h *ClusterapiService) instanceInfos(r *http.Request) (any, error) {
-	observed, leader := h.Liveness.Observed(r.Context()), h.Cluster.Leader()
+func (h *Handlers) instanceInfos(r *http.Request) (any, error) {
+	observed, leader := h.Liveness.Observe(r.Context()), h.Cluster.Leader()
 	out := instanceInfos{[]instanceInfo{}}
 	for in := range h.Cluster.State().Instances() {
 		out.Instances = append(out.Instances, infoOf(in, observed[in.Id], leader))
@@ -168,6 +169,7 @@ func (h *ClusterapiService) instanceInfos(r *http.Request) (any, error) {
 	return out, nil
 }
 
+// TablePage is one page of GET /v1/tables.
 type TablePage struct {
 	AsOf   int64              `json:"asOfMillis"`
 	Total  int                `json:"total"` // matches across all pages
@@ -183,13 +185,13 @@ var tableOrders = map[string]func(a, b *status.TableInfo) int{
 	"lag":      func(a, b *status.TableInfo) int { return cmp.Compare(a.Lag, b.Lag) },
 }
 
-func (h *ClusterapiService) tablePage(r *http.Request) (any, error) {
+func (h *Handlers) tablePage(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	problem, err := httpapi.BoolParam(r, "problem", false)
 	if err != nil {
 		return nil, err
 	}
-	sum := h.Reporter.Summed(r.Context())
+	sum := h.Reporter.Summary(r.Context())
 	words := strings.Fields(strings.ToLower(q.Get("search")))
 	found := []status.TableInfo{}
 	for _, t := range sum.Tables {
@@ -204,7 +206,7 @@ func (h *ClusterapiService) tablePage(r *http.Request) (any, error) {
 	return TablePage{AsOf: sum.At.UnixMilli(), Total: len(found), Tables: page}, err
 }
 
-func (h *ClusterapiService) activityRoutes() []httpapi.Route {
+func (h *Handlers) activityRoutes() []httpapi.Route {
 	return []httpapi.Route{{Method: "GET", Path: "/v1/activity", Summary: "Get cluster activity for the last hour, or since the current leader was elected", Out: activityList{}, Handle: h.getActivity}}
 }
 
@@ -212,8 +214,8 @@ type activityList struct {
 	Samples []status.ActivitySample `json:"samples"` // oldest first
 }
 
-func (h *ClusterapiService) getActivity(r *http.Request) (any, error) {
-	if !h.Cluster.Leads() {
+func (h *Handlers) getActivity(r *http.Request) (any, error) {
+	if !h.Cluster.IsLeader() {
 		leader := h.Cluster.State().Instance(h.Cluster.Leader())
 		if leader.GetHttpAddr() == "" {
 			return nil, api.Errorf(http.StatusServiceUnavailable, "no controller is the leader")

@@ -32,7 +32,7 @@ var errorNames = map[int]string{
 }
 
 // validateQueries has a broker plan each statement, without running it.
-func (h *ClusterapiService) validateQueries(r *http.Request) (any, error) {
+func (h *Handlers) validateQueries(r *http.Request) (any, error) {
 	var req statements
 	if err := httpapi.ReadJSON(r, &req); err != nil {
 		return nil, err
@@ -54,7 +54,7 @@ func (h *ClusterapiService) validateQueries(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *ClusterapiService) validateQuery(r *http.Request, sql string) (validation, error) {
+func (h *Handlers) validateQuery(r *http.Request, sql string) (validation, error) {
 	out := validation{Valid: true, SQL: &sql}
 	brokers := h.Proxy.BrokersOfQuery(r.Context(), sql)
 	if len(brokers) == 0 {
@@ -64,7 +64,7 @@ func (h *ClusterapiService) validateQuery(r *http.Request, sql string) (validati
 	if h.QueryOffset != nil {
 		at = h.QueryOffset(sql)
 	}
-	res, err := h.Proxy.AskBroker(r, brokers[0].HttpAddr, jsondoc.EncodeJSON(sqlRequest{SQL: sql[:at] + "EXPLAIN " + sql[at:]}))
+	res, err := h.Proxy.ForwardQuery(r, brokers[0].HttpAddr, jsondoc.Encode(sqlRequest{SQL: sql[:at] + "EXPLAIN " + sql[at:]}))
 	if err != nil {
 		return out, api.Errorf(http.StatusBadGateway, "could not reach broker %s: %v", brokers[0].Id, err)
 	}

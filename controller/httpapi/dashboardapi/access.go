@@ -50,13 +50,13 @@ func storedAuthor(o *pb.SQLObject) docAuthor {
 }
 
 // ownsDoc reports whether a user owns a document.
-func (h *dashboardapiService) ownsDoc(user string, o *pb.SQLObject) bool {
+func (h *handlers) ownsDoc(user string, o *pb.SQLObject) bool {
 	return user != "" && user == o.Owner && storedAuthor(o).RoleID == access.ID(h.Cluster.State().User(user))
 }
 
 // authorOf returns the user whose privileges limit the queries of a document. If the owner has been
 // dropped, that is a principal without any privileges.
-func (h *dashboardapiService) authorOf(o *pb.SQLObject) *auth.Principal {
+func (h *handlers) authorOf(o *pb.SQLObject) *auth.Principal {
 	switch author := storedAuthor(o).Author; {
 	case author != nil:
 		return author
@@ -68,7 +68,7 @@ func (h *dashboardapiService) authorOf(o *pb.SQLObject) *auth.Principal {
 
 // nextAuthor returns the author to store when the caller replaces old, which may be nil. An edit by
 // an administrator keeps the author, because the document still contains the owner's SQL.
-func (h *dashboardapiService) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
+func (h *handlers) nextAuthor(r *http.Request, old *pb.SQLObject) docAuthor {
 	p := auth.PrincipalOf(r.Context())
 	if old != nil && !h.ownsDoc(p.User, old) {
 		return storedAuthor(old)
@@ -81,18 +81,18 @@ func (h *dashboardapiService) nextAuthor(r *http.Request, old *pb.SQLObject) doc
 }
 
 // readsOnlyHeader returns the value of api.ReadsOnlyHeader for the panels that a user runs.
-func (h *dashboardapiService) readsOnlyHeader(user string, o *pb.SQLObject) string {
+func (h *handlers) readsOnlyHeader(user string, o *pb.SQLObject) string {
 	if h.ownsDoc(user, o) {
 		return "1"
 	}
-	return strings.TrimSpace(string(jsondoc.EncodeJSON(h.authorOf(o))))
+	return strings.TrimSpace(string(jsondoc.Encode(h.authorOf(o))))
 }
 
 // maySee reports whether the caller may list and open a document with the given panels. Its owner
 // and users who monitor the cluster may. Other users may if an administrator wrote the document and
 // they can read every table that it names.
-func (h *dashboardapiService) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
-	rights := h.Authz.Rights(r.Context())
+func (h *handlers) maySee(r *http.Request, o *pb.SQLObject, panels ...dashboard.Panel) bool {
+	rights := h.Authz.Privileges(r.Context())
 	if h.mayChange(r, o) || rights.Can(access.Monitor) {
 		return true
 	}
@@ -125,7 +125,7 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 	var found []access.Object
 	for tab := range st.Tables() {
 		if matches(tab.Name) {
-			o, _ := authz.ProtectedTable(st.TablesNamed(tab.Name))
+			o, _ := authz.ObjectOfTables(st.TablesNamed(tab.Name))
 			found = append(found, o)
 		}
 	}
@@ -137,9 +137,9 @@ func readsNamed(st *state.State, rights *access.Rights, name string) bool {
 	return len(found) > 0 && !slices.ContainsFunc(found, func(o access.Object) bool { return !rights.OnAnyColumn(o).Has(access.Select) })
 }
 
-// shownOwner names the owner of a document in an error message.
-func (h *dashboardapiService) shownOwner(r *http.Request, o *pb.SQLObject) string {
-	if h.Authz.Rights(r.Context()).SeesRole(o.Owner) {
+// visibleOwner names the owner of a document in an error message.
+func (h *handlers) visibleOwner(r *http.Request, o *pb.SQLObject) string {
+	if h.Authz.Privileges(r.Context()).SeesRole(o.Owner) {
 		return o.Owner
 	}
 	return "another user"

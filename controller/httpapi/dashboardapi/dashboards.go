@@ -27,10 +27,10 @@ const (
 	kindQuery     = "saved query"
 )
 
-// maxKept limits the documents of one kind, which are all held in memory.
-const maxKept = 1000
+// maxDocuments limits the documents of one kind, which are all held in memory.
+const maxDocuments = 1000
 
-func (h *dashboardapiService) dashboardRoutes() []httpapi.Route {
+func (h *handlers) dashboardRoutes() []httpapi.Route {
 	const (
 		one     = "/v1/dashboards/{dashboard}"
 		queries = "/v1/savedQueries"
@@ -39,26 +39,26 @@ func (h *dashboardapiService) dashboardRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/dashboards", Summary: "List dashboards, without their queries", Out: dashboardList{}, Handle: h.listDashboards},
 		{Method: "GET", Path: one, Summary: "Get a dashboard", Out: keptDashboard{}, Handle: h.getDashboard},
-		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", Own: true, Params: version,
+		{Method: "PUT", Path: one, Summary: "Create a dashboard, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Dashboard{}, Out: keptDashboard{}, Handle: h.putDashboard},
-		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", Own: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
+		{Method: "DELETE", Path: one, Summary: "Delete a dashboard that you own", SelfService: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindDashboard, "dashboard")},
 		{Method: "POST", Path: one + "/panels/{panel}", Summary: "Run a panel's query (panels are numbered from 0) with filter values; responds like POST /sql, in the format given by Accept",
-			Asks: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
-		{Method: "POST", Path: one + "/links", Summary: "Create an expiring link that gives read-only access to a dashboard without a login", Own: true,
+			ReadOnly: true, In: dashboard.Selection{}, Records: true, Raw: h.runPanel},
+		{Method: "POST", Path: one + "/links", Summary: "Create an expiring link that gives read-only access to a dashboard without a login", SelfService: true,
 			In: linkRequest{}, Out: DashboardLink{}, Handle: h.linkDashboard},
 		{Method: "GET", Path: "/v1/shared/{token}", Summary: "Get a shared dashboard", Public: true, Out: sharedDashboard{}, Handle: h.getShared},
 		{Method: "POST", Path: "/v1/shared/{token}/panels/{panel}", Summary: "Run a panel's query on a shared dashboard", Public: true, In: dashboard.Selection{}, Records: true, Raw: h.runShared},
 		{Method: "GET", Path: queries, Summary: "List saved queries", Out: queryList{}, Handle: h.listQueries},
-		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", Own: true, Params: version,
+		{Method: "PUT", Path: queries + "/{name}", Summary: "Save a query, or update one that you own", SelfService: true, Params: version,
 			In: dashboard.Panel{}, Out: savedQuery{}, Handle: h.putQuery},
-		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", Own: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
-		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", Own: true,
-			In: tokenRequest{}, Out: madeToken{}, Handle: h.makeToken},
+		{Method: "DELETE", Path: queries + "/{name}", Summary: "Delete a saved query that you own", SelfService: true, Out: httpapi.Change{}, Handle: h.deleteDoc(kindQuery, "name")},
+		{Method: "POST", Path: "/v1/tokens", Summary: "Create a short-lived token for a service or an embedded dashboard, with at most the caller's privileges", SelfService: true,
+			In: tokenRequest{}, Out: madeToken{}, Handle: h.createToken},
 	}
 }
 
-// keptInfo is the metadata common to all documents.
-type keptInfo struct {
+// docInfo is the metadata common to all documents.
+type docInfo struct {
 	Name    string `json:"name"`
 	Owner   string `json:"owner"`
 	Version uint32 `json:"version"`
@@ -66,21 +66,21 @@ type keptInfo struct {
 	Mine bool `json:"mine"`
 }
 
-func (h *dashboardapiService) infoOfDoc(r *http.Request, o *pb.SQLObject) keptInfo {
-	return keptInfo{o.Name, o.Owner, o.Version, h.mayChange(r, o)}
+func (h *handlers) infoOfDoc(r *http.Request, o *pb.SQLObject) docInfo {
+	return docInfo{o.Name, o.Owner, o.Version, h.mayChange(r, o)}
 }
 
-func (h *dashboardapiService) mayChange(r *http.Request, o *pb.SQLObject) bool {
+func (h *handlers) mayChange(r *http.Request, o *pb.SQLObject) bool {
 	return auth.IsAdmin(r.Context()) || h.ownsDoc(auth.User(r.Context()), o)
 }
 
 type keptDashboard struct {
-	keptInfo
+	docInfo
 	dashboard.Dashboard
 }
 
 type listedDashboard struct {
-	keptInfo
+	docInfo
 	Title  string `json:"title"`
 	Panels int    `json:"panels"`
 }
@@ -90,7 +90,7 @@ type dashboardList struct {
 }
 
 type savedQuery struct {
-	keptInfo
+	docInfo
 	dashboard.Panel
 }
 
@@ -99,7 +99,7 @@ type queryList struct {
 }
 
 // docs returns the documents of a kind by name.
-func (h *dashboardapiService) docs(kind string) (out []*pb.SQLObject) {
+func (h *handlers) docs(kind string) (out []*pb.SQLObject) {
 	for o := range h.Cluster.State().Objects() {
 		if o.Kind == kind {
 			out = append(out, o)
@@ -110,7 +110,7 @@ func (h *dashboardapiService) docs(kind string) (out []*pb.SQLObject) {
 }
 
 // doc returns a document, nil if there is none.
-func (h *dashboardapiService) doc(kind, name string) *pb.SQLObject {
+func (h *handlers) doc(kind, name string) *pb.SQLObject {
 	for o := range h.Cluster.State().Objects() {
 		if o.Kind == kind && strings.EqualFold(o.Name, name) {
 			return o
@@ -123,21 +123,21 @@ func (h *dashboardapiService) doc(kind, name string) *pb.SQLObject {
 var docName = regexp.MustCompile(`^[\pL\pN](?:[\pL\pN _-]{0,78}[\pL\pN_-])?$`)
 
 // putDoc creates or replaces a document.
-func (h *dashboardapiService) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
+func (h *handlers) putDoc(r *http.Request, kind, name string, doc func(docAuthor) any) (*pb.SQLObject, error) {
 	if !docName.MatchString(name) {
 		return nil, apierr.Invalid("a %s name can contain up to 80 letters, digits, spaces, hyphens and underscores, not %q", kind, name)
 	}
 	old := h.doc(kind, name)
-	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: jsondoc.EncodeJSON(doc(h.nextAuthor(r, old)))}
+	next := &pb.SQLObject{Kind: kind, Name: name, Owner: auth.User(r.Context()), Definition: jsondoc.Encode(doc(h.nextAuthor(r, old)))}
 	put := &pb.PutObject{Object: next}
 	switch {
 	case old != nil && !h.mayChange(r, old):
-		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, h.shownOwner(r, old))
+		return nil, api.Errorf(http.StatusForbidden, "%s %q belongs to %s: save it under another name", kind, old.Name, h.visibleOwner(r, old))
 	case old != nil:
 		next.Id, next.Owner, next.CreatedMicros = old.Id, old.Owner, old.CreatedMicros
 		put.ExpectedVersion = old.Version
-	case len(h.docs(kind)) >= maxKept:
-		return nil, apierr.Conflict("cannot save more than %d objects of this type (%s): delete some first", maxKept, kind)
+	case len(h.docs(kind)) >= maxDocuments:
+		return nil, apierr.Conflict("cannot save more than %d objects of this type (%s): delete some first", maxDocuments, kind)
 	}
 	if text := r.URL.Query().Get("version"); text != "" {
 		version, err := strconv.ParseUint(text, 10, 32)
@@ -157,14 +157,14 @@ func (h *dashboardapiService) putDoc(r *http.Request, kind, name string, doc fun
 }
 
 // deleteDoc returns a handler that deletes the document named by the path parameter part.
-func (h *dashboardapiService) deleteDoc(kind, part string) func(*http.Request) (any, error) {
+func (h *handlers) deleteDoc(kind, part string) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		o := h.doc(kind, r.PathValue(part))
 		switch {
 		case o == nil:
 			return nil, apierr.NotFound("%s %q does not exist", kind, r.PathValue(part))
 		case !h.mayChange(r, o):
-			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, h.shownOwner(r, o))
+			return nil, api.Errorf(http.StatusForbidden, "permission denied: %s %q belongs to %s", kind, o.Name, h.visibleOwner(r, o))
 		}
 		if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: o.Id}}}); err != nil {
 			return nil, err
@@ -173,7 +173,7 @@ func (h *dashboardapiService) deleteDoc(kind, part string) func(*http.Request) (
 	}
 }
 
-func (h *dashboardapiService) listDashboards(r *http.Request) (any, error) {
+func (h *handlers) listDashboards(r *http.Request) (any, error) {
 	out := dashboardList{[]listedDashboard{}}
 	for _, o := range h.docs(kindDashboard) {
 		d, err := readDashboard(o)
@@ -188,7 +188,7 @@ func (h *dashboardapiService) listDashboards(r *http.Request) (any, error) {
 }
 
 // dashboardOf returns the dashboard that a path names, if the caller may see it.
-func (h *dashboardapiService) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
+func (h *handlers) dashboardOf(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, error) {
 	if o := h.doc(kindDashboard, r.PathValue("dashboard")); o != nil {
 		if d, err := readDashboard(o); err != nil || h.maySee(r, o, d.Panels...) {
 			return o, d, err
@@ -197,7 +197,7 @@ func (h *dashboardapiService) dashboardOf(r *http.Request) (*pb.SQLObject, *dash
 	return nil, nil, apierr.NotFound("dashboard %q does not exist", r.PathValue("dashboard"))
 }
 
-func (h *dashboardapiService) getDashboard(r *http.Request) (any, error) {
+func (h *handlers) getDashboard(r *http.Request) (any, error) {
 	o, d, err := h.dashboardOf(r)
 	if err != nil {
 		return nil, err
@@ -205,7 +205,7 @@ func (h *dashboardapiService) getDashboard(r *http.Request) (any, error) {
 	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
 }
 
-func (h *dashboardapiService) putDashboard(r *http.Request) (any, error) {
+func (h *handlers) putDashboard(r *http.Request) (any, error) {
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -215,7 +215,7 @@ func (h *dashboardapiService) putDashboard(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	for i, p := range d.Panels {
-		if !h.readsOnly(p.SQL) {
+		if !h.isReadOnly(p.SQL) {
 			return nil, apierr.Invalid("panel %d (%s): dashboard queries must be read-only", i+1, p.Title)
 		}
 	}
@@ -226,16 +226,16 @@ func (h *dashboardapiService) putDashboard(r *http.Request) (any, error) {
 	return keptDashboard{h.infoOfDoc(r, o), *d}, nil
 }
 
-// readsOnly reports whether a panel's query is known to be read-only.
-func (h *dashboardapiService) readsOnly(sql string) bool {
+// isReadOnly reports whether a panel's query is known to be read-only.
+func (h *handlers) isReadOnly(sql string) bool {
 	text, _, err := dashboard.Bind(sql)
 	return err == nil && h.ReadsOnly != nil && h.ReadsOnly(text)
 }
 
-func (h *dashboardapiService) listQueries(r *http.Request) (any, error) {
+func (h *handlers) listQueries(r *http.Request) (any, error) {
 	out := queryList{[]savedQuery{}}
 	for _, o := range h.docs(kindQuery) {
-		q := savedQuery{keptInfo: h.infoOfDoc(r, o)}
+		q := savedQuery{docInfo: h.infoOfDoc(r, o)}
 		if err := json.Unmarshal(o.Definition, &q.Panel); err != nil {
 			return nil, err
 		}
@@ -246,7 +246,7 @@ func (h *dashboardapiService) listQueries(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *dashboardapiService) putQuery(r *http.Request) (any, error) {
+func (h *handlers) putQuery(r *http.Request) (any, error) {
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err

@@ -22,9 +22,9 @@ type grant struct {
 	login *auth.Login
 }
 
-// grants signs and verifies stateless link tokens with the cluster secret. Changing the user's
+// grantSigner signs and verifies stateless link tokens with the cluster secret. Changing the user's
 // password or dropping the user revokes them.
-type grants struct {
+type grantSigner struct {
 	accounts auth.Accounts
 	secret   string
 	// open reports whether authentication is off.
@@ -33,15 +33,15 @@ type grants struct {
 
 const grantPrefix = "grant"
 
-func (g *grants) token(x grant) string {
+func (g *grantSigner) token(x grant) string {
 	b64 := base64.RawURLEncoding.EncodeToString
 	claim := strings.Join([]string{grantPrefix, b64([]byte(x.user)), b64([]byte(x.what)), strconv.FormatInt(x.until.Unix(), 36)}, ".")
 	account, _ := g.accounts.Account(x.user)
-	return claim + "." + b64(g.prove(account, claim))
+	return claim + "." + b64(g.sign(account, claim))
 }
 
-// prove derives a separate key, so that session tokens and link tokens are not interchangeable.
-func (g *grants) prove(account auth.Account, claim string) []byte {
+// sign derives a separate key, so that session tokens and link tokens are not interchangeable.
+func (g *grantSigner) sign(account auth.Account, claim string) []byte {
 	sum := func(key []byte, text string) []byte {
 		h := hmac.New(sha256.New, key)
 		h.Write([]byte(text)) // never fails
@@ -51,9 +51,9 @@ func (g *grants) prove(account auth.Account, claim string) []byte {
 	return sum(sum([]byte(g.secret), "grant key of "+cmp.Or(account.Verifier, account.ID)), claim)
 }
 
-// read checks a token and returns its grant. The token of an unknown user is valid only while
+// verify checks a token and returns its grant. The token of an unknown user is valid only while
 // authentication is off.
-func (g *grants) read(token string) (x grant, err error) {
+func (g *grantSigner) verify(token string) (x grant, err error) {
 	bad := api.Errorf(http.StatusForbidden, "the link is invalid or has been revoked: request a new link")
 	parts := strings.Split(token, ".")
 	if len(parts) != 5 || parts[0] != grantPrefix {
@@ -68,7 +68,7 @@ func (g *grants) read(token string) (x grant, err error) {
 	}
 	account, known := g.accounts.Account(string(user))
 	switch {
-	case !known && !g.open(), !hmac.Equal(proof, g.prove(account, strings.Join(parts[:4], "."))):
+	case !known && !g.open(), !hmac.Equal(proof, g.sign(account, strings.Join(parts[:4], "."))):
 		return x, bad
 	case time.Now().Unix() >= until:
 		return x, api.Errorf(http.StatusForbidden, "the link has expired: request a new link")

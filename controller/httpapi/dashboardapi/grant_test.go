@@ -16,11 +16,11 @@ func (accountsOf) Disabled(string) bool                       { return false }
 
 func TestGrants(t *testing.T) {
 	accounts, open := accountsOf{"ann": {Verifier: "old"}}, false
-	g := &grants{accounts, "cluster secret", func() bool { return open }}
+	g := &grantSigner{accounts, "cluster secret", func() bool { return open }}
 	soon := time.Now().Add(time.Hour)
 	f := func(name, token, user, what string) {
 		t.Helper()
-		got, err := g.read(token)
+		got, err := g.verify(token)
 		if (err != nil) != (user == "") || got.user != user || got.what != what {
 			t.Errorf("%s: %v %v", name, got, err)
 		}
@@ -37,7 +37,7 @@ func TestGrants(t *testing.T) {
 	}
 	f("rubbish", "grant.....", "", "")
 	f("nothing", "", "", "")
-	if _, err := (&grants{accounts, "another secret", g.open}).read(token); err == nil {
+	if _, err := (&grantSigner{accounts, "another secret", g.open}).verify(token); err == nil {
 		t.Error("a grant of another cluster is good")
 	}
 	accounts["ann"] = auth.Account{Verifier: "new"}

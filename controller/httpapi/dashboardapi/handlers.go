@@ -1,3 +1,5 @@
+// Package dashboardapi serves the endpoints for dashboards, saved queries, share links and API
+// tokens.
 package dashboardapi
 
 import (
@@ -11,11 +13,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-// DashboardapiServiceConfig holds the dependencies of Handlers. Options are documented in controller.Config.
-type DashboardapiServiceConfig struct {
-	Cluster *proposer.ClusterService
-	Authz   *authz.AuthzService
-	SQL     *httpapi.SQLService
+// Config holds the dependencies of Handlers. Options are documented in controller.Config.
+type Config struct {
+	Cluster *proposer.Proposer
+	Authz   *authz.Authorizer
+	SQL     *httpapi.SQLProxy
 
 	Log        *slog.Logger
 	Gate       *auth.Gate
@@ -25,20 +27,20 @@ type DashboardapiServiceConfig struct {
 	ReadsOnly  func(sql string) bool
 }
 
-// dashboardapiService implements this package's routes.
+// handlers implements this package's routes.
 // It is safe for concurrent use.
-type dashboardapiService struct {
-	DashboardapiServiceConfig
-	linked chan struct{} // semaphore for the queries of links
+type handlers struct {
+	Config
+	linkSlots chan struct{} // semaphore for the queries of links
 }
 
-// NewdashboardapiService returns the Handlers for cfg. It starts no goroutines.
-func NewdashboardapiService(cfg DashboardapiServiceConfig) *dashboardapiService {
-	return &dashboardapiService{DashboardapiServiceConfig: cfg, linked: make(chan struct{}, linkQueries)}
+// New returns the Handlers for cfg. It starts no goroutines.
+func New(cfg Config) *handlers {
+	return &handlers{Config: cfg, linkSlots: make(chan struct{}, linkQueries)}
 }
 
 // Routes returns the routes of this package.
-func (h *dashboardapiService) Routes() []httpapi.Route {
+func (h *handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.dashboardRoutes(),
 	)

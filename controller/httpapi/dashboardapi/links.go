@@ -19,7 +19,7 @@ import (
 )
 
 // runPanel runs a panel's query with the privileges that both the caller and its author have.
-func (h *dashboardapiService) runPanel(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) runPanel(w http.ResponseWriter, r *http.Request) {
 	o, d, err := h.dashboardOf(r)
 	if err == nil {
 		err = h.bindPanel(r, auth.User(r.Context()), o, d)
@@ -28,12 +28,12 @@ func (h *dashboardapiService) runPanel(w http.ResponseWriter, r *http.Request) {
 		httpapi.WriteError(w, err)
 		return
 	}
-	h.SQL.ProxySQL(w, r)
+	h.SQL.Serve(w, r)
 }
 
 // bindPanel rewrites a panel request into a SQL request in the PostgreSQL dialect. Filter values
 // are bound as parameters, never interpolated.
-func (h *dashboardapiService) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
+func (h *handlers) bindPanel(r *http.Request, user string, o *pb.SQLObject, d *dashboard.Dashboard) error {
 	n, err := strconv.Atoi(r.PathValue("panel"))
 	if err != nil || n < 0 || n >= len(d.Panels) {
 		return apierr.NotFound("the dashboard has no panel %q", r.PathValue("panel"))
@@ -52,10 +52,10 @@ func (h *dashboardapiService) bindPanel(r *http.Request, user string, o *pb.SQLO
 	if err != nil {
 		return apierr.Invalid("%v", err)
 	}
-	if !h.readsOnly(d.Panels[n].SQL) {
+	if !h.isReadOnly(d.Panels[n].SQL) {
 		return apierr.Invalid("dashboard queries must be read-only")
 	}
-	r.Body = io.NopCloser(bytes.NewReader(jsondoc.EncodeJSON(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
+	r.Body = io.NopCloser(bytes.NewReader(jsondoc.Encode(map[string]any{"sql": text, "parameters": values, "queryOptions": map[string]string{"dialect": "postgres"}})))
 	r.URL.RawQuery = ""
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set(api.ReadsOnlyHeader, h.readsOnlyHeader(user, o)) // views and functions can hide writes
@@ -77,6 +77,7 @@ type linkRequest struct {
 	Hours int `json:"hours"`
 }
 
+// DashboardLink is a newly created share link.
 type DashboardLink struct {
 	// Path is the address at this controller. It may be embedded in other pages.
 	Path  string    `json:"path"`
@@ -89,7 +90,7 @@ func grantOf(o *pb.SQLObject, d *dashboard.Dashboard) string {
 	return "dashboard " + strconv.FormatUint(uint64(o.Id), 10) + " " + d.Digest()
 }
 
-func (h *dashboardapiService) linkDashboard(r *http.Request) (any, error) {
+func (h *handlers) linkDashboard(r *http.Request) (any, error) {
 	o, d, err := h.dashboardOf(r)
 	if err != nil {
 		return nil, err
@@ -111,7 +112,7 @@ func (h *dashboardapiService) linkDashboard(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("hours must be between 1 and %d, not %d", maxLinkHours, req.Hours)
 	case auth.PrincipalOf(r.Context()).Token:
 		return nil, api.Errorf(http.StatusForbidden, "cannot create a link when authenticated with a token, because the link could outlive the token")
-	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.Open():
+	case (!known || auth.LoginOf(r.Context()).Method == auth.ByEmergency) && !h.Authz.IsOpen():
 		return nil, apierr.Invalid("only cluster users can create links: log in as a cluster user, or create a token for the dashboard")
 	}
 	until := h.Now().Add(time.Duration(req.Hours) * time.Hour).Truncate(time.Second).UTC()
@@ -120,10 +121,10 @@ func (h *dashboardapiService) linkDashboard(r *http.Request) (any, error) {
 	return DashboardLink{httpapi.SharedPages + token, token, until}, nil
 }
 
-func (h *dashboardapiService) grants() *grants { return &grants{h.Authz, h.Secret, h.Authz.Open} }
+func (h *handlers) grants() *grantSigner { return &grantSigner{h.Authz, h.Secret, h.Authz.IsOpen} }
 
 // shared returns the dashboard of a link. The link is invalid once the queries have changed.
-func (h *dashboardapiService) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
+func (h *handlers) shared(r *http.Request) (*pb.SQLObject, *dashboard.Dashboard, grant, error) {
 	if !h.Cluster.Synced() {
 		return nil, nil, grant{}, api.Errorf(http.StatusServiceUnavailable, "this controller is starting or has not reached its peers yet")
 	}
@@ -143,10 +144,10 @@ func (h *dashboardapiService) shared(r *http.Request) (*pb.SQLObject, *dashboard
 }
 
 // readLink verifies the token in the request path.
-func (h *dashboardapiService) readLink(r *http.Request) (grant, error) {
+func (h *handlers) readLink(r *http.Request) (grant, error) {
 	token := r.PathValue("token")
 	if !auth.IsToken(token) {
-		return h.grants().read(token)
+		return h.grants().verify(token)
 	}
 	l, what, err := h.Gate.Linked(r, token)
 	if err != nil {
@@ -172,7 +173,7 @@ type sharedPanel struct {
 	dashboard.Display
 }
 
-func (h *dashboardapiService) getShared(r *http.Request) (any, error) {
+func (h *handlers) getShared(r *http.Request) (any, error) {
 	_, d, g, err := h.shared(r)
 	if err != nil {
 		return nil, err
@@ -185,7 +186,7 @@ func (h *dashboardapiService) getShared(r *http.Request) (any, error) {
 }
 
 // runShared runs a panel's query as the link's creator.
-func (h *dashboardapiService) runShared(w http.ResponseWriter, r *http.Request) {
+func (h *handlers) runShared(w http.ResponseWriter, r *http.Request) {
 	o, d, g, err := h.shared(r)
 	if err == nil {
 		err = h.bindPanel(r, g.user, o, d)
@@ -195,8 +196,8 @@ func (h *dashboardapiService) runShared(w http.ResponseWriter, r *http.Request) 
 		return
 	}
 	select {
-	case h.linked <- struct{}{}:
-		defer func() { <-h.linked }()
+	case h.linkSlots <- struct{}{}:
+		defer func() { <-h.linkSlots }()
 	default:
 		httpapi.WriteError(w, api.Errorf(http.StatusTooManyRequests, "too many concurrent requests for shared dashboards: try again shortly"))
 		return
@@ -206,16 +207,16 @@ func (h *dashboardapiService) runShared(w http.ResponseWriter, r *http.Request) 
 	r = r.WithContext(ctx)
 	r.Header.Set("Authorization", h.credentialsOf(g))
 	r.Header.Set("Accept", linkRows)
-	h.SQL.ProxySQL(w, r)
+	h.SQL.Serve(w, r)
 }
 
 // credentialsOf returns the Authorization header for the queries of a link.
-func (h *dashboardapiService) credentialsOf(g grant) string {
+func (h *handlers) credentialsOf(g grant) string {
 	if g.login != nil {
 		return h.Gate.Vouch(g.login)
 	}
 	token := h.Gate.Session(g.user, time.Now().Add(time.Minute))
-	if token == "" && h.Authz.Open() {
+	if token == "" && h.Authz.IsOpen() {
 		token = h.Secret // authentication is off
 	}
 	return "Bearer " + token

@@ -36,7 +36,7 @@ type madeToken struct {
 	Path string `json:"path,omitempty"`
 }
 
-func (h *dashboardapiService) makeToken(r *http.Request) (any, error) {
+func (h *handlers) createToken(r *http.Request) (any, error) {
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ func (h *dashboardapiService) makeToken(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("%v", err)
 	}
 	for _, role := range doc.Roles { // checked after Mint, so that only administrators can probe role names
-		if !h.Authz.Rights(r.Context()).Model().Exists(role) {
+		if !h.Authz.Privileges(r.Context()).Model().Exists(role) {
 			return nil, apierr.Invalid("role %q does not exist", role)
 		}
 	}

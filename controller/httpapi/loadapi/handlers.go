@@ -1,3 +1,5 @@
+// Package loadapi serves the endpoints for batch loads, file ingestion, and segment upload,
+// download and replacement.
 package loadapi
 
 import (
@@ -10,20 +12,20 @@ import (
 	"github.com/alluviumdb/alluvium/internal/objstore"
 )
 
-// LoadapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type LoadapiService struct {
-	Cluster *proposer.ClusterService
-	Proxy   *proxy.ProxyService
-	Loads   *loads.LoadsService
-	Resolve *httpapi.ResolveService
+type Handlers struct {
+	Cluster *proposer.Proposer
+	Proxy   *proxy.Client
+	Loads   *loads.Manager
+	Resolve *httpapi.Resolver
 
 	DeepStore objstore.Store // may be nil
 
 }
 
 // Routes returns the routes of this package.
-func (h *LoadapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.loadRoutes(),
 		h.fileRoutes(),

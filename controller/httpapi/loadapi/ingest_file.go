@@ -23,7 +23,7 @@ import (
 
 // ingestRoutes returns the routes that build segments on the controller. Large loads should use
 // alluvium ingest.
-func (h *LoadapiService) ingestRoutes() []httpapi.Route {
+func (h *Handlers) ingestRoutes() []httpapi.Route {
 	common := [][2]string{{"tableNameWithType", "an OFFLINE table"},
 		{"batchConfigMapStr", `JSON such as {"inputFormat":"csv","recordReader.prop.delimiter":"|"}`}}
 	return []httpapi.Route{
@@ -33,7 +33,7 @@ func (h *LoadapiService) ingestRoutes() []httpapi.Route {
 }
 
 // fileLoadOf reads table and options of a request.
-func (h *LoadapiService) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, error) {
+func (h *Handlers) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad, error) {
 	if h.Loads.BuildFile == nil {
 		return nil, nil, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot build segments: use alluvium ingest")
 	}
@@ -52,10 +52,10 @@ func (h *LoadapiService) fileLoadOf(r *http.Request) (*pb.Table, *loads.FileLoad
 			return nil, nil, apierr.Invalid("parameter batchConfigMapStr must be a JSON object with string values: %s", jsontext.Explain(err))
 		}
 	}
-	return tab, load, load.Options(options)
+	return tab, load, load.SetOptions(options)
 }
 
-func (h *LoadapiService) ingestFromFile(r *http.Request) (any, error) {
+func (h *Handlers) ingestFromFile(r *http.Request) (any, error) {
 	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	tab, load, err := h.fileLoadOf(r)
 	if err != nil {
@@ -72,7 +72,7 @@ func (h *LoadapiService) ingestFromFile(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, apierr.Invalid("the form has no file part: %v", err)
 	}
-	f, done, err := h.Loads.TakeIn(r.Context(), part)
+	f, done, err := h.Loads.Receive(r.Context(), part)
 	if err != nil {
 		return nil, err
 	}
@@ -85,10 +85,10 @@ func (h *LoadapiService) ingestFromFile(r *http.Request) (any, error) {
 		}
 		defer os.Remove(load.Path)
 	}
-	return h.ingest(r, tab, load, fmt.Sprintf("file-%08x-%d", f.Crc, f.Size))
+	return h.ingest(r, tab, load, fmt.Sprintf("file-%08x-%d", f.CRC, f.Size))
 }
 
-func (h *LoadapiService) ingestFromURI(r *http.Request) (any, error) {
+func (h *Handlers) ingestFromURI(r *http.Request) (any, error) {
 	tab, load, err := h.fileLoadOf(r)
 	if err != nil {
 		return nil, err
@@ -100,9 +100,9 @@ func (h *LoadapiService) ingestFromURI(r *http.Request) (any, error) {
 }
 
 // ingest builds a file's segments and commits them atomically. key makes retries idempotent.
-func (h *LoadapiService) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, key string) (any, error) {
+func (h *Handlers) ingest(r *http.Request, tab *pb.Table, load *loads.FileLoad, key string) (any, error) {
 	ctx := r.Context()
-	l, err := h.Loads.BeginLoad(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
+	l, err := h.Loads.Begin(ctx, &pb.BeginLoad{TableId: tab.Id, Key: key, Mode: pb.LoadMode_LOAD_APPEND})
 	if err != nil {
 		return nil, err
 	}
@@ -111,10 +111,10 @@ func (h *LoadapiService) ingest(r *http.Request, tab *pb.Table, load *loads.File
 	}
 	if l.TableVersion > tab.Version { // The segments would lack a column that ALTER TABLE has just filled.
 		const reason = "the table was changed while the file was being received"
-		h.Loads.AbortLoad(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
+		h.Loads.Abort(ctx, &pb.AbortLoad{Load: l.Id, Reason: reason}) // on failure, the load expires
 		return nil, apierr.Conflict("%s: send the file again", reason)
 	}
-	l, names, unused, err := h.Loads.BuildLoad(ctx, tab, l, load)
+	l, names, unused, err := h.Loads.BuildAndCommit(ctx, tab, l, load)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (h *LoadapiService) loadRoutes() []httpapi.Route {
+func (h *Handlers) loadRoutes() []httpapi.Route {
 	const table = "/v1/tables/{table}"
 	const loads, one = table + "/loads", table + "/loads/{load}"
 	return []httpapi.Route{
@@ -96,7 +96,7 @@ func stagedOf(s *pb.Segment) stagedSegment {
 }
 
 // tableDefinition returns the pb.Table that a client needs to build segments.
-func (h *LoadapiService) tableDefinition(r *http.Request) (any, error) {
+func (h *Handlers) tableDefinition(r *http.Request) (any, error) {
 	if err := h.Cluster.CatchUp(r.Context()); err != nil { // clients must not build from a stale definition
 		return nil, err
 	}
@@ -113,7 +113,7 @@ type loadList struct {
 	Loads []LoadInfo `json:"loads"`
 }
 
-func (h *LoadapiService) listLoads(r *http.Request) (any, error) {
+func (h *Handlers) listLoads(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ type knownFiles struct {
 	Loads []LoadInfo `json:"loads"`
 }
 
-func (h *LoadapiService) loadedFiles(r *http.Request) (any, error) {
+func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
 	if err := h.Cluster.CatchUp(r.Context()); err != nil {
 		return nil, err
 	}
@@ -191,7 +191,7 @@ func (h *LoadapiService) loadedFiles(r *http.Request) (any, error) {
 	return knownFiles{states, loads}, nil
 }
 
-func (h *LoadapiService) postLoad(r *http.Request) (any, error) {
+func (h *Handlers) postLoad(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -208,7 +208,7 @@ func (h *LoadapiService) postLoad(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l, err := h.Loads.BeginLoad(r.Context(), b)
+	l, err := h.Loads.Begin(r.Context(), b)
 	if err != nil {
 		return nil, err
 	}
@@ -238,12 +238,12 @@ func (q *beginRequest) command(tab *pb.Table) (*pb.BeginLoad, error) {
 	if !ranged {
 		return b, nil
 	}
-	b.FromTime, b.ToTime, err = loads.LoadRange(tab, q.From, q.To)
+	b.FromTime, b.ToTime, err = loads.ParseRange(tab, q.From, q.To)
 	return b, err
 }
 
 // load returns the load that a request names.
-func (h *LoadapiService) load(r *http.Request) (*pb.Table, *pb.Load, error) {
+func (h *Handlers) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 	list, err := h.Resolve.Tables(r)
 	if err != nil {
 		return nil, nil, err
@@ -268,7 +268,7 @@ func (h *LoadapiService) load(r *http.Request) (*pb.Table, *pb.Load, error) {
 }
 
 // withStaged shows a load with its segments.
-func (h *LoadapiService) withStaged(tab *pb.Table, l *pb.Load) LoadInfo {
+func (h *Handlers) withStaged(tab *pb.Table, l *pb.Load) LoadInfo {
 	info := loadInfoOf(tab, l)
 	info.Format = api.SegmentFormat(h.Cluster.State().Instances())
 	for seg := range h.Cluster.State().LoadSegments(l) {
@@ -277,7 +277,7 @@ func (h *LoadapiService) withStaged(tab *pb.Table, l *pb.Load) LoadInfo {
 	return info
 }
 
-func (h *LoadapiService) getLoad(r *http.Request) (any, error) {
+func (h *Handlers) getLoad(r *http.Request) (any, error) {
 	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
@@ -289,7 +289,7 @@ func (h *LoadapiService) getLoad(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *LoadapiService) putStaged(r *http.Request) (any, error) {
+func (h *Handlers) putStaged(r *http.Request) (any, error) {
 	// Drain the body on errors, so that a client that is still sending receives the response.
 	defer io.Copy(io.Discard, r.Body)
 	tab, l, err := h.load(r)
@@ -312,7 +312,7 @@ func (h *LoadapiService) putStaged(r *http.Request) (any, error) {
 	return stagedOf(seg), nil
 }
 
-func (h *LoadapiService) postCommit(r *http.Request) (any, error) {
+func (h *Handlers) postCommit(r *http.Request) (any, error) {
 	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
@@ -327,14 +327,14 @@ func (h *LoadapiService) postCommit(r *http.Request) (any, error) {
 			return nil, apierr.Invalid("parameter timeout must be a duration up to %v, not %q", loads.MaxCommitWait, text)
 		}
 	}
-	l, err = h.Loads.CommitLoad(r.Context(), l, segments, wait)
+	l, err = h.Loads.Commit(r.Context(), l, segments, wait)
 	if err != nil {
 		return nil, err
 	}
 	return loadInfoOf(tab, l), nil
 }
 
-func (h *LoadapiService) deleteLoad(r *http.Request) (any, error) {
+func (h *Handlers) deleteLoad(r *http.Request) (any, error) {
 	tab, l, err := h.load(r)
 	if err != nil {
 		return nil, err
@@ -343,7 +343,7 @@ func (h *LoadapiService) deleteLoad(r *http.Request) (any, error) {
 	if reason == "" {
 		reason = "aborted manually"
 	}
-	if l, err = h.Loads.AbortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
+	if l, err = h.Loads.Abort(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: reason}); err != nil {
 		return nil, err
 	}
 	return loadInfoOf(tab, l), nil

@@ -17,7 +17,7 @@ import (
 // Pinot's segment replacement protocol announces names, uploads the segments and then swaps them.
 // It maps to a load, whose ID is the lineage entry ID.
 
-func (h *LoadapiService) replaceRoutes() []httpapi.Route {
+func (h *Handlers) replaceRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
 	entry := [2]string{"segmentLineageEntryId", "id returned by startReplaceSegments"}
 	typ := [2]string{"type", "must be OFFLINE"}
@@ -39,12 +39,13 @@ type replaceRequest struct {
 	Custom map[string]string `json:"customMap,omitempty"`
 }
 
+// ReplaceEntry is the response to startReplaceSegments.
 type ReplaceEntry struct {
 	ID       string   `json:"segmentLineageEntryId"`
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-func (h *LoadapiService) startReplace(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) startReplace(r *http.Request, tab *pb.Table) (any, error) {
 	force, err := httpapi.BoolParam(r, "forceCleanup", false)
 	if err != nil {
 		return nil, err
@@ -62,11 +63,11 @@ func (h *LoadapiService) startReplace(r *http.Request, tab *pb.Table) (any, erro
 		}
 	}
 	if force {
-		if err := h.endReplacements(r, tab, &req); err != nil {
+		if err := h.abortReplacements(r, tab, &req); err != nil {
 			return nil, err
 		}
 	}
-	l, err := h.Loads.BeginLoad(r.Context(), &pb.BeginLoad{TableId: tab.Id, Key: "replace-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: req.From, Announced: req.To})
+	l, err := h.Loads.Begin(r.Context(), &pb.BeginLoad{TableId: tab.Id, Key: "replace-" + proposer.NewKey(), Mode: pb.LoadMode_LOAD_REPLACE_SEGMENTS, Replaces: req.From, Announced: req.To})
 	if err != nil {
 		return nil, err
 	}
@@ -77,14 +78,14 @@ func (h *LoadapiService) startReplace(r *http.Request, tab *pb.Table) (any, erro
 	return out, nil
 }
 
-// endReplacements aborts open replacements that have segments in common with a new one.
-func (h *LoadapiService) endReplacements(r *http.Request, tab *pb.Table, req *replaceRequest) error {
+// abortReplacements aborts open replacements that have segments in common with a new one.
+func (h *Handlers) abortReplacements(r *http.Request, tab *pb.Table, req *replaceRequest) error {
 	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		common := func(name string) bool { return slices.Contains(req.From, name) || slices.Contains(req.To, name) }
 		if l.Mode != pb.LoadMode_LOAD_REPLACE_SEGMENTS || l.Status != pb.LoadStatus_LOAD_OPEN || !slices.ContainsFunc(slices.Concat(l.Replaces, l.Announced), common) {
 			continue
 		}
-		if _, err := h.Loads.AbortLoad(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "superseded by another replacement of the same segments"}); err != nil {
+		if _, err := h.Loads.Abort(r.Context(), &pb.AbortLoad{Load: l.Id, Reason: "superseded by another replacement of the same segments"}); err != nil {
 			return err
 		}
 	}
@@ -93,7 +94,7 @@ func (h *LoadapiService) endReplacements(r *http.Request, tab *pb.Table, req *re
 
 // replacement returns the requested load. It catches up first, because other controllers may have
 // handled the earlier steps.
-func (h *LoadapiService) replacement(r *http.Request, tab *pb.Table) (*pb.Load, error) {
+func (h *Handlers) replacement(r *http.Request, tab *pb.Table) (*pb.Load, error) {
 	if err := h.Cluster.CatchUp(r.Context()); err != nil {
 		return nil, err
 	}
@@ -106,7 +107,7 @@ func (h *LoadapiService) replacement(r *http.Request, tab *pb.Table) (*pb.Load, 
 	return l, nil
 }
 
-func (h *LoadapiService) endReplace(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) endReplace(r *http.Request, tab *pb.Table) (any, error) {
 	l, err := h.replacement(r, tab)
 	if err != nil {
 		return nil, err
@@ -115,13 +116,13 @@ func (h *LoadapiService) endReplace(r *http.Request, tab *pb.Table) (any, error)
 		missing := slices.DeleteFunc(slices.Clone(l.Announced), func(name string) bool { return h.Cluster.State().Segment(name) != nil })
 		return nil, apierr.Conflict("%d segments are not uploaded yet: %s", len(missing), apierr.FirstOf(missing, 5))
 	}
-	if l, err = h.Loads.CommitLoad(r.Context(), l, uint64(len(l.Announced)), loads.DefaultCommitWait); err != nil {
+	if l, err = h.Loads.Commit(r.Context(), l, uint64(len(l.Announced)), loads.DefaultCommitWait); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Replaced "+strconv.FormatUint(l.Replaced, 10)+" segments of "+lookup.TypedName(tab), nil), nil
 }
 
-func (h *LoadapiService) revertReplace(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) revertReplace(r *http.Request, tab *pb.Table) (any, error) {
 	l, err := h.replacement(r, tab)
 	if err != nil {
 		return nil, err
@@ -152,7 +153,7 @@ var lineageStates = map[pb.LoadStatus]string{
 
 // lineage lists the replacing loads. If a load did not name the old segments, they are listed only
 // while they are retained.
-func (h *LoadapiService) lineage(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) lineage(_ *http.Request, tab *pb.Table) (any, error) {
 	out := lineage{lookup.TypedName(tab), map[string]lineageEntry{}}
 	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		if l.Mode == pb.LoadMode_LOAD_APPEND || loads.IsPush(l) {

@@ -21,7 +21,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *LoadapiService) fileRoutes() []httpapi.Route {
+func (h *Handlers) fileRoutes() []httpapi.Route {
 	where := [][2]string{{"tableName", "table name; default: the table named in the file"}, {"tableType", "must be OFFLINE"},
 		{"allowRefresh", "if false, reject a segment that already exists; default true"}, {"enableParallelPushProtection", "accepted for Pinot compatibility; always enabled"}}
 	const summary = "Upload a Pinot (tar.gz) or Alluvium segment to an OFFLINE table, as the request body, as a single form part, or with the DOWNLOAD_URI header"
@@ -34,7 +34,7 @@ func (h *LoadapiService) fileRoutes() []httpapi.Route {
 	}
 }
 
-func (h *LoadapiService) getSegmentFile(w http.ResponseWriter, r *http.Request) {
+func (h *Handlers) getSegmentFile(w http.ResponseWriter, r *http.Request) {
 	_, seg, err := h.Resolve.Segment(r)
 	if err == nil && !lookup.HasFile(seg) {
 		err = apierr.NotFound("segment %s is not sealed yet and has no file", seg.Name)
@@ -59,8 +59,8 @@ func (h *LoadapiService) getSegmentFile(w http.ResponseWriter, r *http.Request) 
 
 // openSegment reads the file of a sealed segment from the deep store, else from a server
 // that has it.
-func (h *LoadapiService) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadCloser, error) {
-	errs := []error{apierr.ErrNoDeepStore()}
+func (h *Handlers) openSegment(ctx context.Context, seg *pb.Segment) (io.ReadCloser, error) {
+	errs := []error{apierr.NoDeepStore()}
 	if h.DeepStore != nil && seg.Uri != "" {
 		key, err := h.DeepStore.Key(seg.Uri)
 		if err == nil {
@@ -72,7 +72,7 @@ func (h *LoadapiService) openSegment(ctx context.Context, seg *pb.Segment) (io.R
 		errs[0] = fmt.Errorf("deep store: %w", err)
 	}
 	for _, id := range api.Serving(seg) {
-		res, err := h.Proxy.AskServer(ctx, http.MethodGet, id, fmt.Sprintf("/segments/%d/%s", seg.TableId, seg.Name), nil)
+		res, err := h.Proxy.CallServer(ctx, http.MethodGet, id, fmt.Sprintf("/segments/%d/%s", seg.TableId, seg.Name), nil)
 		if err == nil {
 			return res.Body, nil
 		}
@@ -107,7 +107,7 @@ func pushOf(r *http.Request) (p *loads.Push, err error) {
 	return p, err
 }
 
-func (h *LoadapiService) postSegmentFile(r *http.Request) (any, error) {
+func (h *Handlers) postSegmentFile(r *http.Request) (any, error) {
 	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	p, err := pushOf(r)
 	if err != nil {
@@ -118,11 +118,11 @@ func (h *LoadapiService) postSegmentFile(r *http.Request) (any, error) {
 	switch kind := r.Header.Get("UPLOAD_TYPE"); kind {
 	case "", "SEGMENT":
 		var body io.Reader
-		if body, err = httpapi.FileOf(r); err == nil {
-			tab, name, err = h.Loads.TakePushed(r.Context(), p, body)
+		if body, err = httpapi.UploadedFile(r); err == nil {
+			tab, name, err = h.Loads.PushSegment(r.Context(), p, body)
 		}
 	case "URI", "METADATA": // the metadata is in the segment too
-		tab, name, err = h.Loads.FetchPushed(r.Context(), p, r.Header.Get("DOWNLOAD_URI"))
+		tab, name, err = h.Loads.PushFromURI(r.Context(), p, r.Header.Get("DOWNLOAD_URI"))
 	default:
 		err = apierr.Invalid("header UPLOAD_TYPE must be SEGMENT, URI or METADATA, not %q", kind)
 	}
@@ -133,17 +133,17 @@ func (h *LoadapiService) postSegmentFile(r *http.Request) (any, error) {
 }
 
 // postSegmentList accepts an archive that lists segments as alternating name and URI lines.
-func (h *LoadapiService) postSegmentList(r *http.Request) (any, error) {
+func (h *Handlers) postSegmentList(r *http.Request) (any, error) {
 	defer io.Copy(io.Discard, r.Body) // drain the body so that the client receives the response
 	p, err := pushOf(r)
 	if err != nil {
 		return nil, err
 	}
-	body, err := httpapi.FileOf(r)
+	body, err := httpapi.UploadedFile(r)
 	if err != nil {
 		return nil, err
 	}
-	list, err := loads.Archived(body, "all_segments_metadata")
+	list, err := loads.ExtractFile(body, "all_segments_metadata")
 	if err != nil {
 		return nil, err
 	}
@@ -155,8 +155,8 @@ func (h *LoadapiService) postSegmentList(r *http.Request) (any, error) {
 	var names []string
 	for pair := range slices.Chunk(lines, 2) {
 		var name string
-		if tab, name, err = h.Loads.FetchPushed(r.Context(), p, strings.TrimSpace(pair[1])); err != nil {
-			return nil, apierr.WithContext(err, "could not add segment %s (%d earlier segments were added)", strings.TrimSpace(pair[0]), len(names))
+		if tab, name, err = h.Loads.PushFromURI(r.Context(), p, strings.TrimSpace(pair[1])); err != nil {
+			return nil, apierr.Wrap(err, "could not add segment %s (%d earlier segments were added)", strings.TrimSpace(pair[0]), len(names))
 		}
 		names = append(names, name)
 	}

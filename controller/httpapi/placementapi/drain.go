@@ -36,13 +36,13 @@ type DrainPreview struct {
 	Obstacles []string `json:"obstacles"`
 }
 
-func (h *PlacementapiService) previewDrain(r *http.Request) (any, error) {
+func (h *Handlers) previewDrain(r *http.Request) (any, error) {
 	in, err := h.server(r)
 	if err != nil {
 		return nil, err
 	}
-	st, observed := h.Cluster.State(), h.Liveness.Observed(r.Context())
-	out := DrainPreview{AloneIn: []string{}, Obstacles: append([]string{}, h.homeless(r.Context(), in.Id)...)}
+	st, observed := h.Cluster.State(), h.Liveness.Observe(r.Context())
+	out := DrainPreview{AloneIn: []string{}, Obstacles: append([]string{}, h.drainObstacles(r.Context(), in.Id)...)}
 	elsewhere := func(id string) bool { return id != in.Id && observed[id].Alive }
 	for seg := range st.SegmentsOf(in.Id) {
 		out.Segments, out.Bytes = out.Segments+1, out.Bytes+seg.Bytes
@@ -65,7 +65,7 @@ func (h *PlacementapiService) previewDrain(r *http.Request) (any, error) {
 }
 
 // server returns the instance of a request, which must be a server.
-func (h *PlacementapiService) server(r *http.Request) (*pb.Instance, error) {
+func (h *Handlers) server(r *http.Request) (*pb.Instance, error) {
 	in, err := h.instance(r)
 	if err == nil && in.Role != pb.Role_ROLE_SERVER {
 		return nil, apierr.Invalid("instance %s is not a server and holds no segments", in.Id)
@@ -74,7 +74,7 @@ func (h *PlacementapiService) server(r *http.Request) (*pb.Instance, error) {
 }
 
 // drainInstance begins to empty a server, unless some segments have nowhere to go.
-func (h *PlacementapiService) drainInstance(r *http.Request) (any, error) {
+func (h *Handlers) drainInstance(r *http.Request) (any, error) {
 	in, err := h.server(r)
 	if err != nil {
 		return nil, err
@@ -82,7 +82,7 @@ func (h *PlacementapiService) drainInstance(r *http.Request) (any, error) {
 	if j := h.drainOf(in.Id); j != nil {
 		return httpapi.JobInfoOf(j), nil // idempotent
 	}
-	if left := h.homeless(r.Context(), in.Id); len(left) > 0 {
+	if left := h.drainObstacles(r.Context(), in.Id); len(left) > 0 {
 		return nil, apierr.Conflict("instance %s cannot be drained: %s", in.Id, strings.Join(left, "; "))
 	}
 	// Use one command: a server marked as draining without a job would never drain.
@@ -99,7 +99,7 @@ func (h *PlacementapiService) drainInstance(r *http.Request) (any, error) {
 }
 
 // drainOf returns the open job that drains a server, nil if there is none.
-func (h *PlacementapiService) drainOf(id string) *pb.Job {
+func (h *Handlers) drainOf(id string) *pb.Job {
 	if j := h.lastDrain(id); state.JobOpen(j) {
 		return j
 	}
@@ -107,7 +107,7 @@ func (h *PlacementapiService) drainOf(id string) *pb.Job {
 }
 
 // lastDrain returns the latest job that drains or drained a server, nil if there is none.
-func (h *PlacementapiService) lastDrain(id string) (last *pb.Job) {
+func (h *Handlers) lastDrain(id string) (last *pb.Job) {
 	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindDrain && j.Subject == id && j.Number > last.GetNumber() {
 			last = j
@@ -116,8 +116,8 @@ func (h *PlacementapiService) lastDrain(id string) (last *pb.Job) {
 	return last
 }
 
-// homeless describes the tables whose segments cannot be moved off a server.
-func (h *PlacementapiService) homeless(ctx context.Context, id string) []string {
+// drainObstacles describes the tables whose segments cannot be moved off a server.
+func (h *Handlers) drainObstacles(ctx context.Context, id string) []string {
 	st := h.Cluster.State()
 	cluster := h.Placement.Survey(ctx, st)
 	var out []string
@@ -137,18 +137,18 @@ func (h *PlacementapiService) homeless(ctx context.Context, id string) []string 
 	return out
 }
 
-func (h *PlacementapiService) undrainInstance(r *http.Request) (any, error) {
+func (h *Handlers) undrainInstance(r *http.Request) (any, error) {
 	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
 	if j := h.drainOf(in.Id); j != nil {
-		if _, err := h.Jobs.SteerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
+		if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "the instance was re-enabled"); err != nil && !errors.Is(err, api.ErrConflict) {
 			return nil, err
 		}
 	}
 	no := false
-	if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
+	if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Draining: &no, Removed: &no}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Instance "+in.Id+" is accepting segments again", nil), nil

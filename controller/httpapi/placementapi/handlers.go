@@ -1,3 +1,5 @@
+// Package placementapi serves the endpoints for instances, tenants, broker discovery, draining,
+// rebalancing and scaling.
 package placementapi
 
 import (
@@ -11,29 +13,29 @@ import (
 	"github.com/alluviumdb/alluvium/controller/proposer"
 )
 
-// PlacementapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type PlacementapiService struct {
-	Cluster   *proposer.ClusterService
-	Liveness  *liveness.LivenessService
-	Jobs      *jobs.JobsService
-	Placement *placement.PlacementService
-	Advisor   *placement.AdvisorService
-	Resolve   *httpapi.ResolveService
+type Handlers struct {
+	Cluster   *proposer.Proposer
+	Liveness  *liveness.Tracker
+	Jobs      *jobs.Runner
+	Placement *placement.Manager
+	Advisor   *placement.ScaleAdvisor
+	Resolve   *httpapi.Resolver
 
 	Now func() time.Time
 }
 
 // Routes returns the routes of this package.
-func (h *PlacementapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.instanceRoutes(),
 		h.rebalanceRoutes(),
-		h.tuneRoutes(),
+		h.updateInstanceRoutes(),
 		h.tenantRoutes(),
-		h.partsRoutes(),
+		h.partitionRoutes(),
 		h.scaleRoutes(),
-		h.announceRoutes(),
+		h.registerRoutes(),
 		h.tenantPartsRoutes(),
 	)
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (h *PlacementapiService) partsRoutes() []httpapi.Route {
+func (h *Handlers) partitionRoutes() []httpapi.Route {
 	const one = "/tables/{table}"
 	class := [][2]string{{"type", "CONSUMING, COMPLETED, OFFLINE or the name of a tier"}}
 	return []httpapi.Route{
@@ -46,10 +46,10 @@ func partsKey(p *pb.InstancePartitions, i int) string {
 	return fmt.Sprintf("%d_%d", i/int(p.ReplicaGroups), i%int(p.ReplicaGroups))
 }
 
-func (h *PlacementapiService) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.InstancePartitions) pinotParts {
+func (h *Handlers) pinotPartsOf(tab *pb.Table, class *assign.Class, p *pb.InstancePartitions) pinotParts {
 	out := pinotParts{Name: tab.Name + "_" + class.Name, Parts: map[string][]string{}}
 	if p == nil {
-		out.Parts["0_0"] = lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, class.Tag)
+		out.Parts["0_0"] = lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_SERVER, class.Tag)
 		return out
 	}
 	for i, g := range p.Groups {
@@ -59,7 +59,7 @@ func (h *PlacementapiService) pinotPartsOf(tab *pb.Table, class *assign.Class, p
 }
 
 // classes returns the segment classes that the type parameter selects; by default all.
-func (h *PlacementapiService) classes(r *http.Request) (*pb.Table, []assign.Class, error) {
+func (h *Handlers) classes(r *http.Request) (*pb.Table, []assign.Class, error) {
 	want := r.URL.Query().Get("type")
 	q := r.URL.Query()
 	q.Del("type") // here it names a class, not a table type
@@ -84,7 +84,7 @@ func (h *PlacementapiService) classes(r *http.Request) (*pb.Table, []assign.Clas
 	return tab, out, nil
 }
 
-func (h *PlacementapiService) getParts(r *http.Request) (any, error) {
+func (h *Handlers) getParts(r *http.Request) (any, error) {
 	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
@@ -100,12 +100,12 @@ func divideCommand(tab *pb.Table, parts ...*pb.InstancePartitions) *pb.Command {
 	return &pb.Command{Body: &pb.Command_DivideInstances{DivideInstances: &pb.DivideInstances{TableId: tab.Id, Partitions: parts}}}
 }
 
-func (h *PlacementapiService) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
+func (h *Handlers) putPartitions(r *http.Request, tab *pb.Table, parts ...*pb.InstancePartitions) error {
 	_, err := h.Cluster.Propose(r.Context(), divideCommand(tab, parts...))
 	return err
 }
 
-func (h *PlacementapiService) putParts(r *http.Request) (any, error) {
+func (h *Handlers) putParts(r *http.Request) (any, error) {
 	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (h *PlacementapiService) putParts(r *http.Request) (any, error) {
 
 // partsFrom reads instance partitions and checks that their servers exist, carry the
 // tag, and lie in one replica group each.
-func (h *PlacementapiService) partsFrom(doc *pinotParts, class *assign.Class) (*pb.InstancePartitions, error) {
+func (h *Handlers) partsFrom(doc *pinotParts, class *assign.Class) (*pb.InstancePartitions, error) {
 	p := &pb.InstancePartitions{Class: class.Name, Fixed: true}
 	for key := range doc.Parts {
 		part, group, ok := strings.Cut(key, "_")
@@ -170,7 +170,7 @@ func (h *PlacementapiService) partsFrom(doc *pinotParts, class *assign.Class) (*
 	return p, nil
 }
 
-func (h *PlacementapiService) deleteParts(r *http.Request) (any, error) {
+func (h *Handlers) deleteParts(r *http.Request) (any, error) {
 	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
@@ -185,7 +185,7 @@ func (h *PlacementapiService) deleteParts(r *http.Request) (any, error) {
 	return httpapi.Changed("Instance partitions removed", nil), nil
 }
 
-func (h *PlacementapiService) assignInstances(r *http.Request) (any, error) {
+func (h *Handlers) assignInstances(r *http.Request) (any, error) {
 	tab, classes, err := h.classes(r)
 	if err != nil {
 		return nil, err
@@ -213,7 +213,7 @@ func (h *PlacementapiService) assignInstances(r *http.Request) (any, error) {
 	return out, err
 }
 
-func (h *PlacementapiService) replaceInstance(r *http.Request) (any, error) {
+func (h *Handlers) replaceInstance(r *http.Request) (any, error) {
 	old, next := r.URL.Query().Get("oldInstanceId"), r.URL.Query().Get("newInstanceId")
 	tab, classes, err := h.classes(r)
 	if err != nil {
@@ -255,7 +255,7 @@ type segmentTier struct {
 	Tag  string `json:"serverTag"`
 }
 
-func (h *PlacementapiService) segmentTiers(r *http.Request) (any, error) {
+func (h *Handlers) segmentTiers(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -285,7 +285,7 @@ func (h *PlacementapiService) segmentTiers(r *http.Request) (any, error) {
 // In Pinot tables may share the instance partitions of their tenant. Here each table has
 // its own, and these operations are about those of all tables of a tenant.
 
-func (h *PlacementapiService) tenantPartsRoutes() []httpapi.Route {
+func (h *Handlers) tenantPartsRoutes() []httpapi.Route {
 	const path = "/tenants/{tenant}/instancePartitions"
 	class := [][2]string{{"instancePartitionType", "OFFLINE, CONSUMING, COMPLETED or the name of a tier; default: the first that a table has"}}
 	return []httpapi.Route{
@@ -302,7 +302,7 @@ type tenantClass struct {
 
 // tenantClasses returns the classes that a request is about, and the name that Pinot
 // gives their instance partitions.
-func (h *PlacementapiService) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
+func (h *Handlers) tenantClasses(r *http.Request) (name string, out []tenantClass, err error) {
 	tenant, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return "", nil, err
@@ -328,7 +328,7 @@ func (h *PlacementapiService) tenantClasses(r *http.Request) (name string, out [
 	return tenant + "_" + kind, out, nil
 }
 
-func (h *PlacementapiService) getTenantParts(r *http.Request) (any, error) {
+func (h *Handlers) getTenantParts(r *http.Request) (any, error) {
 	name, classes, err := h.tenantClasses(r)
 	if err != nil {
 		return nil, err
@@ -346,7 +346,7 @@ func (h *PlacementapiService) getTenantParts(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *PlacementapiService) putTenantParts(r *http.Request) (any, error) {
+func (h *Handlers) putTenantParts(r *http.Request) (any, error) {
 	name, classes, err := h.tenantClasses(r)
 	if err != nil {
 		return nil, err

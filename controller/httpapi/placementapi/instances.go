@@ -13,7 +13,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/tables"
 )
 
-func (h *PlacementapiService) instanceRoutes() []httpapi.Route {
+func (h *Handlers) instanceRoutes() []httpapi.Route {
 	state := [][2]string{{"state", "ONLINE or OFFLINE"}}
 	const one = "/instances/{instance}"
 	return []httpapi.Route{
@@ -42,7 +42,7 @@ type instanceList struct {
 	Instances []string `json:"instances"`
 }
 
-func (h *PlacementapiService) listInstances(*http.Request) (any, error) {
+func (h *Handlers) listInstances(*http.Request) (any, error) {
 	ids := []string{}
 	for in := range h.Cluster.State().Instances() {
 		ids = append(ids, in.Id)
@@ -50,7 +50,7 @@ func (h *PlacementapiService) listInstances(*http.Request) (any, error) {
 	return instanceList{ids}, nil
 }
 
-func (h *PlacementapiService) instance(r *http.Request) (*pb.Instance, error) {
+func (h *Handlers) instance(r *http.Request) (*pb.Instance, error) {
 	id := r.PathValue("instance")
 	in := h.Cluster.State().Instance(id)
 	if in == nil {
@@ -79,12 +79,12 @@ type instanceDoc struct {
 	Draining         bool               `json:"draining"` // its segments are being moved away
 }
 
-func (h *PlacementapiService) getInstance(r *http.Request) (any, error) {
+func (h *Handlers) getInstance(r *http.Request) (any, error) {
 	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
-	seen := h.Liveness.Observed(r.Context())[in.Id]
+	seen := h.Liveness.Observe(r.Context())[in.Id]
 	_, grpcPort := lookup.SplitAddr(in.GrpcAddr)
 	_, adminPort := lookup.SplitAddr(in.HttpAddr)
 	return instanceDoc{
@@ -111,7 +111,7 @@ type tenantNames struct {
 	Brokers []string `json:"BROKER_TENANTS"`
 }
 
-func (h *PlacementapiService) listTenants(*http.Request) (any, error) {
+func (h *Handlers) listTenants(*http.Request) (any, error) {
 	return tenantNames{lookup.Tenants(h.Cluster.State(), pb.Role_ROLE_SERVER), lookup.Tenants(h.Cluster.State(), pb.Role_ROLE_BROKER)}, nil
 }
 
@@ -123,7 +123,7 @@ func brokerNames(list []httpapi.Broker) []string {
 	return out
 }
 
-func (h *PlacementapiService) byTable(r *http.Request) map[string][]httpapi.Broker {
+func (h *Handlers) byTable(r *http.Request) map[string][]httpapi.Broker {
 	out := map[string][]httpapi.Broker{}
 	for t := range h.Cluster.State().Tables() {
 		out[t.Name] = h.Resolve.BrokersOf(r, api.BrokerTenant(t))
@@ -134,7 +134,7 @@ func (h *PlacementapiService) byTable(r *http.Request) map[string][]httpapi.Brok
 	return out
 }
 
-func (h *PlacementapiService) byTenant(r *http.Request) map[string][]httpapi.Broker {
+func (h *Handlers) byTenant(r *http.Request) map[string][]httpapi.Broker {
 	out := map[string][]httpapi.Broker{}
 	for _, t := range lookup.Tenants(h.Cluster.State(), pb.Role_ROLE_BROKER) {
 		out[t] = h.Resolve.BrokersOf(r, t)
@@ -160,29 +160,29 @@ type brokersBy struct {
 	Tenants map[string][]httpapi.Broker `json:"tenants"`
 }
 
-func (h *PlacementapiService) allBrokers(r *http.Request) (any, error) {
+func (h *Handlers) allBrokers(r *http.Request) (any, error) {
 	return brokerNamesBy{named(h.byTable(r)), named(h.byTenant(r))}, nil
 }
 
-func (h *PlacementapiService) brokersByTable(r *http.Request) (any, error) {
+func (h *Handlers) brokersByTable(r *http.Request) (any, error) {
 	return named(h.byTable(r)), nil
 }
-func (h *PlacementapiService) brokersByTenant(r *http.Request) (any, error) {
+func (h *Handlers) brokersByTenant(r *http.Request) (any, error) {
 	return named(h.byTenant(r)), nil
 }
 
-func (h *PlacementapiService) allBrokersV2(r *http.Request) (any, error) {
+func (h *Handlers) allBrokersV2(r *http.Request) (any, error) {
 	return brokersBy{h.byTable(r), h.byTenant(r)}, nil
 }
 
-func (h *PlacementapiService) brokersByTableV2(r *http.Request) (any, error) {
+func (h *Handlers) brokersByTableV2(r *http.Request) (any, error) {
 	return h.byTable(r), nil
 }
-func (h *PlacementapiService) brokersByTenantV2(r *http.Request) (any, error) {
+func (h *Handlers) brokersByTenantV2(r *http.Request) (any, error) {
 	return h.byTenant(r), nil
 }
 
-func (h *PlacementapiService) brokersOfTableV2(r *http.Request) (any, error) {
+func (h *Handlers) brokersOfTableV2(r *http.Request) (any, error) {
 	t, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -190,7 +190,7 @@ func (h *PlacementapiService) brokersOfTableV2(r *http.Request) (any, error) {
 	return h.Resolve.BrokersOf(r, api.BrokerTenant(t)), nil
 }
 
-func (h *PlacementapiService) brokersOfTable(r *http.Request) (any, error) {
+func (h *Handlers) brokersOfTable(r *http.Request) (any, error) {
 	t, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -198,7 +198,7 @@ func (h *PlacementapiService) brokersOfTable(r *http.Request) (any, error) {
 	return brokerNames(h.Resolve.BrokersOf(r, api.BrokerTenant(t))), nil
 }
 
-func (h *PlacementapiService) tenant(r *http.Request) (string, error) {
+func (h *Handlers) tenant(r *http.Request) (string, error) {
 	t := r.PathValue("tenant")
 	if known := lookup.Tenants(h.Cluster.State(), pb.Role_ROLE_BROKER); !slices.Contains(known, t) {
 		return "", apierr.NotFound("broker tenant %q does not exist%s", t, apierr.DidYouMean(t, known))
@@ -206,7 +206,7 @@ func (h *PlacementapiService) tenant(r *http.Request) (string, error) {
 	return t, nil
 }
 
-func (h *PlacementapiService) brokersOfTenant(r *http.Request) (any, error) {
+func (h *Handlers) brokersOfTenant(r *http.Request) (any, error) {
 	t, err := h.tenant(r)
 	if err != nil {
 		return nil, err
@@ -214,7 +214,7 @@ func (h *PlacementapiService) brokersOfTenant(r *http.Request) (any, error) {
 	return brokerNames(h.Resolve.BrokersOf(r, t)), nil
 }
 
-func (h *PlacementapiService) brokersOfTenantV2(r *http.Request) (any, error) {
+func (h *Handlers) brokersOfTenantV2(r *http.Request) (any, error) {
 	t, err := h.tenant(r)
 	if err != nil {
 		return nil, err
@@ -224,7 +224,7 @@ func (h *PlacementapiService) brokersOfTenantV2(r *http.Request) (any, error) {
 
 // logicalTenants returns the broker tenant of each logical table. Clients look up brokers by the
 // table names in a query.
-func (h *PlacementapiService) logicalTenants() map[string]string {
+func (h *Handlers) logicalTenants() map[string]string {
 	out, st := map[string]string{}, h.Cluster.State()
 	for _, t := range tables.LogicalTables(st) {
 		for _, id := range t.Object.Uses {
@@ -236,9 +236,9 @@ func (h *PlacementapiService) logicalTenants() map[string]string {
 	return out
 }
 
-func (h *PlacementapiService) liveBrokersByTable(r *http.Request) (any, error) {
+func (h *Handlers) liveBrokersByTable(r *http.Request) (any, error) {
 	wanted := httpapi.SplitList(r.URL.Query().Get("tables"))
-	observed := h.Liveness.Observed(r.Context())
+	observed := h.Liveness.Observe(r.Context())
 	out := map[string][]httpapi.Broker{}
 	add := func(tenant string, names ...string) {
 		if len(wanted) > 0 && !slices.ContainsFunc(names, func(name string) bool { return slices.Contains(wanted, name) }) {
@@ -270,7 +270,7 @@ type tableInstances struct {
 	Servers []instancesOfType `json:"server"`
 }
 
-func (h *PlacementapiService) tableInstances(r *http.Request) (any, error) {
+func (h *Handlers) tableInstances(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -288,9 +288,9 @@ type instanceIDs struct {
 	Instances []string `json:"instances"`
 }
 
-func (h *PlacementapiService) liveInstances(r *http.Request) (any, error) {
+func (h *Handlers) liveInstances(r *http.Request) (any, error) {
 	out := instanceIDs{[]string{}}
-	observed := h.Liveness.Observed(r.Context())
+	observed := h.Liveness.Observe(r.Context())
 	for in := range h.Cluster.State().Instances() {
 		if observed[in.Id].Alive {
 			out.Instances = append(out.Instances, in.Id)

@@ -19,7 +19,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/state"
 )
 
-func (h *PlacementapiService) rebalanceRoutes() []httpapi.Route {
+func (h *Handlers) rebalanceRoutes() []httpapi.Route {
 	const one = "/tables/{table}/rebalance"
 	params := [][2]string{
 		{"type", "realtime or offline"}, {"dryRun", "if true, only report what would move"},
@@ -69,7 +69,7 @@ type checkInfo struct {
 }
 
 // previewOf plans a rebalance of a table and changes nothing.
-func (h *PlacementapiService) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*preview, error) {
+func (h *Handlers) previewOf(ctx context.Context, tab *pb.Table, keepConsuming bool) (*preview, error) {
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
 	}
 }
 
-func (h *PlacementapiService) previewRebalance(r *http.Request) (any, error) {
+func (h *Handlers) previewRebalance(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -139,8 +139,8 @@ type rebalanceRequest struct {
 	warnings []string
 }
 
-// idleOptions lists the Pinot rebalance parameters that have no effect.
-var idleOptions = map[string][2]string{ // name -> value that needs no warning, reason
+// ignoredOptions lists the Pinot rebalance parameters that have no effect.
+var ignoredOptions = map[string][2]string{ // name -> value that needs no warning, reason
 	"downtime":                              {"false", "the table always stays available"},
 	"bestEfforts":                           {"false", "a replica is removed only after its replacements are serving"},
 	"bootstrap":                             {"false", "segments are moved only when necessary"},
@@ -188,14 +188,14 @@ func readRebalance(r *http.Request, replication int) (*rebalanceRequest, error) 
 			into(max(n, 0))
 		}
 	}
-	out.warnings = idleWarnings(q)
+	out.warnings = ignoredWarnings(q)
 	return out, err
 }
 
-func idleWarnings(q url.Values) []string {
+func ignoredWarnings(q url.Values) []string {
 	out := []string{}
 	for name := range q {
-		idle, known := idleOptions[name]
+		idle, known := ignoredOptions[name]
 		if v := q.Get(name); known && idle[0] != "*" && !strings.EqualFold(v, idle[0]) {
 			out = append(out, fmt.Sprintf("%s=%s has no effect: %s", name, v, idle[1]))
 		}
@@ -204,7 +204,7 @@ func idleWarnings(q url.Values) []string {
 	return out
 }
 
-func (h *PlacementapiService) postRebalance(r *http.Request) (any, error) {
+func (h *Handlers) postRebalance(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ func (h *PlacementapiService) postRebalance(r *http.Request) (any, error) {
 	return *res, nil
 }
 
-func (h *PlacementapiService) cancelRebalance(r *http.Request) (any, error) {
+func (h *Handlers) cancelRebalance(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -245,7 +245,7 @@ func (h *PlacementapiService) cancelRebalance(r *http.Request) (any, error) {
 	ids := []string{}
 	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && state.JobOpen(j) {
-			if _, err := h.Jobs.SteerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(httpapi.Requester(r), "an operator")); err != nil {
+			if _, err := h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+cmp.Or(httpapi.Requester(r), "an operator")); err != nil {
 				return nil, err
 			}
 			ids = append(ids, j.Id)

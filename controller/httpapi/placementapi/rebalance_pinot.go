@@ -118,7 +118,7 @@ func pinotStatus(j *pb.Job) string {
 	return state.JobStatusName(j.Status)
 }
 
-func (h *PlacementapiService) rebalanceStatus(r *http.Request) (any, error) {
+func (h *Handlers) rebalanceStatus(r *http.Request) (any, error) {
 	id := r.PathValue("job")
 	j := h.Cluster.State().Job(id)
 	if j == nil {
@@ -159,7 +159,7 @@ type pinotJob struct {
 }
 
 // tableJobs lists the jobs of a table in Pinot's shape.
-func (h *PlacementapiService) tableJobs(r *http.Request) (any, error) {
+func (h *Handlers) tableJobs(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err

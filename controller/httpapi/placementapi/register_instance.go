@@ -13,9 +13,9 @@ import (
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 )
 
-func (h *PlacementapiService) announceRoutes() []httpapi.Route {
+func (h *Handlers) registerRoutes() []httpapi.Route {
 	return []httpapi.Route{{Method: "POST", Path: "/instances", Summary: "Register an instance before it starts; its tags and pool override its startup flags",
-		In: announced{}, Out: httpapi.Change{}, Handle: h.announceInstance}}
+		In: announced{}, Out: httpapi.Change{}, Handle: h.registerInstance}}
 }
 
 // announced is Pinot's request to register an instance before it starts.
@@ -66,7 +66,7 @@ func (a *announced) instance() (*pb.Instance, error) {
 	return in, nil
 }
 
-func (h *PlacementapiService) announceInstance(r *http.Request) (any, error) {
+func (h *Handlers) registerInstance(r *http.Request) (any, error) {
 	var doc announced
 	if err := httpapi.ReadJSON(r, &doc); err != nil {
 		return nil, err

@@ -11,14 +11,14 @@ import (
 	"github.com/alluviumdb/alluvium/controller/scale"
 )
 
-func (h *PlacementapiService) scaleRoutes() []httpapi.Route {
+func (h *Handlers) scaleRoutes() []httpapi.Route {
 	return []httpapi.Route{{
 		Method: "GET", Path: "/v1/scale", Summary: "Get the recommended replica count for each role and tenant, with the reason",
 		Params: [][2]string{{"role", "filter by role: broker, server or minion"}, {"tenant", "filter by tenant"}}, Out: placement.ScaleAdvice{}, Handle: h.getScale,
 	}}
 }
 
-func (h *PlacementapiService) getScale(r *http.Request) (any, error) {
+func (h *Handlers) getScale(r *http.Request) (any, error) {
 	res, err := h.Advisor.Scale(r.Context())
 	if err != nil {
 		return nil, err

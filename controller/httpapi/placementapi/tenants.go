@@ -20,7 +20,7 @@ import (
 
 // A tenant is a tag: it exists as long as an instance carries it or a table names it.
 
-func (h *PlacementapiService) tenantRoutes() []httpapi.Route {
+func (h *Handlers) tenantRoutes() []httpapi.Route {
 	const one = "/tenants/{tenant}"
 	role := [][2]string{{"type", "server or broker"}}
 	return []httpapi.Route{
@@ -33,12 +33,12 @@ func (h *PlacementapiService) tenantRoutes() []httpapi.Route {
 		{Method: "POST", Path: one + "/rebalance", Summary: "Rebalance all tables of a tenant",
 			Params: [][2]string{{"degreeOfParallelism", "number of tables to rebalance concurrently; default 1"}, {"dryRun", "if true, only report what would move"}}, Out: map[string]any{}, Handle: h.rebalanceTenant},
 		{Method: "GET", Path: one + "/rebalanceJobs", Summary: "List the rebalances of a tenant", Out: []httpapi.JobInfo{}, Handle: h.tenantJobs},
-		{Method: "GET", Path: "/tenants/rebalanceStatus/{job}", Word: true, Summary: "Get the progress of a tenant rebalance", Out: map[string]any{}, Handle: h.tenantRebalanceStatus},
+		{Method: "GET", Path: "/tenants/rebalanceStatus/{job}", Literal: true, Summary: "Get the progress of a tenant rebalance", Out: map[string]any{}, Handle: h.tenantRebalanceStatus},
 		{Method: "DELETE", Path: "/tenants/rebalance/{job}", Summary: "Cancel the rebalance of a tenant", Out: httpapi.Change{}, Handle: h.cancelTenantRebalance},
 	}
 }
 
-func (h *PlacementapiService) postTenant(r *http.Request) (any, error) {
+func (h *Handlers) postTenant(r *http.Request) (any, error) {
 	b, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func (h *PlacementapiService) postTenant(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := h.tune(r.Context(), tunes...); err != nil {
+	if err := h.updateInstances(r.Context(), tunes...); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed(fmt.Sprintf("Successfully created or updated tenant %s with %d more instances", doc.Name, len(tunes)), nil), nil
@@ -59,34 +59,34 @@ type tenantMembers struct {
 	Brokers []string `json:"BrokerInstances"`
 }
 
-func (h *PlacementapiService) tenantInstances(r *http.Request) (any, error) {
+func (h *Handlers) tenantInstances(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
 	}
 	out := tenantMembers{Name: name, Servers: []string{}, Brokers: []string{}}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "broker" {
-		out.Servers = lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
+		out.Servers = lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline), assign.ServerTag(name, schema.Realtime))
 	}
 	if kind := strings.ToLower(r.URL.Query().Get("type")); kind != "server" {
-		out.Brokers = lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
+		out.Brokers = lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name))
 	}
 	return out, nil
 }
 
-func (h *PlacementapiService) tenantMetadata(r *http.Request) (any, error) {
+func (h *Handlers) tenantMetadata(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
 	}
 	return map[string]any{
-		"tenantName": name, "BrokerInstances": lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
-		"OfflineServerInstances":  lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
-		"RealtimeServerInstances": lookup.MembersOf(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
+		"tenantName": name, "BrokerInstances": lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_BROKER, assign.BrokerTag(name)),
+		"OfflineServerInstances":  lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Offline)),
+		"RealtimeServerInstances": lookup.InstancesWithTag(h.Cluster.State(), pb.Role_ROLE_SERVER, assign.ServerTag(name, schema.Realtime)),
 	}, nil
 }
 
-func (h *PlacementapiService) tenantTables(r *http.Request) (any, error) {
+func (h *Handlers) tenantTables(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
@@ -98,7 +98,7 @@ func (h *PlacementapiService) tenantTables(r *http.Request) (any, error) {
 	return httpapi.TableList{tables}, nil
 }
 
-func (h *PlacementapiService) deleteTenant(r *http.Request) (any, error) {
+func (h *Handlers) deleteTenant(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
@@ -118,13 +118,13 @@ func (h *PlacementapiService) deleteTenant(r *http.Request) (any, error) {
 			tunes = append(tunes, &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: rest}})
 		}
 	}
-	if err := h.tune(r.Context(), tunes...); err != nil {
+	if err := h.updateInstances(r.Context(), tunes...); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Successfully deleted tenant "+name, nil), nil
 }
 
-func (h *PlacementapiService) rebalanceTenant(r *http.Request) (any, error) {
+func (h *Handlers) rebalanceTenant(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (h *PlacementapiService) rebalanceTenant(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	job, err := h.Jobs.BeginJob(r.Context(), &pb.Job{Kind: balance.KindTenant, Subject: name, Owner: httpapi.Requester(r), Parameters: params,
+	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: balance.KindTenant, Subject: name, Owner: httpapi.Requester(r), Parameters: params,
 		Total: uint64(len(p.Tables)), Locks: []string{"tenant/" + name}})
 	if err != nil {
 		return nil, err
@@ -166,7 +166,7 @@ func (h *PlacementapiService) rebalanceTenant(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *PlacementapiService) tenantJobs(r *http.Request) (any, error) {
+func (h *Handlers) tenantJobs(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
@@ -180,7 +180,7 @@ func (h *PlacementapiService) tenantJobs(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *PlacementapiService) tenantRebalanceStatus(r *http.Request) (any, error) {
+func (h *Handlers) tenantRebalanceStatus(r *http.Request) (any, error) {
 	j, err := h.tenantJob(r)
 	if err != nil {
 		return nil, err
@@ -202,7 +202,7 @@ func (h *PlacementapiService) tenantRebalanceStatus(r *http.Request) (any, error
 }
 
 // tenantJob returns the rebalance of a tenant that a request names.
-func (h *PlacementapiService) tenantJob(r *http.Request) (*pb.Job, error) {
+func (h *Handlers) tenantJob(r *http.Request) (*pb.Job, error) {
 	j := h.Cluster.State().Job(r.PathValue("job"))
 	if j.GetKind() != balance.KindTenant {
 		return nil, apierr.NotFound("tenant rebalance %q does not exist", r.PathValue("job"))
@@ -210,12 +210,12 @@ func (h *PlacementapiService) tenantJob(r *http.Request) (*pb.Job, error) {
 	return j, nil
 }
 
-func (h *PlacementapiService) cancelTenantRebalance(r *http.Request) (any, error) {
+func (h *Handlers) cancelTenantRebalance(r *http.Request) (any, error) {
 	j, err := h.tenantJob(r)
 	if err != nil {
 		return nil, err
 	}
-	j, err = h.Jobs.SteerJob(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+httpapi.Requester(r))
+	j, err = h.Jobs.SetStatus(r.Context(), j.Id, pb.JobStatus_JOB_CANCELLED, "cancelled by "+httpapi.Requester(r))
 	if err != nil {
 		return nil, err
 	}

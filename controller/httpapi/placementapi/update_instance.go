@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (h *PlacementapiService) tuneRoutes() []httpapi.Route {
+func (h *Handlers) updateInstanceRoutes() []httpapi.Route {
 	const one = "/instances/{instance}"
 	tags := [][2]string{{"tags", "comma-separated tags; an empty value removes all tags"}, {"updateBrokerResource", "accepted for Pinot compatibility; tag changes take effect on brokers immediately"}}
 	return []httpapi.Route{
@@ -28,7 +28,7 @@ func (h *PlacementapiService) tuneRoutes() []httpapi.Route {
 		{Method: "POST", Path: one + "/state", Summary: "Enable, drain or remove an instance, with the state in the request body", Body: true, Out: httpapi.Change{}, Handle: h.putInstanceState},
 		{Method: "POST", Path: one + "/updateBrokerResource", Summary: "No-op: tag changes take effect on brokers immediately", Out: httpapi.Change{}, Handle: h.brokerResource},
 		{Method: "POST", Path: "/tables/{table}/rebuildBrokerResourceFromHelixTags", Summary: "No-op: tag changes take effect on brokers immediately", Out: httpapi.Change{}, Handle: h.brokerResource},
-		{Method: "POST", Path: "/instances/updateTags/validate", Summary: "Check which tables would have too few servers after a tag change", Asks: true,
+		{Method: "POST", Path: "/instances/updateTags/validate", Summary: "Check which tables would have too few servers after a tag change", ReadOnly: true,
 			In: []tagWish{}, Out: []dropCheck{}, Handle: h.validateTags},
 		{Method: "GET", Path: "/instances/dropInstance/validate", Summary: "Check whether instances can be safely removed",
 			Params: [][2]string{{"instanceNames", "instance id; can be repeated"}}, Out: []dropCheck{}, Handle: h.validateDrop},
@@ -38,8 +38,8 @@ func (h *PlacementapiService) tuneRoutes() []httpapi.Route {
 	}
 }
 
-// tune atomically changes the tags, pools or drain flags of instances.
-func (h *PlacementapiService) tune(ctx context.Context, list ...*pb.TuneInstance) error {
+// updateInstances atomically changes the tags, pools or drain flags of instances.
+func (h *Handlers) updateInstances(ctx context.Context, list ...*pb.TuneInstance) error {
 	_, err := h.Cluster.Propose(ctx, tuneCommand(list...))
 	return err
 }
@@ -58,7 +58,7 @@ func splitTags(text string) []string {
 	return out
 }
 
-func (h *PlacementapiService) updateTags(r *http.Request) (any, error) {
+func (h *Handlers) updateTags(r *http.Request) (any, error) {
 	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
@@ -67,19 +67,19 @@ func (h *PlacementapiService) updateTags(r *http.Request) (any, error) {
 	if why := assign.CheckTags(in.Role, tags); why != "" {
 		return nil, apierr.Invalid("%s", why)
 	}
-	if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
+	if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: tags}}); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed(fmt.Sprintf("Updated tags: %v for instance: %s", tags, in.Id), h.unplaceable(r.Context())), nil
 }
 
 // unplaceable names the tables that have too few servers.
-func (h *PlacementapiService) unplaceable(ctx context.Context) []string {
-	return h.tablesWithout(h.Cluster.State(), h.Liveness.Observed(ctx))
+func (h *Handlers) unplaceable(ctx context.Context) []string {
+	return h.tablesLackingServers(h.Cluster.State(), h.Liveness.Observe(ctx))
 }
 
-// tablesWithout names the tables that have too few servers in a state.
-func (h *PlacementapiService) tablesWithout(st *state.State, observed map[string]liveness.Observation) []string {
+// tablesLackingServers names the tables that have too few servers in a state.
+func (h *Handlers) tablesLackingServers(st *state.State, observed map[string]liveness.Observation) []string {
 	cluster := assign.Survey(st, h.Placement.HealthOf(st, observed))
 	var out []string
 	for tab := range st.Tables() {
@@ -96,7 +96,7 @@ func (h *PlacementapiService) tablesWithout(st *state.State, observed map[string
 
 // putInstanceConfig applies the tags and pool of Pinot's instance document and ignores its
 // addresses.
-func (h *PlacementapiService) putInstanceConfig(r *http.Request) (any, error) {
+func (h *Handlers) putInstanceConfig(r *http.Request) (any, error) {
 	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (h *PlacementapiService) putInstanceConfig(r *http.Request) (any, error) {
 	if t.Pool, err = onePool(doc.Pool, doc.Pools); err != nil {
 		return nil, err
 	}
-	if err := h.tune(r.Context(), t); err != nil {
+	if err := h.updateInstances(r.Context(), t); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Updated instance "+in.Id, h.unplaceable(r.Context())), nil
@@ -141,7 +141,7 @@ func onePool(pool *string, pools map[string]json.RawMessage) (*string, error) {
 	return pool, nil
 }
 
-func (h *PlacementapiService) putInstanceState(r *http.Request) (any, error) {
+func (h *Handlers) putInstanceState(r *http.Request) (any, error) {
 	want := r.URL.Query().Get("state")
 	if want == "" && r.Method == http.MethodPost {
 		b, err := httpapi.ReadBody(r)
@@ -165,23 +165,23 @@ func (h *PlacementapiService) putInstanceState(r *http.Request) (any, error) {
 	return nil, apierr.Invalid("state must be ENABLE, DISABLE or DROP, not %q", want)
 }
 
-func (h *PlacementapiService) brokerResource(*http.Request) (any, error) {
+func (h *Handlers) brokerResource(*http.Request) (any, error) {
 	return httpapi.Changed("Tag changes take effect on brokers immediately; nothing to update", nil), nil
 }
 
 // removeInstance unregisters an instance without segments. A running instance is unregistered when
 // it stops.
-func (h *PlacementapiService) removeInstance(r *http.Request) (any, error) {
+func (h *Handlers) removeInstance(r *http.Request) (any, error) {
 	in, err := h.instance(r)
 	if err != nil {
 		return nil, err
 	}
-	if why := h.keeps(r.Context(), in); why != "" {
+	if why := h.removalObstacle(r.Context(), in); why != "" {
 		return nil, apierr.Conflict("%s", why)
 	}
-	if h.Liveness.Observed(r.Context())[in.Id].Alive {
+	if h.Liveness.Observe(r.Context())[in.Id].Alive {
 		yes := true
-		if err := h.tune(r.Context(), &pb.TuneInstance{Id: in.Id, Removed: &yes}); err != nil {
+		if err := h.updateInstances(r.Context(), &pb.TuneInstance{Id: in.Id, Removed: &yes}); err != nil {
 			return nil, err
 		}
 		return httpapi.Changed("Successfully dropped instance "+in.Id, []string{"the instance is still running: it receives no new work and is removed when it stops"}), nil
@@ -193,10 +193,10 @@ func (h *PlacementapiService) removeInstance(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully dropped instance "+in.Id, nil), nil
 }
 
-// keeps returns why an instance cannot be removed, or "".
-func (h *PlacementapiService) keeps(ctx context.Context, in *pb.Instance) string {
+// removalObstacle returns why an instance cannot be removed, or "".
+func (h *Handlers) removalObstacle(ctx context.Context, in *pb.Instance) string {
 	const show = 5
-	st, alive := h.Cluster.State(), h.Liveness.Observed(ctx)[in.Id].Alive
+	st, alive := h.Cluster.State(), h.Liveness.Observe(ctx)[in.Id].Alive
 	if held := st.Held(0, in.Id); held != (state.Held{}) {
 		var only, some []string
 		for seg := range st.SegmentsOf(in.Id) {
@@ -235,7 +235,7 @@ type dropIssue struct {
 	Message string `json:"message"`
 }
 
-func (h *PlacementapiService) validateDrop(r *http.Request) (any, error) {
+func (h *Handlers) validateDrop(r *http.Request) (any, error) {
 	out := []dropCheck{}
 	for _, id := range r.URL.Query()["instanceNames"] {
 		in := h.Cluster.State().Instance(id)
@@ -243,7 +243,7 @@ func (h *PlacementapiService) validateDrop(r *http.Request) (any, error) {
 			return nil, apierr.NotFound("instance %q does not exist", id)
 		}
 		check := dropCheck{Instance: id, Safe: true, Issues: []dropIssue{}}
-		if why := h.keeps(r.Context(), in); why != "" {
+		if why := h.removalObstacle(r.Context(), in); why != "" {
 			check.Safe, check.Issues = false, []dropIssue{{"IN_USE", why}}
 		}
 		out = append(out, check)
@@ -258,7 +258,7 @@ type tagWish struct {
 }
 
 // validateTags reports the tables that a tag change would leave with too few servers.
-func (h *PlacementapiService) validateTags(r *http.Request) (any, error) {
+func (h *Handlers) validateTags(r *http.Request) (any, error) {
 	b, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -267,7 +267,7 @@ func (h *PlacementapiService) validateTags(r *http.Request) (any, error) {
 	if err := json.Unmarshal(b, &wishes); err != nil {
 		return nil, apierr.Invalid("request body must be a list of objects with the fields instanceName and newTags: %s", jsontext.Explain(err))
 	}
-	observed, out := h.Liveness.Observed(r.Context()), []dropCheck{}
+	observed, out := h.Liveness.Observe(r.Context()), []dropCheck{}
 	for _, w := range wishes {
 		in := h.Cluster.State().Instance(w.Instance)
 		if in == nil {
@@ -283,7 +283,7 @@ func (h *PlacementapiService) validateTags(r *http.Request) (any, error) {
 		}
 		// Apply is pure, so this only simulates the change.
 		then, _ := h.Cluster.State().Apply(h.Cluster.State().Index+1, tuneCommand(&pb.TuneInstance{Id: in.Id, Tags: &pb.TagList{Tags: w.Tags}}))
-		for _, why := range h.tablesWithout(then, observed) {
+		for _, why := range h.tablesLackingServers(then, observed) {
 			issue("TOO_FEW_SERVERS", why)
 		}
 		out = append(out, check)

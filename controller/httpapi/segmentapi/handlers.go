@@ -1,3 +1,5 @@
+// Package segmentapi serves the endpoints that list, inspect, reload, repair and delete segments,
+// and emulates Pinot's ZooKeeper tree.
 package segmentapi
 
 import (
@@ -13,27 +15,27 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 )
 
-// SegmentapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type SegmentapiService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
-	Proxy    *proxy.ProxyService
-	Reporter *status.ReporterService
-	Offsets  *offsets.OffsetsService
-	Resolve  *httpapi.ResolveService
+type Handlers struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
+	Proxy    *proxy.Client
+	Reporter *status.Reporter
+	Offsets  *offsets.Manager
+	Resolve  *httpapi.Resolver
 
 	Log *slog.Logger
 	Now func() time.Time
 }
 
 // Routes returns the routes of this package.
-func (h *SegmentapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.segmentRoutes(),
 		h.reloadRoutes(),
 		h.statusRoutes(),
-		h.careRoutes(),
+		h.repairRoutes(),
 		h.indexRoutes(),
 		h.zkRoutes(),
 	)

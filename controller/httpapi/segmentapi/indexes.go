@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-func (h *SegmentapiService) indexRoutes() []httpapi.Route {
+func (h *Handlers) indexRoutes() []httpapi.Route {
 	columns := [][2]string{{"type", "realtime or offline"}, {"columns", "comma-separated columns for which to return the cardinality; * for all"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/tables/{table}/metadata", Summary: "Get the row count, segment count and size of a table", Params: columns, Out: TableMetadata{}, Handle: h.Resolve.ForTable(h.tableMetadata)},
@@ -26,6 +26,7 @@ func (h *SegmentapiService) indexRoutes() []httpapi.Route {
 	}
 }
 
+// TableMetadata is Pinot's aggregate metadata of a table.
 type TableMetadata struct {
 	Table    string `json:"tableName"`
 	Bytes    uint64 `json:"diskSizeInBytes"`
@@ -36,8 +37,8 @@ type TableMetadata struct {
 	Cardinality map[string]float64 `json:"columnCardinalityMap,omitempty"`
 }
 
-func (h *SegmentapiService) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
-	info := h.Reporter.TableInfo(tab, liveness.ReportsOf(h.Liveness.Observed(r.Context())))
+func (h *Handlers) tableMetadata(r *http.Request, tab *pb.Table) (any, error) {
+	info := h.Reporter.TableInfo(tab, liveness.ReportsBySegment(h.Liveness.Observe(r.Context())))
 	out := TableMetadata{Table: lookup.TypedName(tab), Bytes: info.Bytes, Segments: info.Segments, Rows: info.Rows}
 	wanted := httpapi.SplitList(r.URL.Query().Get("columns"))
 	if len(wanted) == 0 {
@@ -49,7 +50,7 @@ func (h *SegmentapiService) tableMetadata(r *http.Request, tab *pb.Table) (any, 
 }
 
 // cardinalities returns the mean cardinality of each column over the segments that record it.
-func (h *SegmentapiService) cardinalities(tab *pb.Table, wanted []string) (map[string]float64, error) {
+func (h *Handlers) cardinalities(tab *pb.Table, wanted []string) (map[string]float64, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -94,8 +95,8 @@ type indexCounts struct {
 
 // indexCounts counts indexes only in segments with the current layout, because the contents of the
 // others are unknown.
-func (h *SegmentapiService) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
-	reported, layouts := liveness.ReportsOf(h.Liveness.Observed(r.Context())), lookup.LayoutsOf(tab)
+func (h *Handlers) indexCounts(r *http.Request, tab *pb.Table) (any, error) {
+	reported, layouts := liveness.ReportsBySegment(h.Liveness.Observe(r.Context())), lookup.LayoutsOf(tab)
 	byVersion := map[uint32]int{} // by schema version
 	out := indexCounts{Columns: map[string]map[string]int{}}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {

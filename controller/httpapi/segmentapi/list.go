@@ -45,6 +45,7 @@ type segmentInfo struct {
 	Replicas   []replicaInfo `json:"replicas"`
 }
 
+// SegmentList is one page of a table's segments.
 type SegmentList struct {
 	Table    string        `json:"table"`
 	Type     string        `json:"type"`
@@ -60,7 +61,7 @@ var segmentOrders = map[string]func(a, b **pb.Segment) int{
 	"time":    func(a, b **pb.Segment) int { return cmp.Compare((*a).MinTime, (*b).MinTime) },
 }
 
-func (h *SegmentapiService) v1Segments(r *http.Request) (any, error) {
+func (h *Handlers) v1Segments(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -69,11 +70,11 @@ func (h *SegmentapiService) v1Segments(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	q, observed := r.URL.Query(), h.Liveness.Observed(r.Context())
+	q, observed := r.URL.Query(), h.Liveness.Observe(r.Context())
 	words, status := strings.Fields(strings.ToLower(q.Get("search"))), strings.ToUpper(q.Get("status"))
 	found := []*pb.Segment{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
-		if (status == "" || lookup.StatusName(s) == status) && httpapi.HasWords(s.Name, words) {
+		if (status == "" || lookup.SegmentStatus(s) == status) && httpapi.HasWords(s.Name, words) {
 			found = append(found, s)
 		}
 	}
@@ -102,9 +103,9 @@ func isFaulty(s segmentInfo) bool {
 	})
 }
 
-func segmentInfoOf(s *pb.Segment, reports []liveness.ObservedReport, observed map[string]liveness.Observation) segmentInfo {
+func segmentInfoOf(s *pb.Segment, reports []liveness.ReplicaReport, observed map[string]liveness.Observation) segmentInfo {
 	info := segmentInfo{
-		Name: s.Name, Partition: s.Partition, Sequence: s.Sequence, Status: lookup.StatusName(s), Rows: s.Rows, Rejected: s.Rejected,
+		Name: s.Name, Partition: s.Partition, Sequence: s.Sequence, Status: lookup.SegmentStatus(s), Rows: s.Rows, Rejected: s.Rejected,
 		Bytes: s.Bytes, FirstSeq: s.FirstSeq, Start: s.StartOffsetText, End: s.EndOffsetText,
 		Created: s.CreatedMicros / 1000, Ended: s.EndedMicros / 1000, Reason: s.EndReason, URI: s.Uri, Conflicts: s.Conflicts,
 		Encryption: s.Encryption, KMSKey: s.KmsKey,

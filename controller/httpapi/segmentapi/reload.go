@@ -19,7 +19,7 @@ import (
 // Servers rebuild outdated segments by themselves, so a reload starts nothing and only reports
 // progress. The job ID encodes the whole job, so any controller can report on it.
 
-func (h *SegmentapiService) reloadRoutes() []httpapi.Route {
+func (h *Handlers) reloadRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
 	params := [][2]string{
 		{"type", "realtime or offline"},
@@ -28,7 +28,7 @@ func (h *SegmentapiService) reloadRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "POST", Path: segments + "/reload", Summary: "Start a job that completes when all segments have the configured indexes", Params: params, Out: httpapi.Change{}, Handle: h.reloadTable},
 		{Method: "POST", Path: segments + "/{segment}/reload", Summary: "Start a job that completes when a segment has the configured indexes", Params: params, Out: httpapi.Change{}, Handle: h.reloadSegment},
-		{Method: "GET", Path: "/segments/segmentReloadStatus/{jobId}", Word: true, Summary: "Get the progress of a reload", Out: ReloadState{}, Handle: h.reloadStatus},
+		{Method: "GET", Path: "/segments/segmentReloadStatus/{jobId}", Literal: true, Summary: "Get the progress of a reload", Out: ReloadState{}, Handle: h.reloadStatus},
 		{Method: "GET", Path: segments + "/needReload", Summary: "Check whether servers are still building the configured indexes",
 			Params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, Out: reloadNeed{}, Handle: h.needReload},
 	}
@@ -82,9 +82,9 @@ const maxReloadErrors = 10
 
 // reloadProgressOf compares the reported layouts with the configured one. An empty segment means
 // the whole table.
-func (h *SegmentapiService) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
+func (h *Handlers) reloadProgressOf(r *http.Request, tab *pb.Table, segment string) *reloadProgress {
 	p := &reloadProgress{servers: map[string]bool{}}
-	observed := h.Liveness.Observed(r.Context())
+	observed := h.Liveness.Observe(r.Context())
 	reports := liveness.ReportsByServer(observed)
 	layouts := lookup.LayoutsOf(tab)
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
@@ -106,7 +106,7 @@ func (h *SegmentapiService) reloadProgressOf(r *http.Request, tab *pb.Table, seg
 
 // add counts one replica; rep is nil when its server does not report it.
 func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layout string) {
-	done := rep.GetState() == "ONLINE" && laidOut(rep, layout)
+	done := rep.GetState() == "ONLINE" && hasLayout(rep, layout)
 	if all, known := p.servers[server]; !known || all {
 		p.servers[server] = done
 	}
@@ -122,13 +122,13 @@ func (p *reloadProgress) add(server, segment string, rep *pb.SegmentReport, layo
 	}
 }
 
-// laidOut reports whether a replica needs no rebuild for a layout.
-func laidOut(rep *pb.SegmentReport, layout string) bool {
+// hasLayout reports whether a replica needs no rebuild for a layout.
+func hasLayout(rep *pb.SegmentReport, layout string) bool {
 	return rep.Layout == layout || rep.Layout == api.LayoutKept
 }
 
 // startReload makes the job of a request with its warnings.
-func (h *SegmentapiService) startReload(r *http.Request, tab *pb.Table, segment string) (*reloadJob, *reloadProgress, []string, error) {
+func (h *Handlers) startReload(r *http.Request, tab *pb.Table, segment string) (*reloadJob, *reloadProgress, []string, error) {
 	force, err := httpapi.BoolParam(r, "forceDownload", false)
 	if err != nil {
 		return nil, nil, nil, err
@@ -142,7 +142,7 @@ func (h *SegmentapiService) startReload(r *http.Request, tab *pb.Table, segment 
 	return j, p, warnings, nil
 }
 
-func (h *SegmentapiService) reloadTable(r *http.Request) (any, error) {
+func (h *Handlers) reloadTable(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ func (h *SegmentapiService) reloadTable(r *http.Request) (any, error) {
 	return httpapi.Changed(string(status), warnings), err
 }
 
-func (h *SegmentapiService) reloadSegment(r *http.Request) (any, error) {
+func (h *Handlers) reloadSegment(r *http.Request) (any, error) {
 	tab, seg, err := h.Resolve.Segment(r)
 	if err != nil {
 		return nil, err
@@ -186,7 +186,7 @@ type ReloadState struct {
 	Metadata      map[string]string `json:"metadata"`
 }
 
-func (h *SegmentapiService) reloadStatus(r *http.Request) (any, error) {
+func (h *Handlers) reloadStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	job, ok := parseReloadJob(id)
 	if !ok {
@@ -232,7 +232,7 @@ type serverNeed struct {
 	Server string `json:"instanceId"`
 }
 
-func (h *SegmentapiService) needReload(r *http.Request) (any, error) {
+func (h *Handlers) needReload(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ import (
 	"github.com/alluviumdb/alluvium/segment"
 )
 
-// careRoutes returns the routes that inspect and repair replicas.
-func (h *SegmentapiService) careRoutes() []httpapi.Route {
+// repairRoutes returns the routes that inspect and repair replicas.
+func (h *Handlers) repairRoutes() []httpapi.Route {
 	const segments = "/segments/{table}"
 	target := [2]string{"targetInstance", "server to target; default: all"}
 	return []httpapi.Route{
@@ -29,7 +29,7 @@ func (h *SegmentapiService) careRoutes() []httpapi.Route {
 			Params: [][2]string{{"segmentNames", "segment name; can be repeated"}}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.uploadMissing)},
 		{Method: "GET", Path: segments + "/invalidPartitionMetadata", Summary: "List segments that span several partitions of a column (segmentPartitionConfig)",
 			Params: [][2]string{{"partitionColumn", "column name; default: all"}}, Out: map[string]string{}, Handle: h.Resolve.ForTable(h.mixedPartitions)},
-		{Method: "POST", Path: segments + "/updateZKTimeInterval", Summary: "No-op: a segment's time range always matches its rows", Out: httpapi.Change{}, Handle: h.Resolve.ForTable(timesAreRight)},
+		{Method: "POST", Path: segments + "/updateZKTimeInterval", Summary: "No-op: a segment's time range always matches its rows", Out: httpapi.Change{}, Handle: h.Resolve.ForTable(updateTimeIntervals)},
 		{Method: "DELETE", Path: "/deleteSegmentsFromSequenceNum/{table}", Summary: "Re-ingest partitions from the start of a segment, replacing the existing rows",
 			Params: [][2]string{{"segments", "first segment to re-ingest in a partition; can be repeated"}, {"dryRun", "set to false to apply the change; default true"}}, Out: rewound{}, Handle: h.rewindTo},
 	}
@@ -47,8 +47,8 @@ type staleSegment struct {
 	Reason string `json:"reason"`
 }
 
-func (h *SegmentapiService) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
-	observed := h.Liveness.Observed(r.Context())
+func (h *Handlers) staleSegments(r *http.Request, tab *pb.Table) (any, error) {
+	observed := h.Liveness.Observe(r.Context())
 	reports, layouts := liveness.ReportsByServer(observed), lookup.LayoutsOf(tab)
 	out := map[string]staleSegments{}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
@@ -61,7 +61,7 @@ func (h *SegmentapiService) staleSegments(r *http.Request, tab *pb.Table) (any, 
 			if !known {
 				s = staleSegments{[]staleSegment{}, observed[id].Alive, observed[id].Silence()}
 			}
-			if rep := reports[id][seg.Name]; rep.GetState() == "ONLINE" && !laidOut(rep, want) {
+			if rep := reports[id][seg.Name]; rep.GetState() == "ONLINE" && !hasLayout(rep, want) {
 				s.Segments = append(s.Segments, staleSegment{seg.Name, "encodings or indexes differ from the table config; the server is rebuilding the file"})
 			}
 			out[id] = s
@@ -70,7 +70,7 @@ func (h *SegmentapiService) staleSegments(r *http.Request, tab *pb.Table) (any, 
 	return out, nil
 }
 
-func (h *SegmentapiService) resetSegment(r *http.Request) (any, error) {
+func (h *Handlers) resetSegment(r *http.Request) (any, error) {
 	tab, seg, err := h.Resolve.Segment(r)
 	if err != nil {
 		return nil, err
@@ -81,15 +81,15 @@ func (h *SegmentapiService) resetSegment(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully reset segment: "+seg.Name+" of table: "+lookup.TypedName(tab), nil), nil
 }
 
-func (h *SegmentapiService) resetSegments(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) resetSegments(r *http.Request, tab *pb.Table) (any, error) {
 	failed, err := httpapi.BoolParam(r, "errorSegmentsOnly", false)
 	if err != nil {
 		return nil, err
 	}
-	reported := liveness.ReportsOf(h.Liveness.Observed(r.Context()))
+	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	var list []*pb.Segment
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
-		inError := func(o liveness.ObservedReport) bool { return o.Report.State == "ERROR" || o.Report.Error != "" }
+		inError := func(o liveness.ReplicaReport) bool { return o.Report.State == "ERROR" || o.Report.Error != "" }
 		if !failed || slices.ContainsFunc(reported[seg.Name], inError) {
 			list = append(list, seg)
 		}
@@ -100,7 +100,7 @@ func (h *SegmentapiService) resetSegments(r *http.Request, tab *pb.Table) (any, 
 	return httpapi.Changed(fmt.Sprintf("Successfully reset %d segments of table: %s", len(list), lookup.TypedName(tab)), nil), nil
 }
 
-func (h *SegmentapiService) uploadMissing(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) uploadMissing(r *http.Request, tab *pb.Table) (any, error) {
 	wanted := r.URL.Query()["segmentNames"]
 	var list []*pb.Segment
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
@@ -119,7 +119,7 @@ func (h *SegmentapiService) uploadMissing(r *http.Request, tab *pb.Table) (any, 
 
 // reset asks the servers of segments to verify their replicas. It calls all servers even if one
 // fails.
-func (h *SegmentapiService) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) error {
+func (h *Handlers) reset(r *http.Request, tab *pb.Table, list []*pb.Segment) error {
 	target := r.URL.Query().Get("targetInstance")
 	byServer := map[string][]string{}
 	for _, seg := range list {
@@ -134,7 +134,7 @@ func (h *SegmentapiService) reset(r *http.Request, tab *pb.Table, list []*pb.Seg
 	}
 	var silent error
 	for id, names := range byServer {
-		res, err := h.Proxy.AskServer(r.Context(), http.MethodPost, id, fmt.Sprintf("/segments/%d/reset", tab.Id), jsondoc.EncodeJSON(names))
+		res, err := h.Proxy.CallServer(r.Context(), http.MethodPost, id, fmt.Sprintf("/segments/%d/reset", tab.Id), jsondoc.Encode(names))
 		if err == nil {
 			res.Body.Close()
 			continue
@@ -144,13 +144,13 @@ func (h *SegmentapiService) reset(r *http.Request, tab *pb.Table, list []*pb.Seg
 	return silent
 }
 
-func timesAreRight(_ *http.Request, tab *pb.Table) (any, error) {
+func updateTimeIntervals(_ *http.Request, tab *pb.Table) (any, error) {
 	return httpapi.Changed("Segment time ranges of table: "+lookup.TypedName(tab)+" already match their rows; nothing to update", nil), nil
 }
 
 // mixedPartitions lists the segments that partition pruning cannot skip, with their metadata in
 // Pinot's format.
-func (h *SegmentapiService) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) mixedPartitions(r *http.Request, tab *pb.Table) (any, error) {
 	def, err := api.DecodeTable(tab)
 	if err != nil {
 		return nil, err
@@ -208,8 +208,8 @@ type rewoundPartition struct {
 
 // rewindTo re-ingests partitions from the given segments. Unlike in Pinot, the old segments serve
 // queries until their replacements are ready.
-func (h *SegmentapiService) rewindTo(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) rewindTo(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -234,7 +234,7 @@ func (h *SegmentapiService) rewindTo(r *http.Request) (any, error) {
 	for p, seg := range first {
 		wanted[p] = "offset:" + seg.StartOffsetText
 	}
-	plan, err := h.Offsets.MoveOffsets(r.Context(), tab, wanted, dryRun)
+	plan, err := h.Offsets.Move(r.Context(), tab, wanted, dryRun)
 	if err != nil {
 		return nil, err
 	}

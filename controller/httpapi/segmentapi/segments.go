@@ -16,7 +16,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *SegmentapiService) segmentRoutes() []httpapi.Route {
+func (h *Handlers) segmentRoutes() []httpapi.Route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	return []httpapi.Route{
@@ -64,12 +64,12 @@ type tableSize struct {
 	Offline   *segmentSizes `json:"offlineSegments"`
 }
 
-func (h *SegmentapiService) tableSize(r *http.Request) (any, error) {
+func (h *Handlers) tableSize(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
-	reported := liveness.ReportsOf(h.Liveness.Observed(r.Context()))
+	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	var total uint64
 	segs := map[string]segmentSize{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
@@ -109,7 +109,7 @@ func byType(tab *pb.Table, v segmentStates) statesByType {
 	return statesByType{Offline: &v}
 }
 
-func (h *SegmentapiService) idealState(r *http.Request) (any, error) {
+func (h *Handlers) idealState(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func (h *SegmentapiService) idealState(r *http.Request) (any, error) {
 }
 
 // idealStates returns the desired placement of a table's segments.
-func (h *SegmentapiService) idealStates(tab *pb.Table) segmentStates {
+func (h *Handlers) idealStates(tab *pb.Table) segmentStates {
 	view := segmentStates{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		view[s.Name] = map[string]string{}
@@ -140,7 +140,7 @@ func observedState(s string) string {
 	return "OFFLINE"
 }
 
-func (h *SegmentapiService) externalView(r *http.Request) (any, error) {
+func (h *Handlers) externalView(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -149,8 +149,8 @@ func (h *SegmentapiService) externalView(r *http.Request) (any, error) {
 }
 
 // externalStates returns the placement that servers report.
-func (h *SegmentapiService) externalStates(r *http.Request, tab *pb.Table) segmentStates {
-	reported := liveness.ReportsOf(h.Liveness.Observed(r.Context()))
+func (h *Handlers) externalStates(r *http.Request, tab *pb.Table) segmentStates {
+	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	view := segmentStates{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		for _, rep := range reported[s.Name] {
@@ -185,13 +185,13 @@ type offsetInfo struct {
 	LagTime map[string]string `json:"availabilityLagMsMap"`
 }
 
-func (h *SegmentapiService) consumingInfo(r *http.Request) (any, error) {
+func (h *Handlers) consumingInfo(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
 	info, failing := map[string][]consumerInfo{}, map[string]bool{}
-	observed := h.Liveness.Observed(r.Context())
+	observed := h.Liveness.Observe(r.Context())
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if s.Status != pb.SegmentStatus_SEGMENT_CONSUMING {
 			continue
@@ -209,7 +209,7 @@ func (h *SegmentapiService) consumingInfo(r *http.Request) (any, error) {
 	return consumingSegments{Silent: len(failing), Segments: info}, nil
 }
 
-func consumerInfoOfPinot(con liveness.ConsumerOf) consumerInfo {
+func consumerInfoOfPinot(con liveness.Consumer) consumerInfo {
 	p := strconv.Itoa(int(con.Report.Partition))
 	one := func(v string) map[string]string { return map[string]string{p: v} }
 	return consumerInfo{con.Server, con.Report.State, one(con.Report.OffsetText), offsetInfo{
@@ -218,7 +218,7 @@ func consumerInfoOfPinot(con liveness.ConsumerOf) consumerInfo {
 	}}
 }
 
-func (h *SegmentapiService) listSegments(r *http.Request) (any, error) {
+func (h *Handlers) listSegments(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -237,7 +237,7 @@ type serverSegments struct {
 	Segments map[string][]string `json:"serverToSegmentsMap"`
 }
 
-func (h *SegmentapiService) segmentServers(r *http.Request) (any, error) {
+func (h *Handlers) segmentServers(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -251,7 +251,7 @@ func (h *SegmentapiService) segmentServers(r *http.Request) (any, error) {
 	return []serverSegments{{lookup.TypedName(tab), servers}}, nil
 }
 
-func (h *SegmentapiService) segmentMetadata(r *http.Request) (any, error) {
+func (h *Handlers) segmentMetadata(r *http.Request) (any, error) {
 	tab, s, err := h.Resolve.Segment(r)
 	if err != nil {
 		return nil, err
@@ -266,7 +266,7 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 		"segment.name":                    s.Name,
 		"segment.table.name":              lookup.TypedName(tab),
 		"segment.realtime.status":         map[bool]string{true: "IN_PROGRESS", false: "DONE"}[helixState(s) == "CONSUMING"],
-		"segment.alluvium.status":         lookup.StatusName(s),
+		"segment.alluvium.status":         lookup.SegmentStatus(s),
 		"segment.creation.time":           num(s.CreatedMicros / 1000),
 		"segment.realtime.startOffset":    s.StartOffsetText,
 		"segment.realtime.endOffset":      s.EndOffsetText,
@@ -283,9 +283,9 @@ func metadataOf(tab *pb.Table, s *pb.Segment) map[string]string {
 	return m
 }
 
-// giveUpWrites resumes a table without the SQL writes that its servers have reported as lost. The
+// abandonWrites resumes a table without the SQL writes that its servers have reported as lost. The
 // segment's other rows remain.
-func (h *SegmentapiService) giveUpWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
+func (h *Handlers) abandonWrites(ctx context.Context, tab *pb.Table, s *pb.Segment) (any, error) {
 	p := h.Cluster.State().Partition(tab.Id, api.WritePartition)
 	if p.GetStop().GetSegment() != s.Name {
 		return nil, apierr.Conflict("cannot abandon consuming segment %s because its rows may still exist on a server that is not responding: remove permanently failed servers from the cluster first", s.Name)
@@ -297,7 +297,7 @@ func (h *SegmentapiService) giveUpWrites(ctx context.Context, tab *pb.Table, s *
 	return httpapi.Changed("Table "+tab.Name+" continues without the lost rows; see system.ingestion_gaps", nil), nil
 }
 
-func (h *SegmentapiService) removeSegment(r *http.Request) (any, error) {
+func (h *Handlers) removeSegment(r *http.Request) (any, error) {
 	tab, s, err := h.Resolve.Segment(r)
 	if err != nil {
 		return nil, err
@@ -307,11 +307,11 @@ func (h *SegmentapiService) removeSegment(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if del.Lost && s.Partition == api.WritePartition && s.Status == pb.SegmentStatus_SEGMENT_CONSUMING {
-		return h.giveUpWrites(r.Context(), tab, s)
+		return h.abandonWrites(r.Context(), tab, s)
 	}
 	if del.Lost {
 		del.Reason = "segment " + s.Name + " was lost and abandoned manually"
-	} else if err := gc.OldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
+	} else if err := gc.CheckOldestFirst(h.Cluster.State(), tab, del.Segments); err != nil {
 		return nil, err
 	}
 	_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteSegments{DeleteSegments: del}})

@@ -23,7 +23,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *SegmentapiService) statusRoutes() []httpapi.Route {
+func (h *Handlers) statusRoutes() []httpapi.Route {
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	typ := [][2]string{{"type", "realtime or offline"}}
 	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
@@ -39,7 +39,7 @@ func (h *SegmentapiService) statusRoutes() []httpapi.Route {
 		{Method: "GET", Path: segments + "/metadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.allSegmentMetadata},
 		{Method: "GET", Path: segments + "/zkmetadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.allSegmentMetadata},
 		{Method: "GET", Path: segments + "/select", Summary: "List the segments with rows in a time range", Params: span, Out: []map[string][]string{}, Handle: h.selectSegments},
-		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: httpapi.Change{}, Handle: h.deleteChosen},
+		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: httpapi.Change{}, Handle: h.deleteByTime},
 		{Method: "GET", Path: segments + "/crc", Summary: "Get the checksums of the sealed segments of a table", Out: map[string]string{}, Handle: h.segmentChecksums},
 		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: httpapi.Change{}, Handle: h.deleteSegments},
 		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: httpapi.Change{}, Handle: h.deleteAllSegments},
@@ -63,12 +63,12 @@ func ingestionOf(problem string) ingestionStatus {
 	return ingestionStatus{State: "HEALTHY"}
 }
 
-func (h *SegmentapiService) tableStatus(r *http.Request) (any, error) {
+func (h *Handlers) tableStatus(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
-	return tableStatus{ingestionOf(h.Reporter.ProblemOf(h.Cluster.State(), tab, status.StreamFaultsOf(h.Liveness.Observed(r.Context()))))}, nil
+	return tableStatus{ingestionOf(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(h.Liveness.Observe(r.Context()))))}, nil
 }
 
 type tableStats struct {
@@ -80,7 +80,7 @@ type tableCreation struct {
 	Time string `json:"creationTime"`
 }
 
-func (h *SegmentapiService) tableStats(r *http.Request) (any, error) {
+func (h *Handlers) tableStats(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -105,8 +105,8 @@ type serverState struct {
 	Error    string `json:"errorInfo,omitempty"`
 }
 
-// statesOf returns a segment's replicas and its status: GOOD, UPDATING, PARTIAL or BAD.
-func statesOf(s *pb.Segment, reports []liveness.ObservedReport, observed map[string]liveness.Observation) (out []serverState, status string) {
+// replicaStates returns a segment's replicas and its status: GOOD, UPDATING, PARTIAL or BAD.
+func replicaStates(s *pb.Segment, reports []liveness.ReplicaReport, observed map[string]liveness.Observation) (out []serverState, status string) {
 	out = []serverState{}
 	served, loading := 0, false
 	for _, id := range s.Replicas {
@@ -136,30 +136,30 @@ func statesOf(s *pb.Segment, reports []liveness.ObservedReport, observed map[str
 	return out, "BAD"
 }
 
-func (h *SegmentapiService) segmentsStatus(r *http.Request) (any, error) {
+func (h *Handlers) segmentsStatus(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
-	observed := h.Liveness.Observed(r.Context())
-	reported := liveness.ReportsOf(observed)
+	observed := h.Liveness.Observe(r.Context())
+	reported := liveness.ReportsBySegment(observed)
 	out := []segmentStatus{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
-			_, status := statesOf(s, reported[s.Name], observed)
+			_, status := replicaStates(s, reported[s.Name], observed)
 			out = append(out, segmentStatus{s.Name, status})
 		}
 	}
 	return out, nil
 }
 
-func (h *SegmentapiService) debugSegment(r *http.Request) (any, error) {
+func (h *Handlers) debugSegment(r *http.Request) (any, error) {
 	_, seg, err := h.Resolve.Segment(r)
 	if err != nil {
 		return nil, err
 	}
-	observed := h.Liveness.Observed(r.Context())
-	states, _ := statesOf(seg, liveness.ReportsOf(observed)[seg.Name], observed)
+	observed := h.Liveness.Observe(r.Context())
+	states, _ := replicaStates(seg, liveness.ReportsBySegment(observed)[seg.Name], observed)
 	return states, nil
 }
 
@@ -179,23 +179,23 @@ type tableDebug struct {
 	Details   []segmentDebug  `json:"segmentDebugInfos"`
 }
 
-func (h *SegmentapiService) debugTable(r *http.Request) (any, error) {
+func (h *Handlers) debugTable(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
 	all := r.URL.Query().Get("verbosity") > "0"
-	observed := h.Liveness.Observed(r.Context())
-	reported := liveness.ReportsOf(observed)
+	observed := h.Liveness.Observe(r.Context())
+	reported := liveness.ReportsBySegment(observed)
 	info := h.Reporter.TableInfo(tab, reported)
 	out := tableDebug{Table: lookup.TypedName(tab), Segments: info.Segments, Bytes: info.Bytes, Brokers: len(h.Resolve.BrokersOf(r, api.BrokerTenant(tab))),
-		Ingestion: ingestionOf(cmp.Or(h.Reporter.ProblemOf(h.Cluster.State(), tab, status.StreamFaultsOf(observed)), status.Unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
+		Ingestion: ingestionOf(cmp.Or(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(observed)), status.Unserved(h.Cluster.State(), tab, observed))), Details: []segmentDebug{}}
 	servers := map[string]bool{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if !api.Visible(s) {
 			continue
 		}
-		states, status := statesOf(s, reported[s.Name], observed)
+		states, status := replicaStates(s, reported[s.Name], observed)
 		for _, st := range states {
 			servers[st.Server] = true
 		}
@@ -207,7 +207,7 @@ func (h *SegmentapiService) debugTable(r *http.Request) (any, error) {
 	return []tableDebug{out}, nil
 }
 
-func (h *SegmentapiService) allSegmentMetadata(r *http.Request) (any, error) {
+func (h *Handlers) allSegmentMetadata(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -221,9 +221,9 @@ func (h *SegmentapiService) allSegmentMetadata(r *http.Request) (any, error) {
 	return out, nil
 }
 
-// chosen returns the visible segments that overlap the requested time range or, if whole is set,
+// segmentsInRange returns the visible segments that overlap the requested time range or, if whole is set,
 // are contained in it.
-func (h *SegmentapiService) chosen(r *http.Request, whole bool) (*pb.Table, []*pb.Segment, error) {
+func (h *Handlers) segmentsInRange(r *http.Request, whole bool) (*pb.Table, []*pb.Segment, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, nil, err
@@ -252,12 +252,12 @@ func (h *SegmentapiService) chosen(r *http.Request, whole bool) (*pb.Table, []*p
 	return tab, out, nil
 }
 
-func (h *SegmentapiService) selectSegments(r *http.Request) (any, error) {
+func (h *Handlers) selectSegments(r *http.Request) (any, error) {
 	whole, err := httpapi.BoolParam(r, "excludeOverlapping", false)
 	if err != nil {
 		return nil, err
 	}
-	tab, list, err := h.chosen(r, whole)
+	tab, list, err := h.segmentsInRange(r, whole)
 	if err != nil {
 		return nil, err
 	}
@@ -268,9 +268,9 @@ func (h *SegmentapiService) selectSegments(r *http.Request) (any, error) {
 	return []map[string][]string{{tab.Type: names}}, nil
 }
 
-// deleteChosen deletes segments by time. It requires a bound, to avoid emptying the table by
+// deleteByTime deletes segments by time. It requires a bound, to avoid emptying the table by
 // accident.
-func (h *SegmentapiService) deleteChosen(r *http.Request) (any, error) {
+func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	if q.Get("startTimestamp") == "" && q.Get("endTimestamp") == "" {
 		return nil, apierr.Invalid("startTimestamp or endTimestamp is missing")
@@ -278,7 +278,7 @@ func (h *SegmentapiService) deleteChosen(r *http.Request) (any, error) {
 	if v, err := httpapi.BoolParam(r, "excludeOverlapping", true); err != nil || !v {
 		return nil, apierr.Invalid("excludeOverlapping must be true: otherwise rows outside the range would be deleted")
 	}
-	tab, list, err := h.chosen(r, true)
+	tab, list, err := h.segmentsInRange(r, true)
 	if err != nil {
 		return nil, err
 	}
@@ -291,7 +291,7 @@ func (h *SegmentapiService) deleteChosen(r *http.Request) (any, error) {
 	return h.dropSegments(r, tab, names)
 }
 
-func (h *SegmentapiService) segmentChecksums(r *http.Request) (any, error) {
+func (h *Handlers) segmentChecksums(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -305,7 +305,7 @@ func (h *SegmentapiService) segmentChecksums(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *SegmentapiService) deleteSegments(r *http.Request) (any, error) {
+func (h *Handlers) deleteSegments(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -319,7 +319,7 @@ func (h *SegmentapiService) deleteSegments(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("request body must be a list of names: %s", jsontext.Explain(err))
 	}
 	for i, name := range names {
-		s := loads.SegmentCalled(h.Cluster.State(), tab, name)
+		s := loads.FindSegment(h.Cluster.State(), tab, name)
 		if s == nil {
 			return nil, apierr.NotFound("table %q has no segment %q; nothing was deleted", tab.Name, name)
 		}
@@ -328,7 +328,7 @@ func (h *SegmentapiService) deleteSegments(r *http.Request) (any, error) {
 	return h.dropSegments(r, tab, names)
 }
 
-func (h *SegmentapiService) deleteAllSegments(r *http.Request) (any, error) {
+func (h *Handlers) deleteAllSegments(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -343,8 +343,8 @@ func (h *SegmentapiService) deleteAllSegments(r *http.Request) (any, error) {
 }
 
 // dropSegments deletes segments atomically.
-func (h *SegmentapiService) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
-	if err := gc.OldestFirst(h.Cluster.State(), tab, names); err != nil {
+func (h *Handlers) dropSegments(r *http.Request, tab *pb.Table, names []string) (any, error) {
+	if err := gc.CheckOldestFirst(h.Cluster.State(), tab, names); err != nil {
 		return nil, err
 	}
 	del := &pb.DeleteSegments{TableId: tab.Id, Segments: names, Reason: "deleted manually", Keep: true}
@@ -355,17 +355,17 @@ func (h *SegmentapiService) dropSegments(r *http.Request, tab *pb.Table, names [
 	return httpapi.Changed(fmt.Sprintf("Deleted %d segments of %s", len(names), lookup.TypedName(tab)), nil), nil
 }
 
-func (h *SegmentapiService) unservedByPartition(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) unservedByPartition(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
-	observed := h.Liveness.Observed(r.Context())
-	reported := liveness.ReportsOf(observed)
+	observed := h.Liveness.Observe(r.Context())
+	reported := liveness.ReportsBySegment(observed)
 	out := map[string][]string{}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		for seg := range h.Cluster.State().PartitionSegments(tab.Id, p.Id) {
-			if _, status := statesOf(seg, reported[seg.Name], observed); status == "BAD" && api.Visible(seg) {
+			if _, status := replicaStates(seg, reported[seg.Name], observed); status == "BAD" && api.Visible(seg) {
 				id := strconv.Itoa(int(p.Id))
 				out[id] = append(out[id], seg.Name)
 			}

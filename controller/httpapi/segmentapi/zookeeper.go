@@ -21,7 +21,7 @@ import (
 // Pinot's tools read ZooKeeper through the controller. These routes emulate its paths and records
 // from the cluster state.
 
-func (h *SegmentapiService) zkRoutes() []httpapi.Route {
+func (h *Handlers) zkRoutes() []httpapi.Route {
 	path := [][2]string{{"path", "such as /" + httpapi.ClusterName + "/IDEALSTATES/events_REALTIME"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/zk/get", Summary: "Get the data that Pinot would store at a ZooKeeper path", Params: path, Out: zkRecord{}, Handle: h.atPath(func(n *zkNode) (any, error) { return n.read(), nil })},
@@ -103,19 +103,19 @@ func (n *zkNode) read() zkRecord {
 func (n *zkNode) stat() zkStat {
 	s := zkStat{Children: len(n.names())}
 	if n.record != nil {
-		s.Bytes = len(jsondoc.EncodeJSON(n.read()))
+		s.Bytes = len(jsondoc.Encode(n.read()))
 	}
 	return s
 }
 
 // atPath finds the node that a request names.
-func (h *SegmentapiService) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any, error) {
+func (h *Handlers) atPath(f func(*zkNode) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		path := cmp.Or(strings.TrimSpace(r.URL.Query().Get("path")), "/")
 		if !strings.HasPrefix(path, "/") || path != "/" && strings.HasSuffix(path, "/") {
 			return nil, apierr.Invalid("parameter path: %q must begin with / and not end with it", path)
 		}
-		node := zkFolder(map[string]*zkNode{httpapi.ClusterName: h.zkCluster(r)})
+		node := zkDir(map[string]*zkNode{httpapi.ClusterName: h.zkCluster(r)})
 		for _, name := range strings.FieldsFunc(path, func(r rune) bool { return r == '/' }) {
 			if node = node.child(name); node == nil {
 				return nil, apierr.NotFound("path %s not found", path)
@@ -125,8 +125,8 @@ func (h *SegmentapiService) atPath(f func(*zkNode) (any, error)) func(*http.Requ
 	}
 }
 
-// zkFolder returns a node with fixed children.
-func zkFolder(below map[string]*zkNode) *zkNode {
+// zkDir returns a node with fixed children.
+func zkDir(below map[string]*zkNode) *zkNode {
 	return &zkNode{
 		list: func() []string { return slices.Collect(maps.Keys(below)) },
 		open: func(name string) *zkNode { return below[name] },
@@ -134,18 +134,18 @@ func zkFolder(below map[string]*zkNode) *zkNode {
 }
 
 // zkCluster returns the root of the emulated Helix tree.
-func (h *SegmentapiService) zkCluster(r *http.Request) *zkNode {
-	return zkFolder(map[string]*zkNode{
-		"CONFIGS": zkFolder(map[string]*zkNode{
-			"CLUSTER":     zkFolder(map[string]*zkNode{httpapi.ClusterName: {record: func(out *zkRecord) { maps.Copy(out.Simple, maps.Collect(h.Cluster.State().Settings())) }}}),
+func (h *Handlers) zkCluster(r *http.Request) *zkNode {
+	return zkDir(map[string]*zkNode{
+		"CONFIGS": zkDir(map[string]*zkNode{
+			"CLUSTER":     zkDir(map[string]*zkNode{httpapi.ClusterName: {record: func(out *zkRecord) { maps.Copy(out.Simple, maps.Collect(h.Cluster.State().Settings())) }}}),
 			"PARTICIPANT": h.zkInstances(nil),
 		}),
 		"EXTERNALVIEW":  h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.externalStates(r, tab)) }),
 		"IDEALSTATES":   h.zkTables(func(tab *pb.Table) *zkNode { return zkStates(h.idealStates(tab)) }),
 		"INSTANCES":     h.zkInstances(nil),
-		"LIVEINSTANCES": h.zkInstances(h.Liveness.Observed(r.Context())),
-		"PROPERTYSTORE": zkFolder(map[string]*zkNode{
-			"CONFIGS":  zkFolder(map[string]*zkNode{"TABLE": h.zkTables(zkConfig)}),
+		"LIVEINSTANCES": h.zkInstances(h.Liveness.Observe(r.Context())),
+		"PROPERTYSTORE": zkDir(map[string]*zkNode{
+			"CONFIGS":  zkDir(map[string]*zkNode{"TABLE": h.zkTables(zkConfig)}),
 			"SCHEMAS":  h.zkSchemas(),
 			"SEGMENTS": h.zkTables(h.zkSegments),
 		}),
@@ -153,7 +153,7 @@ func (h *SegmentapiService) zkCluster(r *http.Request) *zkNode {
 }
 
 // zkTables has a node for each table.
-func (h *SegmentapiService) zkTables(of func(*pb.Table) *zkNode) *zkNode {
+func (h *Handlers) zkTables(of func(*pb.Table) *zkNode) *zkNode {
 	return &zkNode{list: func() []string { return lookup.TypedNames(h.Cluster.State()) }, open: func(name string) *zkNode {
 		for tab := range h.Cluster.State().Tables() {
 			if lookup.TypedName(tab) == name {
@@ -176,7 +176,7 @@ func zkConfig(tab *pb.Table) *zkNode {
 	}}
 }
 
-func (h *SegmentapiService) zkSegments(tab *pb.Table) *zkNode {
+func (h *Handlers) zkSegments(tab *pb.Table) *zkNode {
 	return &zkNode{
 		list: func() []string {
 			var names []string
@@ -203,7 +203,7 @@ func zkStates(states segmentStates) *zkNode {
 	}}
 }
 
-func (h *SegmentapiService) zkSchemas() *zkNode {
+func (h *Handlers) zkSchemas() *zkNode {
 	return &zkNode{list: func() []string { return lookup.SchemaNames(h.Cluster.State()) }, open: func(name string) *zkNode {
 		s := h.Cluster.State().Schema(name)
 		if s == nil {
@@ -214,7 +214,7 @@ func (h *SegmentapiService) zkSchemas() *zkNode {
 }
 
 // zkInstances has a child for each instance or, if observed is not nil, each live instance.
-func (h *SegmentapiService) zkInstances(observed map[string]liveness.Observation) *zkNode {
+func (h *Handlers) zkInstances(observed map[string]liveness.Observation) *zkNode {
 	there := func(in *pb.Instance) bool { return in != nil && (observed == nil || observed[in.Id].Alive) }
 	return &zkNode{
 		list: func() []string {

@@ -6,7 +6,7 @@ import (
 )
 
 // A znode can disappear between listing and opening.
-func TestNodesThatGo(t *testing.T) {
+func TestDeletedZnodeIsSkipped(t *testing.T) {
 	n := &zkNode{list: func() []string { return []string{"a", "gone"} }, open: func(name string) *zkNode {
 		return map[string]*zkNode{"a": {}}[name]
 	}}

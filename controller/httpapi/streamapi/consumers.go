@@ -11,7 +11,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 )
 
-func (h *StreamapiService) consumerRoutes() []httpapi.Route {
+func (h *Handlers) consumerRoutes() []httpapi.Route {
 	const one = "/tables/{table}"
 	return []httpapi.Route{
 		{Method: "GET", Path: one + "/consumerWatermarks", Summary: "Get the offset at which each partition would resume if its unsealed rows were lost", Out: watermarks{}, Handle: h.consumerWatermarks},
@@ -36,8 +36,8 @@ type watermark struct {
 	Offset    any    `json:"offset"` // a number, or a string for non-numeric offsets
 }
 
-func (h *StreamapiService) consumerWatermarks(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) consumerWatermarks(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -62,12 +62,12 @@ type unfinished struct {
 	Committing []string            `json:"committingSegments"`
 }
 
-func (h *StreamapiService) unfinishedSegments(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) unfinishedSegments(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
-	reported := liveness.ReportsOf(h.Liveness.Observed(r.Context()))
+	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	out := unfinished{map[string][]string{}, []string{}}
 	for seg := range h.Cluster.State().TableSegments(tab.Id) {
 		if seg.Status == pb.SegmentStatus_SEGMENT_ENDED {

@@ -24,7 +24,7 @@ import (
 
 // consumptionRoutes returns the routes that control ingestion. They store the desired state, which
 // the consumers of all replicas watch.
-func (h *StreamapiService) consumptionRoutes() []httpapi.Route {
+func (h *Handlers) consumptionRoutes() []httpapi.Route {
 	const one = "/tables/{table}"
 	comment := [2]string{"comment", "reason, shown by pauseStatus"}
 	topics := [2]string{"topicIndices", "accepted for Pinot compatibility; must be 0"}
@@ -43,7 +43,7 @@ func (h *StreamapiService) consumptionRoutes() []httpapi.Route {
 		{Method: "POST", Path: one + "/forceCommit", Summary: "Seal consuming segments now", Out: forceCommit{}, Handle: h.forceCommit,
 			Params: [][2]string{parts, {"segments", "consuming segment names, as an alternative to partitions"},
 				{"batchSize", "accepted for Pinot compatibility; segments are always built one at a time"}}},
-		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Word: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
+		{Method: "GET", Path: "/tables/forceCommitStatus/{jobId}", Literal: true, Summary: "Get the progress of a forceCommit", Out: commitStatus{}, Handle: h.forceCommitStatus},
 		{Method: "POST", Path: "/v1" + one + "/offsets", Summary: "Change partition offsets: moving forward skips records, and moving back re-ingests and replaces rows",
 			In: moveRequest{}, Out: offsets.MovePlan{}, Params: [][2]string{{"dryRun", "if true, show the plan without applying it"}}, Handle: h.postOffsets},
 	}
@@ -61,7 +61,7 @@ type pauseStatus struct {
 }
 
 // ofTopic adapts a table handler to Pinot's per-topic endpoint.
-func (h *StreamapiService) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
+func (h *Handlers) ofTopic(f func(*http.Request) (any, error)) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
 		if v := r.URL.Query().Get("topicIndices"); strings.Trim(v, " 0,") != "" {
 			return nil, apierr.Invalid("parameter topicIndices must be 0, not %q", v)
@@ -70,8 +70,8 @@ func (h *StreamapiService) ofTopic(f func(*http.Request) (any, error)) func(*htt
 	}
 }
 
-func (h *StreamapiService) pauseConsumption(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) pauseConsumption(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func (h *StreamapiService) pauseConsumption(r *http.Request) (any, error) {
 	return h.pauseStatusOf(r.Context(), tab.Id), nil
 }
 
-func (h *StreamapiService) getPauseStatus(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) getPauseStatus(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -93,12 +93,12 @@ func (h *StreamapiService) getPauseStatus(r *http.Request) (any, error) {
 
 // pauseStatusOf returns a table's pause status. A segment stops counting as consuming once all its
 // live replicas have paused.
-func (h *StreamapiService) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
+func (h *Handlers) pauseStatusOf(ctx context.Context, tableID uint32) pauseStatus {
 	st := h.Cluster.State()
 	tab := st.Table(tableID)
 	rests := api.Resting(tab)
 	out := pauseStatus{PauseFlag: rests != nil, ConsumingSegments: []string{}, Description: "table " + tab.GetName() + " is consuming"}
-	observed := h.Liveness.Observed(ctx)
+	observed := h.Liveness.Observe(ctx)
 	resting := map[string]bool{} // by segment and server
 	feeding := false             // whether a server commits stream records to the write partition
 	for _, con := range liveness.ConsumersOf(observed, tableID) {
@@ -128,8 +128,8 @@ func (h *StreamapiService) pauseStatusOf(ctx context.Context, tableID uint32) pa
 
 // resumeConsumption resumes a paused table or stopped partitions. With consumeFrom, a paused
 // table's offsets are moved first.
-func (h *StreamapiService) resumeConsumption(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) resumeConsumption(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (h *StreamapiService) resumeConsumption(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if tab.Pause != nil {
-		return h.endPause(r.Context(), tab, from, wanted)
+		return h.resumeTable(r.Context(), tab, from, wanted)
 	}
 	stopped, err := h.resumeStopped(r.Context(), tab, from, wanted)
 	if err != nil {
@@ -157,7 +157,7 @@ func (h *StreamapiService) resumeConsumption(r *http.Request) (any, error) {
 }
 
 // resumeStopped requests that stopped partitions resume, and returns their names.
-func (h *StreamapiService) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
+func (h *Handlers) resumeStopped(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (names []string, err error) {
 	cmd := &pb.ResumePartitions{TableId: tab.Id, From: from}
 	for p := range h.Cluster.State().TablePartitions(tab.Id) {
 		// Lost SQL writes must be abandoned explicitly, by deleting their segment with lost=true.
@@ -172,13 +172,13 @@ func (h *StreamapiService) resumeStopped(ctx context.Context, tab *pb.Table, fro
 	return names, err
 }
 
-func (h *StreamapiService) endPause(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
+func (h *Handlers) resumeTable(ctx context.Context, tab *pb.Table, from string, wanted []uint32) (any, error) {
 	if len(wanted) > 0 {
 		return nil, apierr.Invalid("parameter partitions: table %q is paused, and its partitions cannot be resumed individually", tab.Name)
 	}
 	note := ""
 	if from != schema.ResumeLast {
-		plan, err := h.Offsets.MoveOffsets(ctx, tab, h.running(tab, from), false)
+		plan, err := h.Offsets.Move(ctx, tab, h.activePartitions(tab, from), false)
 		if err != nil {
 			return nil, err
 		}
@@ -197,10 +197,10 @@ func (h *StreamapiService) endPause(ctx context.Context, tab *pb.Table, from str
 	return out, nil
 }
 
-// running maps each active partition to the position at.
-func (h *StreamapiService) running(tab *pb.Table, at string) map[uint32]string {
+// activePartitions maps each active partition to the position at.
+func (h *Handlers) activePartitions(tab *pb.Table, at string) map[uint32]string {
 	out := map[uint32]string{}
-	if fed := h.Offsets.FedPartitions(tab); len(fed) > 0 {
+	if fed := h.Offsets.TransactionalPartitions(tab); len(fed) > 0 {
 		for id, p := range fed {
 			if !p.Done {
 				out[id] = at
@@ -237,8 +237,8 @@ type moveRequest struct {
 	Offsets map[string]string `json:"offsets,omitempty"`
 }
 
-func (h *StreamapiService) postOffsets(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Streamed(r)
+func (h *Handlers) postOffsets(r *http.Request) (any, error) {
+	tab, err := h.Resolve.RealtimeTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -254,7 +254,7 @@ func (h *StreamapiService) postOffsets(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, err := h.Offsets.MoveOffsets(r.Context(), tab, wanted, dryRun)
+	plan, err := h.Offsets.Move(r.Context(), tab, wanted, dryRun)
 	if err != nil {
 		return nil, err
 	}
@@ -262,7 +262,7 @@ func (h *StreamapiService) postOffsets(r *http.Request) (any, error) {
 }
 
 // positions returns the requested position of each partition.
-func (h *StreamapiService) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
+func (h *Handlers) positions(tab *pb.Table, req *moveRequest) (map[uint32]string, error) {
 	out := map[uint32]string{}
 	put := func(id uint32, at string) error {
 		at, err := schema.ParseResume(at)
@@ -271,14 +271,14 @@ func (h *StreamapiService) positions(tab *pb.Table, req *moveRequest) (map[uint3
 			return apierr.Invalid("partition %d: %v", id, err)
 		case at == schema.ResumeLast:
 			return apierr.Invalid("partition %d: specify a position other than lastConsumed", id)
-		case h.Offsets.FedPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
+		case h.Offsets.TransactionalPartitions(tab)[id] == nil && h.Cluster.State().Partition(tab.Id, id) == nil:
 			return apierr.NotFound("table %q has no partition %d", tab.Name, id)
 		}
 		out[id] = at
 		return nil
 	}
 	if req.To != "" && len(req.Partitions) == 0 {
-		for id := range h.running(tab, req.To) {
+		for id := range h.activePartitions(tab, req.To) {
 			if err := put(id, req.To); err != nil {
 				return nil, err
 			}
@@ -311,10 +311,10 @@ type forceCommit struct {
 	Warnings []string `json:"warnings"`
 }
 
-func (h *StreamapiService) forceCommit(r *http.Request) (any, error) {
+func (h *Handlers) forceCommit(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err == nil && h.Cluster.State().Partition(tab.Id, api.WritePartition) == nil {
-		tab, err = h.Resolve.Streamed(r)
+		tab, err = h.Resolve.RealtimeTable(r)
 	}
 	if err != nil {
 		return nil, err
@@ -358,7 +358,7 @@ type commitStatus struct {
 
 // forceCommitStatus needs no stored job: the job ID contains the log index, which the affected
 // segments record.
-func (h *StreamapiService) forceCommitStatus(r *http.Request) (any, error) {
+func (h *Handlers) forceCommitStatus(r *http.Request) (any, error) {
 	id := r.PathValue("jobId")
 	var table uint32
 	var index uint64

@@ -1,3 +1,5 @@
+// Package streamapi serves the endpoints that inspect, pause, resume and reposition stream
+// ingestion.
 package streamapi
 
 import (
@@ -12,21 +14,21 @@ import (
 	"github.com/alluviumdb/alluvium/controller/status"
 )
 
-// StreamapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type StreamapiService struct {
-	Cluster  *proposer.ClusterService
-	Liveness *liveness.LivenessService
-	Reporter *status.ReporterService
-	Offsets  *offsets.OffsetsService
-	Resolve  *httpapi.ResolveService
+type Handlers struct {
+	Cluster  *proposer.Proposer
+	Liveness *liveness.Tracker
+	Reporter *status.Reporter
+	Offsets  *offsets.Manager
+	Resolve  *httpapi.Resolver
 
 	Log *slog.Logger
 	Now func() time.Time
 }
 
 // Routes returns the routes of this package.
-func (h *StreamapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.consumptionRoutes(),
 		h.consumerRoutes(),

@@ -19,7 +19,7 @@ type auditDoc struct {
 	HidesRows bool `json:"hidesRows,omitempty"`
 }
 
-func (h *StreamapiService) v1Audit(r *http.Request) (any, error) {
+func (h *Handlers) v1Audit(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -62,7 +62,7 @@ type gapList struct {
 	Gaps []gapInfo `json:"gaps"`
 }
 
-func (h *StreamapiService) v1Gaps(*http.Request) (any, error) {
+func (h *Handlers) v1Gaps(*http.Request) (any, error) {
 	st := h.Cluster.State()
 	out := []gapInfo{}
 	for g := range st.Gaps() {

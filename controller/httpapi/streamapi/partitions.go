@@ -17,6 +17,7 @@ type consumingList struct {
 	Problem    string           `json:"problem"` // why new rows are missing, or queries fail
 }
 
+// ConsumerInfoV1 is the status of one replica of a consuming partition.
 type ConsumerInfoV1 struct {
 	Partition     uint32  `json:"partition"`
 	Name          string  `json:"name"`
@@ -36,13 +37,13 @@ type ConsumerInfoV1 struct {
 }
 
 // v1Consuming lists every partition of a table, with its live consumers if it has any.
-func (h *StreamapiService) v1Consuming(r *http.Request) (any, error) {
+func (h *Handlers) v1Consuming(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
 	}
-	st, observed := h.Cluster.State(), h.Liveness.Observed(r.Context())
-	consumers := map[uint32][]liveness.ConsumerOf{}
+	st, observed := h.Cluster.State(), h.Liveness.Observe(r.Context())
+	consumers := map[uint32][]liveness.Consumer{}
 	for _, con := range liveness.ConsumersOf(observed, tab.Id) {
 		consumers[con.Report.Partition] = append(consumers[con.Report.Partition], con)
 	}
@@ -55,10 +56,10 @@ func (h *StreamapiService) v1Consuming(r *http.Request) (any, error) {
 			out = append(out, idlePartition(st, p, observed))
 		}
 	}
-	return consumingList{tab.Name, out, cmp.Or(h.Reporter.ProblemOf(st, tab, status.StreamFaultsOf(observed)), status.Unserved(st, tab, observed))}, nil
+	return consumingList{tab.Name, out, cmp.Or(h.Reporter.IngestionProblem(st, tab, status.StreamErrorsOf(observed)), status.Unserved(st, tab, observed))}, nil
 }
 
-func consumerInfoOf(p *pb.Partition, con liveness.ConsumerOf) ConsumerInfoV1 {
+func consumerInfoOf(p *pb.Partition, con liveness.Consumer) ConsumerInfoV1 {
 	r := con.Report
 	return ConsumerInfoV1{
 		Partition: p.Id, Name: p.Name, Segment: r.Segment, Server: con.Server, State: r.State, Offset: r.OffsetText,

@@ -32,6 +32,7 @@ type ApplyDocument struct {
 	Document json.RawMessage `json:"document"`
 }
 
+// ApplyRequest is the body of POST /v1/apply.
 type ApplyRequest struct {
 	Documents []ApplyDocument `json:"documents"`
 }
@@ -55,23 +56,24 @@ type AppliedThing struct {
 	Note        string               `json:"note,omitempty"`
 }
 
+// ApplyResult is the response to POST /v1/apply.
 type ApplyResult struct {
 	DryRun  bool           `json:"dryRun"`
 	Changed bool           `json:"changed"` // in a dry run, whether anything would change
 	Things  []AppliedThing `json:"things"`
 }
 
-// described indexes the submitted documents by kind and name.
-type described struct {
+// documentSet indexes the submitted documents by kind and name.
+type documentSet struct {
 	schemas, tables, settings, tenants, roles map[string]ApplyDocument
 
 	any  struct{ schemas, tables, settings bool }
 	errs []error
 }
 
-// describe classifies documents. Defining an object twice is an error.
-func describe(docs []ApplyDocument) *described {
-	d := &described{schemas: map[string]ApplyDocument{}, tables: map[string]ApplyDocument{}, settings: map[string]ApplyDocument{},
+// indexDocuments classifies documents. Defining an object twice is an error.
+func indexDocuments(docs []ApplyDocument) *documentSet {
+	d := &documentSet{schemas: map[string]ApplyDocument{}, tables: map[string]ApplyDocument{}, settings: map[string]ApplyDocument{},
 		tenants: map[string]ApplyDocument{}, roles: map[string]ApplyDocument{}}
 	for _, doc := range docs {
 		if err := d.add(doc); err != nil {
@@ -81,7 +83,7 @@ func describe(docs []ApplyDocument) *described {
 	return d
 }
 
-func (d *described) add(doc ApplyDocument) error {
+func (d *documentSet) add(doc ApplyDocument) error {
 	var head struct {
 		SchemaName *string                    `json:"schemaName"`
 		TableName  *string                    `json:"tableName"`
@@ -102,31 +104,31 @@ func (d *described) add(doc ApplyDocument) error {
 	case head.Settings != nil:
 		d.any.settings = true
 		for name, value := range head.Settings {
-			if err := once(d.settings, name, part(value)); err != nil {
+			if err := addUnique(d.settings, name, part(value)); err != nil {
 				return err
 			}
 		}
 		return nil
 	case head.Tenant != nil:
-		return once(d.tenants, strings.ToLower(head.Role)+" "+*head.Tenant, doc)
+		return addUnique(d.tenants, strings.ToLower(head.Role)+" "+*head.Tenant, doc)
 	case head.RoleName != nil:
-		return once(d.roles, *head.RoleName, doc)
+		return addUnique(d.roles, *head.RoleName, doc)
 	case head.SchemaName != nil:
 		d.any.schemas = true
-		return once(d.schemas, *head.SchemaName, doc)
+		return addUnique(d.schemas, *head.SchemaName, doc)
 	case head.TableName == nil:
 		return errors.New("is not a schema (schemaName), table config (tableName), tenant (tenantName), role (roleName) or clusterConfigs document")
 	}
 	d.any.tables = true
 	name, typ := schema.SplitTableName(*head.TableName)
-	if jsondoc.Present(head.Schema) == nil {
-		return once(d.tables, name+"_"+strings.ToUpper(cmp.Or(string(typ), head.TableType)), doc)
+	if jsondoc.NonNull(head.Schema) == nil {
+		return addUnique(d.tables, name+"_"+strings.ToUpper(cmp.Or(string(typ), head.TableType)), doc)
 	}
 	d.any.schemas = true
-	errs := []error{once(d.schemas, name, part(head.Schema))}
-	for typ, config := range map[schema.TableType]json.RawMessage{schema.Realtime: jsondoc.Present(head.Realtime), schema.Offline: jsondoc.Present(head.Offline)} {
+	errs := []error{addUnique(d.schemas, name, part(head.Schema))}
+	for typ, config := range map[schema.TableType]json.RawMessage{schema.Realtime: jsondoc.NonNull(head.Realtime), schema.Offline: jsondoc.NonNull(head.Offline)} {
 		if config != nil {
-			errs = append(errs, once(d.tables, name+"_"+string(typ), part(config)))
+			errs = append(errs, addUnique(d.tables, name+"_"+string(typ), part(config)))
 		}
 	}
 	if len(errs) == 1 {
@@ -136,7 +138,7 @@ func (d *described) add(doc ApplyDocument) error {
 }
 
 // tableNames returns the raw names of the described tables.
-func (d *described) tableNames() []string {
+func (d *documentSet) tableNames() []string {
 	var out []string
 	for name := range d.tables {
 		out = append(out, name[:strings.LastIndexByte(name, '_')])
@@ -145,7 +147,7 @@ func (d *described) tableNames() []string {
 	return slices.Compact(out)
 }
 
-func once(m map[string]ApplyDocument, name string, doc ApplyDocument) error {
+func addUnique(m map[string]ApplyDocument, name string, doc ApplyDocument) error {
 	if old, twice := m[name]; twice {
 		return fmt.Errorf("%s is also defined in %s", name, old.Source)
 	}
@@ -155,7 +157,7 @@ func once(m map[string]ApplyDocument, name string, doc ApplyDocument) error {
 
 // applyPlan holds the commands that bring the cluster to the submitted state.
 type applyPlan struct {
-	h      *TableapiService
+	h      *Handlers
 	drop   bool // allow dropping columns
 	things []AppliedThing
 	cmds   []*pb.Command
@@ -182,7 +184,7 @@ func (p *applyPlan) fail(doc ApplyDocument, err error) {
 }
 
 // plan compares the documents with the cluster state.
-func (p *applyPlan) plan(r *http.Request, d *described) {
+func (p *applyPlan) plan(r *http.Request, d *documentSet) {
 	p.tenants(d)
 	tables := d.tableNames()
 	for _, name := range tables {
@@ -208,19 +210,19 @@ type describedTable struct {
 
 // table plans the table configs of one name, and the schema if it was submitted. Existing tables
 // come first, because a table that completes a hybrid pair inherits the other's schema.
-func (p *applyPlan) table(r *http.Request, name string, docs *described) {
+func (p *applyPlan) table(r *http.Request, name string, docs *documentSet) {
 	var there, fresh []describedTable
 	for _, typ := range []string{"REALTIME", "OFFLINE", ""} {
 		doc, ok := docs.tables[name+"_"+typ]
 		if !ok {
 			continue
 		}
-		d, err := p.h.Tables.ReadTable(doc.Document, docs.schemas[name].Document)
+		d, err := p.h.Tables.Parse(doc.Document, docs.schemas[name].Document)
 		if err != nil {
 			p.fail(doc, err)
 			return
 		}
-		t := describedTable{d, doc, p.h.Cluster.State().TableOfType(name, string(d.Typ))}
+		t := describedTable{d, doc, p.h.Cluster.State().TableOfType(name, string(d.Type))}
 		if t.tab != nil {
 			err = p.h.checkNewStream(r, t.tab, d)
 			there = append(there, t)
@@ -238,26 +240,26 @@ func (p *applyPlan) table(r *http.Request, name string, docs *described) {
 	for _, t := range list {
 		defs = append(defs, t.Definition)
 	}
-	if err := p.h.Tables.CheckTogether(defs); err != nil {
+	if err := p.h.Tables.CheckHybrid(defs); err != nil {
 		p.fail(list[0].doc, err)
 		return
 	}
 	for i, t := range there {
-		l := tables.LiveChange{Drop: p.drop, Words: "applied from " + t.doc.Source}
+		l := tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + t.doc.Source}
 		if i+1 < len(there) {
 			l.Other = there[i+1].Definition
 		}
-		p.redefine(r.Context(), AppliedThing{Kind: "table", Name: t.Table(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, l, i > 0)
+		p.redefine(r.Context(), AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings}, t.doc, t.tab, t.Definition, l, i > 0)
 	}
 	for _, t := range fresh {
-		p.add(AppliedThing{Kind: "table", Name: t.Table(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
+		p.add(AppliedThing{Kind: "table", Name: t.TypedName(), Source: t.doc.Source, Warnings: t.Warnings, Action: applyCreate}, tables.CreateCommand(t.Definition, true))
 	}
 }
 
 // redefine plans a change to an existing table. done means that the command for the other table of
 // a hybrid pair already covers it.
-func (p *applyPlan) redefine(ctx context.Context, thing AppliedThing, doc ApplyDocument, tab *pb.Table, d *tables.Definition, l tables.LiveChange, done bool) {
-	cmd, err := p.h.Tables.Redefine(ctx, tab, d, l)
+func (p *applyPlan) redefine(ctx context.Context, thing AppliedThing, doc ApplyDocument, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions, done bool) {
+	cmd, err := p.h.Tables.PlanChange(ctx, tab, d, l)
 	if err == nil {
 		thing.Differences, err = diffDefinition(&pb.TableVersion{SchemaJson: tab.SchemaJson, ConfigJson: tab.ConfigJson}, d.SchemaJSON, d.ConfigJSON)
 	}
@@ -276,7 +278,7 @@ func (p *applyPlan) redefine(ctx context.Context, thing AppliedThing, doc ApplyD
 
 // schema plans a schema that comes without a table config.
 func (p *applyPlan) schema(r *http.Request, name string, doc ApplyDocument) {
-	d, err := tables.ReadSchema(doc.Document)
+	d, err := tables.ParseSchema(doc.Document)
 	if err != nil {
 		p.fail(doc, err)
 		return
@@ -284,17 +286,17 @@ func (p *applyPlan) schema(r *http.Request, name string, doc ApplyDocument) {
 	st := p.h.Cluster.State()
 	thing := AppliedThing{Kind: "schema", Name: name, Source: doc.Source, Warnings: d.Warnings}
 	if tab := st.TableByName(name); tab != nil && tab.Name == name { // either table of a hybrid pair
-		if d, err = p.h.Tables.ReadTable(tab.ConfigJson, doc.Document); err != nil {
+		if d, err = p.h.Tables.Parse(tab.ConfigJson, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
 		}
-		p.redefine(r.Context(), thing, doc, tab, d, tables.LiveChange{Drop: p.drop, Words: "applied from " + doc.Source}, false)
+		p.redefine(r.Context(), thing, doc, tab, d, tables.ChangeOptions{AllowDrop: p.drop, Description: "applied from " + doc.Source}, false)
 		return
 	}
 	old := st.Schema(name)
 	thing.Action = applyCreate
 	if old != nil {
-		if thing.Differences, err = jsondoc.DiffJSON("schema", old.Json, doc.Document); err != nil {
+		if thing.Differences, err = jsondoc.Diff("schema", old.Json, doc.Document); err != nil {
 			p.fail(doc, err)
 			return
 		}
@@ -305,12 +307,12 @@ func (p *applyPlan) schema(r *http.Request, name string, doc ApplyDocument) {
 		}
 	}
 	p.add(thing, &pb.Command{Body: &pb.Command_PutSchema{PutSchema: &pb.PutSchema{
-		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: lookup.ColumnNames(d.Schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tables.TableKeys(d.Schema, nil)}}})
+		Schema: &pb.Schema{Name: name, Json: doc.Document}, Columns: lookup.ColumnNames(d.Schema), Create: old == nil, ExpectedVersion: old.GetVersion(), Keys: tables.KeysOf(d.Schema, nil)}}})
 }
 
 // tenants plans tagging the instances that tenants lack. Tenants are never shrunk or pruned,
 // because their tables may need the instances.
-func (p *applyPlan) tenants(d *described) {
+func (p *applyPlan) tenants(d *documentSet) {
 	var taken []string
 	for _, name := range slices.Sorted(maps.Keys(d.tenants)) {
 		doc := d.tenants[name]
@@ -327,7 +329,7 @@ func (p *applyPlan) tenants(d *described) {
 		}
 		for _, t := range tunes {
 			taken = append(taken, t.Id)
-			thing.Differences = append(thing.Differences, jsondoc.Difference{Path: t.Id + ".tags", To: jsondoc.EncodeJSON(t.Tags.Tags)})
+			thing.Differences = append(thing.Differences, jsondoc.Difference{Path: t.Id + ".tags", To: jsondoc.Encode(t.Tags.Tags)})
 		}
 		p.add(thing, cmd)
 	}
@@ -341,7 +343,7 @@ func (p *applyPlan) setting(name string, doc ApplyDocument) {
 			return
 		}
 	}
-	if err := settings.CheckSetting(name, value); err != nil {
+	if err := settings.Check(name, value); err != nil {
 		p.fail(doc, err)
 		return
 	}
@@ -354,16 +356,16 @@ func (p *applyPlan) setting(name string, doc ApplyDocument) {
 		return
 	case "":
 		thing.Action = applyCreate
-		thing.Differences = []jsondoc.Difference{{Path: name, To: jsondoc.EncodeJSON(value)}}
+		thing.Differences = []jsondoc.Difference{{Path: name, To: jsondoc.Encode(value)}}
 	default:
-		thing.Differences = []jsondoc.Difference{{Path: name, From: jsondoc.EncodeJSON(old), To: jsondoc.EncodeJSON(value)}}
+		thing.Differences = []jsondoc.Difference{{Path: name, From: jsondoc.Encode(old), To: jsondoc.Encode(value)}}
 	}
 	p.add(thing, &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Value: value}}})
 }
 
 // prune plans the deletion of objects that no document defines. Only the kinds that appear in the
 // documents are pruned, so a directory of settings deletes no tables.
-func (p *applyPlan) prune(d *described) {
+func (p *applyPlan) prune(d *documentSet) {
 	st := p.h.Cluster.State()
 	if d.any.tables {
 		for tab := range st.Tables() {
@@ -393,7 +395,7 @@ func (p *applyPlan) prune(d *described) {
 	if d.any.settings {
 		for name, value := range st.Settings() {
 			if _, kept := d.settings[name]; !kept && !api.InternalSetting(name) {
-				p.add(AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []jsondoc.Difference{{Path: name, From: jsondoc.EncodeJSON(value)}}},
+				p.add(AppliedThing{Kind: "setting", Name: name, Action: applyDelete, Differences: []jsondoc.Difference{{Path: name, From: jsondoc.Encode(value)}}},
 					&pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: name, Deleted: true}}})
 			}
 		}
@@ -402,7 +404,7 @@ func (p *applyPlan) prune(d *described) {
 
 // commit applies the plan atomically, and then the role changes in a second log entry.
 func (p *applyPlan) commit(ctx context.Context) error {
-	if err := p.h.Cluster.ProposeTogether(ctx, p.cmds); err != nil {
+	if err := p.h.Cluster.ProposeBatch(ctx, p.cmds); err != nil {
 		return err
 	}
 	if len(p.cmds) > 0 {
@@ -412,7 +414,7 @@ func (p *applyPlan) commit(ctx context.Context) error {
 }
 
 // postApply reconciles the cluster with the submitted documents. It is idempotent.
-func (h *TableapiService) postApply(r *http.Request) (any, error) {
+func (h *Handlers) postApply(r *http.Request) (any, error) {
 	var flags [3]bool
 	for i, name := range []string{"dryRun", "prune", "force"} {
 		var err error
@@ -424,7 +426,7 @@ func (h *TableapiService) postApply(r *http.Request) (any, error) {
 	if err := httpapi.ReadJSON(r, &req); err != nil {
 		return nil, err
 	}
-	d := describe(req.Documents)
+	d := indexDocuments(req.Documents)
 	p := &applyPlan{h: h, drop: flags[2], errs: d.errs, things: []AppliedThing{}}
 	p.plan(r, d)
 	if err := errors.Join(p.errs...); err != nil {
@@ -441,7 +443,7 @@ func (h *TableapiService) postApply(r *http.Request) (any, error) {
 	return ApplyResult{DryRun: flags[0], Changed: len(p.cmds) > 0 || p.changesRoles, Things: p.things}, nil
 }
 
-func (h *TableapiService) applyRoutes() []httpapi.Route {
+func (h *Handlers) applyRoutes() []httpapi.Route {
 	return []httpapi.Route{{Method: "POST", Path: "/v1/apply", Summary: "Apply schemas, table configs, roles and clusterConfigs atomically",
 		In: ApplyRequest{}, Out: ApplyResult{}, Handle: h.postApply, Params: [][2]string{
 			{"dryRun", "if true, show the differences without applying them"},

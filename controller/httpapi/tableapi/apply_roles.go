@@ -16,7 +16,7 @@ import (
 
 // roles plans role changes against the state that the rest of the plan produces. Roles are never
 // pruned, because they may have been created with SQL.
-func (p *applyPlan) roles(d *described) {
+func (p *applyPlan) roles(d *documentSet) {
 	if len(d.roles) == 0 || len(p.errs) > 0 {
 		return
 	}
@@ -30,14 +30,14 @@ func (p *applyPlan) roles(d *described) {
 		}
 		p.roleDocs = append(p.roleDocs, doc)
 	}
-	before, err := p.h.Tables.Supposing(p.h.Cluster.State(), p.cmds)
+	before, err := p.h.Tables.Simulate(p.h.Cluster.State(), p.cmds)
 	var cmds []*pb.Command
 	if err == nil {
 		cmds, err = before.Commands(p.roleDocs...)
 	}
 	after := before
 	if err == nil {
-		after, err = p.h.Tables.Supposing(before.State, cmds)
+		after, err = p.h.Tables.Simulate(before.State, cmds)
 	}
 	if err != nil {
 		p.fail(d.roles[names[0]], err)
@@ -49,7 +49,7 @@ func (p *applyPlan) roles(d *described) {
 		thing := AppliedThing{Kind: "role", Name: name, Source: d.roles[name].Source, Action: applyCreate}
 		if old[name] != nil {
 			thing.Action = applyChange
-			thing.Differences, _ = jsondoc.DiffJSON("", jsondoc.EncodeJSON(old[name]), jsondoc.EncodeJSON(next[name])) // both are JSON
+			thing.Differences, _ = jsondoc.Diff("", jsondoc.Encode(old[name]), jsondoc.Encode(next[name])) // both are JSON
 			if before.User(name).ScramVerifier != after.User(name).ScramVerifier {
 				thing.Note = "with a different password"
 			} else if len(thing.Differences) == 0 {
@@ -68,5 +68,5 @@ func (p *applyPlan) commitRoles(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return p.h.Cluster.ProposeTogether(ctx, cmds)
+	return p.h.Cluster.ProposeBatch(ctx, cmds)
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) backupRoutes() []httpapi.Route {
+func (h *Handlers) backupRoutes() []httpapi.Route {
 	const one = "/v1/backups/{backup}"
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/backups", Summary: "List table backups", Out: backupList{}, Handle: h.listBackups},
@@ -32,9 +32,9 @@ func (h *TableapiService) backupRoutes() []httpapi.Route {
 		{Method: "DELETE", Path: one, Summary: "Delete a backup and the files that only it references", Out: httpapi.Change{}, Handle: h.deleteBackup},
 		{Method: "POST", Path: one + "/restore", Summary: "Restore a backup to a new table", In: restoreRequest{}, Out: copyInfo{}, Handle: h.restoreBackup},
 		{Method: "POST", Path: "/v1/tables/{table}/clone", Summary: "Clone a table's current rows; the clone does not consume the stream",
-			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloning("clone", false))},
+			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("clone", false))},
 		{Method: "POST", Path: "/v1/tables/{table}/branch", Summary: "Branch a table from its current rows; the branch continues to consume the stream",
-			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloning("branch", true))},
+			In: cloneRequest{}, Out: copyInfo{}, Handle: h.Resolve.ForTable(h.cloneHandler("branch", true))},
 	}
 }
 
@@ -93,9 +93,9 @@ func backupInfoOf(b *pb.Backup) backupInfo {
 func waitOf(seconds uint32) time.Duration { return time.Duration(cmp.Or(seconds, 300)) * time.Second }
 
 // readManifestRequest reads a body that may be empty, for an operation that needs the deep store.
-func (h *TableapiService) readManifestRequest(r *http.Request, into any) error {
+func (h *Handlers) readManifestRequest(r *http.Request, into any) error {
 	if h.DeepStore == nil {
-		return apierr.ErrNoDeepStore()
+		return apierr.NoDeepStore()
 	}
 	raw, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -109,7 +109,7 @@ func (h *TableapiService) readManifestRequest(r *http.Request, into any) error {
 	return nil
 }
 
-func (h *TableapiService) listBackups(*http.Request) (any, error) {
+func (h *Handlers) listBackups(*http.Request) (any, error) {
 	out := backupList{Backups: []backupInfo{}}
 	for b := range h.Cluster.State().Backups() {
 		out.Backups = append(out.Backups, backupInfoOf(b))
@@ -117,7 +117,7 @@ func (h *TableapiService) listBackups(*http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *TableapiService) postBackup(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) postBackup(r *http.Request, tab *pb.Table) (any, error) {
 	var req backupRequest
 	if err := h.readManifestRequest(r, &req); err != nil {
 		return nil, err
@@ -129,15 +129,15 @@ func (h *TableapiService) postBackup(r *http.Request, tab *pb.Table) (any, error
 	case h.Cluster.State().Backup(name) != nil:
 		return nil, apierr.Conflict("backup %q already exists", name)
 	}
-	m, err := h.Backups.Manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
+	m, err := h.Backups.CreateManifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
 	if err != nil {
 		return nil, err
 	}
-	b, err := h.Backups.BackUp(r.Context(), name, m)
+	b, err := h.Backups.Create(r.Context(), name, m)
 	return backupInfoOf(b), err
 }
 
-func (h *TableapiService) backupOf(r *http.Request) (*pb.Backup, error) {
+func (h *Handlers) backupOf(r *http.Request) (*pb.Backup, error) {
 	st, name := h.Cluster.State(), r.PathValue("backup")
 	if b := st.Backup(name); b != nil {
 		return b, nil
@@ -149,13 +149,13 @@ func (h *TableapiService) backupOf(r *http.Request) (*pb.Backup, error) {
 	return nil, apierr.NotFound("backup %q does not exist%s", name, apierr.DidYouMean(name, names))
 }
 
-func (h *TableapiService) deleteBackup(r *http.Request) (any, error) {
+func (h *Handlers) deleteBackup(r *http.Request) (any, error) {
 	b, err := h.backupOf(r)
 	if err != nil {
 		return nil, err
 	}
 	if h.DeepStore == nil {
-		return nil, apierr.ErrNoDeepStore()
+		return nil, apierr.NoDeepStore()
 	}
 	var warnings []string
 	m, err := h.Backups.ReadManifest(r.Context(), b)
@@ -173,7 +173,7 @@ func (h *TableapiService) deleteBackup(r *http.Request) (any, error) {
 	return httpapi.Changed("Backup "+b.Name+" deleted", warnings), nil
 }
 
-func (h *TableapiService) restoreBackup(r *http.Request) (any, error) {
+func (h *Handlers) restoreBackup(r *http.Request) (any, error) {
 	b, err := h.backupOf(r)
 	if err != nil {
 		return nil, err
@@ -194,8 +194,8 @@ func (h *TableapiService) restoreBackup(r *http.Request) (any, error) {
 	return h.copyTable(r, m, req, "restored from backup "+b.Name)
 }
 
-// cloning returns the operation that makes a clone or a branch.
-func (h *TableapiService) cloning(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
+// cloneHandler returns the operation that makes a clone or a branch.
+func (h *Handlers) cloneHandler(kind string, consume bool) func(*http.Request, *pb.Table) (any, error) {
 	return func(r *http.Request, tab *pb.Table) (any, error) {
 		var req cloneRequest
 		if err := h.readManifestRequest(r, &req); err != nil {
@@ -204,7 +204,7 @@ func (h *TableapiService) cloning(kind string, consume bool) func(*http.Request,
 		if err := h.checkFreeName(req.Name); err != nil {
 			return nil, err
 		}
-		m, err := h.Backups.Manifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
+		m, err := h.Backups.CreateManifest(r.Context(), tab, req.SealedOnly, waitOf(req.WaitSeconds))
 		if err != nil {
 			return nil, err
 		}
@@ -213,7 +213,7 @@ func (h *TableapiService) cloning(kind string, consume bool) func(*http.Request,
 }
 
 // checkFreeName validates the target name before the source is sealed.
-func (h *TableapiService) checkFreeName(name string) error {
+func (h *Handlers) checkFreeName(name string) error {
 	if err := schema.CheckTableName(name); err != nil {
 		return apierr.Invalid("invalid name for the new table: %v", err)
 	}
@@ -224,25 +224,25 @@ func (h *TableapiService) checkFreeName(name string) error {
 }
 
 // copyTable creates a table from a manifest and waits until it is served.
-func (h *TableapiService) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
+func (h *Handlers) copyTable(r *http.Request, m *pb.Manifest, req restoreRequest, words string) (any, error) {
 	list, err := h.Backups.DefinitionsOf(r.Context(), m, req.Name, req.TableConfig)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.Backups.Adopt(r.Context(), list, m, words, !req.Paused); err != nil {
+	if err := h.Backups.Restore(r.Context(), list, m, words, !req.Paused); err != nil {
 		return nil, err
 	}
 	files, rows, size := backups.FilesOf(m)
-	out := copyInfo{Table: list[0].Table(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
+	out := copyInfo{Table: list[0].TypedName(), Segments: len(files), Rows: rows, Bytes: size, Paused: req.Paused && list[0].Config.Stream != nil, Warnings: []string{}}
 	if len(list) > 1 {
 		out.Table = req.Name
 	}
 	for _, d := range list {
 		if d.Config.Retention > 0 {
-			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.Table()))
+			out.Warnings = append(out.Warnings, fmt.Sprintf("the retention period of %v also applies to the new table %s", d.Config.Retention, d.TypedName()))
 		}
 	}
-	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return backups.Served(st, req.Name) })
+	_, out.Served = h.Backups.AwaitState(r.Context(), waitOf(req.WaitSeconds), func(st *state.State) bool { return backups.IsServed(st, req.Name) })
 	return out, nil
 }
 

@@ -10,7 +10,7 @@ import (
 	"github.com/alluviumdb/alluvium/controller/lookup"
 )
 
-func (h *TableapiService) disableRoutes() []httpapi.Route {
+func (h *Handlers) disableRoutes() []httpapi.Route {
 	const table, tenant = "/tables/{table}/state", "/tenants/{tenant}"
 	state := [2]string{"state", "enable or disable"}
 	typ := [2]string{"type", "realtime or offline"}
@@ -29,15 +29,15 @@ type tableState struct {
 	State string `json:"state" enum:"enabled,disabled"`
 }
 
-func (h *TableapiService) tableState(_ *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) tableState(_ *http.Request, tab *pb.Table) (any, error) {
 	if tab.Disabled != nil {
 		return tableState{"disabled"}, nil
 	}
 	return tableState{"enabled"}, nil
 }
 
-// disabling returns the requested verb (enable or disable) and its commands.
-func disabling(r *http.Request, tables ...*pb.Table) (verb string, cmds []*pb.Command, err error) {
+// disableCommands returns the requested verb (enable or disable) and its commands.
+func disableCommands(r *http.Request, tables ...*pb.Table) (verb string, cmds []*pb.Command, err error) {
 	q := r.URL.Query()
 	verb = strings.ToLower(q.Get("state"))
 	if verb != "enable" && verb != "disable" {
@@ -50,8 +50,8 @@ func disabling(r *http.Request, tables ...*pb.Table) (verb string, cmds []*pb.Co
 	return verb, cmds, nil
 }
 
-func (h *TableapiService) putTableState(r *http.Request, tab *pb.Table) (any, error) {
-	verb, cmds, err := disabling(r, tab)
+func (h *Handlers) putTableState(r *http.Request, tab *pb.Table) (any, error) {
+	verb, cmds, err := disableCommands(r, tab)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (h *TableapiService) putTableState(r *http.Request, tab *pb.Table) (any, er
 
 // putTenantState enables or disables a tenant's tables. Its instances keep running, because they
 // may host other tables.
-func (h *TableapiService) putTenantState(r *http.Request) (any, error) {
+func (h *Handlers) putTenantState(r *http.Request) (any, error) {
 	name, err := h.Resolve.KnownTenant(r)
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h *TableapiService) putTenantState(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("parameter type must be server or broker, not %q", kind)
 	}
 	tables := lookup.TablesOfTenant(h.Cluster.State(), name, kind)
-	verb, cmds, err := disabling(r, tables...)
+	verb, cmds, err := disableCommands(r, tables...)
 	if err != nil {
 		return nil, err
 	}

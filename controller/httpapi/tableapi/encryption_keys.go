@@ -20,7 +20,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) keyRoutes() []httpapi.Route {
+func (h *Handlers) keyRoutes() []httpapi.Route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/keys", Summary: "List table encryption keys and their status", Out: keyList{}, Handle: h.getKeys},
@@ -60,8 +60,8 @@ type keyTableInfo struct {
 	Task string `json:"task,omitempty"`
 }
 
-func (h *TableapiService) getKeys(r *http.Request) (any, error) {
-	st, tables := h.Encryption.SurveyKeys(r.Context(), 2*h.KeyCheck)
+func (h *Handlers) getKeys(r *http.Request) (any, error) {
+	st, tables := h.Encryption.Survey(r.Context(), 2*h.KeyCheck)
 	open := map[uint32]string{}
 	for job := range st.Jobs() {
 		if job.Kind == schema.TaskReencrypt && state.JobOpen(job) {
@@ -98,8 +98,8 @@ func millisOrZero(t time.Time) int64 {
 	return t.UnixMilli()
 }
 
-func (h *TableapiService) postKeyCheck(r *http.Request) (any, error) {
-	if err := h.Encryption.FollowKeys(r.Context()); err != nil {
+func (h *Handlers) postKeyCheck(r *http.Request) (any, error) {
+	if err := h.Encryption.Reconcile(r.Context()); err != nil {
 		return nil, err
 	}
 	return h.getKeys(r)
@@ -107,7 +107,7 @@ func (h *TableapiService) postKeyCheck(r *http.Request) (any, error) {
 
 // putTableKey changes only the encryption config, so that key administrators need no other
 // privilege on the table.
-func (h *TableapiService) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
+func (h *Handlers) putTableKey(r *http.Request, tab *pb.Table) (any, error) {
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (h *TableapiService) putTableKey(r *http.Request, tab *pb.Table) (any, erro
 }
 
 // beginReencrypt starts re-encryption if it is needed, and describes the outcome.
-func (h *TableapiService) beginReencrypt(r *http.Request, id uint32) string {
+func (h *Handlers) beginReencrypt(r *http.Request, id uint32) string {
 	st := h.Cluster.State()
 	def, err := api.DecodeTable(st.Table(id))
 	var job *pb.Job
@@ -135,7 +135,7 @@ func (h *TableapiService) beginReencrypt(r *http.Request, id uint32) string {
 		return "no existing segments need to be re-encrypted now"
 	}
 	if err == nil {
-		job, err = h.Jobs.BeginJob(r.Context(), job)
+		job, err = h.Jobs.Begin(r.Context(), job)
 	}
 	if err != nil {
 		return "existing segments have not been re-encrypted: " + apierr.OneLine(err)

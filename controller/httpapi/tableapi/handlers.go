@@ -1,3 +1,5 @@
+// Package tableapi serves the endpoints for schemas and tables, including their versions, backups,
+// encryption keys and time boundaries, and declarative apply.
 package tableapi
 
 import (
@@ -22,19 +24,19 @@ import (
 	"github.com/alluviumdb/alluvium/internal/vfs"
 )
 
-// TableapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type TableapiService struct {
-	Cluster    *proposer.ClusterService
-	Authz      *authz.AuthzService
-	Jobs       *jobs.JobsService
-	Placement  *placement.PlacementService
-	Reporter   *status.ReporterService
-	Boundaries *timeboundary.BoundariesService
-	Tables     *tables.TablesService
-	Encryption *encryption.EncryptionService
-	Backups    *backups.BackupsService
-	Resolve    *httpapi.ResolveService
+type Handlers struct {
+	Cluster    *proposer.Proposer
+	Authz      *authz.Authorizer
+	Jobs       *jobs.Runner
+	Placement  *placement.Manager
+	Reporter   *status.Reporter
+	Boundaries *timeboundary.Manager
+	Tables     *tables.Manager
+	Encryption *encryption.Monitor
+	Backups    *backups.Manager
+	Resolve    *httpapi.Resolver
 
 	Log           *slog.Logger
 	UploadDir     string
@@ -49,7 +51,7 @@ type TableapiService struct {
 }
 
 // Routes returns the routes of this package.
-func (h *TableapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.schemaRoutes(),
 		h.tableRoutes(),

@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) logicalRoutes() []httpapi.Route {
+func (h *Handlers) logicalRoutes() []httpapi.Route {
 	const all, one = "/logicalTables", "/logicalTables/{logicalTable}"
 	doc := schema.LogicalTable{}
 	return []httpapi.Route{
@@ -24,7 +24,7 @@ func (h *TableapiService) logicalRoutes() []httpapi.Route {
 	}
 }
 
-func (h *TableapiService) listLogical(*http.Request) (any, error) {
+func (h *Handlers) listLogical(*http.Request) (any, error) {
 	names := []string{}
 	for _, t := range tables.LogicalTables(h.Cluster.State()) {
 		names = append(names, t.Config.Name)
@@ -34,15 +34,15 @@ func (h *TableapiService) listLogical(*http.Request) (any, error) {
 }
 
 // logical returns the logical table that a request names.
-func (h *TableapiService) logical(r *http.Request) (*tables.LogicalTable, error) {
+func (h *Handlers) logical(r *http.Request) (*tables.LogicalTable, error) {
 	name := r.PathValue("logicalTable")
-	if t := tables.LogicalNamed(h.Cluster.State(), name); t != nil {
+	if t := tables.FindLogical(h.Cluster.State(), name); t != nil {
 		return t, nil
 	}
 	return nil, apierr.NotFound("logical table %q does not exist", name)
 }
 
-func (h *TableapiService) getLogical(r *http.Request) (any, error) {
+func (h *Handlers) getLogical(r *http.Request) (any, error) {
 	t, err := h.logical(r)
 	if err != nil {
 		return nil, err
@@ -50,11 +50,11 @@ func (h *TableapiService) getLogical(r *http.Request) (any, error) {
 	return *t.Config, nil
 }
 
-func (h *TableapiService) postLogical(r *http.Request) (any, error) {
+func (h *Handlers) postLogical(r *http.Request) (any, error) {
 	return h.writeLogical(r, nil, "added")
 }
 
-func (h *TableapiService) putLogical(r *http.Request) (any, error) {
+func (h *Handlers) putLogical(r *http.Request) (any, error) {
 	old, err := h.logical(r)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (h *TableapiService) putLogical(r *http.Request) (any, error) {
 }
 
 // writeLogical creates a logical table, or replaces old if it is not nil.
-func (h *TableapiService) writeLogical(r *http.Request, old *tables.LogicalTable, done string) (any, error) {
+func (h *Handlers) writeLogical(r *http.Request, old *tables.LogicalTable, done string) (any, error) {
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func (h *TableapiService) writeLogical(r *http.Request, old *tables.LogicalTable
 	case stored == nil:
 		return nil, apierr.Invalid("schema %q does not exist: a logical table requires a schema of the same name", config.Name)
 	}
-	d, err := tables.ReadSchema(stored.Json)
+	d, err := tables.ParseSchema(stored.Json)
 	if err != nil {
 		return nil, err
 	}
@@ -94,10 +94,10 @@ func (h *TableapiService) writeLogical(r *http.Request, old *tables.LogicalTable
 	return httpapi.Changed(config.Name+" logical table successfully "+done+".", warnings), nil
 }
 
-func (h *TableapiService) deleteLogical(r *http.Request) (any, error) {
+func (h *Handlers) deleteLogical(r *http.Request) (any, error) {
 	t, err := h.logical(r)
 	if err == nil {
-		err = h.Tables.OwnsLogical(r.Context(), t)
+		err = h.Tables.CheckLogicalOwner(r.Context(), t)
 	}
 	if err == nil {
 		_, err = h.Cluster.Propose(r.Context(), &pb.Command{Key: proposer.NewKey(), Body: &pb.Command_DeleteObject{DeleteObject: &pb.DeleteObject{Id: t.Object.Id}}})

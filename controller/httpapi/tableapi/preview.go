@@ -23,11 +23,11 @@ type recordPreview struct {
 	Rejection string              `json:"rejection,omitempty"`
 }
 
-func (h *TableapiService) previewRecord(r *http.Request) (any, error) {
+func (h *Handlers) previewRecord(r *http.Request) (any, error) {
 	// A preview reveals what the table's transforms compute, so the caller must also be allowed to
 	// read the table's config.
 	if !auth.IsAdmin(r.Context()) {
-		if err := h.Resolve.Refusal(r, &httpapi.Route{Method: http.MethodGet, Path: "/tables/{table}"}, 0); err != nil {
+		if err := h.Resolve.CheckAccess(r, &httpapi.Route{Method: http.MethodGet, Path: "/tables/{table}"}, 0); err != nil {
 			return nil, err
 		}
 	}

@@ -13,14 +13,14 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) schemaRoutes() []httpapi.Route {
+func (h *Handlers) schemaRoutes() []httpapi.Route {
 	const one = "/schemas/{schema}"
 	force := [2]string{"force", "if true, allow dropping columns from a live table"}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/schemas", Summary: "List schemas", Out: []string{}, Handle: h.listSchemas},
 		{Method: "POST", Path: "/schemas", Summary: "Create or update a schema", Body: true,
 			Params: [][2]string{{"override", "if false, reject the request if the schema exists; default true"}, force}, In: schemaDoc{}, Out: httpapi.Change{}, Handle: h.postSchema},
-		{Method: "POST", Path: "/schemas/validate", Summary: "Validate a schema", Asks: true, In: schemaDoc{}, Out: schemaDoc{}, Handle: h.validateSchema},
+		{Method: "POST", Path: "/schemas/validate", Summary: "Validate a schema", ReadOnly: true, In: schemaDoc{}, Out: schemaDoc{}, Handle: h.validateSchema},
 		{Method: "GET", Path: one, Summary: "Get a schema as it was submitted", Out: schemaDoc{}, Handle: h.getSchema},
 		{Method: "PUT", Path: one, Summary: "Update a schema; columns can be added, widened and dropped while a table uses it", Params: [][2]string{force}, In: schemaDoc{}, Out: httpapi.Change{}, Handle: h.replaceSchema},
 		{Method: "DELETE", Path: one, Summary: "Delete a schema that no table uses", Out: httpapi.Change{}, Handle: h.removeSchema},
@@ -49,7 +49,7 @@ type fieldDoc struct {
 	Path        string `json:"path,omitempty"`
 }
 
-func (h *TableapiService) listSchemas(*http.Request) (any, error) {
+func (h *Handlers) listSchemas(*http.Request) (any, error) {
 	names := lookup.SchemaNames(h.Cluster.State())
 	slices.Sort(names)
 	return append([]string{}, names...), nil
@@ -57,7 +57,7 @@ func (h *TableapiService) listSchemas(*http.Request) (any, error) {
 
 // schemaOf parses a schema from the body or, as Pinot's tools send it, from a form part.
 func schemaOf(r *http.Request) (*tables.Definition, error) {
-	body, err := httpapi.FileOf(r)
+	body, err := httpapi.UploadedFile(r)
 	if err != nil {
 		return nil, err
 	}
@@ -66,10 +66,10 @@ func schemaOf(r *http.Request) (*tables.Definition, error) {
 	if err != nil {
 		return nil, err
 	}
-	return tables.ReadSchema(b)
+	return tables.ParseSchema(b)
 }
 
-func (h *TableapiService) postSchema(r *http.Request) (any, error) {
+func (h *Handlers) postSchema(r *http.Request) (any, error) {
 	override, err := httpapi.BoolParam(r, "override", true)
 	if err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (h *TableapiService) postSchema(r *http.Request) (any, error) {
 	return httpapi.Changed(d.Name+" successfully added", d.Warnings), nil
 }
 
-func (h *TableapiService) validateSchema(r *http.Request) (any, error) {
+func (h *Handlers) validateSchema(r *http.Request) (any, error) {
 	d, err := schemaOf(r)
 	if err != nil {
 		return nil, err
@@ -97,7 +97,7 @@ func (h *TableapiService) validateSchema(r *http.Request) (any, error) {
 	return json.RawMessage(doc), err
 }
 
-func (h *TableapiService) getSchema(r *http.Request) (any, error) {
+func (h *Handlers) getSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
 	s := h.Cluster.State().Schema(name)
 	if s == nil {
@@ -106,7 +106,7 @@ func (h *TableapiService) getSchema(r *http.Request) (any, error) {
 	return json.RawMessage(s.Json), nil
 }
 
-func (h *TableapiService) replaceSchema(r *http.Request) (any, error) {
+func (h *Handlers) replaceSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
 	d, err := schemaOf(r)
 	switch {
@@ -127,7 +127,7 @@ func (h *TableapiService) replaceSchema(r *http.Request) (any, error) {
 	return httpapi.Changed(d.Name+" successfully added", d.Warnings), nil
 }
 
-func (h *TableapiService) removeSchema(r *http.Request) (any, error) {
+func (h *Handlers) removeSchema(r *http.Request) (any, error) {
 	name := r.PathValue("schema")
 	if err := h.Tables.DeleteSchema(r.Context(), name); err != nil {
 		return nil, err
@@ -158,7 +158,7 @@ type schemasInfo struct {
 	Missing []string     `json:"uncachedSchemas"`
 }
 
-func (h *TableapiService) schemasInfo(*http.Request) (any, error) {
+func (h *Handlers) schemasInfo(*http.Request) (any, error) {
 	out := schemasInfo{[]schemaInfo{}, []string{}}
 	for doc := range h.Cluster.State().Schemas() {
 		s, _, err := schema.ParsePinotSchema(doc.Json)

@@ -39,10 +39,10 @@ type streamToSuggest struct {
 	StreamConfigs map[string]string `json:"streamConfigs"`
 }
 
-func (h *TableapiService) suggestRoutes() []httpapi.Route {
+func (h *Handlers) suggestRoutes() []httpapi.Route {
 	return []httpapi.Route{
 		{Method: "POST", Path: "/v1/tables/{table}/preview", Summary: "Run a JSON record through the table's decoder, transforms and filter without storing it",
-			Asks: true, Needs: access.Monitor, In: recordToPreview{}, Out: recordPreview{}, Handle: h.previewRecord},
+			ReadOnly: true, Needs: access.Monitor, In: recordToPreview{}, Out: recordPreview{}, Handle: h.previewRecord},
 		{Method: "POST", Path: "/v1/suggest", Summary: "Suggest a schema, time column and indexes from a file or the first part of one", File: true, Out: Suggestion{}, Handle: h.suggest,
 			Params: [][2]string{{"table", "name of the table"}, {"file", "file name; the extension determines the format (.json, .csv, .parquet or .avro), and text files can be compressed, as in .csv.gz"},
 				{"uri", "s3:// URI of a file or directory, instead of an uploaded file"}}},
@@ -59,7 +59,7 @@ const (
 	shownRecords, shownBytes = 5, 2000
 )
 
-func (h *TableapiService) suggest(r *http.Request) (any, error) {
+func (h *Handlers) suggest(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	uri, table := q.Get("uri"), q.Get("table")
 	switch {
@@ -73,7 +73,7 @@ func (h *TableapiService) suggest(r *http.Request) (any, error) {
 	return h.suggestFrom(r.Context(), table, uri, nil)
 }
 
-func (h *TableapiService) suggestStream(r *http.Request) (any, error) {
+func (h *Handlers) suggestStream(r *http.Request) (any, error) {
 	body, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -86,7 +86,7 @@ func (h *TableapiService) suggestStream(r *http.Request) (any, error) {
 	if _, _, _, _, err := schema.ParsePinotTable(config); err != nil {
 		return nil, apierr.Invalid("%v", err)
 	}
-	res, err := h.Tables.AskStream(r.Context(), config, sampledRecords)
+	res, err := h.Tables.ProbeStream(r.Context(), config, sampledRecords)
 	switch {
 	case err != nil:
 		return nil, err
@@ -126,8 +126,8 @@ func JoinStreamSample(records [][]byte) (contents []byte, notes []string, err er
 	return bytes.Join(kept, []byte("\n")), notes, nil
 }
 
-func (h *TableapiService) suggestFor(ctx context.Context, table, file string, sample io.Reader, stream map[string]string) (Suggestion, error) {
-	path, done, err := h.sample(file, sample)
+func (h *Handlers) suggestFor(ctx context.Context, table, file string, sample io.Reader, stream map[string]string) (Suggestion, error) {
+	path, done, err := h.spoolSample(file, sample)
 	if err != nil {
 		return Suggestion{}, err
 	}
@@ -135,7 +135,7 @@ func (h *TableapiService) suggestFor(ctx context.Context, table, file string, sa
 	return h.suggestFrom(ctx, table, path, stream)
 }
 
-func (h *TableapiService) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
+func (h *Handlers) suggestFrom(ctx context.Context, table, path string, stream map[string]string) (Suggestion, error) {
 	if h.Suggest == nil {
 		return Suggestion{}, api.Errorf(http.StatusUnprocessableEntity, "this controller cannot read files")
 	}
@@ -154,9 +154,9 @@ func sampleName(path string) string {
 	return "the file"
 }
 
-// sample writes a temporary file, which done removes. It preserves the extension, which determines
+// spoolSample writes a temporary file, which done removes. It preserves the extension, which determines
 // the format.
-func (h *TableapiService) sample(name string, from io.Reader) (path string, done func(), err error) {
+func (h *Handlers) spoolSample(name string, from io.Reader) (path string, done func(), err error) {
 	if err := os.MkdirAll(h.UploadDir, 0o700); err != nil {
 		return "", nil, err
 	}
@@ -169,7 +169,7 @@ func (h *TableapiService) sample(name string, from io.Reader) (path string, done
 			os.RemoveAll(dir)
 		}
 	}()
-	path = filepath.Join(dir, "sample"+endOfName(name))
+	path = filepath.Join(dir, "sample"+fileExtensions(name))
 	f, err := h.TempFS.Create(path)
 	if err != nil {
 		return "", nil, err
@@ -189,8 +189,8 @@ func (h *TableapiService) sample(name string, from io.Reader) (path string, done
 	return path, func() { os.RemoveAll(dir) }, nil
 }
 
-// endOfName returns the last two extensions of a file's name, as in .csv.gz.
-func endOfName(name string) string {
+// fileExtensions returns the last two extensions of a file's name, as in .csv.gz.
+func fileExtensions(name string) string {
 	name = filepath.Base(name)
 	last := filepath.Ext(name)
 	return filepath.Ext(strings.TrimSuffix(name, last)) + last

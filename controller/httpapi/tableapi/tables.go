@@ -18,7 +18,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) tableRoutes() []httpapi.Route {
+func (h *Handlers) tableRoutes() []httpapi.Route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const one, config = "/tables/{table}", "/tableConfigs/{table}"
 	return []httpapi.Route{
@@ -36,23 +36,23 @@ func (h *TableapiService) tableRoutes() []httpapi.Route {
 		{Method: "PUT", Path: config, Summary: "Atomically update the schema and config of a live table", In: combined{}, Out: versionDiff{}, Handle: h.putTableConfigs,
 			Params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
 		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: httpapi.Change{}, Handle: h.removeTableConfigs},
-		{Method: "POST", Path: "/tableConfigs/tune", Summary: "Validate a schema and table config and return them unchanged; tuners are not supported", In: combined{}, Out: combined{}, Asks: true, Handle: h.tuneTableConfigs},
+		{Method: "POST", Path: "/tableConfigs/tune", Summary: "Validate a schema and table config and return them unchanged; tuners are not supported", In: combined{}, Out: combined{}, ReadOnly: true, Handle: h.tuneTableConfigs},
 	}
 }
 
-func (h *TableapiService) listTables(r *http.Request) (any, error) {
+func (h *Handlers) listTables(r *http.Request) (any, error) {
 	return httpapi.TableList{lookup.TableNames(h.Cluster.State(), r.URL.Query().Get("type"))}, nil
 }
 
-func (h *TableapiService) tableOf(r *http.Request) (*tables.Definition, error) {
+func (h *Handlers) tableOf(r *http.Request) (*tables.Definition, error) {
 	b, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
 	}
-	return h.Tables.ReadTable(b, nil)
+	return h.Tables.Parse(b, nil)
 }
 
-func (h *TableapiService) postTable(r *http.Request) (any, error) {
+func (h *Handlers) postTable(r *http.Request) (any, error) {
 	d, err := h.tableOf(r)
 	if err != nil {
 		return nil, err
@@ -60,13 +60,13 @@ func (h *TableapiService) postTable(r *http.Request) (any, error) {
 	if err := h.checkStream(r, d); err != nil {
 		return nil, err
 	}
-	if _, err := h.Tables.CreateTable(r.Context(), d, false); err != nil {
+	if _, err := h.Tables.Create(r.Context(), d, false); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed("Table "+d.Table()+" successfully added", d.Warnings), nil
+	return httpapi.Changed("Table "+d.TypedName()+" successfully added", d.Warnings), nil
 }
 
-func (h *TableapiService) putTable(r *http.Request) (any, error) {
+func (h *Handlers) putTable(r *http.Request) (any, error) {
 	list, err := h.Resolve.Tables(r)
 	if err != nil {
 		return nil, err
@@ -75,17 +75,17 @@ func (h *TableapiService) putTable(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	tab := tables.HalfOf(list, d)
+	tab := tables.MatchingTable(list, d)
 	if err := h.checkNewStream(r, tab, d); err != nil {
 		return nil, err
 	}
 	if err := h.Tables.UpdateTable(r.Context(), tab, d); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed("Table config updated for "+d.Table(), d.Warnings), nil
+	return httpapi.Changed("Table config updated for "+d.TypedName(), d.Warnings), nil
 }
 
-func (h *TableapiService) validateTable(r *http.Request) (any, error) {
+func (h *Handlers) validateTable(r *http.Request) (any, error) {
 	d, err := h.tableOf(r)
 	if err != nil {
 		return nil, err
@@ -93,7 +93,7 @@ func (h *TableapiService) validateTable(r *http.Request) (any, error) {
 	if err := h.checkStream(r, d); err != nil {
 		return nil, err
 	}
-	out := configByType(string(d.Typ), d.ConfigJSON)
+	out := configByType(string(d.Type), d.ConfigJSON)
 	out.Warnings = append([]string{}, d.Warnings...)
 	return out, nil
 }
@@ -112,7 +112,7 @@ func configByType(typ string, config []byte) tableConfigs {
 	return tableConfigs{Offline: config}
 }
 
-func (h *TableapiService) getTable(r *http.Request) (any, error) {
+func (h *Handlers) getTable(r *http.Request) (any, error) {
 	if r.URL.Query().Has("state") { // pinot-admin ChangeTableState would treat a 200 as success
 		return nil, apierr.Invalid("GET cannot change a table: use PUT /tables/{table}/state?state=enable or disable, or DELETE /tables/{table}")
 	}
@@ -123,7 +123,7 @@ func (h *TableapiService) getTable(r *http.Request) (any, error) {
 	return configByType(tab.Type, api.WithoutSecrets(tab).ConfigJson), nil
 }
 
-func (h *TableapiService) removeTable(r *http.Request) (any, error) {
+func (h *Handlers) removeTable(r *http.Request) (any, error) {
 	list, err := h.Resolve.Tables(r)
 	if err != nil {
 		return nil, err
@@ -141,8 +141,8 @@ func (h *TableapiService) removeTable(r *http.Request) (any, error) {
 	return httpapi.Changed("Tables: ["+strings.Join(names, ", ")+"] deleted", nil), nil
 }
 
-func (h *TableapiService) tableSchema(r *http.Request) (any, error) {
-	if st, name := h.Cluster.State(), r.PathValue("table"); st.TableByName(name) == nil && st.Schema(name) != nil && tables.LogicalNamed(st, name) != nil {
+func (h *Handlers) tableSchema(r *http.Request) (any, error) {
+	if st, name := h.Cluster.State(), r.PathValue("table"); st.TableByName(name) == nil && st.Schema(name) != nil && tables.FindLogical(st, name) != nil {
 		return clientSchema(st.Schema(name).Json)
 	}
 	tab, err := h.Resolve.Table(r)
@@ -152,7 +152,7 @@ func (h *TableapiService) tableSchema(r *http.Request) (any, error) {
 	return clientSchema(tab.SchemaJson)
 }
 
-func (h *TableapiService) listTableConfigs(*http.Request) (any, error) {
+func (h *Handlers) listTableConfigs(*http.Request) (any, error) {
 	return lookup.TableNames(h.Cluster.State(), ""), nil
 }
 
@@ -165,7 +165,7 @@ type combined struct {
 }
 
 // combinedOf parses a TableConfigs body into one or two definitions.
-func (h *TableapiService) combinedOf(r *http.Request) ([]*tables.Definition, error) {
+func (h *Handlers) combinedOf(r *http.Request) ([]*tables.Definition, error) {
 	b, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -175,25 +175,25 @@ func (h *TableapiService) combinedOf(r *http.Request) ([]*tables.Definition, err
 		return nil, apierr.Invalid("request body must be JSON with tableName, schema, and realtime or offline: %s", jsontext.Explain(err))
 	}
 	switch {
-	case jsondoc.Present(doc.Realtime) == nil && jsondoc.Present(doc.Offline) == nil:
+	case jsondoc.NonNull(doc.Realtime) == nil && jsondoc.NonNull(doc.Offline) == nil:
 		return nil, apierr.Invalid(`field "realtime" or "offline" is missing`)
-	case jsondoc.Present(doc.Schema) == nil:
+	case jsondoc.NonNull(doc.Schema) == nil:
 		return nil, apierr.Invalid("schema is missing")
 	}
 	var out []*tables.Definition
-	for i, config := range []json.RawMessage{jsondoc.Present(doc.Realtime), jsondoc.Present(doc.Offline)} {
+	for i, config := range []json.RawMessage{jsondoc.NonNull(doc.Realtime), jsondoc.NonNull(doc.Offline)} {
 		if config == nil {
 			continue
 		}
 		typ := []schema.TableType{schema.Realtime, schema.Offline}[i]
-		d, err := h.Tables.ReadTable(config, doc.Schema)
+		d, err := h.Tables.Parse(config, doc.Schema)
 		switch {
 		case err != nil:
 			return nil, err
 		case doc.TableName != "" && doc.TableName != d.Name:
 			return nil, apierr.Invalid("tableName %q differs from the name %q in the table config", doc.TableName, d.Name)
-		case d.Typ != typ:
-			return nil, apierr.Invalid("field %q contains a table config with the wrong tableType %s", strings.ToLower(string(typ)), d.Typ)
+		case d.Type != typ:
+			return nil, apierr.Invalid("field %q contains a table config with the wrong tableType %s", strings.ToLower(string(typ)), d.Type)
 		}
 		out = append(out, d)
 	}
@@ -207,7 +207,7 @@ func warningsOf(list []*tables.Definition) (out []string) {
 	return out
 }
 
-func (h *TableapiService) postTableConfigs(r *http.Request) (any, error) {
+func (h *Handlers) postTableConfigs(r *http.Request) (any, error) {
 	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
@@ -217,13 +217,13 @@ func (h *TableapiService) postTableConfigs(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	if err := h.Tables.CreateTables(r.Context(), list); err != nil {
+	if err := h.Tables.CreateAll(r.Context(), list); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("TableConfigs "+list[0].Name+" successfully added", warningsOf(list)), nil
 }
 
-func (h *TableapiService) putTableConfigs(r *http.Request) (any, error) {
+func (h *Handlers) putTableConfigs(r *http.Request) (any, error) {
 	existing, err := h.Resolve.Tables(r)
 	if err != nil {
 		return nil, err
@@ -236,13 +236,13 @@ func (h *TableapiService) putTableConfigs(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := tables.LiveChange{Drop: force, Words: "schema and config"}
+	l := tables.ChangeOptions{AllowDrop: force, Description: "schema and config"}
 	if len(list) > 1 {
 		if l.Other = list[1]; len(existing) == 1 {
 			return nil, apierr.Conflict("cannot update both a REALTIME and an OFFLINE config: table %q is not a hybrid table; create the missing table with POST /tables", lookup.TypedName(existing[0]))
 		}
 	}
-	return h.change(r, tables.HalfOf(existing, list[0]), list[0], l)
+	return h.changeTable(r, tables.MatchingTable(existing, list[0]), list[0], l)
 }
 
 type checkedTable struct {
@@ -250,7 +250,7 @@ type checkedTable struct {
 	Warnings []string `json:"warnings"`
 }
 
-func (h *TableapiService) validateTableConfigs(r *http.Request) (any, error) {
+func (h *Handlers) validateTableConfigs(r *http.Request) (any, error) {
 	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
@@ -260,13 +260,13 @@ func (h *TableapiService) validateTableConfigs(r *http.Request) (any, error) {
 			return nil, err
 		}
 	}
-	if err := h.Tables.CheckTogether(list); err != nil {
+	if err := h.Tables.CheckHybrid(list); err != nil {
 		return nil, err
 	}
 	return checkedTable{list[0].Name, append([]string{}, warningsOf(list)...)}, nil
 }
 
-func (h *TableapiService) getTableConfigs(r *http.Request) (any, error) {
+func (h *Handlers) getTableConfigs(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -281,7 +281,7 @@ func (h *TableapiService) getTableConfigs(r *http.Request) (any, error) {
 	return doc, nil
 }
 
-func (h *TableapiService) removeTableConfigs(r *http.Request) (any, error) {
+func (h *Handlers) removeTableConfigs(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -299,12 +299,12 @@ func (h *TableapiService) removeTableConfigs(r *http.Request) (any, error) {
 const skipStreamCheck = "STREAM"
 
 // checkStream checks the stream of d, unless the request sets validationTypesToSkip.
-func (h *TableapiService) checkStream(r *http.Request, d *tables.Definition) error {
+func (h *Handlers) checkStream(r *http.Request, d *tables.Definition) error {
 	skip := strings.Split(strings.ToUpper(r.URL.Query().Get("validationTypesToSkip")), ",")
 	if slices.Contains(skip, skipStreamCheck) || slices.Contains(skip, "ALL") {
 		return nil
 	}
-	err := h.Tables.CheckStreamOf(r.Context(), d)
+	err := h.Tables.CheckStream(r.Context(), d)
 	if errors.Is(err, api.ErrInvalid) {
 		err = apierr.Invalid("%v (set validationTypesToSkip=%s to create the table anyway)", err, skipStreamCheck)
 	}
@@ -313,21 +313,21 @@ func (h *TableapiService) checkStream(r *http.Request, d *tables.Definition) err
 
 // checkNewStream checks the stream only if its config changes, so that other changes work during a
 // stream outage.
-func (h *TableapiService) checkNewStream(r *http.Request, tab *pb.Table, d *tables.Definition) error {
+func (h *Handlers) checkNewStream(r *http.Request, tab *pb.Table, d *tables.Definition) error {
 	if same, err := tables.SameStream(tab, d); err != nil || same {
 		return err
 	}
 	return h.checkStream(r, d)
 }
 
-func (h *TableapiService) tuneTableConfigs(r *http.Request) (any, error) {
+func (h *Handlers) tuneTableConfigs(r *http.Request) (any, error) {
 	list, err := h.combinedOf(r)
 	if err != nil {
 		return nil, err
 	}
 	doc := combined{TableName: list[0].Name, Schema: list[0].SchemaJSON}
 	for _, d := range list {
-		if d.Typ == schema.Realtime {
+		if d.Type == schema.Realtime {
 			doc.Realtime = d.ConfigJSON
 		} else {
 			doc.Offline = d.ConfigJSON

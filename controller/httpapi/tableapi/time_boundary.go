@@ -12,7 +12,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) boundaryRoutes() []httpapi.Route {
+func (h *Handlers) boundaryRoutes() []httpapi.Route {
 	const path = "/tables/{table}/timeBoundary"
 	return []httpapi.Route{
 		{Method: "GET", Path: path, Summary: "Get the time boundary of a hybrid table", Out: boundaryInfo{}, Handle: h.getBoundary},
@@ -29,7 +29,7 @@ type boundaryInfo struct {
 	Moved  int64  `json:"movedMillis"`
 }
 
-func (h *TableapiService) getBoundary(r *http.Request) (any, error) {
+func (h *Handlers) getBoundary(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -48,8 +48,8 @@ func (h *TableapiService) getBoundary(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *TableapiService) postBoundary(r *http.Request) (any, error) {
-	tab, def, err := h.Resolve.Hybrid(r)
+func (h *Handlers) postBoundary(r *http.Request) (any, error) {
+	tab, def, err := h.Resolve.HybridTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,7 @@ func (h *TableapiService) postBoundary(r *http.Request) (any, error) {
 		}
 		at = &n
 	}
-	b, err := h.Boundaries.FixBoundary(r.Context(), tab, at)
+	b, err := h.Boundaries.Pin(r.Context(), tab, at)
 	if err != nil {
 		return nil, err
 	}
@@ -74,15 +74,15 @@ func boundaryTime(f *schema.Field, text string) (int64, error) {
 	if !f.Type.IsTime() && f.Format.Kind == schema.FormatSimpleDate {
 		return strconv.ParseInt(text, 10, 64)
 	}
-	return loads.TimeOf(f, text)
+	return loads.ParseColumnTime(f, text)
 }
 
-func (h *TableapiService) deleteBoundary(r *http.Request) (any, error) {
-	tab, _, err := h.Resolve.Hybrid(r)
+func (h *Handlers) deleteBoundary(r *http.Request) (any, error) {
+	tab, _, err := h.Resolve.HybridTable(r)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.Boundaries.FreeBoundary(r.Context(), tab); err != nil {
+	if err := h.Boundaries.Unpin(r.Context(), tab); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Time boundary successfully deleted: it now advances with loaded files", nil), nil

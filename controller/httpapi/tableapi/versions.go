@@ -17,7 +17,7 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TableapiService) versionRoutes() []httpapi.Route {
+func (h *Handlers) versionRoutes() []httpapi.Route {
 	const table = "/v1/tables/{table}"
 	dryRun := [2]string{"dryRun", "if true, show the differences without applying them"}
 	return []httpapi.Route{
@@ -68,7 +68,7 @@ func infoOfVersion(v *pb.TableVersion) versionInfo {
 	return versionInfo{v.Version, v.SchemaVersion, v.TimeMicros / 1000, v.User, v.Change}
 }
 
-func (h *TableapiService) tableVersions(r *http.Request) (any, error) {
+func (h *Handlers) tableVersions(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -81,7 +81,7 @@ func (h *TableapiService) tableVersions(r *http.Request) (any, error) {
 }
 
 // definitionAt returns a version of a table definition, or version def if number is "".
-func (h *TableapiService) definitionAt(tab *pb.Table, number string, def uint32) (*pb.TableVersion, error) {
+func (h *Handlers) definitionAt(tab *pb.Table, number string, def uint32) (*pb.TableVersion, error) {
 	n := uint64(def)
 	if number != "" {
 		var err error
@@ -99,13 +99,13 @@ func (h *TableapiService) definitionAt(tab *pb.Table, number string, def uint32)
 	return nil, apierr.NotFound("version %d of table %q does not exist; see /v1/tables/%s/versions", n, tab.Name, tab.Name)
 }
 
-// shownConfig returns a version's config without secrets. Older releases stored them inline.
-func shownConfig(v *pb.TableVersion) ([]byte, error) {
+// redactedConfig returns a version's config without secrets. Older releases stored them inline.
+func redactedConfig(v *pb.TableVersion) ([]byte, error) {
 	shown, _, err := schema.HideSecrets(v.ConfigJson)
 	return shown, err
 }
 
-func (h *TableapiService) tableVersion(r *http.Request) (any, error) {
+func (h *Handlers) tableVersion(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -114,14 +114,14 @@ func (h *TableapiService) tableVersion(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := shownConfig(v)
+	config, err := redactedConfig(v)
 	if err != nil {
 		return nil, err
 	}
 	return versionDoc{infoOfVersion(v), v.SchemaJson, config}, nil
 }
 
-func (h *TableapiService) diffVersions(r *http.Request) (any, error) {
+func (h *Handlers) diffVersions(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -135,7 +135,7 @@ func (h *TableapiService) diffVersions(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	config, err := shownConfig(to)
+	config, err := redactedConfig(to)
 	if err != nil {
 		return nil, err
 	}
@@ -146,21 +146,21 @@ func (h *TableapiService) diffVersions(r *http.Request) (any, error) {
 
 // diffDefinition compares a definition with the documents of another one.
 func diffDefinition(from *pb.TableVersion, schemaJSON, configJSON []byte) ([]jsondoc.Difference, error) {
-	shown, err := shownConfig(from)
+	shown, err := redactedConfig(from)
 	if err != nil {
 		return nil, err
 	}
-	a, err := jsondoc.DiffJSON("schema", from.SchemaJson, schemaJSON)
+	a, err := jsondoc.Diff("schema", from.SchemaJson, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
-	b, err := jsondoc.DiffJSON("config", shown, configJSON)
+	b, err := jsondoc.Diff("config", shown, configJSON)
 	return append(append([]jsondoc.Difference{}, a...), b...), err
 }
 
-// change returns the differences that a new definition makes, and applies it unless the request is
+// changeTable returns the differences that a new definition makes, and applies it unless the request is
 // a dry run.
-func (h *TableapiService) change(r *http.Request, tab *pb.Table, d *tables.Definition, l tables.LiveChange) (any, error) {
+func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definition, l tables.ChangeOptions) (any, error) {
 	dryRun, err := httpapi.BoolParam(r, "dryRun", false)
 	if err != nil {
 		return nil, err
@@ -172,7 +172,7 @@ func (h *TableapiService) change(r *http.Request, tab *pb.Table, d *tables.Defin
 	}
 	if l.Other != nil {
 		if other := h.Cluster.State().OtherHalf(tab); other != nil {
-			more, err := jsondoc.DiffJSON(strings.ToLower(other.Type)+".config", api.WithoutSecrets(other).ConfigJson, l.Other.ConfigJSON)
+			more, err := jsondoc.Diff(strings.ToLower(other.Type)+".config", api.WithoutSecrets(other).ConfigJson, l.Other.ConfigJSON)
 			if err != nil {
 				return nil, err
 			}
@@ -181,13 +181,13 @@ func (h *TableapiService) change(r *http.Request, tab *pb.Table, d *tables.Defin
 	}
 	if dryRun {
 		out.Status = "nothing was changed"
-		_, err := h.Tables.Redefine(r.Context(), tab, d, l)
+		_, err := h.Tables.PlanChange(r.Context(), tab, d, l)
 		return out, err
 	}
 	if err := h.checkNewStream(r, tab, d); err != nil {
 		return nil, err
 	}
-	tab, err = h.Tables.ChangeTable(r.Context(), tab, d, l)
+	tab, err = h.Tables.Change(r.Context(), tab, d, l)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +197,7 @@ func (h *TableapiService) change(r *http.Request, tab *pb.Table, d *tables.Defin
 
 // rollback reapplies an older definition as a new version. It restores dropped columns with their
 // data, and drops columns added since.
-func (h *TableapiService) rollback(r *http.Request) (any, error) {
+func (h *Handlers) rollback(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -206,14 +206,14 @@ func (h *TableapiService) rollback(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.Tables.ReadTable(v.ConfigJson, v.SchemaJson)
+	d, err := h.Tables.Parse(v.ConfigJson, v.SchemaJson)
 	if err != nil {
 		return nil, err
 	}
-	return h.change(r, tab, d, tables.LiveChange{Drop: true, LikeSchema: v.SchemaVersion, Words: fmt.Sprintf("rollback to version %d", v.Version)})
+	return h.changeTable(r, tab, d, tables.ChangeOptions{AllowDrop: true, LikeSchema: v.SchemaVersion, Description: fmt.Sprintf("rollback to version %d", v.Version)})
 }
 
-func (h *TableapiService) renameColumn(r *http.Request) (any, error) {
+func (h *Handlers) renameColumn(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -239,9 +239,9 @@ func (h *TableapiService) renameColumn(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := h.Tables.ReadTable(configJSON, schemaJSON)
+	d, err := h.Tables.Parse(configJSON, schemaJSON)
 	if err != nil {
 		return nil, err
 	}
-	return h.change(r, tab, d, tables.LiveChange{Renamed: map[string]string{now: old}, Words: fmt.Sprintf("column %s renamed to %s", old, now)})
+	return h.changeTable(r, tab, d, tables.ChangeOptions{Renamed: map[string]string{now: old}, Description: fmt.Sprintf("column %s renamed to %s", old, now)})
 }

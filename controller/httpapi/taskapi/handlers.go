@@ -1,3 +1,4 @@
+// Package taskapi serves the endpoints for jobs, background tasks, purges and wipes.
 package taskapi
 
 import (
@@ -17,26 +18,26 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-// TaskapiService implements this package's routes.
+// Handlers implements this package's routes.
 // Set its exported fields before use; options are documented in controller.Config.
-type TaskapiService struct {
-	Cluster    *proposer.ClusterService
-	Liveness   *liveness.LivenessService
-	Authz      *authz.AuthzService
-	Proxy      *proxy.ProxyService
-	Jobs       *jobs.JobsService
-	Boundaries *timeboundary.BoundariesService
-	Loads      *loads.LoadsService
-	GC         *gc.GcService
-	Subtasks   *subtasks.SubtasksService
-	Resolve    *httpapi.ResolveService
+type Handlers struct {
+	Cluster    *proposer.Proposer
+	Liveness   *liveness.Tracker
+	Authz      *authz.Authorizer
+	Proxy      *proxy.Client
+	Jobs       *jobs.Runner
+	Boundaries *timeboundary.Manager
+	Loads      *loads.Manager
+	GC         *gc.Collector
+	Subtasks   *subtasks.Scheduler
+	Resolve    *httpapi.Resolver
 
 	Now            func() time.Time
 	CheckCondition func(t *schema.Table, where string) error
 }
 
 // Routes returns the routes of this package.
-func (h *TaskapiService) Routes() []httpapi.Route {
+func (h *Handlers) Routes() []httpapi.Route {
 	return slices.Concat(
 		h.jobRoutes(),
 		h.taskRoutes(),

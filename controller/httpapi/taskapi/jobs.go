@@ -14,16 +14,16 @@ import (
 	"github.com/alluviumdb/alluvium/internal/auth"
 )
 
-func (h *TaskapiService) jobRoutes() []httpapi.Route {
+func (h *Handlers) jobRoutes() []httpapi.Route {
 	const one = "/v1/jobs/{job}"
 	filter := [][2]string{{"table", "filter by table"}, {"kind", "job type, such as rebalance"}, {"status", "RUNNING, PAUSED, DONE, FAILED or CANCELLED"}}
 	reason := [][2]string{{"reason", "reason, stored with the job"}}
 	return []httpapi.Route{
 		{Method: "GET", Path: "/v1/jobs", Summary: "List long-running jobs and their status, newest first", Params: filter, Out: jobList{}, Handle: h.listJobs},
 		{Method: "GET", Path: one, Summary: "Get a job and its progress", Out: httpapi.JobInfo{}, Handle: h.getJob},
-		{Method: "POST", Path: one + "/pause", Summary: "Pause a job after its current step", Params: reason, Out: httpapi.JobInfo{}, Handle: h.steering(pb.JobStatus_JOB_PAUSED)},
-		{Method: "POST", Path: one + "/resume", Summary: "Resume a paused job", Params: reason, Out: httpapi.JobInfo{}, Handle: h.steering(pb.JobStatus_JOB_RUNNING)},
-		{Method: "POST", Path: one + "/cancel", Summary: "Cancel a job", Params: reason, Out: httpapi.JobInfo{}, Handle: h.steering(pb.JobStatus_JOB_CANCELLED)},
+		{Method: "POST", Path: one + "/pause", Summary: "Pause a job after its current step", Params: reason, Out: httpapi.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_PAUSED)},
+		{Method: "POST", Path: one + "/resume", Summary: "Resume a paused job", Params: reason, Out: httpapi.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_RUNNING)},
+		{Method: "POST", Path: one + "/cancel", Summary: "Cancel a job", Params: reason, Out: httpapi.JobInfo{}, Handle: h.setJobStatus(pb.JobStatus_JOB_CANCELLED)},
 	}
 }
 
@@ -32,16 +32,16 @@ type jobList struct {
 }
 
 // seesJobValues reports whether the caller may see the parameters and errors of a job.
-func (h *TaskapiService) seesJobValues(r *http.Request, j *pb.Job) bool {
+func (h *Handlers) seesJobValues(r *http.Request, j *pb.Job) bool {
 	if !api.JobQuotesValues(j.Kind) || auth.IsAdmin(r.Context()) {
 		return true
 	}
-	table, ok := authz.Protected(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())
-	return ok && h.Authz.Rights(r.Context()).ReadsWholly(table)
+	table, ok := authz.TableObject(h.Cluster.State(), h.Cluster.State().Table(j.TableId).GetName())
+	return ok && h.Authz.Privileges(r.Context()).ReadsWholly(table)
 }
 
-// shownJob is JobInfoOf for a job that the caller may not have started.
-func (h *TaskapiService) shownJob(r *http.Request, j *pb.Job) httpapi.JobInfo {
+// redactedJob is JobInfoOf for a job that the caller may not have started.
+func (h *Handlers) redactedJob(r *http.Request, j *pb.Job) httpapi.JobInfo {
 	info := httpapi.JobInfoOf(j)
 	if !h.seesJobValues(r, j) {
 		info.Parameters, info.Error = nil, ""
@@ -49,7 +49,7 @@ func (h *TaskapiService) shownJob(r *http.Request, j *pb.Job) httpapi.JobInfo {
 	return info
 }
 
-func (h *TaskapiService) listJobs(r *http.Request) (any, error) {
+func (h *Handlers) listJobs(r *http.Request) (any, error) {
 	q := r.URL.Query()
 	var table uint32
 	if name := q.Get("table"); name != "" {
@@ -66,28 +66,28 @@ func (h *TaskapiService) listJobs(r *http.Request) (any, error) {
 			q.Get("status") != "" && !strings.EqualFold(q.Get("status"), state.JobStatusName(j.Status)) {
 			continue
 		}
-		out = append(out, h.shownJob(r, j))
+		out = append(out, h.redactedJob(r, j))
 	}
 	slices.Reverse(out)
 	return jobList{out}, nil
 }
 
-func (h *TaskapiService) getJob(r *http.Request) (any, error) {
+func (h *Handlers) getJob(r *http.Request) (any, error) {
 	id := r.PathValue("job")
 	j := h.Cluster.State().Job(id)
 	if j == nil {
 		return nil, apierr.NotFound("job %q does not exist", id)
 	}
-	return h.shownJob(r, j), nil
+	return h.redactedJob(r, j), nil
 }
 
-// steering returns a handler that pauses, resumes or cancels a job.
-func (h *TaskapiService) steering(to pb.JobStatus) func(*http.Request) (any, error) {
+// setJobStatus returns a handler that pauses, resumes or cancels a job.
+func (h *Handlers) setJobStatus(to pb.JobStatus) func(*http.Request) (any, error) {
 	return func(r *http.Request) (any, error) {
-		j, err := h.Jobs.SteerJob(r.Context(), r.PathValue("job"), to, r.URL.Query().Get("reason"))
+		j, err := h.Jobs.SetStatus(r.Context(), r.PathValue("job"), to, r.URL.Query().Get("reason"))
 		if err != nil {
 			return nil, err
 		}
-		return h.shownJob(r, j), nil
+		return h.redactedJob(r, j), nil
 	}
 }

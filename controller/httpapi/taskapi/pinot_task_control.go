@@ -16,38 +16,38 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TaskapiService) stopTasks(r *http.Request) (any, error) {
+func (h *Handlers) stopTasks(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	if err != nil {
 		return nil, err
 	}
 	kind := r.PathValue("taskType")
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.StoppedTasks(kind), Value: "off"}}}); err != nil {
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.TaskSwitch(kind), Value: "off"}}}); err != nil {
 		return nil, err
 	}
-	if err := h.Jobs.SteerTasks(r.Context(), jobs, pb.JobStatus_JOB_PAUSED, "the task type was stopped"); err != nil {
+	if err := h.Jobs.SetStatusAll(r.Context(), jobs, pb.JobStatus_JOB_PAUSED, "the task type was stopped"); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Successfully stopped tasks for task type: "+kind, nil), nil
 }
 
-func (h *TaskapiService) resumeTasks(r *http.Request) (any, error) {
+func (h *Handlers) resumeTasks(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	if err != nil {
 		return nil, err
 	}
 	kind := r.PathValue("taskType")
-	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.StoppedTasks(kind), Deleted: true}}}); err != nil {
+	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.TaskSwitch(kind), Deleted: true}}}); err != nil {
 		return nil, err
 	}
-	if err := h.Jobs.SteerTasks(r.Context(), jobs, pb.JobStatus_JOB_RUNNING, ""); err != nil {
+	if err := h.Jobs.SetStatusAll(r.Context(), jobs, pb.JobStatus_JOB_RUNNING, ""); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Successfully resumed tasks for task type: "+kind, nil), nil
 }
 
 // forgetTasks removes finished tasks from the history.
-func (h *TaskapiService) forgetTasks(ctx context.Context, jobs []*pb.Job) error {
+func (h *Handlers) forgetTasks(ctx context.Context, jobs []*pb.Job) error {
 	f := &pb.ForgetJobs{}
 	for _, job := range jobs {
 		if now := h.Cluster.State().JobNumbered(job.Number); now != nil && !state.JobOpen(now) {
@@ -58,7 +58,7 @@ func (h *TaskapiService) forgetTasks(ctx context.Context, jobs []*pb.Job) error 
 	return err
 }
 
-func (h *TaskapiService) cleanUpTasks(r *http.Request) (any, error) {
+func (h *Handlers) cleanUpTasks(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	if err == nil {
 		err = h.forgetTasks(r.Context(), jobs)
@@ -70,14 +70,14 @@ func (h *TaskapiService) cleanUpTasks(r *http.Request) (any, error) {
 }
 
 // dropTasks cancels tasks and removes them from the history.
-func (h *TaskapiService) dropTasks(ctx context.Context, jobs []*pb.Job) error {
-	if err := h.Jobs.SteerTasks(ctx, jobs, pb.JobStatus_JOB_CANCELLED, "deleted"); err != nil {
+func (h *Handlers) dropTasks(ctx context.Context, jobs []*pb.Job) error {
+	if err := h.Jobs.SetStatusAll(ctx, jobs, pb.JobStatus_JOB_CANCELLED, "deleted"); err != nil {
 		return err
 	}
 	return h.forgetTasks(ctx, jobs)
 }
 
-func (h *TaskapiService) deleteTasks(r *http.Request) (any, error) {
+func (h *Handlers) deleteTasks(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	if err == nil {
 		err = h.dropTasks(r.Context(), jobs)
@@ -88,7 +88,7 @@ func (h *TaskapiService) deleteTasks(r *http.Request) (any, error) {
 	return httpapi.Changed("Successfully deleted tasks for task type: "+r.PathValue("taskType"), nil), nil
 }
 
-func (h *TaskapiService) deleteTask(r *http.Request) (any, error) {
+func (h *Handlers) deleteTask(r *http.Request) (any, error) {
 	job, err := h.taskNamed(r)
 	if err == nil {
 		err = h.dropTasks(r.Context(), []*pb.Job{job})
@@ -101,7 +101,7 @@ func (h *TaskapiService) deleteTask(r *http.Request) (any, error) {
 
 // releaseTaskLock cancels the tasks that lock a table, because a lock cannot be released without
 // its job.
-func (h *TaskapiService) releaseTaskLock(r *http.Request) (any, error) {
+func (h *Handlers) releaseTaskLock(r *http.Request) (any, error) {
 	kind := r.URL.Query().Get("taskType")
 	if tasks.ByName(kind) == nil {
 		return nil, apierr.NotFound("unknown task type %q", kind)
@@ -120,19 +120,19 @@ func (h *TaskapiService) releaseTaskLock(r *http.Request) (any, error) {
 	if len(held) == 0 {
 		return nil, apierr.NotFound("no task of type %s holds a lock on table %q", kind, lookup.TypedName(tab))
 	}
-	if err := h.Jobs.SteerTasks(r.Context(), held, pb.JobStatus_JOB_CANCELLED, "its lock was forcibly released"); err != nil {
+	if err := h.Jobs.SetStatusAll(r.Context(), held, pb.JobStatus_JOB_CANCELLED, "its lock was forcibly released"); err != nil {
 		return nil, err
 	}
 	return httpapi.Changed("Successfully released the lock on table "+lookup.TypedName(tab)+" for task type: "+kind, nil), nil
 }
 
-// putMoveMark sets the RealtimeToOfflineSegmentsTask watermark after a migration from another
+// putWatermark sets the RealtimeToOfflineSegmentsTask watermark after a migration from another
 // cluster.
-func (h *TaskapiService) putMoveMark(r *http.Request) (any, error) {
+func (h *Handlers) putWatermark(r *http.Request) (any, error) {
 	if kind := r.PathValue("taskType"); kind != schema.TaskRealtimeToOffline {
 		return nil, apierr.Invalid("a watermark can be set only for %s, not for %s", schema.TaskRealtimeToOffline, kind)
 	}
-	offline, _, err := h.Resolve.Hybrid(r)
+	offline, _, err := h.Resolve.HybridTable(r)
 	if err != nil {
 		return nil, err
 	}
@@ -152,5 +152,5 @@ func (h *TaskapiService) putMoveMark(r *http.Request) (any, error) {
 	if _, err := h.Cluster.Propose(r.Context(), &pb.Command{Body: &pb.Command_MarkTask{MarkTask: set}}); err != nil {
 		return nil, err
 	}
-	return httpapi.Changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), h.Boundaries.KeepBoundaryNow(r.Context(), offline.Id)
+	return httpapi.Changed(fmt.Sprintf("%s resumes at %d", set.Type, mark.Watermark), nil), h.Boundaries.ReconcileTable(r.Context(), offline.Id)
 }

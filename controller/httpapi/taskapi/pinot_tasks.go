@@ -26,7 +26,7 @@ import (
 // A job is a task to Pinot's clients, Task_<type>_<number>, and a unit a subtask,
 // Task_<type>_<number>_<unit>.
 
-func (h *TaskapiService) pinotTaskRoutes() []httpapi.Route {
+func (h *Handlers) pinotTaskRoutes() []httpapi.Route {
 	const kind, byTable, task, sub = "/tasks/{taskType}", "/tasks/{taskType}/{table}", "/tasks/task/{taskName}", "/tasks/subtask/{taskName}"
 	verbosity := [][2]string{{"verbosity", "if above 0, include all subtasks, not only running and failed ones"}}
 	names := [][2]string{{"subtaskNames", "comma-separated subtask names"}}
@@ -43,7 +43,7 @@ func (h *TaskapiService) pinotTaskRoutes() []httpapi.Route {
 		{Method: "GET", Path: byTable + "/debug", Summary: "List the tasks of a type for a table, with their subtasks", Params: verbosity, Out: map[string]taskDebug{}, Handle: h.tasksDebug},
 		{Method: "GET", Path: byTable + "/metadata", Summary: "Get the watermark of a task type for a table", Out: taskNode{}, Handle: h.taskMetadata},
 		{Method: "PUT", Path: byTable + "/metadata", Summary: "Set the initial RealtimeToOfflineSegmentsTask watermark: rows before it are already in the OFFLINE table",
-			In: tasks.MoveMark{}, Out: httpapi.Change{}, Handle: h.putMoveMark},
+			In: tasks.MoveMark{}, Out: httpapi.Change{}, Handle: h.putWatermark},
 		{Method: "DELETE", Path: byTable + "/metadata", Summary: "Reset the watermark of a task type for a table", Out: httpapi.Change{}, Handle: h.deleteTaskMetadata},
 		{Method: "GET", Path: "/tasks/generator/{table}/{taskType}/debug", Summary: "Get the results of recent task generation runs", Out: []taskGenerator{}, Handle: h.taskGeneration},
 		{Method: "GET", Path: task + "/debug", Summary: "Get a task with its subtasks", Params: verbosity, Out: taskDebug{}, Handle: h.taskDebug},
@@ -71,6 +71,7 @@ func (h *TaskapiService) pinotTaskRoutes() []httpapi.Route {
 	}
 }
 
+// PinotTaskName returns a job's name in Pinot's task API.
 func PinotTaskName(job *pb.Job) string { return fmt.Sprintf("Task_%s_%d", job.Kind, job.Number) }
 
 func subtaskName(job *pb.Job, unit int) string { return fmt.Sprintf("%s_%d", PinotTaskName(job), unit) }
@@ -108,7 +109,7 @@ func taskType(r *http.Request) (string, error) {
 }
 
 // tasksFor returns the jobs of the type, and perhaps the table, that a request names.
-func (h *TaskapiService) tasksFor(r *http.Request) ([]*pb.Job, error) {
+func (h *Handlers) tasksFor(r *http.Request) ([]*pb.Job, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
@@ -131,7 +132,7 @@ func (h *TaskapiService) tasksFor(r *http.Request) ([]*pb.Job, error) {
 }
 
 // taskNamed returns the job that a request names.
-func (h *TaskapiService) taskNamed(r *http.Request) (*pb.Job, error) {
+func (h *Handlers) taskNamed(r *http.Request) (*pb.Job, error) {
 	name := r.PathValue("taskName")
 	number, err := strconv.ParseUint(name[strings.LastIndexByte(name, '_')+1:], 10, 64)
 	if job := h.Cluster.State().JobNumbered(number); err == nil && job != nil && PinotTaskName(job) == name {
@@ -140,7 +141,7 @@ func (h *TaskapiService) taskNamed(r *http.Request) (*pb.Job, error) {
 	return nil, apierr.NotFound("task %q does not exist", name)
 }
 
-func (h *TaskapiService) taskTypeState(r *http.Request) (any, error) {
+func (h *Handlers) taskTypeState(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
@@ -151,7 +152,7 @@ func (h *TaskapiService) taskTypeState(r *http.Request) (any, error) {
 	return "IN_PROGRESS", nil
 }
 
-func (h *TaskapiService) tasksOfType(r *http.Request) (any, error) {
+func (h *Handlers) tasksOfType(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	names := []string{}
 	for _, job := range jobs {
@@ -160,12 +161,12 @@ func (h *TaskapiService) tasksOfType(r *http.Request) (any, error) {
 	return names, err
 }
 
-func (h *TaskapiService) countTasks(r *http.Request) (any, error) {
+func (h *Handlers) countTasks(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	return len(jobs), err
 }
 
-func (h *TaskapiService) taskStates(r *http.Request) (any, error) {
+func (h *Handlers) taskStates(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	out := map[string]string{}
 	for _, job := range jobs {
@@ -212,7 +213,7 @@ func countSubtasks(job *pb.Job, units []tasks.UnitState) (n taskCount) {
 	return n
 }
 
-func (h *TaskapiService) taskCounts(r *http.Request) (any, error) {
+func (h *Handlers) taskCounts(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	out := map[string]taskCount{}
 	for _, job := range jobs {
@@ -259,7 +260,7 @@ func pinotTime(millis int64) string {
 	return time.UnixMilli(millis).UTC().Format("2006-01-02T15:04:05Z")
 }
 
-func (h *TaskapiService) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
+func (h *Handlers) debugOf(r *http.Request, job *pb.Job) (taskDebug, error) {
 	all := false
 	if v := r.URL.Query().Get("verbosity"); v != "" {
 		n, err := strconv.Atoi(v)
@@ -295,7 +296,7 @@ func (h *TaskapiService) debugOf(r *http.Request, job *pb.Job) (taskDebug, error
 	return out, nil
 }
 
-func (h *TaskapiService) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
+func (h *Handlers) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) pinotTaskConfig {
 	configs := map[string]string{
 		"tableName": job.Subject, "segmentName": strings.Join(append(slices.Clone(u.Replaces), u.Reads...), ","), "settings": string(u.Settings),
 	}
@@ -305,7 +306,7 @@ func (h *TaskapiService) configOf(r *http.Request, job *pb.Job, u *tasks.Unit) p
 	return pinotTaskConfig{Type: job.Kind, Configs: configs}
 }
 
-func (h *TaskapiService) tasksDebug(r *http.Request) (any, error) {
+func (h *Handlers) tasksDebug(r *http.Request) (any, error) {
 	jobs, err := h.tasksFor(r)
 	if err != nil {
 		return nil, err
@@ -319,7 +320,7 @@ func (h *TaskapiService) tasksDebug(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *TaskapiService) taskDebug(r *http.Request) (any, error) {
+func (h *Handlers) taskDebug(r *http.Request) (any, error) {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
@@ -327,7 +328,7 @@ func (h *TaskapiService) taskDebug(r *http.Request) (any, error) {
 	return h.debugOf(r, job)
 }
 
-func (h *TaskapiService) taskState(r *http.Request) (any, error) {
+func (h *Handlers) taskState(r *http.Request) (any, error) {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
@@ -335,7 +336,7 @@ func (h *TaskapiService) taskState(r *http.Request) (any, error) {
 	return pinotStates[job.Status], nil
 }
 
-func (h *TaskapiService) taskConfigs(r *http.Request) (any, error) {
+func (h *Handlers) taskConfigs(r *http.Request) (any, error) {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
@@ -348,7 +349,7 @@ func (h *TaskapiService) taskConfigs(r *http.Request) (any, error) {
 	return out, err
 }
 
-func (h *TaskapiService) taskRuntime(r *http.Request) (any, error) {
+func (h *Handlers) taskRuntime(r *http.Request) (any, error) {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return nil, err
@@ -360,7 +361,7 @@ func (h *TaskapiService) taskRuntime(r *http.Request) (any, error) {
 }
 
 // eachSubtask calls f with the subtasks that a request names, all without names.
-func (h *TaskapiService) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Unit)) error {
+func (h *Handlers) eachSubtask(r *http.Request, f func(name string, job *pb.Job, u *tasks.UnitState, of *tasks.Unit)) error {
 	job, err := h.taskNamed(r)
 	if err != nil {
 		return err
@@ -381,19 +382,19 @@ func (h *TaskapiService) eachSubtask(r *http.Request, f func(name string, job *p
 	return nil
 }
 
-func (h *TaskapiService) subtaskStates(r *http.Request) (any, error) {
+func (h *Handlers) subtaskStates(r *http.Request) (any, error) {
 	out := map[string]string{}
 	return out, h.eachSubtask(r, func(name string, job *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = subtaskState(job, u) })
 }
 
-func (h *TaskapiService) subtaskConfigs(r *http.Request) (any, error) {
+func (h *Handlers) subtaskConfigs(r *http.Request) (any, error) {
 	out := map[string]pinotTaskConfig{}
 	return out, h.eachSubtask(r, func(name string, job *pb.Job, _ *tasks.UnitState, of *tasks.Unit) { out[name] = h.configOf(r, job, of) })
 }
 
-// said returns the last progress that this controller received for a subtask.
-func (h *TaskapiService) said(u *tasks.UnitState) string {
-	last := h.Subtasks.Units.Last(u.Load)
+// progressText returns the last progress that this controller received for a subtask.
+func (h *Handlers) progressText(u *tasks.UnitState) string {
+	last := h.Subtasks.Leases.Last(u.Load)
 	switch {
 	case last.Total > 0:
 		return fmt.Sprintf("%s (%d of %d)", last.Note, last.Done, last.Total)
@@ -403,13 +404,13 @@ func (h *TaskapiService) said(u *tasks.UnitState) string {
 	return string(u.Status)
 }
 
-func (h *TaskapiService) subtaskProgress(r *http.Request) (any, error) {
+func (h *Handlers) subtaskProgress(r *http.Request) (any, error) {
 	out := map[string]string{}
-	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = h.said(u) })
+	return out, h.eachSubtask(r, func(name string, _ *pb.Job, u *tasks.UnitState, _ *tasks.Unit) { out[name] = h.progressText(u) })
 }
 
-// runningUnits calls f for every subtask of every open task.
-func (h *TaskapiService) runningUnits(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
+// eachOpenSubtask calls f for every subtask of every open task.
+func (h *Handlers) eachOpenSubtask(f func(job *pb.Job, unit int, u *tasks.UnitState)) error {
 	st := h.Cluster.State()
 	for job := range st.Jobs() {
 		if tasks.ByName(job.Kind) == nil || !state.JobOpen(job) {
@@ -426,7 +427,7 @@ func (h *TaskapiService) runningUnits(f func(job *pb.Job, unit int, u *tasks.Uni
 	return nil
 }
 
-func (h *TaskapiService) workerProgress(r *http.Request) (any, error) {
+func (h *Handlers) workerProgress(r *http.Request) (any, error) {
 	var wanted []string
 	if v := r.URL.Query().Get("minionWorkerIds"); v != "" {
 		wanted = strings.Split(v, ",")
@@ -435,14 +436,14 @@ func (h *TaskapiService) workerProgress(r *http.Request) (any, error) {
 		return nil, apierr.Invalid("parameter subTaskState must be IN_PROGRESS, not %q", s)
 	}
 	out := map[string]map[string]string{}
-	return out, h.runningUnits(func(job *pb.Job, i int, u *tasks.UnitState) {
+	return out, h.eachOpenSubtask(func(job *pb.Job, i int, u *tasks.UnitState) {
 		if u.Status != tasks.Running || wanted != nil && !slices.Contains(wanted, u.Worker) {
 			return
 		}
 		if out[u.Worker] == nil {
 			out[u.Worker] = map[string]string{}
 		}
-		out[u.Worker][subtaskName(job, i)] = h.said(u)
+		out[u.Worker][subtaskName(job, i)] = h.progressText(u)
 	})
 }
 
@@ -466,9 +467,9 @@ type tenantTypeRun struct {
 	Waiting int    `json:"waitingCount"`
 }
 
-func (h *TaskapiService) taskSummary(r *http.Request) (any, error) {
+func (h *Handlers) taskSummary(r *http.Request) (any, error) {
 	counts := map[[2]string]*tenantTypeRun{}
-	err := h.runningUnits(func(job *pb.Job, _ int, u *tasks.UnitState) {
+	err := h.eachOpenSubtask(func(job *pb.Job, _ int, u *tasks.UnitState) {
 		tenant := schema.DefaultTenant
 		if tab := h.Cluster.State().Table(job.TableId); tab != nil {
 			if def, err := api.DecodeTable(tab); err == nil && def.Config.ServerTenant != "" {
@@ -501,7 +502,7 @@ func (h *TaskapiService) taskSummary(r *http.Request) (any, error) {
 	return out, err
 }
 
-func (h *TaskapiService) taskMetadata(r *http.Request) (any, error) {
+func (h *Handlers) taskMetadata(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
@@ -530,7 +531,7 @@ type taskNode struct {
 	Fields map[string]string `json:"simpleFields,omitempty"`
 }
 
-func (h *TaskapiService) deleteTaskMetadata(r *http.Request) (any, error) {
+func (h *Handlers) deleteTaskMetadata(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
@@ -553,7 +554,7 @@ type taskGenerator struct {
 	Errors map[string]string `json:"mostRecentErrorRunMessages"` // by time
 }
 
-func (h *TaskapiService) taskGeneration(r *http.Request) (any, error) {
+func (h *Handlers) taskGeneration(r *http.Request) (any, error) {
 	kind, err := taskType(r)
 	if err != nil {
 		return nil, err
@@ -597,7 +598,7 @@ type schedulerInfo struct {
 	Jobs []scheduledJob `json:"JobDetails"`
 }
 
-func (h *TaskapiService) schedules() []scheduledJob {
+func (h *Handlers) schedules() []scheduledJob {
 	out := []scheduledJob{}
 	for tab := range h.Cluster.State().Tables() {
 		def, err := api.DecodeTable(tab)
@@ -615,11 +616,11 @@ func (h *TaskapiService) schedules() []scheduledJob {
 	return out
 }
 
-func (h *TaskapiService) schedulerInfo(*http.Request) (any, error) {
+func (h *Handlers) schedulerInfo(*http.Request) (any, error) {
 	return schedulerInfo{"alluvium", h.schedules()}, nil
 }
 
-func (h *TaskapiService) schedulerKeys(*http.Request) (any, error) {
+func (h *Handlers) schedulerKeys(*http.Request) (any, error) {
 	out := []jobKey{}
 	for _, s := range h.schedules() {
 		out = append(out, s.Key)
@@ -627,7 +628,7 @@ func (h *TaskapiService) schedulerKeys(*http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *TaskapiService) schedulerDetails(r *http.Request) (any, error) {
+func (h *Handlers) schedulerDetails(r *http.Request) (any, error) {
 	want := jobKey{r.URL.Query().Get("tableName"), r.URL.Query().Get("taskType")}
 	for _, s := range h.schedules() {
 		if s.Key == want {
@@ -638,7 +639,7 @@ func (h *TaskapiService) schedulerDetails(r *http.Request) (any, error) {
 }
 
 // scheduleTasks starts tasks and returns their names by type, omitting types without work.
-func (h *TaskapiService) scheduleTasks(r *http.Request) (any, error) {
+func (h *Handlers) scheduleTasks(r *http.Request) (any, error) {
 	kind, table := r.URL.Query().Get("taskType"), r.URL.Query().Get("tableName")
 	kinds := []string{kind}
 	if kind == "" {
@@ -657,9 +658,9 @@ func (h *TaskapiService) scheduleTasks(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *TaskapiService) scheduleType(r *http.Request, kind, table string, named bool) (names []string, err error) {
+func (h *Handlers) scheduleType(r *http.Request, kind, table string, named bool) (names []string, err error) {
 	if kind == schema.TaskLoadFiles || kind == schema.TaskMaterializedView {
-		return h.Loads.LoadBatchesNow(r.Context(), kind, table)
+		return h.Loads.RunNow(r.Context(), kind, table)
 	}
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
@@ -685,7 +686,7 @@ func (h *TaskapiService) scheduleType(r *http.Request, kind, table string, named
 		}
 		job, err := tasks.Make(t, scope, httpapi.Requester(r))
 		if err == nil && job != nil {
-			job, err = h.Jobs.BeginJob(r.Context(), job)
+			job, err = h.Jobs.Begin(r.Context(), job)
 		}
 		switch {
 		case errors.Is(err, api.ErrConflict) && table == "":
@@ -707,7 +708,7 @@ type adhocTask struct {
 	Configs map[string]string `json:"taskConfigs"`
 }
 
-func (h *TaskapiService) executeTask(r *http.Request) (any, error) {
+func (h *Handlers) executeTask(r *http.Request) (any, error) {
 	raw, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -730,7 +731,7 @@ func (h *TaskapiService) executeTask(r *http.Request) (any, error) {
 	case job == nil:
 		return nil, apierr.Invalid("task type %s has no work to do for table %q", req.Type, req.Table)
 	}
-	if job, err = h.Jobs.BeginJob(r.Context(), job); err != nil {
+	if job, err = h.Jobs.Begin(r.Context(), job); err != nil {
 		return nil, err
 	}
 	return map[string]string{req.Table: PinotTaskName(job)}, nil
@@ -750,7 +751,7 @@ type minionStatus struct {
 	Status  string `json:"status"`
 }
 
-func (h *TaskapiService) minionsStatus(r *http.Request) (any, error) {
+func (h *Handlers) minionsStatus(r *http.Request) (any, error) {
 	want, limit := strings.ToUpper(r.URL.Query().Get("status")), 0
 	if !slices.Contains([]string{"", "ONLINE", "OFFLINE", "DRAINED"}, want) {
 		return nil, apierr.Invalid("parameter status must be ONLINE, OFFLINE or DRAINED, not %q", want)
@@ -762,14 +763,14 @@ func (h *TaskapiService) minionsStatus(r *http.Request) (any, error) {
 		}
 	}
 	working := map[string]int{}
-	if err := h.runningUnits(func(_ *pb.Job, _ int, u *tasks.UnitState) {
+	if err := h.eachOpenSubtask(func(_ *pb.Job, _ int, u *tasks.UnitState) {
 		if u.Status == tasks.Running {
 			working[u.Worker]++
 		}
 	}); err != nil {
 		return nil, err
 	}
-	observed := h.Liveness.Observed(r.Context())
+	observed := h.Liveness.Observe(r.Context())
 	out := minionsStatus{Minions: []minionStatus{}}
 	for in := range h.Cluster.State().Instances() {
 		if in.Role != pb.Role_ROLE_MINION {
@@ -777,7 +778,7 @@ func (h *TaskapiService) minionsStatus(r *http.Request) (any, error) {
 		}
 		status := "OFFLINE"
 		switch {
-		case in.Draining || observed[in.Id].Beat.GetDraining():
+		case in.Draining || observed[in.Id].Heartbeat.GetDraining():
 			status = "DRAINED"
 		case observed[in.Id].Alive:
 			status = "ONLINE"

@@ -19,11 +19,11 @@ import (
 	"github.com/alluviumdb/alluvium/internal/jsontext"
 )
 
-func (h *TaskapiService) postWipe(r *http.Request) (any, error) {
-	if err := h.Cluster.AllKnowErasure("wipes"); err != nil {
+func (h *Handlers) postWipe(r *http.Request) (any, error) {
+	if err := h.Cluster.RequireErasure("wipes"); err != nil {
 		return nil, err
 	}
-	job, err := h.Jobs.BeginJob(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
+	job, err := h.Jobs.Begin(r.Context(), &pb.Job{Kind: api.JobWipe, Subject: "cluster", Owner: httpapi.Requester(r)})
 	if err != nil {
 		return nil, err
 	}
@@ -48,7 +48,7 @@ type purgeAnswer struct {
 	HeldBy []string `json:"heldBy,omitempty"`
 }
 
-func (h *TaskapiService) postPurge(r *http.Request) (any, error) {
+func (h *Handlers) postPurge(r *http.Request) (any, error) {
 	tab, err := h.Resolve.Table(r)
 	if err != nil {
 		return nil, err
@@ -78,13 +78,13 @@ func (h *TaskapiService) postPurge(r *http.Request) (any, error) {
 	}
 	if req.DryRun {
 		// The count would answer any question about the table's values.
-		if table, _ := authz.Protected(h.Cluster.State(), tab.Name); !auth.IsAdmin(r.Context()) && !h.Authz.Rights(r.Context()).ReadsWholly(table) {
+		if table, _ := authz.TableObject(h.Cluster.State(), tab.Name); !auth.IsAdmin(r.Context()) && !h.Authz.Privileges(r.Context()).ReadsWholly(table) {
 			return nil, authz.Forbidden(r.Context(), "the SELECT privilege on all rows and columns of table %q", table.Name)
 		}
 		return h.countMatches(r, tab, req.Where)
 	}
 	if def.Config.Replaces() {
-		if err := h.GC.CheckPurgeOfKeys(tab, def, req.KeptOut); err != nil {
+		if err := h.GC.CheckUpsertPurge(tab, def, req.KeptOut); err != nil {
 			return nil, err
 		}
 	}
@@ -93,7 +93,7 @@ func (h *TaskapiService) postPurge(r *http.Request) (any, error) {
 		return nil, err
 	}
 	job := &pb.Job{Kind: gc.KindPurge, TableId: tab.Id, Subject: tab.Name, Owner: httpapi.Requester(r), Parameters: params, Locks: []string{tasks.Lock(tab.Id)}}
-	if job, err = h.GC.BeginAlone(r.Context(), job); err != nil {
+	if job, err = h.GC.BeginPreempting(r.Context(), job); err != nil {
 		return nil, err
 	}
 	info := httpapi.JobInfoOf(job)
@@ -101,7 +101,7 @@ func (h *TaskapiService) postPurge(r *http.Request) (any, error) {
 }
 
 // countMatches asks a broker how many rows a purge would delete.
-func (h *TaskapiService) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
+func (h *Handlers) countMatches(r *http.Request, tab *pb.Table, where string) (any, error) {
 	text := fmt.Sprintf(`SELECT _segment, count(*) FROM %s WHERE (%s
 ) GROUP BY _segment LIMIT 1000000`, lookup.QuoteName(lookup.TypedName(tab)), where)
 	body, err := json.Marshal(map[string]string{"sql": text})
@@ -109,7 +109,7 @@ func (h *TaskapiService) countMatches(r *http.Request, tab *pb.Table, where stri
 		return nil, err
 	}
 	for _, in := range h.Proxy.BrokersOfQuery(r.Context(), text) {
-		res, err := h.Proxy.AskBroker(r, in.HttpAddr, body)
+		res, err := h.Proxy.ForwardQuery(r, in.HttpAddr, body)
 		if err != nil {
 			continue
 		}

@@ -14,12 +14,12 @@ import (
 	"github.com/alluviumdb/alluvium/internal/schema"
 )
 
-func (h *TaskapiService) taskRoutes() []httpapi.Route {
+func (h *Handlers) taskRoutes() []httpapi.Route {
 	return append([]httpapi.Route{
 		{Method: "POST", Path: "/v1/tasks", Summary: "Start a background task, or preview it with dryRun", In: taskRequest{}, Out: taskPlan{}, Handle: h.postTask},
 		{Method: "POST", Path: "/v1/tables/{table}/purge", Summary: "Permanently delete the rows that match a predicate from all files", In: purgeRequest{}, Out: purgeAnswer{}, Handle: h.postPurge},
 		{Method: "POST", Path: "/v1/wipe", Summary: "Remove remnants of purged rows from shared files: write blocks, the controller log and its archive", Out: httpapi.JobInfo{}, Handle: h.postWipe},
-		{Method: "GET", Path: "/v1/jobs/{job}/pieces", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.taskPieces},
+		{Method: "GET", Path: "/v1/jobs/{job}/pieces", Summary: "List the subtasks of a background task and their workers", Out: taskPlan{}, Handle: h.listSubtasks},
 	}, h.pinotTaskRoutes()...)
 }
 
@@ -48,7 +48,7 @@ type taskPiece struct {
 	Note     string           `json:"note,omitempty"` // the worker's last progress message
 }
 
-func piecesOf(units []tasks.Unit) []taskPiece {
+func describeSubtasks(units []tasks.Unit) []taskPiece {
 	out := make([]taskPiece, 0, len(units))
 	for _, u := range units {
 		out = append(out, taskPiece{Replaces: append([]string{}, u.Replaces...), Reads: append([]string{}, u.Reads...), Rows: u.Rows, Bytes: u.Bytes, Settings: u.Settings})
@@ -56,7 +56,7 @@ func piecesOf(units []tasks.Unit) []taskPiece {
 	return out
 }
 
-func (h *TaskapiService) postTask(r *http.Request) (any, error) {
+func (h *Handlers) postTask(r *http.Request) (any, error) {
 	raw, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -80,11 +80,11 @@ func (h *TaskapiService) postTask(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := taskPlan{Pieces: piecesOf(plan.Units)}
+	out := taskPlan{Pieces: describeSubtasks(plan.Units)}
 	if req.DryRun {
 		return out, nil
 	}
-	if job, err = h.Jobs.BeginJob(r.Context(), job); err != nil {
+	if job, err = h.Jobs.Begin(r.Context(), job); err != nil {
 		return nil, err
 	}
 	info := httpapi.JobInfoOf(job)
@@ -93,7 +93,7 @@ func (h *TaskapiService) postTask(r *http.Request) (any, error) {
 }
 
 // taskScope resolves the type, table and settings of a manually started task.
-func (h *TaskapiService) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
+func (h *Handlers) taskScope(r *http.Request, kind, table string, settings map[string]string) (*tasks.Type, *tasks.Scope, error) {
 	t := tasks.ByName(kind)
 	if t == nil || t.Plan == nil {
 		return nil, nil, apierr.NotFound("unknown task type %q; valid types: %s", kind, strings.Join(h.taskTypes(), ", "))
@@ -128,7 +128,7 @@ func (h *TaskapiService) taskScope(r *http.Request, kind, table string, settings
 }
 
 // taskTypes returns the task types that can be started manually.
-func (h *TaskapiService) taskTypes() (out []string) {
+func (h *Handlers) taskTypes() (out []string) {
 	for _, name := range tasks.Names() {
 		if tasks.ByName(name).Plan != nil {
 			out = append(out, name)
@@ -137,14 +137,14 @@ func (h *TaskapiService) taskTypes() (out []string) {
 	return out
 }
 
-func (h *TaskapiService) taskPieces(r *http.Request) (any, error) {
+func (h *Handlers) listSubtasks(r *http.Request) (any, error) {
 	id := r.PathValue("job")
 	job := h.Cluster.State().Job(id)
 	if job == nil || tasks.ByName(job.Kind) == nil {
 		return nil, apierr.NotFound("task %q does not exist", id)
 	}
-	info := h.shownJob(r, job)
-	pieces, err := h.piecesNow(job)
+	info := h.redactedJob(r, job)
+	pieces, err := h.currentSubtasks(job)
 	if !h.seesJobValues(r, job) {
 		for i := range pieces {
 			unit := *pieces[i].State
@@ -155,14 +155,14 @@ func (h *TaskapiService) taskPieces(r *http.Request) (any, error) {
 	return taskPlan{Job: &info, Pieces: pieces}, err
 }
 
-func (h *TaskapiService) piecesNow(job *pb.Job) ([]taskPiece, error) {
+func (h *Handlers) currentSubtasks(job *pb.Job) ([]taskPiece, error) {
 	units, plan, err := tasks.UnitsOf(h.Cluster.State(), job)
 	if err != nil {
 		return nil, err
 	}
-	out := piecesOf(plan.Units)
+	out := describeSubtasks(plan.Units)
 	for i := range out {
-		out[i].State, out[i].Note = &units[i], h.Subtasks.Units.Last(units[i].Load).Note
+		out[i].State, out[i].Note = &units[i], h.Subtasks.Leases.Last(units[i].Load).Note
 	}
 	return out, nil
 }

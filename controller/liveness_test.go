@@ -13,9 +13,11 @@ import (
 )
 
 // The status of an unresponsive server's partition is reported as unknown.
-func TestSilence(t *testing.T) { testutil.VirtualTime(t, testSilence) }
+func TestUnresponsiveServerStatus(t *testing.T) {
+	testutil.VirtualTime(t, testUnresponsiveServerStatus)
+}
 
-func testSilence(t *testing.T) {
+func testUnresponsiveServerStatus(t *testing.T) {
 	var passed atomic.Int64 // of a clock that the test moves
 	n := one(t, func(c *Config) {
 		c.Now = func() time.Time { return time.Unix(1_700_000_000, 0).Add(time.Duration(passed.Load())) }
@@ -44,9 +46,9 @@ func testSilence(t *testing.T) {
 	f("at first", "ALIVE", "")
 	passed.Add(int64(40 * time.Second))
 	f("after 40 s", "SILENT", id+" has sent no heartbeat for 40s")
-	n.liveness.Leases.Begin()
+	n.liveness.Leases.Reset()
 	f("under a new leader", "UNKNOWN", "")
-	if o := n.liveness.Observed(context.Background())[id]; o.Alive {
+	if o := n.liveness.Observe(context.Background())[id]; o.Alive {
 		t.Errorf("%+v", o)
 	}
 }

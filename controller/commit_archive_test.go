@@ -97,11 +97,11 @@ func testEraseByNumbers(t *testing.T) {
 	register(t, n, serverInstance("s1", 1))
 	tab := temporalTable(t, n)
 	job := &pb.Job{TableId: tab.Id, Number: n.State().Index, CreatedMicros: 1, Parameters: []byte(`{"where":"id = 1","written":5}`)}
-	if _, waits, err := n.gc.Purgeable(t.Context(), n.State(), job, nil); err != nil || waits == "" {
+	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits == "" {
 		t.Errorf("a segment that was made later takes rows from before, and is left out: %v", err)
 	}
 	job.Parameters = []byte(`{"where":"id = 1","written":0}`)
-	if _, waits, err := n.gc.Purgeable(t.Context(), n.State(), job, nil); err != nil || waits != "" {
+	if _, waits, err := n.gc.SegmentsToRewrite(t.Context(), n.State(), job, nil); err != nil || waits != "" {
 		t.Errorf("nothing was written, and ERASE waits until %s: %v", waits, err)
 	}
 }

@@ -47,7 +47,7 @@ func (n *testNode) awaitArchived(t *testing.T) {
 
 func (n *testNode) setGrace(t *testing.T, value string) {
 	t.Helper()
-	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.SettingGrace, Value: value}}}); err != nil {
+	if _, err := n.cluster.Propose(t.Context(), &pb.Command{Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: settings.ReassignGrace, Value: value}}}); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -56,7 +56,7 @@ func (n *testNode) setGrace(t *testing.T, value string) {
 func (n *testNode) recoveryPointMetric(t *testing.T) time.Time {
 	t.Helper()
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(n.archive.RecoveryCollector())
+	registry.MustRegister(n.archive.Collector())
 	families, err := registry.Gather()
 	if err != nil || len(families) != 1 {
 		t.Fatalf("got metrics %v, %v", families, err)
@@ -72,7 +72,7 @@ func TestRecoveryPoint(t *testing.T) {
 
 		requests, idleSince := store.requests.Load(), time.Now()
 		eventually(t, "the recovery point of an idle cluster advances", func() bool {
-			return n.recoveryPointMetric(t).Sub(idleSince) > 3*recovery.ArchivePeriod
+			return n.recoveryPointMetric(t).Sub(idleSince) > 3*recovery.Period
 		})
 		if got := store.requests.Load() - requests; got != 0 {
 			t.Errorf("an idle cluster made %d requests", got)
@@ -96,8 +96,8 @@ func TestRecoveryPoint(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		f, err := recovery.Found(t.Context(), "", st, store, nil)
-		if err != nil || f.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.SettingGrace) != "1m" {
+		f, err := recovery.Restore(t.Context(), "", st, store, nil)
+		if err != nil || f.Time.Before(outage.Truncate(time.Microsecond)) || st.Setting(settings.ReassignGrace) != "1m" {
 			t.Errorf("got %+v, %v; want the change at %v", f, err, outage)
 		}
 	})
@@ -116,16 +116,16 @@ func TestShutdownArchivesWithoutQuorum(t *testing.T) {
 				n.stop()
 			}
 		}
-		eventually(t, "the leader steps down", func() bool { return !l.cluster.Leads() })
+		eventually(t, "the leader steps down", func() bool { return !l.cluster.IsLeader() })
 		l.stop()
-		if st, err := archive.Read(t.Context(), store, "", ""); err != nil || st.Setting(settings.SettingGrace) != "1m" {
+		if st, err := archive.Read(t.Context(), store, "", ""); err != nil || st.Setting(settings.ReassignGrace) != "1m" {
 			t.Errorf("the archive lacks the last change (error: %v)", err)
 		}
 	})
 }
 
 // A restore counts only the segments that queries see, both as recovered and as missing.
-func TestFoundCountsVisibleSegments(t *testing.T) {
+func TestRestoreCountsVisibleSegments(t *testing.T) {
 	testutil.VirtualTime(t, func(t *testing.T) {
 		l := newLoader(t)
 		for _, name := range []string{"replaced", "current"} {
@@ -138,7 +138,7 @@ func TestFoundCountsVisibleSegments(t *testing.T) {
 		st := l.State()
 		check := func(rows, missing uint64) {
 			t.Helper()
-			f, err := recovery.Found(t.Context(), "", st, l.store, nil)
+			f, err := recovery.Restore(t.Context(), "", st, l.store, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -11,11 +11,11 @@ import (
 )
 
 // A restarted controller does not expose intermediate states during log replay.
-func TestWatchBeginsWithThePresent(t *testing.T) {
-	testutil.VirtualTime(t, testWatchBeginsWithThePresent)
+func TestWatchSkipsLogReplay(t *testing.T) {
+	testutil.VirtualTime(t, testWatchSkipsLogReplay)
 }
 
-func testWatchBeginsWithThePresent(t *testing.T) {
+func testWatchSkipsLogReplay(t *testing.T) {
 	dir := t.TempDir()
 	n := one(t, func(c *Config) { c.DataDir = dir })
 	for i := range 200 {

@@ -12,19 +12,21 @@ import (
 )
 
 // A table from an earlier release gets continueOnError only after all servers are upgraded.
-func TestLenienceWaitsForServers(t *testing.T) { testutil.VirtualTime(t, testLenienceWaitsForServers) }
+func TestContinueOnErrorWaitsForUpgrade(t *testing.T) {
+	testutil.VirtualTime(t, testContinueOnErrorWaitsForUpgrade)
+}
 
-func testLenienceWaitsForServers(t *testing.T) {
+func testContinueOnErrorWaitsForUpgrade(t *testing.T) {
 	n := one(t, nil)
 	server := serverInstance("Server_a_1", 1)
 	server.FragmentVersion = 7
 	register(t, n, server)
-	d, err := n.tables.ReadTable([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
+	d, err := n.tables.Parse([]byte(strings.Replace(testTable, "{", `{"ingestionConfig":{"continueOnError":true},`, 1)), []byte(testSchema))
 	if err != nil {
 		t.Fatal(err)
 	}
 	cmd := tables.CreateCommand(d, true)
-	if res, err := n.cluster.ApplyHere(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
+	if res, err := n.cluster.ApplyAsLeader(t.Context(), cmd); err != nil || res.Code != http.StatusServiceUnavailable || !strings.Contains(res.Error, "Server_a_1") {
 		t.Fatalf("a new table beside an old server: %v, %v", res, err)
 	}
 	cmd = tables.CreateCommand(d, true)
@@ -34,7 +36,7 @@ func testLenienceWaitsForServers(t *testing.T) {
 	}
 	expect := func(want ...bool) {
 		t.Helper()
-		if err := n.tables.KeepLenience(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
+		if err := n.tables.ActivateContinueOnError(t.Context()); err != nil && len(want) == 1 { // otherwise the leader loop may have won the race
 			t.Fatal(err)
 		}
 		var tab *pb.Table

@@ -20,9 +20,11 @@ func forgetful(t *testing.T, after time.Duration) (n *testNode, pass func(time.D
 	return n, func(d time.Duration) { passed.Add(int64(d)) }
 }
 
-func TestForgetSilent(t *testing.T) { testutil.VirtualTime(t, testForgetSilent) }
+func TestUnresponsiveInstancesAreRemoved(t *testing.T) {
+	testutil.VirtualTime(t, testUnresponsiveInstancesAreRemoved)
+}
 
-func testForgetSilent(t *testing.T) {
+func testUnresponsiveInstancesAreRemoved(t *testing.T) {
 	for _, after := range []time.Duration{0, 5 * time.Minute} {
 		n, pass := forgetful(t, after)
 		register(t, n, serverInstance("holds", 1))
@@ -37,7 +39,7 @@ func testForgetSilent(t *testing.T) {
 			t.Helper()
 			pass(d)
 			beat(t, n, "heard")
-			if err := n.liveness.ForgetSilent(t.Context()); err != nil {
+			if err := n.liveness.RemoveUnresponsive(t.Context()); err != nil {
 				t.Fatal(err)
 			}
 			for id, want := range map[string]bool{"holds": true, "tagged": true, "heard": true, n.Controller.cfg.ID: true, "gone": !gone} {

@@ -14,9 +14,9 @@ import (
 
 // The configured admin password works after restoring a state whose passwords were omitted or
 // cannot be decrypted.
-func TestFoundedWithoutPasswords(t *testing.T) { testutil.VirtualTime(t, testFoundedWithoutPasswords) }
+func TestRestoreWithoutPasswords(t *testing.T) { testutil.VirtualTime(t, testRestoreWithoutPasswords) }
 
-func testFoundedWithoutPasswords(t *testing.T) {
+func testRestoreWithoutPasswords(t *testing.T) {
 	old := one(t, func(c *Config) { c.Demo, c.AdminPassword = false, "old" }).State()
 	var exported bytes.Buffer
 	if err := old.Export(&exported, false); err != nil {
@@ -35,7 +35,7 @@ func testFoundedWithoutPasswords(t *testing.T) {
 	for name, st := range map[string]*state.State{"exported": imported, "sealed": old.WithSecrets(seal)} {
 		t.Logf("founding from the %s state", name)
 		dir := t.TempDir()
-		f, err := recovery.Found(t.Context(), dir, st, deep, nil)
+		f, err := recovery.Restore(t.Context(), dir, st, deep, nil)
 		if err != nil || len(f.Users) != 1 {
 			t.Fatalf("%+v, %v: want that admin needs a new password", f, err)
 		}

@@ -95,7 +95,7 @@ func (h *Handlers) tenantTables(r *http.Request) (any, error) {
 	for _, tab := range lookup.TablesOfTenant(h.Cluster.State(), name, strings.ToLower(r.URL.Query().Get("type"))) {
 		tables = append(tables, lookup.TypedName(tab))
 	}
-	return httpapi.TableList{tables}, nil
+	return httpapi.TableList{Tables: tables}, nil
 }
 
 func (h *Handlers) deleteTenant(r *http.Request) (any, error) {

@@ -173,7 +173,7 @@ func (h *Handlers) reloadSegment(r *http.Request) (any, error) {
 	return httpapi.Changed(fmt.Sprintf("Submitted reload job id: %s, sent %d reload messages. Job meta ZK storage status: SUCCESS", job, len(p.servers)), warnings), nil
 }
 
-// ReloadState is the answer about a job, in Pinot's shape and with the errors.
+// ReloadState is Pinot's reload status plus error messages.
 type ReloadState struct {
 	Elapsed       float64           `json:"timeElapsedInMinutes"`
 	Remaining     float64           `json:"estimatedTimeRemainingInMinutes"` // -1: unknown

@@ -41,7 +41,7 @@ func (h *Handlers) tableRoutes() []httpapi.Route {
 }
 
 func (h *Handlers) listTables(r *http.Request) (any, error) {
-	return httpapi.TableList{lookup.TableNames(h.Cluster.State(), r.URL.Query().Get("type"))}, nil
+	return httpapi.TableList{Tables: lookup.TableNames(h.Cluster.State(), r.URL.Query().Get("type"))}, nil
 }
 
 func (h *Handlers) tableOf(r *http.Request) (*tables.Definition, error) {

@@ -737,7 +737,7 @@ func (h *Handlers) executeTask(r *http.Request) (any, error) {
 	return map[string]string{req.Table: PinotTaskName(job)}, nil
 }
 
-// minionsStatus is Pinot's answer about minions.
+// minionsStatus is the response to GET /minions/status.
 type minionsStatus struct {
 	Count   int            `json:"currentMinionCount"`
 	Minions []minionStatus `json:"minionStatus"`

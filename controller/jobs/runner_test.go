@@ -1,0 +1,43 @@
+package jobs
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
+	"github.com/alluviumdb/alluvium/controller/state"
+)
+
+func TestPauseWinsOverConcurrentStep(t *testing.T) {
+	r := &Runner{Cluster: proposertest.New(t), Log: slog.New(slog.DiscardHandler)}
+	steps := 0
+	r.Register("test", func(ctx context.Context, _ *state.State, job *pb.Job) (*pb.AdvanceJob, error) {
+		steps++
+		_, err := r.SetStatus(ctx, job.Id, pb.JobStatus_JOB_PAUSED, "")
+		return &pb.AdvanceJob{Status: pb.JobStatus_JOB_DONE}, err
+	})
+	job, err := r.Begin(t.Context(), &pb.Job{Kind: "test", Subject: "a", Locks: []string{"a"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		if err := r.StepAll(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, want := r.Cluster.State().Job(job.Id).Status, pb.JobStatus_JOB_PAUSED; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got, want := steps, 1; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	// A paused job keeps its locks.
+	_, err = r.Begin(t.Context(), &pb.Job{Kind: "test", Subject: "a", Locks: []string{"a"}})
+	if !errors.Is(err, api.ErrConflict) {
+		t.Errorf("got %v, want %v", err, api.ErrConflict)
+	}
+}

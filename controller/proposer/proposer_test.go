@@ -1,0 +1,49 @@
+package proposer_test
+
+import (
+	"errors"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer/proposertest"
+)
+
+func putSetting(key, value string) *pb.Command {
+	return &pb.Command{Key: key, Body: &pb.Command_PutSetting{PutSetting: &pb.PutSetting{Key: "a", Value: value}}}
+}
+
+func TestRetryDoesNotUndoLaterChange(t *testing.T) {
+	p := proposertest.New(t)
+	for _, cmd := range []*pb.Command{putSetting("k1", "old"), putSetting("k2", "new"), putSetting("k1", "old")} {
+		proposertest.Apply(t, p, cmd)
+	}
+	if got, want := p.State().Setting("a"), "new"; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func TestLeaderHooks(t *testing.T) {
+	p, applied := proposertest.New(t), 0
+	p.AfterApply = func(*pb.Command, uint32, time.Duration) { applied++ }
+	p.BeforeAppend = func(cmd *pb.Command) *pb.ApplyResponse {
+		if cmd.GetPutSetting().Value == "bad" {
+			return &pb.ApplyResponse{Code: http.StatusConflict, Error: "rejected"}
+		}
+		cmd.GetPutSetting().Value = "completed"
+		return nil
+	}
+	proposertest.Apply(t, p, putSetting("", "good"))
+	_, err := p.Propose(t.Context(), putSetting("", "bad"))
+	if !errors.Is(err, api.ErrConflict) {
+		t.Errorf("got %v, want %v", err, api.ErrConflict)
+	}
+	if got, want := p.State().Setting("a"), "completed"; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+	if got, want := applied, 1; got != want {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

@@ -1,0 +1,24 @@
+package usage
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/alluviumdb/alluvium/api/pb"
+	"github.com/alluviumdb/alluvium/controller/proposer"
+)
+
+func TestTableQuota(t *testing.T) {
+	a := &Accountant{Cluster: &proposer.Proposer{}}
+	tab := &pb.Table{
+		Id: 1, Name: "t", Type: "OFFLINE", SchemaVersion: 1, ColumnIds: []*pb.ColumnID{{Id: 1, Name: "a"}},
+		SchemaJson: []byte(`{"schemaName":"t","dimensionFieldSpecs":[{"name":"a","dataType":"INT"}]}`),
+		ConfigJson: []byte(`{"tableName":"t","tableType":"OFFLINE","quota":{"storage":"1K"}}`),
+	}
+	if err := a.CheckQuota(tab, 1024); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.CheckQuota(tab, 1025); err == nil || !strings.Contains(err.Error(), "storage quota exceeded") {
+		t.Errorf("one byte over the quota: %v", err)
+	}
+}

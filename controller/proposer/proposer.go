@@ -25,14 +25,17 @@ import (
 
 // Config holds the dependencies of Proposer. Options are documented in controller.Config.
 type Config struct {
-	Ctx          context.Context                                        // cancelled at shutdown
-	BeforeAppend func(*pb.Command) *pb.ApplyResponse                    // on the leader; may modify the command, or return a rejection
-	AfterApply   func(cmd *pb.Command, code uint32, took time.Duration) // on the leader
-	ID           string
-	Secret       string
-	Dial         certs.Dialer
-	Version      string
-	Now          func() time.Time
+	Ctx context.Context // cancelled at shutdown
+	// BeforeAppend runs on the leader. It may modify the command, or return a rejection.
+	BeforeAppend func(*pb.Command) *pb.ApplyResponse
+	// AfterApply runs on the leader, with the result code and the latency.
+	AfterApply func(cmd *pb.Command, code uint32, took time.Duration)
+
+	ID      string
+	Secret  string
+	Dial    certs.Dialer
+	Version string
+	Now     func() time.Time
 }
 
 // Proposer is a controller's access to the replicated state.
@@ -41,7 +44,7 @@ type Proposer struct {
 	Config
 	// Node is the local Raft node. It is nil until the controller starts.
 	Node *raft.Node
-	// CaughtUp is set once the local state has caught up with the cluster. See synced.
+	// CaughtUp is set once the local state has caught up with the cluster. See Synced.
 	CaughtUp atomic.Bool
 	// Peers caches gRPC connections. The owner closes it.
 	Peers      *ConnPool

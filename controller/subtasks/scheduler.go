@@ -44,7 +44,7 @@ type Config struct {
 // It is safe for concurrent use.
 type Scheduler struct {
 	Config
-	// Leases and planner are soft state of the leader.
+	// Leases and Planner are soft state of the leader.
 	Leases  tasks.Leases
 	Planner *tasks.Planner
 }

@@ -25,8 +25,8 @@ func (h *Handlers) loadRoutes() []httpapi.Route {
 	const loads, one = table + "/loads", table + "/loads/{load}"
 	return []httpapi.Route{
 		{Method: "GET", Path: table + "/definition", Summary: "Get a table definition with its versions and column ids", Out: json.RawMessage{}, Handle: h.tableDefinition},
-		{Method: "GET", Path: loads, Summary: "List the batch loads of a table", Out: loadList{}, Handle: h.listLoads},
-		{Method: "POST", Path: loads, Summary: "Start a batch load, or return the existing load with the same key", In: beginRequest{}, Out: LoadInfo{}, Handle: h.postLoad},
+		{Method: "GET", Path: loads, Summary: "List the batch loads of a table", Out: loadList{}, Handle: h.Resolve.ForTable(h.listLoads)},
+		{Method: "POST", Path: loads, Summary: "Start a batch load, or return the existing load with the same key", In: beginRequest{}, Out: LoadInfo{}, Handle: h.Resolve.ForTable(h.postLoad)},
 		{Method: "POST", Path: table + "/loadedFiles", Summary: "Check which files have already been loaded into a table", In: fileList{}, Out: knownFiles{}, Handle: h.loadedFiles},
 		{Method: "GET", Path: one, Summary: "Get a batch load and its segments", Out: LoadInfo{}, Handle: h.getLoad},
 		{Method: "PUT", Path: one + "/segments/{segment}", Summary: "Stage a segment: servers load it, but it is not yet visible to queries", File: true,
@@ -113,11 +113,7 @@ type loadList struct {
 	Loads []LoadInfo `json:"loads"`
 }
 
-func (h *Handlers) listLoads(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) listLoads(_ *http.Request, tab *pb.Table) (any, error) {
 	out := []LoadInfo{}
 	for l := range h.Cluster.State().TableLoads(tab.Id) {
 		out = append(out, loadInfoOf(tab, l))
@@ -191,11 +187,7 @@ func (h *Handlers) loadedFiles(r *http.Request) (any, error) {
 	return knownFiles{states, loads}, nil
 }
 
-func (h *Handlers) postLoad(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) postLoad(r *http.Request, tab *pb.Table) (any, error) {
 	raw, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err

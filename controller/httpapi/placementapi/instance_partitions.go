@@ -30,8 +30,8 @@ func (h *Handlers) partitionRoutes() []httpapi.Route {
 			Params: append(class, [2]string{"dryRun", "if true, do not apply the changes"}), Out: map[string]pinotParts{}, Handle: h.assignInstances},
 		{Method: "POST", Path: one + "/replaceInstance", Summary: "Replace one server with another",
 			Params: append(class, [2]string{"oldInstanceId", "server to replace"}, [2]string{"newInstanceId", "replacement server"}), Out: map[string]pinotParts{}, Handle: h.replaceInstance},
-		{Method: "GET", Path: "/segments/{table}/tiers", Summary: "Get the target tier of each segment of a table", Out: segmentTiers{}, Handle: h.segmentTiers},
-		{Method: "GET", Path: "/segments/{table}/{segment}/tiers", Summary: "Get the target tier of a segment", Out: segmentTiers{}, Handle: h.segmentTiers},
+		{Method: "GET", Path: "/segments/{table}/tiers", Summary: "Get the target tier of each segment of a table", Out: segmentTiers{}, Handle: h.Resolve.ForTable(h.segmentTiers)},
+		{Method: "GET", Path: "/segments/{table}/{segment}/tiers", Summary: "Get the target tier of a segment", Out: segmentTiers{}, Handle: h.Resolve.ForTable(h.segmentTiers)},
 	}
 }
 
@@ -255,11 +255,7 @@ type segmentTier struct {
 	Tag  string `json:"serverTag"`
 }
 
-func (h *Handlers) segmentTiers(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) segmentTiers(r *http.Request, tab *pb.Table) (any, error) {
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, err

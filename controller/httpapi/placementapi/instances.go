@@ -23,17 +23,17 @@ func (h *Handlers) instanceRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/tenants", Summary: "List tenants", Out: tenantNames{}, Handle: h.listTenants},
 		{Method: "GET", Path: "/brokers", Summary: "List brokers by table and by tenant", Params: state, Out: brokerNamesBy{}, Handle: h.allBrokers},
 		{Method: "GET", Path: "/brokers/tables", Summary: "List brokers by table", Params: state, Out: map[string][]string{}, Handle: h.brokersByTable},
-		{Method: "GET", Path: "/brokers/tables/{table}", Summary: "List the brokers of a table", Params: state, Out: []string{}, Handle: h.brokersOfTable},
+		{Method: "GET", Path: "/brokers/tables/{table}", Summary: "List the brokers of a table", Params: state, Out: []string{}, Handle: h.Resolve.ForTable(h.brokersOfTable)},
 		{Method: "GET", Path: "/brokers/tenants", Summary: "List brokers by tenant", Params: state, Out: map[string][]string{}, Handle: h.brokersByTenant},
 		{Method: "GET", Path: "/brokers/tenants/{tenant}", Summary: "List the brokers of a tenant", Params: state, Out: []string{}, Handle: h.brokersOfTenant},
 		{Method: "GET", Path: "/v2/brokers", Summary: "List brokers and their addresses by table and by tenant", Params: state, Out: brokersBy{}, Handle: h.allBrokersV2},
 		{Method: "GET", Path: "/v2/brokers/tables", Summary: "List brokers and their addresses by table", Params: state, Out: map[string][]httpapi.Broker{}, Handle: h.brokersByTableV2},
-		{Method: "GET", Path: "/v2/brokers/tables/{table}", Summary: "List the brokers of a table with their addresses", Params: state, Out: []httpapi.Broker{}, Handle: h.brokersOfTableV2},
+		{Method: "GET", Path: "/v2/brokers/tables/{table}", Summary: "List the brokers of a table with their addresses", Params: state, Out: []httpapi.Broker{}, Handle: h.Resolve.ForTable(h.brokersOfTableV2)},
 		{Method: "GET", Path: "/v2/brokers/tenants", Summary: "List brokers and their addresses by tenant", Params: state, Out: map[string][]httpapi.Broker{}, Handle: h.brokersByTenantV2},
 		{Method: "GET", Path: "/v2/brokers/tenants/{tenant}", Summary: "List the brokers of a tenant with their addresses", Params: state, Out: []httpapi.Broker{}, Handle: h.brokersOfTenantV2},
 		{Method: "GET", Path: "/tables/livebrokers", Summary: "List live brokers by table, with and without the type suffix", Out: map[string][]httpapi.Broker{},
 			Params: [][2]string{{"tables", "comma-separated list; default: all"}}, Handle: h.liveBrokersByTable},
-		{Method: "GET", Path: "/tables/{table}/instances", Summary: "List the brokers and servers of a table", Params: [][2]string{{"type", "realtime or offline"}}, Out: tableInstances{}, Handle: h.tableInstances},
+		{Method: "GET", Path: "/tables/{table}/instances", Summary: "List the brokers and servers of a table", Params: [][2]string{{"type", "realtime or offline"}}, Out: tableInstances{}, Handle: h.Resolve.ForTable(h.tableInstances)},
 		{Method: "GET", Path: "/liveinstances", Summary: "List the ids of live instances", Out: instanceIDs{}, Handle: h.liveInstances},
 	}
 }
@@ -182,19 +182,11 @@ func (h *Handlers) brokersByTenantV2(r *http.Request) (any, error) {
 	return h.byTenant(r), nil
 }
 
-func (h *Handlers) brokersOfTableV2(r *http.Request) (any, error) {
-	t, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) brokersOfTableV2(r *http.Request, t *pb.Table) (any, error) {
 	return h.Resolve.BrokersOf(r, api.BrokerTenant(t)), nil
 }
 
-func (h *Handlers) brokersOfTable(r *http.Request) (any, error) {
-	t, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) brokersOfTable(r *http.Request, t *pb.Table) (any, error) {
 	return brokerNames(h.Resolve.BrokersOf(r, api.BrokerTenant(t))), nil
 }
 
@@ -270,11 +262,7 @@ type tableInstances struct {
 	Servers []instancesOfType `json:"server"`
 }
 
-func (h *Handlers) tableInstances(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableInstances(r *http.Request, tab *pb.Table) (any, error) {
 	servers := []string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		servers = append(servers, s.Replicas...)

@@ -29,11 +29,11 @@ func (h *Handlers) rebalanceRoutes() []httpapi.Route {
 		{"externalViewStabilizationTimeoutInMs", "how long to wait for a new replica to start serving"},
 	}
 	return []httpapi.Route{
-		{Method: "POST", Path: one, Summary: "Rebalance the segments of a table across its servers", Params: params, Out: pinotRebalance{}, Handle: h.postRebalance},
-		{Method: "DELETE", Path: one, Summary: "Cancel the rebalance of a table", Params: params[:1], Out: []string{}, Handle: h.cancelRebalance},
+		{Method: "POST", Path: one, Summary: "Rebalance the segments of a table across its servers", Params: params, Out: pinotRebalance{}, Handle: h.Resolve.ForTable(h.postRebalance)},
+		{Method: "DELETE", Path: one, Summary: "Cancel the rebalance of a table", Params: params[:1], Out: []string{}, Handle: h.Resolve.ForTable(h.cancelRebalance)},
 		{Method: "GET", Path: "/rebalanceStatus/{job}", Summary: "Get the progress of a rebalance", Out: map[string]any{}, Handle: h.rebalanceStatus},
-		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table by id", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.tableJobs},
-		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: preview{}, Handle: h.previewRebalance},
+		{Method: "GET", Path: "/table/{table}/jobs", Summary: "List the jobs of a table by id", Params: params[:1], Out: map[string]pinotJob{}, Handle: h.Resolve.ForTable(h.tableJobs)},
+		{Method: "GET", Path: "/v1/tables/{table}/rebalance", Summary: "Preview a rebalance and run its pre-checks", Out: preview{}, Handle: h.Resolve.ForTable(h.previewRebalance)},
 	}
 }
 
@@ -117,11 +117,7 @@ func checksOf(rules string, p *assign.Plan, gone []string) []checkInfo {
 	}
 }
 
-func (h *Handlers) previewRebalance(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) previewRebalance(r *http.Request, tab *pb.Table) (any, error) {
 	consuming, err := httpapi.BoolParam(r, "includeConsuming", true)
 	if err != nil {
 		return nil, err
@@ -204,11 +200,7 @@ func ignoredWarnings(q url.Values) []string {
 	return out
 }
 
-func (h *Handlers) postRebalance(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) postRebalance(r *http.Request, tab *pb.Table) (any, error) {
 	rules, err := assign.RulesOf(tab)
 	if err != nil {
 		return nil, err
@@ -237,11 +229,7 @@ func (h *Handlers) postRebalance(r *http.Request) (any, error) {
 	return *res, nil
 }
 
-func (h *Handlers) cancelRebalance(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) cancelRebalance(r *http.Request, tab *pb.Table) (any, error) {
 	ids := []string{}
 	for j := range h.Cluster.State().Jobs() {
 		if j.Kind == balance.KindRebalance && j.TableId == tab.Id && state.JobOpen(j) {

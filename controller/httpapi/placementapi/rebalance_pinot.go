@@ -159,11 +159,7 @@ type pinotJob struct {
 }
 
 // tableJobs lists the jobs of a table in Pinot's shape.
-func (h *Handlers) tableJobs(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableJobs(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]pinotJob{}
 	for j := range h.Cluster.State().Jobs() {
 		if j.TableId != tab.Id {

@@ -61,11 +61,7 @@ var segmentOrders = map[string]func(a, b **pb.Segment) int{
 	"time":    func(a, b **pb.Segment) int { return cmp.Compare((*a).MinTime, (*b).MinTime) },
 }
 
-func (h *Handlers) v1Segments(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) v1Segments(r *http.Request, tab *pb.Table) (any, error) {
 	faulty, err := httpapi.BoolParam(r, "faulty", false)
 	if err != nil {
 		return nil, err

@@ -26,11 +26,11 @@ func (h *Handlers) reloadRoutes() []httpapi.Route {
 		{"forceDownload", "accepted for Pinot compatibility; files are downloaded again when their checksums do not match"},
 	}
 	return []httpapi.Route{
-		{Method: "POST", Path: segments + "/reload", Summary: "Start a job that completes when all segments have the configured indexes", Params: params, Out: httpapi.Change{}, Handle: h.reloadTable},
+		{Method: "POST", Path: segments + "/reload", Summary: "Start a job that completes when all segments have the configured indexes", Params: params, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.reloadTable)},
 		{Method: "POST", Path: segments + "/{segment}/reload", Summary: "Start a job that completes when a segment has the configured indexes", Params: params, Out: httpapi.Change{}, Handle: h.reloadSegment},
 		{Method: "GET", Path: "/segments/segmentReloadStatus/{jobId}", Literal: true, Summary: "Get the progress of a reload", Out: ReloadState{}, Handle: h.reloadStatus},
 		{Method: "GET", Path: segments + "/needReload", Summary: "Check whether servers are still building the configured indexes",
-			Params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, Out: reloadNeed{}, Handle: h.needReload},
+			Params: [][2]string{{"type", "realtime or offline"}, {"verbose", "if true, break the response down by server"}}, Out: reloadNeed{}, Handle: h.Resolve.ForTable(h.needReload)},
 	}
 }
 
@@ -142,11 +142,7 @@ func (h *Handlers) startReload(r *http.Request, tab *pb.Table, segment string) (
 	return j, p, warnings, nil
 }
 
-func (h *Handlers) reloadTable(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) reloadTable(r *http.Request, tab *pb.Table) (any, error) {
 	job, p, warnings, err := h.startReload(r, tab, "")
 	if err != nil {
 		return nil, err
@@ -232,11 +228,7 @@ type serverNeed struct {
 	Server string `json:"instanceId"`
 }
 
-func (h *Handlers) needReload(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) needReload(r *http.Request, tab *pb.Table) (any, error) {
 	verbose, err := httpapi.BoolParam(r, "verbose", false)
 	if err != nil {
 		return nil, err

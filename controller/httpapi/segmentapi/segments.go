@@ -20,16 +20,16 @@ func (h *Handlers) segmentRoutes() []httpapi.Route {
 	typ := [][2]string{{"type", "realtime or offline"}}
 	const table, segments = "/tables/{table}", "/segments/{table}"
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/size", Summary: "Get the size of a table", Out: tableSize{}, Handle: h.tableSize},
-		{Method: "GET", Path: table + "/idealstate", Summary: "Get the desired placement of each segment (ideal state)", Params: typ, Out: statesByType{}, Handle: h.idealState},
-		{Method: "GET", Path: table + "/externalview", Summary: "Get the actual placement of each segment (external view)", Params: typ, Out: statesByType{}, Handle: h.externalView},
-		{Method: "GET", Path: table + "/consumingSegmentsInfo", Summary: "Get the offsets and lag of consuming segments", Out: consumingSegments{}, Handle: h.consumingInfo},
-		{Method: "GET", Path: segments, Summary: "List the segments of a table", Params: typ, Out: []map[string][]string{}, Handle: h.listSegments},
-		{Method: "GET", Path: segments + "/servers", Summary: "List segments by server", Params: typ, Out: []serverSegments{}, Handle: h.segmentServers},
+		{Method: "GET", Path: table + "/size", Summary: "Get the size of a table", Out: tableSize{}, Handle: h.Resolve.ForTable(h.tableSize)},
+		{Method: "GET", Path: table + "/idealstate", Summary: "Get the desired placement of each segment (ideal state)", Params: typ, Out: statesByType{}, Handle: h.Resolve.ForTable(h.idealState)},
+		{Method: "GET", Path: table + "/externalview", Summary: "Get the actual placement of each segment (external view)", Params: typ, Out: statesByType{}, Handle: h.Resolve.ForTable(h.externalView)},
+		{Method: "GET", Path: table + "/consumingSegmentsInfo", Summary: "Get the offsets and lag of consuming segments", Out: consumingSegments{}, Handle: h.Resolve.ForTable(h.consumingInfo)},
+		{Method: "GET", Path: segments, Summary: "List the segments of a table", Params: typ, Out: []map[string][]string{}, Handle: h.Resolve.ForTable(h.listSegments)},
+		{Method: "GET", Path: segments + "/servers", Summary: "List segments by server", Params: typ, Out: []serverSegments{}, Handle: h.Resolve.ForTable(h.segmentServers)},
 		{Method: "GET", Path: segments + "/{segment}/metadata", Summary: "Get the metadata of a segment", Out: map[string]string{}, Handle: h.segmentMetadata},
 		{Method: "DELETE", Path: segments + "/{segment}", Summary: "Delete a sealed segment", Out: httpapi.Change{}, Handle: h.removeSegment,
 			Params: [][2]string{{"lost", "if true, abandon a segment whose rows are unrecoverable and record the gap"}}},
-		{Method: "GET", Path: "/v1/tables/{table}/segments", Summary: "List the segments of a table with their desired and observed state", Out: SegmentList{}, Handle: h.v1Segments,
+		{Method: "GET", Path: "/v1/tables/{table}/segments", Summary: "List the segments of a table with their desired and observed state", Out: SegmentList{}, Handle: h.Resolve.ForTable(h.v1Segments),
 			Params: [][2]string{{"search", "filter by words in the name"}, {"status", "filter by status, such as CONSUMING"}, {"faulty", "if true, list only segments that are missing or failing on a server"},
 				{"sort", "sort key: name, rows, bytes, created or time; prefix with - for descending order"}, {"offset", "number of results to skip"}, {"limit", "maximum number of results; default: all"}}},
 	}
@@ -64,11 +64,7 @@ type tableSize struct {
 	Offline   *segmentSizes `json:"offlineSegments"`
 }
 
-func (h *Handlers) tableSize(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableSize(r *http.Request, tab *pb.Table) (any, error) {
 	reported := liveness.ReportsBySegment(h.Liveness.Observe(r.Context()))
 	var total uint64
 	segs := map[string]segmentSize{}
@@ -109,11 +105,7 @@ func byType(tab *pb.Table, v segmentStates) statesByType {
 	return statesByType{Offline: &v}
 }
 
-func (h *Handlers) idealState(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) idealState(_ *http.Request, tab *pb.Table) (any, error) {
 	return byType(tab, h.idealStates(tab)), nil
 }
 
@@ -140,11 +132,7 @@ func observedState(s string) string {
 	return "OFFLINE"
 }
 
-func (h *Handlers) externalView(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) externalView(r *http.Request, tab *pb.Table) (any, error) {
 	return byType(tab, h.externalStates(r, tab)), nil
 }
 
@@ -185,11 +173,7 @@ type offsetInfo struct {
 	LagTime map[string]string `json:"availabilityLagMsMap"`
 }
 
-func (h *Handlers) consumingInfo(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) consumingInfo(r *http.Request, tab *pb.Table) (any, error) {
 	info, failing := map[string][]consumerInfo{}, map[string]bool{}
 	observed := h.Liveness.Observe(r.Context())
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
@@ -218,11 +202,7 @@ func consumerInfoOfPinot(con liveness.Consumer) consumerInfo {
 	}}
 }
 
-func (h *Handlers) listSegments(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) listSegments(_ *http.Request, tab *pb.Table) (any, error) {
 	names := []string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
@@ -237,11 +217,7 @@ type serverSegments struct {
 	Segments map[string][]string `json:"serverToSegmentsMap"`
 }
 
-func (h *Handlers) segmentServers(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) segmentServers(_ *http.Request, tab *pb.Table) (any, error) {
 	servers := map[string][]string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		for _, in := range s.Replicas {

@@ -29,20 +29,20 @@ func (h *Handlers) statusRoutes() []httpapi.Route {
 	span := [][2]string{{"startTimestamp", "start time in epoch milliseconds, inclusive; default: unbounded"}, {"endTimestamp", "end time in epoch milliseconds, exclusive; default: unbounded"},
 		{"excludeOverlapping", "if true, exclude segments that are only partly in the range"}}
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/status", Summary: "Get the ingestion status of a table", Params: typ, Out: tableStatus{}, Handle: h.tableStatus},
-		{Method: "GET", Path: table + "/stats", Summary: "Get the creation time of a table", Params: typ, Out: tableStats{}, Handle: h.tableStats},
+		{Method: "GET", Path: table + "/status", Summary: "Get the ingestion status of a table", Params: typ, Out: tableStatus{}, Handle: h.Resolve.ForTable(h.tableStatus)},
+		{Method: "GET", Path: table + "/stats", Summary: "Get the creation time of a table", Params: typ, Out: tableStats{}, Handle: h.Resolve.ForTable(h.tableStats)},
 		{Method: "GET", Path: table + "/segmentsStatus", Summary: "List segments by whether all, some or none of their replicas are serving", Params: typ,
-			Out: []segmentStatus{}, Handle: h.segmentsStatus},
+			Out: []segmentStatus{}, Handle: h.Resolve.ForTable(h.segmentsStatus)},
 		{Method: "GET", Path: "/debug/tables/{table}", Summary: "List the errors of a table by segment and server", Out: []tableDebug{},
-			Params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, Handle: h.debugTable},
+			Params: [][2]string{{"type", "realtime or offline"}, {"verbosity", "0 lists only errors; 1 lists everything"}}, Handle: h.Resolve.ForTable(h.debugTable)},
 		{Method: "GET", Path: "/debug/segments/{table}/{segment}", Summary: "Get the status of a segment on each server", Out: []serverState{}, Handle: h.debugSegment},
-		{Method: "GET", Path: segments + "/metadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.allSegmentMetadata},
-		{Method: "GET", Path: segments + "/zkmetadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.allSegmentMetadata},
+		{Method: "GET", Path: segments + "/metadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.Resolve.ForTable(h.allSegmentMetadata)},
+		{Method: "GET", Path: segments + "/zkmetadata", Summary: "Get the metadata of all segments of a table", Params: typ, Out: map[string]map[string]string{}, Handle: h.Resolve.ForTable(h.allSegmentMetadata)},
 		{Method: "GET", Path: segments + "/select", Summary: "List the segments with rows in a time range", Params: span, Out: []map[string][]string{}, Handle: h.selectSegments},
 		{Method: "DELETE", Path: segments + "/choose", Summary: "Delete the sealed segments that are entirely within a time range", Params: span, Out: httpapi.Change{}, Handle: h.deleteByTime},
-		{Method: "GET", Path: segments + "/crc", Summary: "Get the checksums of the sealed segments of a table", Out: map[string]string{}, Handle: h.segmentChecksums},
-		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: httpapi.Change{}, Handle: h.deleteSegments},
-		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: httpapi.Change{}, Handle: h.deleteAllSegments},
+		{Method: "GET", Path: segments + "/crc", Summary: "Get the checksums of the sealed segments of a table", Out: map[string]string{}, Handle: h.Resolve.ForTable(h.segmentChecksums)},
+		{Method: "POST", Path: segments + "/delete", Summary: "Delete sealed segments", In: []string{}, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.deleteSegments)},
+		{Method: "DELETE", Path: segments, Summary: "Delete all sealed segments of a table", Params: typ, Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.deleteAllSegments)},
 		{Method: "GET", Path: table + "/badLLCSegmentsPerPartition", Summary: "List segments that no server is serving, by partition", Out: map[string][]string{}, Handle: h.unservedByPartition},
 	}
 }
@@ -63,11 +63,7 @@ func ingestionOf(problem string) ingestionStatus {
 	return ingestionStatus{State: "HEALTHY"}
 }
 
-func (h *Handlers) tableStatus(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableStatus(r *http.Request, tab *pb.Table) (any, error) {
 	return tableStatus{ingestionOf(h.Reporter.IngestionProblem(h.Cluster.State(), tab, status.StreamErrorsOf(h.Liveness.Observe(r.Context()))))}, nil
 }
 
@@ -80,11 +76,7 @@ type tableCreation struct {
 	Time string `json:"creationTime"`
 }
 
-func (h *Handlers) tableStats(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableStats(_ *http.Request, tab *pb.Table) (any, error) {
 	made := &tableCreation{time.UnixMicro(tab.CreatedMicros).UTC().Format(time.RFC3339)}
 	if tab.Type == string(schema.Realtime) {
 		return tableStats{Realtime: made}, nil
@@ -136,11 +128,7 @@ func replicaStates(s *pb.Segment, reports []liveness.ReplicaReport, observed map
 	return out, "BAD"
 }
 
-func (h *Handlers) segmentsStatus(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) segmentsStatus(r *http.Request, tab *pb.Table) (any, error) {
 	observed := h.Liveness.Observe(r.Context())
 	reported := liveness.ReportsBySegment(observed)
 	out := []segmentStatus{}
@@ -179,11 +167,7 @@ type tableDebug struct {
 	Details   []segmentDebug  `json:"segmentDebugInfos"`
 }
 
-func (h *Handlers) debugTable(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) debugTable(r *http.Request, tab *pb.Table) (any, error) {
 	all := r.URL.Query().Get("verbosity") > "0"
 	observed := h.Liveness.Observe(r.Context())
 	reported := liveness.ReportsBySegment(observed)
@@ -207,11 +191,7 @@ func (h *Handlers) debugTable(r *http.Request) (any, error) {
 	return []tableDebug{out}, nil
 }
 
-func (h *Handlers) allSegmentMetadata(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) allSegmentMetadata(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]map[string]string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) {
@@ -291,11 +271,7 @@ func (h *Handlers) deleteByTime(r *http.Request) (any, error) {
 	return h.dropSegments(r, tab, names)
 }
 
-func (h *Handlers) segmentChecksums(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) segmentChecksums(_ *http.Request, tab *pb.Table) (any, error) {
 	out := map[string]string{}
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) && lookup.HasFile(s) {
@@ -305,11 +281,7 @@ func (h *Handlers) segmentChecksums(r *http.Request) (any, error) {
 	return out, nil
 }
 
-func (h *Handlers) deleteSegments(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) deleteSegments(r *http.Request, tab *pb.Table) (any, error) {
 	b, err := httpapi.ReadBody(r)
 	if err != nil {
 		return nil, err
@@ -328,11 +300,7 @@ func (h *Handlers) deleteSegments(r *http.Request) (any, error) {
 	return h.dropSegments(r, tab, names)
 }
 
-func (h *Handlers) deleteAllSegments(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) deleteAllSegments(r *http.Request, tab *pb.Table) (any, error) {
 	var names []string
 	for s := range h.Cluster.State().TableSegments(tab.Id) {
 		if api.Visible(s) && lookup.HasFile(s) {

@@ -20,8 +20,8 @@ func (h *Handlers) consumerRoutes() []httpapi.Route {
 			Handle: h.Resolve.ForTable(func(_ *http.Request, tab *pb.Table) (any, error) {
 				return httpapi.Changed("Partition metrics are removed with their consumers; nothing to remove for "+lookup.TypedName(tab), nil), nil
 			})},
-		{Method: "GET", Path: "/v1/tables/{table}/consuming", Summary: "List consuming partitions with their offsets, lag and freshness", Out: consumingList{}, Handle: h.v1Consuming},
-		{Method: "GET", Path: "/v1/tables/{table}/audit", Summary: "Get the offset ledger of every partition", Out: auditDoc{}, Handle: h.v1Audit},
+		{Method: "GET", Path: "/v1/tables/{table}/consuming", Summary: "List consuming partitions with their offsets, lag and freshness", Out: consumingList{}, Handle: h.Resolve.ForTable(h.v1Consuming)},
+		{Method: "GET", Path: "/v1/tables/{table}/audit", Summary: "Get the offset ledger of every partition", Out: auditDoc{}, Handle: h.Resolve.ForTable(h.v1Audit)},
 		{Method: "GET", Path: "/v1/gaps", Summary: "List records lost to stream retention", Out: gapList{}, Handle: h.v1Gaps},
 	}
 }

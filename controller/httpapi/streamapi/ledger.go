@@ -19,11 +19,7 @@ type auditDoc struct {
 	HidesRows bool `json:"hidesRows,omitempty"`
 }
 
-func (h *Handlers) v1Audit(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) v1Audit(_ *http.Request, tab *pb.Table) (any, error) {
 	if tab.Type == string(schema.Offline) {
 		return nil, apierr.Invalid("table %q is an OFFLINE table and has no stream offsets to verify", tab.Name)
 	}

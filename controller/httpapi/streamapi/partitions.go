@@ -37,11 +37,7 @@ type ConsumerInfoV1 struct {
 }
 
 // v1Consuming lists every partition of a table, with its live consumers if it has any.
-func (h *Handlers) v1Consuming(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) v1Consuming(r *http.Request, tab *pb.Table) (any, error) {
 	st, observed := h.Cluster.State(), h.Liveness.Observe(r.Context())
 	consumers := map[uint32][]liveness.Consumer{}
 	for _, con := range liveness.ConsumersOf(observed, tab.Id) {

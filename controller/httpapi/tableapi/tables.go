@@ -32,10 +32,10 @@ func (h *Handlers) tableRoutes() []httpapi.Route {
 		{Method: "GET", Path: "/tableConfigs", Summary: "List tables", Out: []string{}, Handle: h.listTableConfigs},
 		{Method: "POST", Path: "/tableConfigs", Summary: "Create a schema and its table together", In: combined{}, Out: httpapi.Change{}, Handle: h.postTableConfigs},
 		{Method: "POST", Path: "/tableConfigs/validate", Summary: "Validate a schema and its table config", In: combined{}, Out: checkedTable{}, Handle: h.validateTableConfigs},
-		{Method: "GET", Path: config, Summary: "Get the schema and config of a table", Out: combined{}, Handle: h.getTableConfigs},
+		{Method: "GET", Path: config, Summary: "Get the schema and config of a table", Out: combined{}, Handle: h.Resolve.ForTable(h.getTableConfigs)},
 		{Method: "PUT", Path: config, Summary: "Atomically update the schema and config of a live table", In: combined{}, Out: versionDiff{}, Handle: h.putTableConfigs,
 			Params: [][2]string{{"dryRun", "if true, show the differences without applying them"}, {"force", "if true, allow dropping columns from the table"}}},
-		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: httpapi.Change{}, Handle: h.removeTableConfigs},
+		{Method: "DELETE", Path: config, Summary: "Delete a table and its schema", Out: httpapi.Change{}, Handle: h.Resolve.ForTable(h.removeTableConfigs)},
 		{Method: "POST", Path: "/tableConfigs/tune", Summary: "Validate a schema and table config and return them unchanged; tuners are not supported", In: combined{}, Out: combined{}, ReadOnly: true, Handle: h.tuneTableConfigs},
 	}
 }
@@ -266,11 +266,7 @@ func (h *Handlers) validateTableConfigs(r *http.Request) (any, error) {
 	return checkedTable{list[0].Name, append([]string{}, warningsOf(list)...)}, nil
 }
 
-func (h *Handlers) getTableConfigs(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) getTableConfigs(_ *http.Request, tab *pb.Table) (any, error) {
 	doc := combined{TableName: tab.Name, Schema: tab.SchemaJson}
 	tab = api.WithoutSecrets(tab)
 	if tab.Type == string(schema.Realtime) {
@@ -281,11 +277,7 @@ func (h *Handlers) getTableConfigs(r *http.Request) (any, error) {
 	return doc, nil
 }
 
-func (h *Handlers) removeTableConfigs(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) removeTableConfigs(r *http.Request, tab *pb.Table) (any, error) {
 	if err := h.Tables.DeleteTable(r.Context(), tab.Name, ""); err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/alluviumdb/alluvium/api"
+	"github.com/alluviumdb/alluvium/api/pb"
 	"github.com/alluviumdb/alluvium/controller/apierr"
 	"github.com/alluviumdb/alluvium/controller/httpapi"
 	"github.com/alluviumdb/alluvium/controller/loads"
@@ -15,7 +16,7 @@ import (
 func (h *Handlers) boundaryRoutes() []httpapi.Route {
 	const path = "/tables/{table}/timeBoundary"
 	return []httpapi.Route{
-		{Method: "GET", Path: path, Summary: "Get the time boundary of a hybrid table", Out: boundaryInfo{}, Handle: h.getBoundary},
+		{Method: "GET", Path: path, Summary: "Get the time boundary of a hybrid table", Out: boundaryInfo{}, Handle: h.Resolve.ForTable(h.getBoundary)},
 		{Method: "POST", Path: path, Summary: "Set the time boundary of a hybrid table to the newest row of its OFFLINE table", Out: httpapi.Change{}, Handle: h.postBoundary,
 			Params: [][2]string{{"time", "an earlier boundary: a date, a timestamp, or a number in the time column's unit"}}},
 		{Method: "DELETE", Path: path, Summary: "Reset the time boundary of a hybrid table so that it advances with loaded files", Out: httpapi.Change{}, Handle: h.deleteBoundary},
@@ -29,11 +30,7 @@ type boundaryInfo struct {
 	Moved  int64  `json:"movedMillis"`
 }
 
-func (h *Handlers) getBoundary(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) getBoundary(_ *http.Request, tab *pb.Table) (any, error) {
 	if tab.Type == string(schema.Realtime) && h.Cluster.State().OtherHalf(tab) != nil {
 		tab = h.Cluster.State().OtherHalf(tab)
 	}

@@ -21,13 +21,13 @@ func (h *Handlers) versionRoutes() []httpapi.Route {
 	const table = "/v1/tables/{table}"
 	dryRun := [2]string{"dryRun", "if true, show the differences without applying them"}
 	return []httpapi.Route{
-		{Method: "GET", Path: table + "/versions", Summary: "List the versions of a table definition, with author and time", Out: versionList{}, Handle: h.tableVersions},
-		{Method: "GET", Path: table + "/versions/{version}", Summary: "Get a version of a table definition", Out: versionDoc{}, Handle: h.tableVersion},
+		{Method: "GET", Path: table + "/versions", Summary: "List the versions of a table definition, with author and time", Out: versionList{}, Handle: h.Resolve.ForTable(h.tableVersions)},
+		{Method: "GET", Path: table + "/versions/{version}", Summary: "Get a version of a table definition", Out: versionDoc{}, Handle: h.Resolve.ForTable(h.tableVersion)},
 		{Method: "GET", Path: table + "/diff", Summary: "Compare two versions of a table definition", Out: versionDiff{}, Handle: h.diffVersions,
 			Params: [][2]string{{"from", "version number; default: the previous version"}, {"to", "version number; default: the current version"}}},
-		{Method: "POST", Path: table + "/rollback", Summary: "Roll a table back to an earlier definition", Out: versionDiff{}, Handle: h.rollback,
+		{Method: "POST", Path: table + "/rollback", Summary: "Roll a table back to an earlier definition", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.rollback),
 			Params: [][2]string{{"version", "version to roll back to; default: the previous version"}, dryRun}},
-		{Method: "POST", Path: table + "/columns/{column}/rename", Summary: "Rename a column of a live table, including references in its config", Out: versionDiff{}, Handle: h.renameColumn,
+		{Method: "POST", Path: table + "/columns/{column}/rename", Summary: "Rename a column of a live table, including references in its config", Out: versionDiff{}, Handle: h.Resolve.ForTable(h.renameColumn),
 			Params: [][2]string{{"to", "new column name; the field name in source records does not change"}, dryRun}},
 	}
 }
@@ -68,11 +68,7 @@ func infoOfVersion(v *pb.TableVersion) versionInfo {
 	return versionInfo{v.Version, v.SchemaVersion, v.TimeMicros / 1000, v.User, v.Change}
 }
 
-func (h *Handlers) tableVersions(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableVersions(_ *http.Request, tab *pb.Table) (any, error) {
 	out := versionList{Table: tab.Name, Current: tab.Version, Versions: []versionInfo{}}
 	for v := range h.Cluster.State().TableVersions(tab.Id) {
 		out.Versions = append(out.Versions, infoOfVersion(v))
@@ -105,11 +101,7 @@ func redactedConfig(v *pb.TableVersion) ([]byte, error) {
 	return shown, err
 }
 
-func (h *Handlers) tableVersion(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) tableVersion(r *http.Request, tab *pb.Table) (any, error) {
 	v, err := h.definitionAt(tab, r.PathValue("version"), 0)
 	if err != nil {
 		return nil, err
@@ -197,11 +189,7 @@ func (h *Handlers) changeTable(r *http.Request, tab *pb.Table, d *tables.Definit
 
 // rollback reapplies an older definition as a new version. It restores dropped columns with their
 // data, and drops columns added since.
-func (h *Handlers) rollback(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) rollback(r *http.Request, tab *pb.Table) (any, error) {
 	v, err := h.definitionAt(tab, r.URL.Query().Get("version"), max(tab.Version, 2)-1)
 	if err != nil {
 		return nil, err
@@ -213,11 +201,7 @@ func (h *Handlers) rollback(r *http.Request) (any, error) {
 	return h.changeTable(r, tab, d, tables.ChangeOptions{AllowDrop: true, LikeSchema: v.SchemaVersion, Description: fmt.Sprintf("rollback to version %d", v.Version)})
 }
 
-func (h *Handlers) renameColumn(r *http.Request) (any, error) {
-	tab, err := h.Resolve.Table(r)
-	if err != nil {
-		return nil, err
-	}
+func (h *Handlers) renameColumn(r *http.Request, tab *pb.Table) (any, error) {
 	old, now := r.PathValue("column"), r.URL.Query().Get("to")
 	if now == "" || now == old {
 		return nil, apierr.Invalid(`parameter "to" must be a new name for column %q`, old)
